@@ -41,7 +41,8 @@ type Archiver struct {
 	now      func() (time.Time, error)
 	uploads  uploadCopier
 
-	known backupstore.Timeline // the latest that the store must have
+	known      backupstore.Timeline // the latest that the store must have
+	singleFile string               // a full backup that is known to need no index
 
 	stuck      time.Time // since when this node has been unable to continue the log archive without a gap
 	stuckAt    uint64    // the archive's Head.ID when this node got stuck; a different ID restarts the wait
@@ -119,7 +120,9 @@ func (a *Archiver) Archive(ctx context.Context, to backupstore.Store, takeover t
 	r := &round{Archiver: a, store: to, takeover: takeover, begun: now}
 	if err = r.open(ctx); err == nil {
 		if r.publish(); !r.standby() {
-			err = r.extend(ctx, files)
+			if err = r.extend(ctx, files); err == nil {
+				err = r.checkPool(ctx)
+			}
 		}
 	}
 	if err == nil {

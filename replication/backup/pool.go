@@ -14,8 +14,10 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
+	"muster/store"
 )
 
 // The backups in a backup store share one directory of SSTables and uploaded files, the pool. The pool's file names and encryption
@@ -90,7 +92,19 @@ func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) 
 	if err != nil {
 		return err
 	}
-	if err := j.storeSSTables(pool, j.meter); err != nil {
+	tables := j.m.sstables(j.dirs)
+	if j.m.Continued == nil { // no scheduled verification will read them
+		if err := pool.recheck(ctx, tables); err != nil {
+			return err
+		}
+	}
+	if err = pool.checkRoom(tables); err == nil {
+		err = j.storeSSTables(pool, j.meter)
+	}
+	if err != nil {
+		if outside.ClassOf(err) == outside.Refused || store.Full(err) { // not an interruption: let expiry free the space
+			_ = to.Delete(ctx, PoolOf(pool.key).Index(backup))
+		}
 		return err
 	}
 	if err := j.storeUploads(pool, control); err != nil || !j.m.Deduplicated() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
@@ -68,10 +69,45 @@ func (p *poolWriter) list(ctx context.Context) error {
 	})
 }
 
+func (p *poolWriter) has(id string, size int64) bool {
+	return p.sizes[id] == sealedSize(size) && !p.damaged[id]
+}
+
+// recheck reads the SSTables that would be reused, so that damaged ones are replaced.
+func (p *poolWriter) recheck(ctx context.Context, tables []sstable) error {
+	v := verifier{poolReader: poolReader{store: p.store, key: p.key}}
+	for _, t := range tables {
+		if !p.has(t.id, t.size) {
+			continue
+		}
+		if err := v.authenticate(ctx, t.id); lostObject(err) {
+			delete(p.sizes, t.id)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRoom refuses SSTables that do not all fit into a directory. A part of them would only take the archived log's space.
+func (p *poolWriter) checkRoom(tables []sstable) error {
+	dir, ok := p.store.(interface{ CheckRoom(size int64) error })
+	if !ok {
+		return nil
+	}
+	var need int64
+	for _, t := range tables {
+		if !p.has(t.id, t.size) {
+			need += sealedSize(t.size)
+		}
+	}
+	return outside.Refused.Mark(dir.CheckRoom(need))
+}
+
 // ensure stores the size bytes that content writes, unless the pool has them. Replacing a lost object also repairs the
 // earlier backups that share it.
 func (p *poolWriter) ensure(ctx context.Context, id string, size int64, content func(io.Writer) error) error {
-	if p.sizes[id] == sealedSize(size) && !p.damaged[id] {
+	if p.has(id, size) {
 		return nil
 	}
 	err := backupstore.Write(ctx, p.store, PoolOf(p.key).Object(id), sealedSize(size), func(w io.Writer) error { return sealObject(w, p.key, id, content) })

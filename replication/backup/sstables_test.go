@@ -340,3 +340,54 @@ func TestManifestRefusesBadPoolIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestLostIndexBreaksTheBackup(t *testing.T) {
+	for name, lose := range map[string]func(h *pooled, pool, index string){
+		"no pool, archiving": func(h *pooled, pool, _ string) {
+			h.check(os.RemoveAll(pool))
+			h.grow()
+		},
+		"no pool, verification": func(h *pooled, pool, _ string) {
+			h.check(os.RemoveAll(pool))
+			h.check(h.a.Verify(h.t.Context(), h.dir, string(pass)))
+		},
+		"malformed": func(h *pooled, _, index string) {
+			h.check(os.Truncate(index, 40))
+			h.check(h.a.Verify(h.t.Context(), h.dir, string(pass)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newPooled(t)
+			earlier, pool := h.backup(2), PoolOf(h.id.ClusterKey)
+			h.backup(0)
+			lose(h, filepath.Join(h.dir.Path, string(pool)), filepath.Join(h.dir.Path, pool.Index(earlier)))
+			if !h.listedUntil(earlier).IsZero() || h.listedUntil(h.first).IsZero() {
+				t.Errorf("restorable until %v, and the single file until %v", h.listedUntil(earlier), h.listedUntil(h.first))
+			}
+		})
+	}
+}
+
+func TestBackupWithoutLogArchivingChecksWhatItReuses(t *testing.T) {
+	h := newPooled(t)
+	h.src.Archiver = nil
+	h.backup(2)
+	h.check(flipByte(h.objects(true)[0]))
+	name, err := h.storeTo(h.dir)
+	h.check(err)
+	_, err = h.verify(h.input(name, h.dir))
+	h.check(err)
+}
+
+// cramped has room for each object, but not for all.
+type cramped struct{ backupstore.Store }
+
+func (cramped) CheckRoom(int64) error { return fault.New(fault.Unavailable, "test", "", "no room") }
+
+func TestBackupThatDoesNotFitStoresNothing(t *testing.T) {
+	h := newPooled(t)
+	if _, err := h.storeTo(cramped{h.dir}); fault.Explain(err) != "no room" {
+		t.Error(err)
+	}
+	h.check(h.dir.List(t.Context(), string(PoolOf(h.id.ClusterKey)), true, func(o backupstore.Object) { t.Errorf("%s is left", o.Name) }))
+}

@@ -12,7 +12,7 @@ import (
 )
 
 // Verify checks the integrity of this cluster's retained log archive, its latest full backup, their uploaded files, and
-// the SSTables of all deduplicated backups.
+// the SSTables of all backups that the log continues.
 // It unpacks nothing, so it needs no disk space.
 //
 // It writes the result, including any damage found, to the backup store. An error means that no result was stored.
@@ -139,8 +139,8 @@ func (v *verifier) sstables(ctx context.Context, backup string) error {
 		return err
 	}
 	ids, err := v.index(ctx, backup, true)
-	if lostObject(err) || err == nil && len(ids) == 0 {
-		v.lost(PoolOf(v.key).Index(backup))
+	if lostIndex(err) || err == nil && len(ids) == 0 {
+		v.damage = indexDamage(v.key, backup)
 		return nil
 	} else if err != nil {
 		return err
@@ -181,18 +181,18 @@ func (v *verifier) base(ctx context.Context, b backupstore.Base, passphrase stri
 	}
 	if m.Deduplicated() { // the index is not authenticated, but expiry and verification rely on it
 		listed, err := v.index(ctx, b.Backup, true)
-		if err != nil && !lostObject(err) {
+		if err != nil && !lostIndex(err) {
 			return err
 		}
 		if !slices.EqualFunc(m.sstables(folders{}), listed, func(t sstable, id string) bool { return t.id == id }) {
-			v.lost(PoolOf(v.key).Index(b.Backup))
+			v.damage = indexDamage(v.key, b.Backup)
 		}
 	}
 	if m.Uploads == nil {
 		return nil
 	}
 	ids, err := v.index(ctx, b.Backup, false)
-	if lostObject(err) {
+	if lostIndex(err) {
 		v.lost(PoolOf(v.key).Index(b.Backup))
 	} else if err != nil {
 		return err

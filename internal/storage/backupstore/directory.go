@@ -29,9 +29,8 @@ func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) 
 		return &fault.Error{Code: fault.Forbidden, Op: "backup.write", Subject: d.Path, Err: err,
 			Text: "cannot create the backup directory " + filepath.Dir(target) + ": create it for the service user, or change backup.folder"}
 	}
-	if use, err := vfs.Default.GetDiskUsage(d.Path); err == nil && use.AvailBytes < uint64(size+d.Spare) {
-		return fault.New(fault.Unavailable, "backup.write", d.Path,
-			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.keep, or set backup.destination", d.Path, use.AvailBytes/1e6))
+	if err := d.CheckRoom(size); err != nil {
+		return err
 	}
 	return backupfile.Write(target, func(w io.Writer) error {
 		n, err := io.Copy(w, r)
@@ -40,6 +39,15 @@ func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) 
 		}
 		return err
 	})
+}
+
+// CheckRoom fails if size more bytes would leave less than d.Spare free.
+func (d Directory) CheckRoom(size int64) error {
+	if use, err := vfs.Default.GetDiskUsage(d.Path); err == nil && use.AvailBytes < uint64(size+d.Spare) {
+		return fault.New(fault.Unavailable, "backup.write", d.Path,
+			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.keep, or set backup.destination", d.Path, use.AvailBytes/1e6))
+	}
+	return nil
 }
 
 // Get implements Store.

@@ -3,6 +3,7 @@ package backupstore
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"path"
@@ -12,7 +13,7 @@ import (
 	"muster/internal/fault"
 )
 
-// Pool is the directory, next to the backups, in which they share uploaded files. Each backup has an index there that
+// Pool is the directory, next to the backups, in which they share SSTables and uploaded files. Each backup has an index there that
 // lists its files, one ID per line, so retention needs no passphrase.
 type Pool string
 
@@ -67,6 +68,9 @@ func (e *expiry) collect(ctx context.Context, indexed []string) error {
 // IDSize is the length of a file's ID in a pool: hexadecimal digits.
 const IDSize = 32
 
+// ErrBadIndex is in the error of ReadIndex if the index was transferred, but is malformed.
+var ErrBadIndex = errors.New("malformed index")
+
 // ReadIndex calls fn for the file IDs in an index of a pool.
 func ReadIndex(ctx context.Context, s Store, name string, fn func(id string)) error {
 	r, _, err := s.Get(ctx, name)
@@ -79,11 +83,13 @@ func ReadIndex(ctx context.Context, s Store, name string, fn func(id string)) er
 		_, err := io.ReadFull(in, line)
 		if err == io.EOF {
 			return nil
+		} else if err != nil && err != io.ErrUnexpectedEOF {
+			return err
 		}
 		id := string(line[:IDSize])
 		if err != nil || line[IDSize] != '\n' || strings.Trim(id, "0123456789abcdef") != "" {
-			return &fault.Error{Code: fault.Unavailable, Op: "backup.prune", Subject: name, Err: err,
-				Text: "the index " + name + " is unreadable, so no uploaded files were pruned"}
+			return &fault.Error{Code: fault.Unavailable, Op: "backup.prune", Subject: name, Err: ErrBadIndex,
+				Text: "the index " + name + " is unreadable, so no shared files were deleted"}
 		}
 		fn(id)
 	}
