@@ -249,6 +249,7 @@ const (
 	stateReadOnly      = "25006"
 	stateBadPassword   = "28P01"
 	stateNoTable       = "42P01"
+	stateLocked        = "55P03"
 	stateNoSchema      = "3F000"
 	stateCheckFailed   = "23514"
 	stateRaised        = "P0001" // by a trigger

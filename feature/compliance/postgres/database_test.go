@@ -84,6 +84,7 @@ func TestDatabase(t *testing.T) {
 		{"recovery from the nodes alone after version 6", atVersion6(testRecoversAfterVersion6)},
 		{"recovery of swapped JIDs", testRecoversSwap},
 		{"recovery after a rollback", testRecoversAfterRollback},
+		{"recovery of the history that a rollback superseded", testRestoreAfterRollback},
 		{"recovery keeps earlier deletions", testEarlierDeletionsStay},
 		{"recovery continues on another node", testRecoveryInSteps},
 		{"recovery by a second restore", testSecondRestore},

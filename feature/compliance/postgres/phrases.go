@@ -8,6 +8,7 @@ var (
 	textCertificate   = phrase.New("postgresql.certificate", "the server's certificate is not trusted: %s; check postgresql.authorities and the host name")
 	textSilent        = phrase.New("postgresql.silent", "the server stopped responding during an exchange; check its host and the network")
 	textNewerSchema   = phrase.New("postgresql.newer-schema", "the database has schema version %d, but this release supports only version %d; upgrade this node")
+	textLocked        = phrase.New("postgresql.locked", "the schema migration, and with it the export, waits for a query or dump that has muster.messages locked; let it finish or cancel it")
 	textUninitialized = phrase.New("postgresql.uninitialized", "the export has not set up the database yet")
 	textOtherCluster  = phrase.New("postgresql.other-cluster", "the database belongs to another cluster, %s (ID %s); give each cluster a database of its own")
 	textTakenOver     = phrase.New("postgresql.taken-over", "a restored copy of this cluster (ID %s) has taken over the database; shut down one of the two, or give this one another database")

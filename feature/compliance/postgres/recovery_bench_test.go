@@ -4,19 +4,18 @@ package postgres
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/feature/compliance/postgres/postgrestest"
-	message "muster/feature/messaging/message/state"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/internal/testutil/freeport"
 	"muster/log"
 )
 
-// BenchmarkRecovery times the migration of 100,000 recorded messages of 2,000 users, their expiry, its reversal by a
-// restore, and a second restore, which only compares them.
+// BenchmarkRecovery times the migration of 100,000 moved records of 2,000 users, their expiry, and its reversal by a restore.
 func BenchmarkRecovery(b *testing.B) {
 	const users, each = 2000, 50
 	r := rigOver(b, postgrestest.Start(b, freeport.Address(b)), fsmtest.NewStore(), fsmtest.NewStore(), time.Now().Add(-100*day))
@@ -27,25 +26,22 @@ func BenchmarkRecovery(b *testing.B) {
 		r.change(hire(name(i)))
 	}
 	for i := range users {
-		var entries []*log.Entry
-		for j := range each {
-			entries = append(entries, message.PutEntry(chat(name(i), name(i+j+1), "see you at the meeting", true)))
-		}
 		r.now = r.now.Add(60 * day / users)
-		r.apply(entries...)
+		r.put(chat(name(i), name(i+1), "see you at the meeting", true))
 	}
+	r.moveAll()
+	r.exec(fmt.Sprintf(`INSERT INTO muster.messages (%s) SELECT sent_at + n * interval '1 us'%s FROM muster.messages, generate_series(1, %d) n; ANALYZE muster.messages`,
+		firstColumns, strings.TrimPrefix(firstColumns, "sent_at"), each-1))
 	measure := func(what string, work func()) {
 		began := time.Now()
 		work()
 		b.ReportMetric(time.Since(began).Seconds(), what+"-s")
 	}
-	measure("export", r.drain)
 	r.change(cluster.VersionEntry(log.NewestVersion))
 	r.apply(cluster.MessageVersionEntry(log.NewestVersion))
 	measure("migrate", r.drain)
-	first, second := r.backup("c-2"), r.backup("c-3")
+	next := r.backup("c-2")
 	measure("expire", r.expireAll)
-	measure("recover", first.confirm)
-	measure("compare", second.confirm)
+	measure("recover", next.confirm)
 	r.wantSQL(`SELECT count(*) FROM muster.messages WHERE recorded AND in_sender_archive AND in_recipient_archive`, fmt.Sprint(users*each+1))
 }

@@ -214,6 +214,32 @@ func testRecoversAfterRollback(_ *testing.T, r *rig) {
 	snapshot.wantArchive(carol, "private")
 }
 
+func testRestoreAfterRollback(t *testing.T, first *rig) {
+	for _, others := range []int{1, 20} { // the rolled-back cluster stays below the backup's numbers, or passes them
+		r := newRig(t, first.server)
+		r.put(chat(alice, bob, "shared", true))
+		r.drain()
+		snapshot := r.copy()
+		r.put(chat(alice, bob, "moved", true))
+		r.moveAll()
+		r.put(chat(alice, bob, "local", true))
+		r.drain()
+		r.put(chat(alice, bob, "unexported", true))
+		next := r.backup("c-2")
+		r.drain()
+		snapshot.now = r.now
+		for range others {
+			snapshot.put(chat(alice, bob, "other", true))
+		}
+		snapshot.drain()
+
+		next.confirm()
+		next.moveAll()
+		next.wantArchive(bob, "shared moved local unexported")
+		next.wantSQL(`SELECT count(*) FROM muster.jm`, fmt.Sprint(4+others))
+	}
+}
+
 func testEarlierDeletionsStay(_ *testing.T, r *rig) {
 	r.put(chat(alice, bob, "expired", true))
 	r.moveAll()
@@ -283,6 +309,8 @@ func testRecoveryInSteps(t *testing.T, r *rig) {
 // The first restore goes back too far.
 func testSecondRestore(_ *testing.T, r *rig) {
 	r.put(chat(alice, bob, "first", false))
+	r.put(chat(bob, bob, "note", false))
+	r.now = r.now.Add(time.Hour)
 	r.moveAll()
 	early := r.backup("c-2")
 	r.provision(user.EraseEntry(bob))
@@ -292,10 +320,12 @@ func testSecondRestore(_ *testing.T, r *rig) {
 	late := r.backup("c-3")
 
 	early.confirm()
-	early.wantArchive(bob, "first")
+	early.wantArchive(bob, "first note")
+	early.wantRows("first note successor")
 	late.wantArchive(bob, "")
 	late.confirm()
 	late.wantArchive(bob, "successor")
+	late.wantRows("first successor")
 	late.wantConversation(alice, bob, 0)
 }
 
@@ -316,6 +346,10 @@ func testMigratedRows(_ *testing.T, r *rig) {
 	r.rename(alice, erin) // the database repeats it after the migration
 	r.change(cluster.VersionEntry(log.NewestVersion))
 	r.apply(cluster.MessageVersionEntry(log.NewestVersion))
+	r.exec(`BEGIN; SELECT FROM muster.jm`)
+	r.fails("locked")
+	r.wantArchive(carol, "c1")
+	r.exec(`COMMIT`)
 	r.drain()
 	r.wantSQL(`SELECT body FROM muster.messages m JOIN written w USING (number) WHERE m.xmin::text = w.by`, "c1")
 	check := func(r *rig) {

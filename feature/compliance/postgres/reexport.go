@@ -48,17 +48,17 @@ func completeRows(ctx context.Context, tx pgx.Tx, rows []row) (missing []row, er
 		times[i], numbers[i] = rows[i].Time, rows[i].Number
 	}
 	var (
-		i        int
-		recorded bool
-		archived [2]bool
-		names    [2]string
-		stored   = make([]bool, len(rows))
-		batch    pgx.Batch
+		i                    int
+		recorded, superseded bool
+		archived             [2]bool
+		names                [2]string
+		stored               = make([]bool, len(rows))
+		batch                pgx.Batch
 	)
 	found, _ := tx.Query(ctx, `SELECT x.i - 1, m.* FROM unnest($1::timestamptz[], $2::bigint[]) WITH ORDINALITY x(at, number, i),
-		LATERAL (SELECT recorded, in_sender_archive, in_recipient_archive, coalesce(archive_from, sender), coalesce(archive_to, recipient)
+		LATERAL (SELECT recorded, superseded, in_sender_archive, in_recipient_archive, coalesce(archive_from, sender), coalesce(archive_to, recipient)
 			FROM muster.messages WHERE sent_at = x.at AND number = x.number OFFSET 0) m`, times, numbers)
-	_, err = pgx.ForEachRow(found, []any{&i, &recorded, &archived[0], &archived[1], &names[0], &names[1]}, func() error {
+	_, err = pgx.ForEachRow(found, []any{&i, &recorded, &superseded, &archived[0], &archived[1], &names[0], &names[1]}, func() error {
 		r := &rows[i]
 		if stored[i] = true; r.recorded && !recorded {
 			batch.Queue(`UPDATE muster.messages SET recorded = true WHERE sent_at = $1 AND number = $2`, r.Time, r.Number)
@@ -70,6 +70,9 @@ func completeRows(ctx context.Context, tx pgx.Tx, rows []row) (missing []row, er
 			}
 		}
 		if from, to := r.archiveJIDs(); r.inSender || r.inRecipient {
+			if superseded {
+				batch.Queue(`UPDATE muster.messages SET superseded = false WHERE sent_at = $1 AND number = $2`, r.Time, r.Number)
+			}
 			complete(0, r.inSender, from, r.SenderID, r.senderOwner)
 			complete(1, r.inRecipient, to, r.RecipientID, r.recipientOwner)
 		}

@@ -104,6 +104,24 @@ func (e *exporter) fork(ctx context.Context, tx pgx.Tx, p *progress, from uint64
 	return e.beginAdoption(ctx, tx, from, end)
 }
 
+// revertFork handles a backup from the history that a rollback superseded, and reports whether it is one. The backup's
+// rows return to MAM, and those that took their numbers leave it.
+func revertFork(ctx context.Context, tx pgx.Tx, p *progress, d divergence) (bool, error) {
+	var since *time.Time
+	err := tx.QueryRow(ctx, `SELECT min(r.since) FROM (SELECT coalesce(since, 'epoch') AS since FROM muster.rollbacks WHERE until > $2) r
+		WHERE (SELECT bool_and(superseded) FROM muster.messages WHERE sent_at > r.since AND sent_at < $2 AND number < $1 AND archive = number)`,
+		d.number, d.passed).Scan(&since)
+	if err != nil || since == nil {
+		return false, err
+	}
+	const swap = ` SET superseded = sent_at >= $2 WHERE sent_at > $3 AND number < $1 AND (archive = number OR NOT superseded)`
+	if _, err = tx.Exec(ctx, `UPDATE muster.messages`+swap, d.number, d.passed, since); err == nil && p.identified {
+		_, err = tx.Exec(ctx, `UPDATE muster.deleted_messages`+swap, d.number, d.passed, since)
+	}
+	p.next = max(p.next, d.number)
+	return true, err
+}
+
 // deleteTwins deletes the superseded rows of messages that are about to be exported again.
 func deleteTwins(ctx context.Context, tx pgx.Tx, rows []row) error {
 	var (

@@ -93,9 +93,14 @@ func migrate(ctx context.Context, conn *pgx.Conn, to int, allowed func(pgx.Tx) e
 		if err != nil {
 			return err
 		}
+		if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = '2s'`); err != nil { // all reads queue behind a waiting ALTER TABLE
+			return err
+		}
 		for _, name := range migrations[version:to] {
 			sql, _ := schemaFiles.ReadFile(name) // it was listed
-			if _, err := tx.Exec(ctx, string(sql)); err != nil {
+			if _, err := tx.Exec(ctx, string(sql)); sqlState(err) == stateLocked {
+				return unusable(textLocked.Text())
+			} else if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}

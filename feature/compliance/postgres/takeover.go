@@ -41,8 +41,9 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 		if err := noteRollback(ctx, tx, p, from); err != nil {
 			return err
 		}
-	} else if e.storesHolds {
-		var err error
+	} else if reverted, err := revertFork(ctx, tx, p, d); err != nil {
+		return err
+	} else if e.storesHolds && !reverted {
 		if continues, err = sharesHistory(ctx, tx, e.messages, d, p.next); err != nil {
 			return err
 		}

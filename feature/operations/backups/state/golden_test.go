@@ -52,7 +52,7 @@ func TestRetention(t *testing.T) {
 		period, window time.Duration
 		count          int
 	}{
-		{"backup.full_days", "7", 14 * day, 0, 0},
+		{"backup.full_days", "7", 14 * day, 21 * day, 0},
 		{"backup.daily", "02:30", 14 * day, 21 * day, 0},
 		{"backup.keep", "5", 28 * day, 35 * day, 5},
 		{"backup.retention", "48h", 2 * day, 9 * day, 0},

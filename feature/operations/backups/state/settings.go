@@ -64,9 +64,13 @@ func Scheduled(r fsm.Reader) (nodes []cluster.Node) {
 }
 
 // RestoreWindow returns how far back scheduled backups reach: the longest retention period, plus the interval by which
-// the oldest full backup can precede it. It is 0 if no node has a schedule.
+// the oldest full backup can precede it. Without a schedule, the cluster-wide period stands for manual backups and the packaged timer.
 func RestoreWindow(r fsm.Reader) (window time.Duration) {
-	for _, n := range Scheduled(r) {
+	nodes := Scheduled(r)
+	if len(nodes) == 0 {
+		nodes = []cluster.Node{{}}
+	}
+	for _, n := range nodes {
 		period, _ := Retention(r, n.ID)
 		window = max(window, period+time.Duration(FullDays.Get(r, n.ID))*day)
 	}
