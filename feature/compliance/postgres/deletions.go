@@ -63,7 +63,7 @@ func (d *deleter) unrecord(numbers []uint64, times []time.Time) {
 	if len(numbers) == 0 {
 		return
 	}
-	const listed = `recorded AND sent_at BETWEEN $1 AND $2 AND (number, sent_at) IN (SELECT * FROM unnest($3::bigint[], $4::timestamptz[]))`
+	const listed = `recorded AND sent_at BETWEEN $1 AND $2 AND (number, sent_at) IN (SELECT * FROM unnest($3::bigint[], $4::timestamptz[])) IS TRUE` // forces a hash lookup
 	args := []any{times[0], times[len(times)-1], numbers, times}
 	if d.undoable {
 		d.mark("record", "NULL", listed, args...)
@@ -94,9 +94,9 @@ func (d *deleter) discard(condition string, args ...any) {
 // finalize returns a statement that makes the selected deletions irreversible, and counts them.
 func finalize(selection string) string {
 	return `WITH final AS (DELETE FROM muster.deletions WHERE ctid = ANY(ARRAY(SELECT ctid FROM muster.deletions WHERE ` + selection + `)) RETURNING *),
-		removed AS (DELETE FROM muster.deleted_messages m USING (SELECT sent_at, number, count(*) AS parts FROM final GROUP BY 1, 2) f
-			WHERE m.sent_at = f.sent_at AND m.number = f.number
-			AND f.parts = (SELECT count(*) FROM muster.deletions d WHERE d.sent_at = f.sent_at AND d.number = f.number)),
+		removed AS (DELETE FROM muster.deleted_messages WHERE ctid = ANY(ARRAY(
+			SELECT (SELECT ctid FROM muster.deleted_messages m WHERE m.sent_at = f.sent_at AND m.number = f.number) FROM final f GROUP BY sent_at, number
+			HAVING count(*) = (SELECT count(*) FROM muster.deletions d WHERE d.sent_at = f.sent_at AND d.number = f.number)))),
 		noted AS (UPDATE muster.expiries x SET removed = greatest(x.removed, f.at)
 			FROM (SELECT (at AT TIME ZONE 'UTC')::date AS day, max(at) AS at FROM final WHERE part = 'record' GROUP BY 1) f WHERE x.day = f.day)
 		SELECT count(*) FROM final`

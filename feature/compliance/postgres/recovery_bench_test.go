@@ -15,7 +15,8 @@ import (
 	"muster/log"
 )
 
-// BenchmarkRecovery times the migration of 100,000 moved records of 2,000 users, their expiry, and its reversal by a restore.
+// BenchmarkRecovery times the migration of 100,000 moved records of 2,000 users, their expiry, its reversal by a
+// restore, and their removal at the end of the restore window.
 func BenchmarkRecovery(b *testing.B) {
 	const users, each = 2000, 50
 	r := rigOver(b, postgrestest.Start(b, freeport.Address(b)), fsmtest.NewStore(), fsmtest.NewStore(), time.Now().Add(-100*day))
@@ -44,4 +45,10 @@ func BenchmarkRecovery(b *testing.B) {
 	measure("expire", r.expireAll)
 	measure("recover", next.confirm)
 	r.wantSQL(`SELECT count(*) FROM muster.messages WHERE recorded AND in_sender_archive AND in_recipient_archive`, fmt.Sprint(users*each+1))
+	next.now = r.now.Add(-day)
+	next.exec(`DELETE FROM muster.messages WHERE body = 'recent'; UPDATE muster.export SET newest_row = NULL`)
+	next.expireAll()
+	next.age(15)
+	measure("remove", next.drain)
+	next.wantSQL(`SELECT count(*) FROM muster.deleted_messages`, "0")
 }

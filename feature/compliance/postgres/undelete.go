@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -37,15 +36,19 @@ func undelete(ctx context.Context, tx pgx.Tx, r *recovery) error {
 	if err != nil || len(times) == 0 {
 		return err
 	}
+	// The statistics still show the rows as absent, and a nested loop over the arrays would take quadratic time.
+	if _, err := tx.Exec(ctx, `SET LOCAL enable_nestloop = off`); err != nil {
+		return err
+	}
 	if err := reinsert(ctx, tx, times, numbers); err != nil {
 		return err
 	}
 	const listed = ` unnest($1::timestamptz[], $2::bigint[], $3::text[], $4::bytea[], $5::text[]) x(at, number, part, id, jid)
-		WHERE m.sent_at BETWEEN $6 AND $7 AND m.sent_at = x.at AND m.number = x.number AND x.part = `
+		WHERE m.sent_at = ANY($1) AND m.sent_at = x.at AND m.number = x.number AND x.part = `
 	const archive = `UPDATE muster.messages m SET {archived} = true, {side}_owner = x.id, {renamed} = nullif(x.jid, {side}) FROM` + listed + `'{side}'`
 	for _, sql := range []string{senderSide.sql(archive), recipientSide.sql(archive),
 		`UPDATE muster.messages m SET recorded = true FROM` + listed + `'record'`, `DELETE FROM muster.deletions m USING` + listed + `m.part`} {
-		_, err := tx.Exec(ctx, sql, pgx.QueryExecModeCacheDescribe, times, numbers, parts, ids, ownerJIDs, slices.MinFunc(times, time.Time.Compare), latest(times...))
+		_, err := tx.Exec(ctx, sql, pgx.QueryExecModeCacheDescribe, times, numbers, parts, ids, ownerJIDs)
 		if err != nil {
 			return err
 		}
@@ -58,7 +61,7 @@ func reinsert(ctx context.Context, tx pgx.Tx, times []time.Time, numbers []uint6
 	if err := addPartitions(ctx, tx, times); err != nil {
 		return err
 	}
-	const listed = `(sent_at, number) IN (SELECT * FROM unnest($1::timestamptz[], $2::bigint[]))`
+	const listed = `sent_at = ANY($1) AND (sent_at, number) IN (SELECT * FROM unnest($1::timestamptz[], $2::bigint[]))`
 	for _, s := range sides {
 		_, err := tx.Exec(ctx, s.sql(`UPDATE muster.deleted_messages SET {renamed} = nullif(o.jid, {side}) FROM muster.owners o
 			WHERE o.id = {side}_owner AND o.jid <> {jid} AND `+listed), pgx.QueryExecModeCacheDescribe, times, numbers)
