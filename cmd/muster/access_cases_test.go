@@ -189,7 +189,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"backup.create":          {{in: object{"body": passphrase}, cli: "backup create - --passphrase-file " + r.file("passphrase", testSecret), web: "POST backups?passphrase=" + testSecret + "&again=" + testSecret}},
 		"backup.delete":          {{in: object{"name": "none.mbk"}, fails: "there is no backup"}},
 		"backup.expire":          {{in: object{"dry_run": true}, noop: true}},
-		"backup.init":            {{noop: true}},
+		"backup.init":            {{prepare: first("backup.init", nil), noop: true}},
 		"backup.forget":          {{prepare: first("backup.passphrase", passphrase)}},
 		"backup.list":            {{web: "GET backups", shows: backup}},
 		"backup.passphrase":      {{in: passphrase}},

@@ -20,6 +20,7 @@ import (
 	"muster/monitor"
 	"muster/replication"
 	"muster/replication/pki"
+	"muster/router"
 )
 
 // machine is a data folder on which a test starts and stops a node, with real files and TLS.
@@ -29,6 +30,8 @@ type machine struct {
 	conf  bootstrap.Config
 	exits chan string
 	limit time.Duration // Options.PartitionLimit
+
+	features []func() router.Feature // also of the nodes that it admits
 }
 
 func newMachine(t *testing.T, name string) *machine {
@@ -37,7 +40,11 @@ func newMachine(t *testing.T, name string) *machine {
 
 func (m *machine) boot() {
 	m.t.Helper()
-	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }})
+	var features []router.Feature
+	for _, create := range m.features {
+		features = append(features, create())
+	}
+	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }})
 }
 
 func (m *machine) serves() bool {
@@ -58,13 +65,15 @@ func (m *machine) admit(name string) *machine {
 	m.must(e)
 	joiner := newMachine(m.t, name)
 	nodetest.Join(m.t, joiner.conf, m.conf.ClusterAdvertise, token)
+	joiner.features = m.features
 	joiner.boot()
 	return joiner
 }
 
 // machines returns a cluster of n1, n2, … in which all nodes serve and know that all vote.
-func machines(t *testing.T, count int) []*machine {
+func machines(t *testing.T, count int, features ...func() router.Feature) []*machine {
 	first := newMachine(t, "n1")
+	first.features = features
 	nodetest.Init(t, first.conf, nodetest.Domain)
 	first.boot()
 	nodetest.Await(t, "n1 does not serve", first.serves)

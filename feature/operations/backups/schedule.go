@@ -100,15 +100,32 @@ func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
 		}
 		return false, err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !runs && f.failedKind == backupfile.Scheduled {
-		f.failed = nil // another node has taken over, or the schedule is off
-	}
-	if f.failed != nil {
+	if f.stillFailing(ctx, runs) {
 		return false, jobs.ErrSkipped
 	}
 	return false, nil
+}
+
+// stillFailing reports whether backup-failed is raised. It clears the failure of a scheduled backup if this node no
+// longer runs the schedule, or another has written the backup since.
+func (f *Feature) stillFailing(ctx context.Context, runs bool) bool {
+	f.mu.Lock()
+	failed, kind := f.failed, f.failedKind
+	f.mu.Unlock()
+	if failed == nil || kind != backupfile.Scheduled {
+		return failed != nil
+	}
+	if runs {
+		if files, err := f.stored(ctx, shownAge); err != nil || !f.lastScheduled(files, time.Now()).After(failed.Since) {
+			return true
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failed == failed {
+		f.failed = nil
+	}
+	return f.failed != nil
 }
 
 // due reports whether the repository lacks the scheduled backup, or a base for the archived log. maxAge applies to a cached listing.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
@@ -19,6 +20,9 @@ var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting
 // reserve names the next backup and lists it as being written. The caller must call write.
 func (f *Feature) reserve(kind backupfile.Kind) (backupstore.Record, error) {
 	owner, nodes := f.owner(), cluster.Nodes(f.r.State())
+	if f.version() < state.Since { // all nodes of a shared directory write, and earlier releases would count each name
+		nodes = nil
+	}
 	rank := max(0, slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == f.r.Node() }))
 	f.mu.Lock()
 	defer f.mu.Unlock()

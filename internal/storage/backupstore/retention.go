@@ -15,9 +15,10 @@ type Policy struct {
 	Period time.Duration // every moment in it stays restorable
 	// Keep is backup.keep, or 0 if that does not apply. At least Keep scheduled backups stay. Manual backups, which
 	// otherwise never expire, are limited to Keep too.
-	Keep      int
-	Unadopted bool              // the cluster has not recorded its earlier backups yet
-	Damaged   map[string]Damage // by backup, besides what the repository records
+	Keep        int
+	Unscheduled bool              // the cluster has no schedule, so its adopted backups count as manual
+	Unadopted   bool              // the cluster has not recorded its earlier backups yet
+	Damaged     map[string]Damage // by backup, besides what the repository records
 }
 
 // Plan is what an expiry deletes.
@@ -49,7 +50,7 @@ func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
 	horizon, manual := p.horizon(all, c), 0
 	var bridge Timeline // the log of this timeline continues an earlier backup that stays
 	for _, b := range all {
-		if b.Kind == backupfile.Manual {
+		if p.manual(b) {
 			manual++
 		}
 	}
@@ -57,7 +58,7 @@ func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
 		base, linked := c.baseOf(b.Name)
 		inPeriod := b.Restorable != nil && p.within(b.Restorable.Until)
 		old, surplus := b.Taken.Before(horizon) && !inPeriod, false
-		if b.Kind == backupfile.Manual {
+		if p.manual(b) {
 			surplus = p.Keep > 0 && manual > p.Keep && (!inPeriod || base.Timeline == bridge)
 			manual--
 		}
@@ -80,7 +81,11 @@ func (p Policy) within(t time.Time) bool { return p.Period > 0 && t.After(p.Now.
 // scheduled reports whether a backup expires with the period. An adopted one may be manual, so only backup.keep, which
 // applied to it before, expires it.
 func (p Policy) scheduled(b backupfile.File) bool {
-	return b.Kind == backupfile.Scheduled || b.Kind == backupfile.Adopted && p.Keep > 0
+	return b.Kind == backupfile.Scheduled || b.Kind == backupfile.Adopted && p.Keep > 0 && !p.Unscheduled
+}
+
+func (p Policy) manual(b backupfile.File) bool {
+	return b.Kind == backupfile.Manual || b.Kind == backupfile.Adopted && p.Unscheduled
 }
 
 func (p Policy) damaged(b backupfile.File, c Catalog) bool {

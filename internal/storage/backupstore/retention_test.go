@@ -62,11 +62,12 @@ func TestRetention(t *testing.T) {
 		"extra backups do not shorten backup.keep": {stored: "s22 s15 s8 s4 s3 m2 f1", keep: 3, deleted: "s22"},
 		"backup.keep is a minimum":                 {stored: "a70 a60 s50 s1", keep: 3, deleted: "a70"},
 		"backup.keep limits manual backups":        {stored: "s15 m4 m3 m2", keep: 2, deleted: "m4"},
+		"also adopted ones, without a schedule":    {stored: "a3 a2 m1", keep: 2, deleted: "a3"},
 		"unless the period needs them":             {stored: "m4 m3 m2 s1", keep: 2},
 		"a backup without a log replaces no base":  {stored: "s20 a15 s1", keep: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, p := Directory{Path: t.TempDir()}, Policy{Owner: acme, Now: time.Now(), Period: 14 * day, Keep: tc.keep}
+			s, p := Directory{Path: t.TempDir()}, Policy{Owner: acme, Now: time.Now(), Period: 14 * day, Keep: tc.keep, Unscheduled: !strings.Contains(tc.stored, "s")}
 			labels := stock(t, s, p.Now, tc.stored)
 			for name, label := range labels {
 				if label == tc.damaged {

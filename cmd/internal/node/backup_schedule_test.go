@@ -1,0 +1,161 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/nodetest"
+	"muster/feature/operations/backups"
+	backupstate "muster/feature/operations/backups/state"
+	"muster/fsm/cluster"
+	"muster/fsm/cluster/clusterpb"
+	"muster/fsm/config"
+	"muster/internal/storage/backupfile"
+	"muster/log"
+	"muster/replication"
+	"muster/router"
+)
+
+func newBackups() router.Feature { return backups.New() }
+
+func (m *machine) backups() *backups.Feature { return partsAs[*backups.Feature](m.Node)[0] }
+
+func (m *machine) setBackupPassphrase(passphrase string) {
+	nodetest.Await(m.t, "the passphrase is not stored", func() bool { return m.backups().SetPassphrase(m.t.Context(), passphrase) == nil })
+}
+
+func (m *machine) scheduleBackups(interval string, node uint32) {
+	m.setBackupPassphrase(labPassphrase)
+	m.must(config.SetEntry("backup.log_interval", interval, 0))
+	m.must(config.SetEntry("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"), node))
+}
+
+// awaitBackupHealth waits until the nodes fail the health check with an alarm that has a text, or for "" pass without one.
+func awaitBackupHealth(t *testing.T, text string, nodes ...*machine) {
+	t.Helper()
+	for _, m := range nodes {
+		var seen string
+		if !nodetest.Poll(func() bool {
+			results, _ := m.backups().Checks()[0].Run(t.Context())
+			alarms, bad := m.backups().Alarms(), text != ""
+			seen = fmt.Sprint(results, alarms)
+			return len(results) == 1 && results[0].Status.Bad() == bad && (len(alarms) > 0) == bad && strings.Contains(fmt.Sprint(alarms), text)
+		}) {
+			t.Fatalf("%s: want %q, got %s", m.conf.Name, text, seen)
+		}
+	}
+}
+
+// TestBackupScheduleMoves: three nodes share a directory, and the fourth has its own.
+func TestBackupScheduleMoves(t *testing.T) { nodetest.Run(t, testBackupScheduleMoves) }
+
+func testBackupScheduleMoves(t *testing.T) {
+	shared, own, mount := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "mount")
+	if err := os.Symlink(shared, mount); err != nil {
+		t.Fatal(err)
+	}
+	all := machines(t, 3, newBackups)
+	first := all[0]
+	all = append(all, first.admit("n4"))
+	nodetest.Await(t, "n4 does not serve", all[3].serves)
+	for node, folder := range map[uint32]string{0: shared, 1: mount, 4: own} {
+		first.must(config.SetEntry("backup.folder", folder, node))
+	}
+	first.scheduleBackups("4s", 0)
+	stored := func(want int) {
+		t.Helper()
+		time.Sleep(20 * time.Second)
+		for _, dir := range []string{shared, own} {
+			if files, _ := filepath.Glob(dir + "/*.mbk"); len(files) != want {
+				t.Fatalf("want %d backups in %s: %v", want, dir, files)
+			}
+		}
+	}
+	stored(1)
+	awaitBackupHealth(t, "", all...)
+
+	if err := os.Remove(mount); err != nil {
+		t.Fatal(err)
+	}
+	awaitBackupHealth(t, "lacks backup repository", first)
+	all[1].Kill()
+	first.setBackupPassphrase("it requires a full backup")
+	stored(2)
+	awaitBackupHealth(t, "", all[2:]...)
+}
+
+func TestEveryNodeReportsStoppedBackups(t *testing.T) {
+	nodetest.Run(t, testEveryNodeReportsStoppedBackups)
+}
+
+func testEveryNodeReportsStoppedBackups(t *testing.T) {
+	folder := t.TempDir()
+	all := machines(t, 3, newBackups)
+	first, others := all[0], all[:2]
+	first.must(config.SetEntry("backup.folder", folder, 0))
+	first.scheduleBackups("4s", 3)
+	awaitBackupHealth(t, "", all...)
+	all[2].Kill()
+	awaitBackupHealth(t, "is down", others...)
+	first.must(cluster.RemoveEntry(3))
+	awaitBackupHealth(t, "no longer in the cluster", others...)
+
+	first.scheduleBackups("0s", 0)
+	awaitBackupHealth(t, "", others...)
+	time.Sleep(5 * time.Second)
+	first.must(config.ResetEntry("backup.daily", 0))
+	if results, _ := first.backups().Checks()[0].Run(t.Context()); len(results) > 0 {
+		t.Errorf("after the schedule was turned off: %v", results)
+	}
+}
+
+// initAt creates a cluster with an earlier cluster version.
+func (m *machine) initAt(version log.ClusterVersion) {
+	dir, member := m.conf.Data, nodetest.Member(m.conf)
+	f, err := replication.NewBootstrap("test", member, 1, "")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	var body clusterpb.Init
+	err = f.Entries[0].Unmarshal(&body)
+	body.Version = uint32(version)
+	f.Entries[0].Body = log.New(log.ClusterInit, &body).Body
+	if err = errors.Join(err, replication.CreateDataDir(dir), replication.SeedLog(dir, replication.MessageLog, 1, replication.MessageSeed()),
+		replication.SeedLog(dir, replication.ControlLog, 1, append(f.Entries, config.AddDomainEntry(nodetest.Domain))), f.Identity.Save(dir)); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func TestUpgradeAdoptsBackups(t *testing.T) { nodetest.Run(t, testUpgradeAdoptsBackups) }
+
+func testUpgradeAdoptsBackups(t *testing.T) {
+	folder := t.TempDir()
+	m := newMachine(t, "n1")
+	m.initAt(backupstate.Since - 1)
+	for _, months := range []int{-3, -2} {
+		if err := os.WriteFile(filepath.Join(folder, backupfile.Name("test", time.Now().AddDate(0, months, 0))), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.features = append(m.features, newBackups)
+	m.boot()
+	m.must(config.SetEntry("backup.folder", folder, 0))
+	m.scheduleBackups("4s", 0)
+	expect := func(adopted int) {
+		t.Helper()
+		time.Sleep(time.Minute)
+		awaitBackupHealth(t, "", m)
+		got := m.backups().Folders(t.Context())[0]
+		if len(got.Backups) != 3 || got.Keep != 14 || strings.Count(toJSON(got), `"adopted"`) != adopted || (got.Repository != "") != (adopted > 0) {
+			t.Fatalf("want %d adopted backups: %+v", adopted, got)
+		}
+	}
+	expect(0)
+	m.must(cluster.VersionEntry(backupstate.Since))
+	expect(2)
+}
