@@ -89,6 +89,25 @@ func testBackupScheduleMoves(t *testing.T) {
 	awaitBackupHealth(t, "", all[2:]...)
 }
 
+func TestOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
+	nodetest.Run(t, testOverdueBackupIsWrittenByAnotherNode)
+}
+
+func testOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
+	folder := t.TempDir()
+	all := machines(t, 3, newBackups)
+	all[0].backingUp.Lock() // its backups fail
+	defer all[0].backingUp.Unlock()
+	all[0].must(config.SetEntry("backup.folder", folder, 0))
+	all[0].scheduleBackups("0s", 0)
+	awaitBackupHealth(t, "backup-failed", all[0])
+	time.Sleep(11 * time.Minute)
+	awaitBackupHealth(t, "", all[1:]...)
+	if files, _ := filepath.Glob(folder + "/*.mbk"); len(files) != 1 {
+		t.Errorf("stored %v", files)
+	}
+}
+
 func TestEveryNodeReportsStoppedBackups(t *testing.T) {
 	nodetest.Run(t, testEveryNodeReportsStoppedBackups)
 }

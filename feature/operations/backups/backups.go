@@ -86,6 +86,7 @@ type Feature struct {
 	damagePath string
 
 	wakeSchedule, wakeVerify jobs.Signal   // end the backoff of these jobs
+	dueSince                 time.Time     // of the scheduled backup; only its job uses this
 	reprobe                  atomic.Bool   // the repository may have changed since its last check
 	registering              chan struct{} // a lock that is held while waiting for quorum
 

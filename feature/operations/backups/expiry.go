@@ -166,15 +166,19 @@ func (f *Feature) deleteBackup(ctx context.Context, in *Deletion) (*Expired, err
 		case !in.Force && startsRange(all[i], all):
 			err = fault.New(fault.Conflict, "backup.delete", in.Name, "deleting "+in.Name+" shortens the restorable period; pass --force, or lower backup.retention and run muster backup expire")
 		default:
-			plan.Backups = all[i : i+1]
+			plan.Owner, plan.Backups = owner, all[i:i+1]
 		}
 		return plan, err
 	}, false)
 }
 
-// startsRange reports whether a backup restores moments that no earlier one reaches through the archived log.
+// startsRange reports whether a backup restores moments that no earlier one reaches through the archived log. Without
+// a log, that counts for a scheduled backup and for the only one.
 func startsRange(b backupfile.File, all []backupfile.File) bool {
-	return b.Restorable != nil && !slices.ContainsFunc(all, func(o backupfile.File) bool {
+	if b.Restorable == nil {
+		return b.Kind == backupfile.Scheduled || len(all) == 1
+	}
+	return !slices.ContainsFunc(all, func(o backupfile.File) bool {
 		return o.Name != b.Name && o.Owner == b.Owner && o.Restorable != nil && o.Restorable.Until.Equal(b.Restorable.From)
 	})
 }

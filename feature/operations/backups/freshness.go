@@ -140,6 +140,6 @@ func (f *Feature) Checks() []health.Check {
 			return nil, nil
 		}
 		current := s.stopped == "" && !f.overdue(s) && f.missingAlarms() == nil
-		return []health.Result{ruleRestorable.Result(current, s.location).Because(f.cause(s)).Explaining(alarmStale)}, nil
+		return []health.Result{ruleRestorable.Result(current, s.location).Because(f.cause(s)).Explaining(alarmStale, alarmMissing)}, nil
 	}}}
 }

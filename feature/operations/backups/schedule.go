@@ -21,7 +21,8 @@ import (
 const (
 	jobRepository = "backups/repository"
 
-	step = 2 * time.Second // between checks whether work is due
+	step         = 2 * time.Second  // between checks whether work is due
+	standInDelay = 10 * time.Minute // for which a backup may be due before any node writes it; it allows for two retries
 )
 
 // declareJobs declares the steps of backing up. Each is placed on every node, because a node may have a repository of
@@ -90,13 +91,13 @@ func (f *Feature) runsSchedule() bool {
 // writeScheduled writes a full backup if one is due.
 func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
 	now, runs := time.Now(), f.runsSchedule()
-	if runs && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
+	if f.takesTurn(ctx, now, runs) {
 		record, err := f.reserve(backupfile.Scheduled)
 		if err == nil {
 			err = f.write(ctx, record, "")
 		}
 		if errors.Is(err, errWriting) {
-			err = jobs.ErrSkipped
+			f.dueSince, err = time.Time{}, jobs.ErrSkipped
 		}
 		return false, err
 	}
@@ -104,6 +105,22 @@ func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
 		return false, jobs.ErrSkipped
 	}
 	return false, nil
+}
+
+// takesTurn reports whether this node must write a backup now. A node that does not run the schedule stands in for one
+// that can open the repository but fails to write.
+func (f *Feature) takesTurn(ctx context.Context, now time.Time, runs bool) bool {
+	able := runs || f.scheduled() && f.usesIDs() && !f.attachment(f.r.Node()).Failing
+	if !able || !f.due(ctx, now, scheduledAge) {
+		f.dueSince = time.Time{}
+		return false
+	}
+	if f.dueSince.IsZero() {
+		f.dueSince = now
+	}
+	// Stand-ins start a step apart, so that each sees whether another is writing.
+	rank := slices.IndexFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool { return n.ID == f.r.Node() })
+	return (runs || now.Sub(f.dueSince) >= standInDelay+time.Duration(rank)*step) && f.due(ctx, now, 0)
 }
 
 // stillFailing reports whether backup-failed is raised. It clears the failure of a scheduled backup if this node no

@@ -16,6 +16,9 @@ func Choose(ctx context.Context, store Store, until time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if i := slices.IndexFunc(all, func(b backupfile.File) bool { return Postdated(b, time.Now()) }); i >= 0 && until.IsZero() {
+		return "", fault.New(fault.BadRequest, "backup", store.String(), all[i].Name+" is dated in the future, so the latest backup is unknown; check this host's clock, pass --until TIME, or append a file name")
+	}
 	latest, err := LatestBackup(ctx, store, all)
 	if err != nil || len(catalog.Bases) == 0 {
 		return latest, err

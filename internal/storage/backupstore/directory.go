@@ -45,7 +45,7 @@ func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) 
 func (d Directory) CheckRoom(size int64) error {
 	if use, err := vfs.Default.GetDiskUsage(d.Path); err == nil && use.AvailBytes < uint64(size+d.Spare) {
 		return fault.New(fault.Unavailable, "backup.write", d.Path,
-			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.keep, or set backup.destination", d.Path, use.AvailBytes/1e6))
+			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.retention and run muster backup expire, or set backup.destination", d.Path, use.AvailBytes/1e6))
 	}
 	return nil
 }

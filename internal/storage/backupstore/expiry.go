@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"time"
 
+	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/bucket"
 )
 
@@ -59,18 +62,40 @@ func (e *expiry) run(ctx context.Context, p Plan) error {
 	if err := e.pruneLog(ctx, c); err != nil {
 		return err
 	}
-	var indexed []string
+	pools := map[string]Pool{}
 	for _, r := range c.records {
-		exists := e.retained[e.pool.Index(r.Backup)]
-		if exists && r.pool == e.pool {
-			indexed = append(indexed, r.Backup)
-		} else if !exists && (e.deleted(r.Backup) || !recent(r.Taken, e.now)) {
+		pools[r.Backup] = cmp.Or(r.pool, pools[r.Backup])
+		if !e.retained[e.pool.Index(r.Backup)] && (e.deleted(r.Backup) || !recent(r.Taken, e.now)) {
 			if _, err := e.delete(ctx, r.name()); err != nil {
 				return err
 			}
 		}
 	}
-	return e.collect(ctx, indexed)
+	if err := e.checkIndexes(ctx, p.Owner, backups, pools); err != nil {
+		return err
+	}
+	return e.collect(ctx)
+}
+
+// checkIndexes fails if a backup needs the pool but has no index there, because that was lost or the backup was renamed.
+// pools has the pool that the catalog records for a backup.
+func (e *expiry) checkIndexes(ctx context.Context, owner Owner, backups []backupfile.File, pools map[string]Pool) error {
+	exists := map[string]bool{}
+	err := e.store.List(ctx, path.Clean(e.pool.indexes()), false, func(o Object) { exists[o.Name] = true })
+	for _, b := range backups {
+		index, needed := e.pool.Index(b.Name), pools[b.Name] == e.pool
+		if err != nil || exists[index] {
+			continue
+		}
+		if pools[b.Name] == "" && !owner.Foreign(b) {
+			needed, err = Deduplicated(ctx, e.store, b.Name)
+		}
+		if needed {
+			return fault.New(fault.Unavailable, "backup.expire", b.Name, b.Name+" lacks its index "+index+", so no shared files were deleted; "+
+				"restore the index or the backup's original name, or save the backup with muster backup export and delete it")
+		}
+	}
+	return err
 }
 
 // delete deletes objects, and reports whether all are gone. It fails only if the store does.

@@ -62,6 +62,14 @@ func TestOwnership(t *testing.T) {
 	check(t, keepLatest(ctx, s, heir, 1, "pool", time.Now()))
 	left(manual, inherited, "muster-cccccccc-replaces-aaaaaaaa")
 	latest(inherited, write(ours, 4)) // the original still runs
+
+	sibling := Owner{Name: "abc", ID: strings.Repeat("d", 32), Sources: heir.Sources}
+	check(t, sibling.RecordLineage(ctx, s))
+	latest(write(sibling, 5))
+	latest(write(heir, 6), write(sibling, 7)) // both restores run
+	if check(t, keepLatest(ctx, s, sibling, 1, "pool", time.Now())); !slices.Contains(names(t, s, "", false), inherited) {
+		t.Error("a cluster has deleted the backup of another restore")
+	}
 }
 
 func TestSweep(t *testing.T) {
@@ -87,9 +95,11 @@ func TestPostdatedBackupDisplacesNoOther(t *testing.T) {
 	if left := names(t, s, "", false); !slices.Equal(left, all[1:]) {
 		t.Errorf("left %v, want %v", left, all[1:])
 	}
-	stored, _, err := Inventory(t.Context(), s)
-	check(t, err)
-	if name, err := LatestBackup(t.Context(), s, stored); err == nil {
+	put(t, s, Base{Timeline: NewTimeline("", ""), From: now.Unix(), Backup: all[1]}.Name(), "")
+	if name, err := Choose(t.Context(), s, now); name != all[1] {
+		t.Errorf("for a given moment: %s, %v", name, err)
+	}
+	if name, err := Choose(t.Context(), s, time.Time{}); err == nil {
 		t.Errorf("%s counts as the latest", name)
 	}
 }

@@ -29,8 +29,7 @@ const indexEnding = ".txt"
 
 // collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
 // meanwhile is either not seen, or seen together with its index.
-// It deletes none if one of the indexed backups has lost its index.
-func (e *expiry) collect(ctx context.Context, indexed []string) error {
+func (e *expiry) collect(ctx context.Context) error {
 	s, p, now := e.store, e.pool, e.now
 	unused := map[string]bool{}
 	err := s.List(ctx, string(p), true, func(o Object) {
@@ -44,11 +43,6 @@ func (e *expiry) collect(ctx context.Context, indexed []string) error {
 	var indexes []Object
 	if err := s.List(ctx, path.Clean(p.indexes()), false, func(o Object) { indexes = append(indexes, o) }); err != nil {
 		return err
-	}
-	for _, backup := range indexed {
-		if !slices.ContainsFunc(indexes, func(o Object) bool { return o.Name == p.Index(backup) }) {
-			return fault.New(fault.Unavailable, "backup.expire", backup, "the index "+p.Index(backup)+" is missing, so no shared files were deleted; copy it back, or delete that backup")
-		}
 	}
 	for _, index := range indexes {
 		switch keep, known := e.retained[index.Name]; {

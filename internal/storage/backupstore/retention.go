@@ -23,6 +23,7 @@ type Policy struct {
 
 // Plan is what an expiry deletes.
 type Plan struct {
+	Owner   Owner
 	Backups []backupfile.File // the oldest first
 	Links   []Base            // of backups that stay, while the archived log after them expires
 }
@@ -35,9 +36,7 @@ func Postdated(b backupfile.File, now time.Time) bool { return b.Taken.After(now
 
 // Plan returns what has expired. It changes nothing. Postdated backups are retained, and displace no other.
 func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
-	if p.Owner, err = p.Owner.WithLineage(ctx, s); err != nil {
-		return plan, err
-	}
+	plan.Owner = p.Owner
 	all, c, err := inventoryWithRanges(ctx, s)
 	if err != nil {
 		return plan, err

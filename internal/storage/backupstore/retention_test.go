@@ -113,8 +113,12 @@ func TestLostIndexProtectsThePool(t *testing.T) {
 	}
 	check(t, r.NotePool(t.Context(), s, pool))
 	check(t, s.Delete(t.Context(), pool.Index(r.Backup)))
-	if _, err := (Plan{}).Apply(t.Context(), s, pool, time.Now()); err == nil || !slices.Contains(names(t, s, "", true), pool.Object(id)) {
-		t.Errorf("%v, left %v", err, names(t, s, "", true))
+	for _, cause := range []string{r.Backup, "renamed.mbk"} {
+		if _, err := (Plan{}).Apply(t.Context(), s, pool, time.Now()); !strings.Contains(fmt.Sprint(err), cause) || !slices.Contains(names(t, s, "", true), pool.Object(id)) {
+			t.Errorf("%v, left %v", err, names(t, s, "", true))
+		}
+		check(t, s.Delete(t.Context(), r.Backup))
+		put(t, s, "renamed.mbk", DeduplicatedMagic)
 	}
 }
 
