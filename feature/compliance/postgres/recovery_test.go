@@ -109,6 +109,19 @@ func testRecoversOwners(t *testing.T, r *rig) {
 	next.wantConversation(alice, bob, 2)
 }
 
+// testRecoversRedatedRoom: a time repair changes a room's creation time, from which its ID derives.
+func testRecoversRedatedRoom(t *testing.T, r *rig) {
+	r.change(rooms.SetEntry(rooms.Change{Room: jid.MustParse(lobby), Limit: 10, Config: &rooms.Config{Persistent: true},
+		People: []rooms.Person{{JID: alice, Affiliation: rooms.Owner}}}))
+	r.put(groupchat(bob, "room", false))
+	r.moveAll()
+	r.exec(`UPDATE muster.owners SET id = 'before' WHERE jid = '` + lobby + `'; UPDATE muster.messages SET recipient_owner = 'before'`)
+	next := r.backup("c-2")
+	next.confirm()
+	next.moveAll()
+	next.wantArchive(lobby, "room")
+}
+
 // expiredAfterBackup returns a restored cluster that has one message on its nodes, and had one in the database.
 func expiredAfterBackup(r *rig) *rig {
 	r.put(chat(alice, bob, "moved", true))

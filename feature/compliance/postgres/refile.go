@@ -37,6 +37,9 @@ func (e *exporter) planRefiling(ctx context.Context, tx pgx.Tx, p *progress, d d
 		switch to, known := names[user.ID(id)]; {
 		case known && (to != name || ended || planned):
 			del.Queue(plan, id, name, to, nil)
+		case !known && !ended && holders[name].room: // if it has earlier messages, it is that room: a time repair changes the ID
+			del.Queue(plan+` AND NOT EXISTS (SELECT FROM muster.messages WHERE recipient = $2 AND recipient_owner = $1 AND number < $5 AND sent_at < $6)`,
+				id, name, name, del.at, d.number, d.passed)
 		case !known && (!ended || planned):
 			if to = name; holders[name].id != "" && !holders[name].room {
 				to = user.Alias(name, user.ID(id)) // as in an eviction
