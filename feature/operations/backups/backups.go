@@ -1,5 +1,5 @@
 // Package backups stores backups in a repository: a directory, or an S3 or SFTP destination. It schedules, verifies and
-// expires them, archives the logs between them, and confirms restores (ADR 21).
+// expires them, archives the logs between them, and confirms restores (ADR 20).
 //
 // Invariants: nothing is stored at a location that lacks its repository ID; every node judges from the control log
 // whether backups are current; a listed backup is complete; verification changes nothing and gives a reason for each file that it cannot
