@@ -120,6 +120,11 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		return exitStatus(err)
 	}
 	cmd, err := parser.Parse(args)
+	if former := asBackupFile(args); err != nil && status < 0 && former != nil {
+		if create, invalid := parser.Parse(former); invalid == nil {
+			cmd, err = create, nil
+		}
+	}
 	if status >= 0 {
 		return status // help or the release was asked for
 	}
