@@ -79,6 +79,7 @@ func TestDatabase(t *testing.T) {
 		{"searches at version 6", atVersion6(testSearches)},
 		{"deleted and renamed users at version 6", atVersion6(testEdits)},
 		{"recovery of a deleted user and a destroyed room", testRecoversOwners},
+		{"recovery evicts accounts that are newer than the backup", testEvictsLaterAccounts},
 		{"recovery of a re-dated room", testRecoversRedatedRoom},
 		{"recovery after a mistaken retention period", testRecoversExpired},
 		{"recovery beyond the restore window", testRecoversLocalCopies},

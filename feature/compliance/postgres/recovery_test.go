@@ -122,6 +122,27 @@ func testRecoversRedatedRoom(t *testing.T, r *rig) {
 	next.wantArchive(lobby, "room")
 }
 
+// testEvictsLaterAccounts: the restored cluster does not know that these JIDs were ever in use.
+func testEvictsLaterAccounts(t *testing.T, r *rig) {
+	r.put(chat(alice, bob, "before", false))
+	r.moveAll()
+	next := r.backup("c-2")
+	stayed, left := "stayed."+bob, "left."+bob
+	r.provision(hire(stayed), hire(left))
+	r.put(chat(stayed, alice, "stayed", false))
+	r.put(chat(left, alice, "left", false))
+	r.moveAll()
+	r.provision(user.EraseEntry(left))
+	r.drain()
+
+	next.confirm()
+	next.moveAll()
+	next.provision(hire(stayed), hire(left))
+	next.wantArchive(alice, "before stayed left")
+	next.wantConversation(alice, stayed, 0)
+	next.wantConversation(alice, left, 0)
+}
+
 // expiredAfterBackup returns a restored cluster that has one message on its nodes, and had one in the database.
 func expiredAfterBackup(r *rig) *rig {
 	r.put(chat(alice, bob, "moved", true))

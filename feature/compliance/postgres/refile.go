@@ -7,7 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	compliance "muster/feature/compliance/state"
+	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/jid"
 )
 
 // refiledOwners is the number of archives that one step refiles.
@@ -40,12 +42,14 @@ func (e *exporter) planRefiling(ctx context.Context, tx pgx.Tx, p *progress, d d
 		case !known && !ended && holders[name].room: // if it has earlier messages, it is that room: a time repair changes the ID
 			del.Queue(plan+` AND NOT EXISTS (SELECT FROM muster.messages WHERE recipient = $2 AND recipient_owner = $1 AND number < $5 AND sent_at < $6)`,
 				id, name, name, del.at, d.number, d.passed)
-		case !known && (!ended || planned):
-			if to = name; holders[name].id != "" && !holders[name].room {
-				to = user.Alias(name, user.ID(id)) // as in an eviction
+		case !known:
+			if to = name; needsEviction(e.control, name, user.ID(id)) {
+				to = user.Alias(name, user.ID(id))
 			}
-			del.Queue(plan, id, name, to, del.at)
-			withheld++
+			if to != name || !ended || planned {
+				del.Queue(plan, id, name, to, del.at)
+				withheld++
+			}
 		}
 		return nil
 	})
@@ -56,6 +60,12 @@ func (e *exporter) planRefiling(ctx context.Context, tx pgx.Tx, p *progress, d d
 		e.logger.Warn("postgresql_archives_withheld", "jids", withheld, "unknown_handovers", false)
 	}
 	return del.send(ctx, tx)
+}
+
+// needsEviction reports whether a local JID could pass on while rows name an owner whom the cluster does not know.
+func needsEviction(control fsm.Reader, name string, id user.ID) bool {
+	j, err := jid.Parse(name)
+	return err == nil && user.IsLocal(control, j) && user.VacatedBy(control, name) != id
 }
 
 // refile moves the next archives to their owners' JIDs. Those of owners whom the cluster does not have leave MAM.
