@@ -85,7 +85,7 @@ func (f *Feature) checkDeleted(peerID string, p *stanza.Packet, a *accounts) ver
 		return verdict{}
 	}
 	if later := moves.LaterJIDs(r, to, a.cursor); later[len(later)-1] == "" {
-		return verdict{outcome: refused, reason: "the account " + to + " was deleted"}
+		return verdict{outcome: recipientDeleted, reason: "the account " + to + " was deleted"}
 	}
 	return verdict{}
 }

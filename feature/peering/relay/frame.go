@@ -38,6 +38,7 @@ const (
 	accepted = iota // persisted, delivered, or answered with an error
 	deferred        // the directories disagree; send it again later
 	refused
+	recipientDeleted // earlier releases take it for refused
 )
 
 const (

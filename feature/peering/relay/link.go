@@ -315,7 +315,11 @@ func (l *link) acknowledged(body []byte) error {
 	}
 	text := "the peer cluster " + l.name + " rejected the stanza: " + strings.ToValidUTF8(string(r.B), "")
 	if outcome != deferred {
-		o.done(fault.New(fault.NotAcceptable, "relay.send", l.name, text))
+		code := fault.NotAcceptable
+		if outcome == recipientDeleted { // as if the peer's journal had arrived first
+			code = fault.NotFound
+		}
+		o.done(fault.New(code, "relay.send", l.name, text))
 		return nil
 	}
 	o.done(fault.New(fault.Unavailable, "relay.send", l.name, text))
