@@ -10,7 +10,7 @@ var (
 
 	textBackupNeedsPool       = phrase.New("backup.needs-pool", "this backup cannot be read without the muster-files directory next to it; name its location, or create a single file with muster backup export")
 	textBackupOtherPassphrase = phrase.New("backup.other-passphrase", "the stored passphrase does not open this backup, so it cannot be downloaded as a single file; use muster backup export with its own passphrase")
-	textSSTablesLost          = phrase.New("backup.sstables-lost", "the backup cannot be restored: %d of its SSTables are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. After muster backup check, the next backup replaces those that the node still has")
+	textSSTablesLost          = phrase.New("backup.sstables-lost", "%d of the backup's SSTables are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. After muster backup check, the next backup replaces those that the node still has")
 
 	textChainLost      = phrase.New("backup.chain.lost", "%s is missing or damaged")
 	textChainAfterBase = phrase.New("backup.chain.after-base", "%s, directly after the full backup of %s")

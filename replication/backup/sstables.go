@@ -21,15 +21,12 @@ import (
 // A deduplicated backup stores its SSTables in the pool, under IDs that derive from their content. Its .mbk file holds
 // the manifest and the checkpoints' other files.
 
-// sstableSuffix ends the pool ID of every SSTable, so that a backup's index shows them without its passphrase.
-const sstableSuffix = "55ab1e00"
-
 func sstableID(clusterKey pki.Secret, digest []byte) string {
-	return hex.EncodeToString(derive(clusterKey, "sstable", string(digest)))[:backupstore.IDSize-len(sstableSuffix)] + sstableSuffix
+	return hex.EncodeToString(derive(clusterKey, "sstable", string(digest)))[:backupstore.IDSize-len(backupstore.SSTableSuffix)] + backupstore.SSTableSuffix
 }
 
 func isSSTableID(id string) bool {
-	return len(id) == backupstore.IDSize && strings.HasSuffix(id, sstableSuffix) && strings.Trim(id, "0123456789abcdef") == ""
+	return len(id) == backupstore.IDSize && strings.HasSuffix(id, backupstore.SSTableSuffix) && strings.Trim(id, "0123456789abcdef") == ""
 }
 
 // copySSTable copies a local SSTable to w and returns its pool ID.

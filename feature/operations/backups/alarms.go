@@ -21,7 +21,10 @@ var (
 		"Run `muster backup list` to see which periods can be restored.")
 	alarmDamaged = monitor.DeclareAlarm("backup-damaged", monitor.Warning,
 		"The scheduled verification or `muster backup check` found a missing or damaged full backup, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
-		"Check the backup storage. Replace the damaged file from a copy, or delete the affected `.mbk` file once a later full backup is complete.")
+		"Check the backup storage. Replace the damaged file from a copy, or run `muster backup delete` once a later full backup is complete.")
+	alarmLost = monitor.DeclareAlarm("backup-lost", monitor.Warning,
+		"A scheduled backup within the retention period is in the repository's catalog, but its file is missing. Part of that period may not be restorable.",
+		"Copy the file back, and check lifecycle rules and cleanup scripts. To accept the loss, run `muster backup delete NAME`.")
 	alarmMissing = monitor.DeclareAlarm("backup-repository-missing", monitor.Warning,
 		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no backups there.",
 		"Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node.")
@@ -41,6 +44,7 @@ var (
 	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster backup test")
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
+	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so earlier moments may not be restorable. Copy them back, or accept each loss with muster backup delete")
 	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no backups there. Mount the storage or, if the repository is lost, run muster backup init")
 	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
 	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+

@@ -104,6 +104,7 @@ type Feature struct {
 	staleSince time.Time       // since when this node has seen overdue backups
 	activity   activity
 	expiry     expiryState
+	lost       *monitor.Alarm // of the latest check of the repository
 
 	unreadable int64     // uploaded files that the latest backup with files lacks
 	incomplete time.Time // since when
@@ -169,7 +170,7 @@ func (f *Feature) FilesBackedUp(unreadable int64) {
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
-	all, unarchived := slices.Concat(f.restoreAlarms(), f.logAlarms(), f.damageAlarms(), f.missingAlarms()), f.unarchivedFiles()
+	all, unarchived := slices.Concat(f.restoreAlarms(), f.logAlarms(), f.damageAlarms(), f.missingAlarms(), f.lostAlarms()), f.unarchivedFiles()
 	all = append(all, f.staleAlarms(all)...)
 	f.mu.Lock()
 	defer f.mu.Unlock()

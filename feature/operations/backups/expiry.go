@@ -39,6 +39,14 @@ func (f *Feature) planRetention(ctx context.Context, repo repository) (backupsto
 	return p.Plan(ctx, repo)
 }
 
+// planUnattended is planRetention for an expiry that no administrator has requested. It does not act on a mistyped unit.
+func (f *Feature) planUnattended(ctx context.Context, repo repository) (backupstore.Plan, error) {
+	if period, keep := state.Retention(f.r.State(), f.r.Node()); keep == 0 && period < time.Hour {
+		return backupstore.Plan{}, fault.New(fault.NotAcceptable, "backup.expire", "", textRetentionShort.Text())
+	}
+	return f.planRetention(ctx, repo)
+}
+
 // preview returns what expire would delete.
 func (f *Feature) preview(ctx context.Context, decide planner) (backupstore.Plan, error) {
 	repo, err := f.openRepository(ctx, f.identify)
@@ -81,6 +89,7 @@ func (f *Feature) noteExpiry(ctx context.Context, out backupstore.Outcome, err e
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.archive.suspect = f.archive.suspect || out.LacksSSTable
 	if f.expiry, f.archive.stale = (expiryState{ran: time.Now(), locked: out.Locked}), true; err != nil {
 		f.expiry.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonNotPruned.Text(f.location(), fault.Explain(err))}
 	}
@@ -116,7 +125,7 @@ func (f *Feature) expireScheduled(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 	}
-	_, err := f.expire(ctx, f.planRetention)
+	_, err := f.expire(ctx, f.planUnattended)
 	if errors.Is(err, errInUse) {
 		err = jobs.ErrSkipped
 	}
@@ -155,6 +164,9 @@ func (f *Feature) deleteBackup(ctx context.Context, in *Deletion) (*Expired, err
 		owner, err := f.owner().WithLineage(ctx, repo)
 		if err != nil {
 			return plan, err
+		}
+		if lost, err := owner.Lost(ctx, repo, time.Time{}); err != nil || slices.Contains(lost, in.Name) {
+			return backupstore.Plan{Owner: owner, Backups: []backupfile.File{{Name: in.Name}}}, err
 		}
 		all, err := backupstore.BackupsWithRanges(ctx, repo)
 		switch i := slices.IndexFunc(all, func(b backupfile.File) bool { return b.Name == in.Name }); {

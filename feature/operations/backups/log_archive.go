@@ -54,9 +54,10 @@ type logState struct {
 	repository      string    // ID, as of the latest round
 	round, verified time.Time // when this node last began a round, and completed a verification
 
-	since time.Time // when archiving to the current location began; zero: it is off
-	err   error     // of the latest round
-	stale bool      // this node has changed the store since the round began
+	since   time.Time // when archiving to the current location began; zero: it is off
+	err     error     // of the latest round
+	stale   bool      // this node has changed the store since the round began
+	suspect bool      // an expiry has found an SSTable missing since the last verification
 
 	baseReason string // of the latest full backup
 	base       backupstore.Record
@@ -188,7 +189,7 @@ func (f *Feature) verifyDue(ran time.Time) bool {
 	}
 	// A gap may come from deleted segments, which the restorable ranges reflect only after a verification.
 	gap := status.Head.Gap != "" && status.Verification.Time.Before(status.Head.Started) && ran.Before(status.Head.Started) && time.Since(status.Head.Started) > 0
-	return gap || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
+	return gap || f.logState().suspect || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
 }
 
 // verifyScheduled runs the scheduled verification if it is due.
@@ -203,7 +204,7 @@ func (f *Feature) verifyScheduled(ctx context.Context) (bool, error) {
 	f.listing.invalidate()
 	f.updateLog(func(s *logState) {
 		if s.stale = true; err == nil {
-			s.verified = time.Now()
+			s.verified, s.suspect = time.Now(), false
 		}
 	})
 	return false, err

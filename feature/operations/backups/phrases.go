@@ -13,5 +13,6 @@ var (
 	textLastMoment         = phrase.New("backup.last-moment", "the last restorable moment is %s")
 	textNodesDown          = phrase.New("backup.nodes-down", "every node that has backup.daily set is down; start one, or set backup.daily for the cluster")
 	textNodeRemoved        = phrase.New("backup.node-removed", "backup.daily was set only for a node that is no longer in the cluster; set it again, or end scheduled backups with muster backup forget")
+	textRetentionShort     = phrase.New("backup.retention-short", "backup.retention is less than an hour (m means minutes, mo months)")
 	textBackupInUse        = phrase.New("backup.in-use", "a node is writing or deleting backups in this repository; retry when it has finished")
 )

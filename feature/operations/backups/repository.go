@@ -192,7 +192,7 @@ func (f *Feature) register(ctx context.Context, s backupstore.Store, find func(c
 		a.Repository, err = backupstore.CreateRepository(ctx, s)
 	}
 	if err == nil && !state.Attached(f.r.State(), a.Repository) {
-		err = f.owner().Adopt(ctx, s)
+		err = f.owner().Adopt(ctx, s, f.expect(a.Location).id != "")
 	}
 	if err != nil {
 		return "", err
@@ -240,6 +240,9 @@ func (f *Feature) probe(ctx context.Context) error {
 	}
 	if a := f.attachment(f.r.Node()); a.Failing != (err != nil) {
 		err = cmp.Or(err, f.propose(ctx, state.AttachEntry(state.Attachment{Node: a.Node, Location: a.Location, Failing: err != nil})))
+	}
+	if err == nil {
+		err = f.findLost(ctx, repo)
 	}
 	if err != nil || f.r.Live().Duration(setLogInterval) > 0 || !f.runsSchedule() {
 		return err

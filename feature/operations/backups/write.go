@@ -61,7 +61,7 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 	f.mu.Unlock()
 	if err == nil && !f.guarded() {
 		f.reprobe.Store(true)
-		_, _ = f.expire(ctx, f.planRetention) // it has its own alarm and retry
+		_, _ = f.expire(ctx, f.planUnattended) // it has its own alarm and retry
 		f.wakeSchedule.Send()
 	}
 	return err
@@ -112,7 +112,7 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if base {
 		f.updateLog(func(s *logState) { s.baseReason, s.base = reason, r })
 	}
-	return r.NotePool(ctx, repo, f.host.Pool())
+	return r.Complete(ctx, repo, f.host.Pool())
 }
 
 // prepare waits for the backup's second, and records the backup in the catalog.

@@ -17,6 +17,8 @@ import (
 type Outcome struct {
 	Deleted []string // full backups
 	Locked  int      // objects that the store does not let anyone delete yet
+
+	LacksSSTable bool // the pool lacks one that a retained backup lists
 }
 
 // expiry is one run of Plan.Apply.
@@ -65,7 +67,7 @@ func (e *expiry) run(ctx context.Context, p Plan) error {
 	pools := map[string]Pool{}
 	for _, r := range c.records {
 		pools[r.Backup] = cmp.Or(r.pool, pools[r.Backup])
-		if !e.retained[e.pool.Index(r.Backup)] && (e.deleted(r.Backup) || !recent(r.Taken, e.now)) {
+		if !e.retained[e.pool.Index(r.Backup)] && (e.deleted(r.Backup) || !recent(r.Taken, e.now) && !r.promised(p.Since)) {
 			if _, err := e.delete(ctx, r.name()); err != nil {
 				return err
 			}

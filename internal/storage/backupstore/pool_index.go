@@ -40,6 +40,7 @@ func (e *expiry) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stored := maps.Clone(unused)
 	var indexes []Object
 	if err := s.List(ctx, path.Clean(p.indexes()), false, func(o Object) { indexes = append(indexes, o) }); err != nil {
 		return err
@@ -48,7 +49,11 @@ func (e *expiry) collect(ctx context.Context) error {
 		switch keep, known := e.retained[index.Name]; {
 		case temporary(index):
 		case keep || !known && recent(index.Modified, now):
-			if err := ReadIndex(ctx, s, index.Name, func(id string) { delete(unused, p.Object(id)) }); err != nil {
+			err := ReadIndex(ctx, s, index.Name, func(id string) {
+				delete(unused, p.Object(id))
+				e.LacksSSTable = e.LacksSSTable || keep && strings.HasSuffix(id, SSTableSuffix) && !stored[p.Object(id)]
+			})
+			if err != nil {
 				return err
 			}
 		default:
@@ -61,6 +66,9 @@ func (e *expiry) collect(ctx context.Context) error {
 
 // IDSize is the length of a file's ID in a pool: hexadecimal digits.
 const IDSize = 32
+
+// SSTableSuffix ends the pool ID of every SSTable, so that a backup's index shows them without its passphrase.
+const SSTableSuffix = "55ab1e00"
 
 // ErrBadIndex is in the error of ReadIndex if the index was transferred, but is malformed.
 var ErrBadIndex = errors.New("malformed index")

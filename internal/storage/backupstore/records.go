@@ -22,7 +22,14 @@ type Record struct {
 	Owner  string // tag of the cluster ID; "": unknown
 	Taken  time.Time
 
-	pool Pool // in which the backup has an index; "": none, or not known
+	pool Pool // in which the backup has an index, or noPool; "": it is not known to be complete
+}
+
+const noPool Pool = "none"
+
+// promised reports whether a record is that of a complete scheduled backup from after a time.
+func (r Record) promised(since time.Time) bool {
+	return r.pool != "" && r.Kind == backupfile.Scheduled && r.Taken.After(since)
 }
 
 func (r Record) name() string {
@@ -42,17 +49,51 @@ func parseRecord(name string) (Record, bool) {
 // Write adds the record to the catalog.
 func (r Record) Write(ctx context.Context, s Store) error { return putEmpty(ctx, s, r.name()) }
 
-// NotePool records that a complete backup has an index in the pool, if it has one. Expiry then notices its loss.
-func (r Record) NotePool(ctx context.Context, s Store, pool Pool) error {
-	index, _, err := s.Get(ctx, pool.Index(r.Backup))
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	} else if err != nil {
+// Complete records that a backup is stored, and whether it has an index in the pool, so that the loss of either is noticed.
+func (r Record) Complete(ctx context.Context, s Store, pool Pool) error {
+	indexed, err := exists(ctx, s, pool.Index(r.Backup))
+	if err != nil {
 		return err
 	}
-	index.Close()
-	r.pool = pool
+	if r.pool = noPool; indexed {
+		r.pool = pool
+	}
 	return r.Write(ctx, s)
+}
+
+func exists(ctx context.Context, s Store, name string) (bool, error) {
+	r, _, err := s.Get(ctx, name)
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	r.Close()
+	return true, nil
+}
+
+// Lost returns the cluster's scheduled backups from after a time that the catalog lists and the store lacks, the oldest first.
+func (o Owner) Lost(ctx context.Context, s Store, since time.Time) (names []string, err error) {
+	all, c, err := Inventory(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	listed := map[string]bool{}
+	for _, b := range all {
+		listed[b.Name] = true
+	}
+	for _, r := range c.records {
+		if listed[r.Backup] || !r.promised(since) || o.Foreign(backupfile.File{Owner: r.Owner}) {
+			continue
+		}
+		if stored, err := exists(ctx, s, r.Backup); err != nil { // it may be newer than the listing
+			return nil, err
+		} else if !stored {
+			names = append(names, r.Backup)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }
 
 // Inventory returns a store's backups, the latest first, and its catalog. A backup without a record has no Kind.

@@ -24,6 +24,7 @@ type Policy struct {
 // Plan is what an expiry deletes.
 type Plan struct {
 	Owner   Owner
+	Since   time.Time         // start of the retention period; the records of later backups that are lost stay
 	Backups []backupfile.File // the oldest first
 	Links   []Base            // of backups that stay, while the archived log after them expires
 }
@@ -36,7 +37,7 @@ func Postdated(b backupfile.File, now time.Time) bool { return b.Taken.After(now
 
 // Plan returns what has expired. It changes nothing. Postdated backups are retained, and displace no other.
 func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
-	plan.Owner = p.Owner
+	plan.Owner, plan.Since = p.Owner, p.Now.Add(-p.Period)
 	all, c, err := inventoryWithRanges(ctx, s)
 	if err != nil {
 		return plan, err

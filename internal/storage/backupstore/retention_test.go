@@ -111,7 +111,7 @@ func TestLostIndexProtectsThePool(t *testing.T) {
 	for _, name := range []string{r.Backup, pool.Object(id), pool.Index(r.Backup)} {
 		put(t, s, name, id+"\n")
 	}
-	check(t, r.NotePool(t.Context(), s, pool))
+	check(t, r.Complete(t.Context(), s, pool))
 	check(t, s.Delete(t.Context(), pool.Index(r.Backup)))
 	for _, cause := range []string{r.Backup, "renamed.mbk"} {
 		if _, err := (Plan{}).Apply(t.Context(), s, pool, time.Now()); !strings.Contains(fmt.Sprint(err), cause) || !slices.Contains(names(t, s, "", true), pool.Object(id)) {
@@ -125,7 +125,7 @@ func TestLostIndexProtectsThePool(t *testing.T) {
 func TestTimerLeavesStoredBackupsAlone(t *testing.T) {
 	s := Directory{Path: t.TempDir()}
 	labels := stock(t, s, time.Now(), "s9 m8 f7")
-	check(t, acme.Adopt(t.Context(), s))
+	check(t, acme.Adopt(t.Context(), s, false))
 	stock(t, s, time.Now(), "f2 f1")
 	check(t, Thin(t.Context(), s, acme, 2))
 	left := names(t, s, "", false)

@@ -42,10 +42,14 @@ func (o Owner) Classify(all []backupfile.File, c Catalog) (missing []Record) {
 	return missing
 }
 
-// Adopt adds the cluster's unrecorded backups to the catalog. It deletes nothing, and can be repeated.
-func (o Owner) Adopt(ctx context.Context, s Store) error {
+// Adopt adds the cluster's unrecorded backups to the catalog. It deletes nothing, and can be repeated. If the catalog
+// was lost, any of them may have been a manual one, which must not expire.
+func (o Owner) Adopt(ctx context.Context, s Store, catalogLost bool) error {
 	all, c, err := Inventory(ctx, s)
 	for _, r := range o.Classify(all, c) {
+		if catalogLost && r.Kind == backupfile.Scheduled {
+			r.Kind = backupfile.Manual
+		}
 		if err == nil {
 			err = r.Write(ctx, s)
 		}
