@@ -123,6 +123,10 @@ func (v *visit) send(format string, args ...any) {
 func (v *visit) expect(name, text string) {
 	for found := false; !found && v.err == nil; {
 		frame, err := v.conn.Await(func([]byte) bool { return true }) // Await itself skips only a few frames
+		if err == nil && wire.Named(frame, "iq") && string(wire.Attr(frame, "type")) == "get" { // a ping, whose answer confirms the messages before it
+			v.send(`<iq type='result' id='%s' to='%s'/>`, wire.Attr(frame, "id"), wire.Attr(frame, "from"))
+			continue
+		}
 		found = err == nil && wire.Named(frame, name) && bytes.Contains(frame, []byte(text))
 		if err != nil || found && string(wire.Attr(frame, "type")) == "error" {
 			v.err = fmt.Errorf("%s waiting for <%s> with %.40q: %v %.400s", v.user.JID(), name, text, err, frame)
