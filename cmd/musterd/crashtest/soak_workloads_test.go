@@ -122,7 +122,7 @@ func (v *visit) send(format string, args ...any) {
 // expect waits for a stanza that contains text and is no error.
 func (v *visit) expect(name, text string) {
 	for found := false; !found && v.err == nil; {
-		frame, err := v.conn.Await(func([]byte) bool { return true }) // Await itself skips only a few frames
+		frame, err := v.conn.Await(func([]byte) bool { return true })                           // Await itself skips only a few frames
 		if err == nil && wire.Named(frame, "iq") && string(wire.Attr(frame, "type")) == "get" { // a ping, whose answer confirms the messages before it
 			v.send(`<iq type='result' id='%s' to='%s'/>`, wire.Attr(frame, "id"), wire.Attr(frame, "from"))
 			continue
