@@ -274,6 +274,10 @@ const (
 	UserGroupSource   Kind = 451
 	BackupAttach      Kind = 470
 	BackupProgress    Kind = 471
+
+	AnnouncementPut       Kind = 480
+	AnnouncementRemove    Kind = 481
+	AnnouncementDelivered Kind = 482
 )
 
 // KindInfo describes one kind of log entry.
@@ -463,6 +467,9 @@ var kinds = []KindInfo{
 	{UserGroupSource, "usergroup.source", "feature/identity/groups/state", Control, 7, false, false},
 	{BackupAttach, "backup.attach", "feature/operations/backups/state", Control, 7, false, false},
 	{BackupProgress, "backup.progress", "feature/operations/backups/state", Control, 7, false, true},
+	{AnnouncementPut, "announcement.put", "feature/messaging/announcements/state", Control, 7, false, false},
+	{AnnouncementRemove, "announcement.remove", "feature/messaging/announcements/state", Control, 7, false, false},
+	{AnnouncementDelivered, "announcement.delivered", "feature/messaging/announcements/state", Control, 7, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {
