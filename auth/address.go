@@ -9,7 +9,7 @@ import (
 )
 
 var setUnlimited = config.String("c2s.unlimited_networks", "", checkNetworks, config.Node,
-	"Networks (CIDR) exempt from connection limits, rate limits and IP address lockout, such as NAT gateways and load generators.").List(config.Commas)
+	"Networks (CIDR) exempt from connection limits, rate limits and IP address lockout, such as NAT gateways and load generators. Empty: none.").List(config.Commas)
 
 // checkNetworks accepts CIDR notation only. Its result is replicated state and must not change.
 func checkNetworks(text string) error {

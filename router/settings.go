@@ -29,7 +29,7 @@ var (
 	settingGrace = config.Duration("session.isolation_grace", 30*time.Second, time.Second, time.Hour, config.Cluster,
 		"Time after which a node that has lost contact with the cluster closes its client sessions, so that they reconnect to other nodes.")
 	settingBounce = config.Bool("session.bounce_without_quorum", true, config.Cluster,
-		"Bounce the messages of resumable sessions (XEP-0198) at once on a partitioned node, and after session.isolation_grace on other nodes without a quorum. A client that then resumes elsewhere sends them again. Off: they stay unacknowledged, and no error is sent.").Since(7)
+		"Return an error for messages that cannot be stored without a quorum, even if the session is resumable (XEP-0198). A partitioned node does so at once, other nodes after session.isolation_grace. Off: the messages stay unacknowledged. Either way, a client resends them if it resumes on another node.").Since(7)
 )
 
 // Fixed limits and timeouts.

@@ -15,7 +15,7 @@ var (
 	setUser = config.String("callmanager.user", "", nil, config.Cluster,
 		"CUCM application user for AXL. Requires the role Standard AXL API Access. Set its password with muster cucm password.")
 	setCertificate = config.Certificates("callmanager.certificate",
-		"CUCM Tomcat certificate or its CA certificate (PEM), for verifying the AXL servers. Empty: use the system trust store.")
+		"CUCM Tomcat certificate or its CA certificate (PEM), for verifying the AXL servers. Empty: use tls.trusted_cas and the system's CAs.")
 )
 
 const (

@@ -26,13 +26,13 @@ var (
 	setUser = config.String("calendar.user", "", nil, config.Cluster,
 		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster calendar password.")
 	setCertificate = config.Certificates("calendar.certificate",
-		"Calendar server certificate or its CA certificate (PEM), for verifying the server. Empty: use the system trust store.")
+		"Calendar server certificate or its CA certificate (PEM), for verifying the server. Empty: use tls.trusted_cas and the system's CAs.")
 	setTenant = config.String("calendar.tenant", "", checkTenant, config.Cluster,
-		"Microsoft 365 tenant: its directory ID or a domain such as example.onmicrosoft.com.")
+		"Microsoft 365 tenant: its directory ID or a domain such as example.onmicrosoft.com. Required if calendar.kind is microsoft365.")
 	setLogin = config.String("calendar.login", "login.microsoftonline.com", checkServers, config.Cluster,
 		"Host that issues OAuth tokens for Microsoft 365. Change it only for a national cloud.")
 	setURL = config.String("calendar.url", "", checkURL, config.Cluster,
-		"URL template for iCalendar free/busy data. {user}, {domain} and {mailbox} are taken from the mailbox address: https://dav.example.com/freebusy/{user}.ifb.")
+		"URL template for iCalendar free/busy data. {user}, {domain} and {mailbox} are taken from the mailbox address: https://dav.example.com/freebusy/{user}.ifb. Required if calendar.kind is icalendar.")
 )
 
 const maxServers = 16

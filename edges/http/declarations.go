@@ -65,7 +65,7 @@ var (
 		getSetting)
 	SettingsSet   = declare("settings.set", "PUT /settings/{name}", operation.Administrator, "Change a setting.", setSetting, changes)
 	SettingsReset = declare("settings.reset", "DELETE /settings/{name}", operation.Administrator, "Reset a setting to its default.",
-		func(ctx context.Context, op Operator, in *adminapi.NameOnNode) (adminapi.Done, error) {
+		func(ctx context.Context, op Operator, in *adminapi.SettingOnNode) (adminapi.Done, error) {
 			return op.ResetSetting(ctx, in.Name, in.Node)
 		}, changes)
 	DomainList   = declare("domain.list", "GET /domains", operation.Reader, "List the IM domains.", plain(Operator.Domains))
@@ -211,7 +211,7 @@ func batch[T any](method func(Operator, context.Context, []T) ([]adminapi.Outcom
 	}
 }
 
-func getSetting(ctx context.Context, op Operator, in *adminapi.NameOnNode) (adminapi.Setting, error) {
+func getSetting(ctx context.Context, op Operator, in *adminapi.SettingOnNode) (adminapi.Setting, error) {
 	all, err := op.Settings(ctx, in.Node)
 	return one(all, err, "setting", in.Name, func(s adminapi.Setting) string { return s.Name })
 }

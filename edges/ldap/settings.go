@@ -18,15 +18,15 @@ var (
 	setKind = config.Enum("directory.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
 		"LDAP server type. Selects the default user search filter and attribute mapping.")
 	setBase = config.String("directory.base", "", nil, config.Cluster,
-		"LDAP search base for users: ou=people,dc=example,dc=com.")
+		"LDAP search base for users, such as ou=people,dc=example,dc=com. Empty: no searches, so logins require ldap.user_dn.")
 	setFilter = config.String("directory.filter", "", checkFilter, config.Cluster,
-		"LDAP user search filter, such as (mail={address}). {address} is the JID of the user who logs in; {user} and {domain} are its two parts. Empty: the default for directory.kind.")
+		"LDAP filter that finds a user. {address} is the JID of the user who logs in; {user} and {domain} are its two parts. Empty: "+presets[activeDirectory].filter+" for Active Directory, "+presets[openLDAP].filter+" for OpenLDAP.")
 	setUserDN = config.String("directory.user_dn", "", checkPattern, config.Cluster,
 		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
 	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
 		"Bind DN of the LDAP search account. Set its password with muster ldap password. Empty: search anonymously.")
 	setAuthorities = config.Certificates("directory.authorities",
-		"CA certificates (PEM) for verifying LDAP servers. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying LDAP servers: the text from BEGIN CERTIFICATE to END CERTIFICATE, not a path. Load a file with muster settings set ldap.authorities --file ca.pem. Empty: use tls.trusted_cas and the system's CAs.")
 	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
 		"Timeout for an LDAP request, after which the next server is tried.")
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
@@ -34,15 +34,15 @@ var (
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
 		"IM domains whose users authenticate against LDAP. Empty: all domains.").List(config.Commas).Domains()
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
-		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field.")
+		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field. Empty: the standard attributes for ldap.kind.").Items(",")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
 	setPolicyGroups = config.String("directory.policy_groups", "", checkGroups, config.Cluster,
 		"LDAP filter for further groups to synchronize, for ethical walls, retention, holds, roles and rooms: (cn=desk-*). They do not appear in rosters. Empty: none.")
 	setExtraBases = config.String("directory.extra_bases", "", checkBases, config.Cluster,
-		"Further LDAP search bases for users and groups, separated by semicolons: ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com. Empty: none.")
+		"Further LDAP search bases for users and groups, separated by semicolons: ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com. Empty: none.").Items(";")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,
-		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use directory.base.")
+		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use ldap.base.")
 )
 
 // The kinds of directories.

@@ -13,9 +13,9 @@ var (
 	setTrust = config.Enum("federation.trust", trustCertificate, []string{trustCertificate, trustDialback}, config.Cluster,
 		"Authentication required of remote servers. certificate: a trusted certificate for their domain. dialback: also accept server dialback (XEP-0220). TLS is always required.")
 	setAuthorities = config.Certificates("federation.authorities",
-		"CA certificates (PEM) for verifying remote XMPP servers, in addition to the system trust store.")
+		"CA certificates (PEM) for authenticating remote XMPP servers, in addition to the system's CAs. tls.trusted_cas does not apply. Empty: only the system's CAs.").AdmitsPeers()
 	setHosts = config.String("federation.hosts", "", checkHosts, config.Cluster,
-		"Static s2s routes that replace DNS lookups, such as partner.example=10.1.2.3:5269.").List(config.Spaces).Long()
+		"Static s2s routes that replace DNS lookups, such as partner.example=10.1.2.3:5269. Empty: none.").List(config.Spaces).Long()
 	setDNS = config.String("federation.dns", "", checkDNS, config.Node,
 		"DNS server for s2s lookups, as IP address and port. Empty: use the system resolver.")
 	setMaxStreams = config.Int("federation.max_streams", 1000, 1, 100_000, config.Cluster,

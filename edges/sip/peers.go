@@ -20,7 +20,7 @@ import (
 
 var (
 	setAuthorities = config.Certificates("sip.authorities",
-		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.")
+		"CA or server certificates (PEM) for authenticating SIP trunk peers and presence gateways, in addition to the system's CAs. tls.trusted_cas does not apply. Empty: only the system's CAs.").AdmitsPeers()
 )
 
 // peers are the connections over TLS, with the certificate of those that have proved one. The library tells

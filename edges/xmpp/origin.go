@@ -16,7 +16,7 @@ import (
 // The settings of clients in browsers.
 var (
 	setOrigins = config.String("web.origins", "", checkOrigins, config.Cluster,
-		"Additional web origins allowed to connect over WebSocket or BOSH, such as https://chat.example.com, or * for all. The IM domains and nodes are always allowed.").List(config.Commas)
+		"Additional web origins allowed to connect over WebSocket or BOSH, such as https://chat.example.com, or * for all. The IM domains and nodes are always allowed. Empty: no others.").List(config.Commas)
 	setWebAddress = config.String("web.address", "", checkWebAddress, config.Cluster,
 		"WebSocket URL advertised to XMPP clients: wss://chat.example.com/xmpp-websocket. Empty: the URL of the node that receives the client's discovery request.")
 	setBoshAddress = config.String("web.bosh_address", "", checkBoshAddress, config.Cluster,

@@ -22,11 +22,11 @@ import (
 
 var (
 	privileges = config.String("components.privileges", "", checkPrivileges, config.Cluster,
-		"Privileges of external components (XEP-0356), such as DOMAIN=roster:get (or set, both), DOMAIN=message, DOMAIN=iq:set:NAMESPACE.").List(config.Spaces)
+		"Privileges of external components (XEP-0356), such as DOMAIN=roster:get (or set, both), DOMAIN=message, DOMAIN=iq:set:NAMESPACE. Empty: none.").List(config.Spaces)
 	informs = config.String("components.informed", "", checkInformed, config.Cluster,
-		"Events sent to external components (XEP-0356), such as DOMAIN=presence (local presence), DOMAIN=contacts (roster changes), DOMAIN=contacts-presence (presence of remote contacts). The last two require roster read access.").List(config.Spaces)
+		"Events sent to external components (XEP-0356), such as DOMAIN=presence (local presence), DOMAIN=contacts (roster changes), DOMAIN=contacts-presence (presence of remote contacts). The last two require roster read access. Empty: none.").List(config.Spaces)
 	delegations = config.String("components.delegations", "", checkDelegations, config.Cluster,
-		"Namespaces delegated to external components (XEP-0355), such as DOMAIN=NAMESPACE. Append ;ATTRIBUTE, such as ;node, to delegate only requests with that attribute.").List(config.Spaces)
+		"Namespaces delegated to external components (XEP-0355), such as DOMAIN=NAMESPACE. Append ;ATTRIBUTE, such as ;node, to delegate only requests with that attribute. Empty: none.").List(config.Spaces)
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 // any node may have the connection.
 
 var componentDomains = config.String("components.domains", "", checkComponents, config.Cluster,
-	"Domains of external components (XEP-0114), such as tickets.example.com. muster component list shows their shared secrets. To rotate a component's secret, append #2 (then #3 and so on) to its domain.").List(config.Spaces)
+	"Domains of external components (XEP-0114), such as tickets.example.com. muster component list shows their shared secrets. To rotate a component's secret, append #2 (then #3 and so on) to its domain. Empty: none.").List(config.Spaces)
 
 const errComponents = domainsError("must be domains separated by blanks: tickets.example.com; a number behind # makes another secret: tickets.example.com#2")
 

@@ -29,9 +29,9 @@ var (
 	policy = config.Enum("federation.policy", closed, []string{closed, listed, open}, config.Cluster,
 		"XMPP federation (s2s) policy: no remote domains (off), only those in federation.partners, or all (open).")
 	partners = config.String("federation.partners", "", checkDomains, config.Cluster,
-		"Remote domains allowed to federate. *.example.com matches all subdomains.").List(config.Spaces).Long().Consistent(notOverSIP)
+		"Remote domains allowed to federate when federation.policy is partners. *.example.com matches all subdomains. Empty: none.").List(config.Spaces).Long().Consistent(notOverSIP)
 	refused = config.String("federation.refused", "", checkDomains, config.Cluster,
-		"Remote domains denied federation regardless of federation.policy.").List(config.Spaces).Long()
+		"Remote domains denied federation regardless of federation.policy. Empty: none.").List(config.Spaces).Long()
 )
 
 // The values of federation.policy.

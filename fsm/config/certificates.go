@@ -14,7 +14,7 @@ import (
 // Certificates declares a cluster-wide setting that holds trusted certificates. It is empty by default. A new value is
 // converted to plain PEM, and is rejected if it is malformed or contains a private key. Earlier releases may have
 // stored a private key in the setting; such a key is hidden whenever the value is read. Read the value with Live.Pool,
-// or pass its text to package certs.
+// or pass the result of Live.String to package certs. Both default to the trust store.
 func Certificates(name, doc string) *StringSetting {
 	s := String(name, "", storedCertificates(name), Cluster, doc).Long()
 	s.d.certificates = true
@@ -27,8 +27,8 @@ func Certificates(name, doc string) *StringSetting {
 // IsCertificates reports whether the setting was declared with Certificates.
 func IsCertificates(name string) bool { return registry[name] != nil && registry[name].certificates }
 
-// Pool returns the CA certificates held by s, which must have been declared with Certificates. If the setting is empty,
-// it returns nil, which selects the system trust store.
+// Pool returns the CA certificates held by s, which must have been declared with Certificates. If there are none,
+// even by default, it returns nil, which selects the system's CAs.
 func (l *Live) Pool(s *StringSetting) *x509.CertPool { return certs.Pool(l.String(s)) }
 
 // plainCertificates validates the value of a certificate setting and converts it to plain PEM for storage.

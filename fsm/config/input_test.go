@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/log"
@@ -31,6 +30,8 @@ var (
 	_ = config.Int("test.bytes", 0, 0, 1<<50, config.Cluster, "A size.").Size(config.Bytes)
 	_ = config.Int("test.mebibytes", 0, 0, 1<<30, config.Cluster, "A size.").Size(config.MiB)
 	_ = config.Int("test.count", 0, 0, 1<<50, config.Cluster, "A number.")
+	_ = config.Enum("test.mode", "off", []string{"off", "open"}, config.Cluster, "A mode.")
+	_ = config.String("test.bases", "", nil, config.Cluster, "A list.").Items(";")
 )
 
 func TestNormalize(t *testing.T) {
@@ -72,9 +73,36 @@ func TestNormalize(t *testing.T) {
 		{"test.mebibytes", "1kB", "1"},
 		{"test.mebibytes", "0GB", "0"},
 		{"test.count", "2GB", "2GB"},
+		{"test.count", "10_000", "10000"},
+		{"test.count", "10,000", "10,000"},
+		{"test.count", " 7\n", "7"},
+		{"test.prose", " a\n", " a\n"},
+		{"test.flag", "True", "true"},
+		{"test.flag", "yes", "true"},
+		{"test.flag", "OFF ", "false"},
+		{"test.flag", "", ""},
+		{"test.flag", "maybe", "maybe"},
+		{"test.choice", "Green", "green"},
+		{"test.choice", "false", "false"},
+		{"test.mode", "False", "off"},
+		{"test.mode", "true", "true"},
 	} {
 		if got := config.Normalize(c.name, c.typed); got != c.want {
 			t.Errorf("%s: %q became %q, want %q", c.name, c.typed, got, c.want)
+		}
+	}
+}
+
+func TestJoin(t *testing.T) {
+	for _, c := range []struct{ name, first, want string }{
+		{"test.words", "a", "a b"},
+		{"test.commas", "a", "a,b"},
+		{"test.bases", "ou=New York,dc=x", "ou=New York,dc=x;b"},
+		{"test.bases", "a;c", ""},
+		{"test.prose", "a", ""},
+	} {
+		if got, err := config.Join(c.name, []string{c.first, "b"}); got != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("%s: got %q, %v; want %q", c.name, got, err, c.want)
 		}
 	}
 }
@@ -118,7 +146,7 @@ func FuzzNormalize(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, typed string) {
-		for _, name := range []string{"test.words", "test.urls", "test.commas", "test.age", "test.bytes", "test.mebibytes"} {
+		for _, name := range []string{"test.words", "test.urls", "test.commas", "test.age", "test.bytes", "test.mebibytes", "test.flag", "test.mode"} {
 			if stored := config.Normalize(name, typed); config.ValidateSetting(name, typed) == nil && config.ValidateSetting(name, stored) != nil {
 				t.Errorf("%s: %q became the invalid %q", name, typed, stored)
 			}
@@ -134,8 +162,7 @@ func FuzzNormalize(f *testing.F) {
 
 func TestHistory(t *testing.T) {
 	at := func(version log.ClusterVersion) *fsmtest.Rig {
-		r := fsmtest.New(t, cluster.Module(), config.Module())
-		r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", Version: version, CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
+		r := clusterAt(t, version)
 		r.Must(config.SetEntry("test.prose", "first", 0), config.SetEntry("test.prose", "first", 0), config.ResetEntry("test.prose", 0))
 		return r
 	}

@@ -90,5 +90,12 @@ func (l *Live) Bool(s *BoolSetting) bool { return l.value(s.d).(bool) }
 // Duration returns the current value of a duration setting.
 func (l *Live) Duration(s *DurationSetting) time.Duration { return l.value(s.d).(time.Duration) }
 
-// String returns the current value of a string setting.
-func (l *Live) String(s *StringSetting) string { return l.value(s.d).(string) }
+// String returns the current value of a string setting. An empty CA setting yields the trust store, unless it was
+// declared with AdmitsPeers.
+func (l *Live) String(s *StringSetting) string {
+	value := l.value(s.d).(string)
+	if s.d.certificates && !s.d.admitsPeers {
+		return l.OrTrustStore(value)
+	}
+	return value
+}

@@ -44,13 +44,18 @@ type Declaration struct {
 	Since   log.ClusterVersion `json:"since"` // lowest cluster version that supports the setting
 	Doc     string             `json:"doc"`
 
+	Alias  string `json:"alias,omitempty"`  // the preferred name, if it differs from the stored one
+	Common bool   `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
+
 	upgraded  string // the default on clusters that were created before the setting; "": the same
 	parse     func(value string) (any, error)
 	def       any
 	longSince log.ClusterVersion // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies
 
 	separator    Separator // delimiter between list items; empty if the setting is not a list
+	joiner       string    // like separator, for a setting declared with Items
 	certificates bool
+	admitsPeers  bool
 	domains      bool
 	guard        func(r fsm.Reader) error
 	consistent   func(r fsm.Reader, value string) error
@@ -152,7 +157,7 @@ func (d *Declaration) read(r fsm.Reader, node uint32) any {
 // declare adds a setting to the registry. An invalid or duplicate declaration is a programming error, so declare panics
 // at startup.
 func declare(d *Declaration) *Declaration {
-	if registry[d.Name] != nil || d.Name == "" || len(d.Name) > maxName || strings.ContainsAny(d.Name, "\x00 ") || d.Doc == "" {
+	if registry[d.Name] != nil || d.Name == "" || len(d.Name) > maxName || strings.ContainsAny(d.Name, "\x00 ") || d.Doc == "" || StoredName(d.Name) != d.Name {
 		panic("config: bad or double declaration of " + d.Name)
 	}
 	def, err := d.parse(d.Default)
@@ -160,6 +165,10 @@ func declare(d *Declaration) *Declaration {
 		panic(fmt.Sprintf("config: bad default or scope of %s: %v", d.Name, err))
 	}
 	d.Since = since(d.Name)
+	d.Common = slices.Contains(common, d.Name)
+	if alias := PreferredName(d.Name); alias != d.Name {
+		d.Alias = alias
+	}
 	d.def = def
 	registry[d.Name] = d
 	return d

@@ -52,7 +52,7 @@ var settings = section[settingValue]{
 	},
 	remove: func(ctx context.Context, s *session, key string, _ settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
-		_, err := http.SettingsReset.Do(ctx, s.Executor, adminapi.NameOnNode{Name: name, Node: node})
+		_, err := http.SettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
 }

@@ -28,6 +28,7 @@ func (p phoneSystem) each(fn func(name string, m *axl.Manager)) {
 }
 
 func (p phoneSystem) further(m state.Manager) *axl.Manager {
+	m.Certificate = p.n.live.OrTrustStore(m.Certificate)
 	return axl.NewFurther(m.Name, account(m), func() (string, error) { return p.Open(cucm.SecretOf(m.Name)) })
 }
 

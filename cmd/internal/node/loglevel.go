@@ -11,7 +11,7 @@ import (
 var logLevel = config.String("log.level", "", func(s string) error {
 	_, err := logging.Parse(s, slog.LevelInfo)
 	return err
-}, config.Node, "Log level (debug, info, warn or error), optionally followed by component=level overrides: warn,replication=debug. Empty: use log.level from musterd.yaml.").Since(2)
+}, config.Node, "Log level (debug, info, warn or error), optionally followed by component=level overrides: warn,replication=debug. Empty: use log.level from musterd.yaml.").Items(",").Since(2)
 
 // setLogLevels puts the setting in force.
 func (n *Node) setLogLevels() {

@@ -48,8 +48,12 @@ func (in *EndSessions) AuditSubject() string { return "address " + in.Address }
 func (in *Unlock) AuditSubject() string { return "subject " + in.Subject }
 
 // AuditSubject implements operation.Described.
+func (in *SettingOnNode) AuditSubject() string { return (*NameOnNode)(in).AuditSubject() }
+
+// AuditSubject implements operation.Described.
 func (in *SetSetting) AuditSubject() string {
-	return in.Name + " = " + config.ForAudit(in.Name, in.Body.Value) + labeled("on", in.Body.Node)
+	name := config.StoredName(in.Name) // a request can be rejected before it reaches the executor
+	return name + " = " + config.ForAudit(name, in.Body.Value) + labeled("on", in.Body.Node)
 }
 
 // AuditSubject implements operation.Described.

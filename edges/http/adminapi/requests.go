@@ -44,7 +44,7 @@ type (
 		Node string `query:"node" help:"Name of the node."`
 	}
 
-	// NameOnNode selects a setting or service, optionally of one node.
+	// NameOnNode selects a service, optionally of one node.
 	NameOnNode struct {
 		Name string `path:"name"`
 		Node string `query:"node" help:"Name of the node."`
@@ -94,6 +94,9 @@ type (
 	Unlock struct {
 		Subject string `query:"subject" account:"or-ip" help:"JID or IP address."`
 	}
+
+	// SettingOnNode selects a setting, optionally of one node.
+	SettingOnNode NameOnNode
 
 	// SetSetting changes a setting.
 	SetSetting struct {

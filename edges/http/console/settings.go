@@ -208,7 +208,7 @@ func revertSetting(q *request) error {
 	}
 	var err error
 	if q.PostFormValue("reset") != "" {
-		_, err = execute(q, http.SettingsReset, adminapi.NameOnNode{Name: name, Node: node})
+		_, err = execute(q, http.SettingsReset, adminapi.SettingOnNode{Name: name, Node: node})
 	} else {
 		err = q.setSetting(name, strings.ReplaceAll(q.PostFormValue("value"), "\r\n", "\n"), node)
 	}

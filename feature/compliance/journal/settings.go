@@ -23,7 +23,7 @@ var (
 	setUser = config.String("journal.user", "", checkUser, config.Cluster,
 		"SMTP user name for journal.server. Set its password with muster journal password. Empty: no authentication.")
 	setAuthorities = config.Certificates("journal.authorities",
-		"CA certificates (PEM) for verifying journal.server. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying journal.server. Empty: use tls.trusted_cas and the system's CAs.")
 	setMaxSize = config.Int("journal.max_size", 20<<20, 2<<20, 150<<20, config.Cluster,
 		"Maximum size of a journal email, in bytes. A longer conversation is split, and a larger file is listed but not attached.").Size(config.Bytes)
 	setConnections = config.Int("journal.connections", 1, 1, 16, config.Cluster,

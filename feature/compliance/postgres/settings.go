@@ -31,7 +31,7 @@ var (
 	setTLS = config.Enum("postgresql.tls", tlsVerify, []string{tlsVerify, tlsOff}, config.Cluster,
 		"TLS mode for PostgreSQL. verify-full: encrypt, and verify the certificate and host name. disable: send messages unencrypted.")
 	setAuthorities = config.Certificates("postgresql.authorities",
-		"CA certificates (PEM) for verifying PostgreSQL servers. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying PostgreSQL servers. Empty: use tls.trusted_cas and the system's CAs.")
 	setBlocking = config.Bool("postgresql.blocking", false, config.Cluster,
 		"Whether a message is delivered only after PostgreSQL has committed a row for it. While PostgreSQL is unavailable, senders get an error.")
 	setLocalRetention = config.Duration("postgresql.local_retention", 0, 0, 100*365*24*time.Hour, config.Cluster,

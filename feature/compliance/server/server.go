@@ -31,7 +31,7 @@ var (
 	setDecide = config.String("policy.decide", messageEvent+" "+roomMessageEvent, checkEvents, config.Cluster,
 		"Event types that are delivered only after the third-party compliance server approves them: any of message, room-message, room, presence, subscription.").List(config.Spaces)
 	setNotify = config.String("policy.notify", "", checkEvents, config.Cluster,
-		"Event types that are copied to the third-party compliance server for monitoring only, without waiting for its approval: any of message, room-message, room, presence, subscription.").List(config.Spaces)
+		"Event types that are copied to the third-party compliance server for monitoring only, without waiting for its approval: any of message, room-message, room, presence, subscription. Empty: none.").List(config.Spaces)
 	setFailure = config.Enum("policy.on_failure", "closed", []string{"closed", "open"}, config.Cluster,
 		"Action when a message or other event needs approval and no compliance server answers. closed: reject the event (fail-closed). open: allow it (fail-open).")
 	setTimeout = config.Duration("policy.timeout", 1500*time.Millisecond, 50*time.Millisecond, maxWait, config.Cluster,

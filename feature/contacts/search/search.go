@@ -29,7 +29,7 @@ var who = config.Enum("search.who", "everyone", []string{"everyone", "administra
 	"Who may search for users by name or email address from a client (XEP-0055).")
 
 var withDirectory = config.Bool("search.directory", true, config.Cluster,
-	"Include the LDAP directory in user searches. Requires directory.servers and directory.base.")
+	"Include the LDAP directory in user searches. Requires ldap.servers and ldap.base.")
 
 const (
 	maxPage  = 100             // people in one answer; the others come page by page (XEP-0059)

@@ -42,7 +42,7 @@ var (
 		"IP addresses or CIDR networks from which a federated SIP domain's servers may connect, as DOMAIN=NETWORK. Servers of an unlisted domain may connect from any IP address, but only over TLS.").
 		List(config.Spaces).Long()
 	authorities = config.Certificates("sipfederation.authorities",
-		"CA certificates (PEM) for verifying federated SIP servers. Empty: use the system trust store.")
+		"CA certificates (PEM) for authenticating federated SIP servers. tls.trusted_cas does not apply. Empty: use the system's CAs.").AdmitsPeers()
 )
 
 // check validates one of the settings by itself.

@@ -44,7 +44,7 @@ var (
 	bucketKey = config.String("files.bucket_key", "", checkWord, config.Cluster,
 		"Access key ID for the S3 bucket in files.bucket. Set the secret access key with muster file secret bucket.")
 	bucketAuthorities = config.Certificates("files.bucket_authorities",
-		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use tls.trusted_cas and the system's CAs.")
 )
 
 func checkBucket(text string) error {

@@ -28,7 +28,7 @@ import (
 // files still wait for theirs is in the control log, so that none is passed over when a node dies or the server is down.
 
 var copiesHostKey = config.String("files.copies_host_key", "", checkHostKeys, config.Cluster,
-	"SSH host keys of the SFTP server in files.copies, one per line in ssh-keyscan format. Empty: connections are refused, and muster file test copies shows the server's key.")
+	"SSH host keys of the SFTP server in files.copies, one per line in ssh-keyscan format. Empty: connections are refused, and muster file test copies shows the server's key.").Items("\n")
 
 func checkHostKeys(text string) error {
 	_, err := fileserver.ParseKeys(text)

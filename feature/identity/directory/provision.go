@@ -12,7 +12,7 @@ import (
 )
 
 var setMakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
-	"Create an account automatically when an LDAP user logs in for the first time. Ignored while directory.users_interval is set.")
+	"Create an account automatically when an LDAP user logs in for the first time. Ignored while ldap.users_interval is set.")
 
 // Provision creates the account of a user whose LDAP password is correct, if the settings allow it.
 func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string) error {

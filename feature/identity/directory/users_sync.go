@@ -25,7 +25,7 @@ import (
 
 var (
 	setUsersInterval = config.Duration("directory.users_interval", 0, 0, 7*24*time.Hour, config.Cluster,
-		"Interval at which accounts are created, updated and renamed from the LDAP entries that match directory.filter. 0: no scheduled user synchronization.")
+		"Interval at which accounts are created, updated and renamed from the LDAP entries that match ldap.filter. 0: no scheduled user synchronization.")
 	setUsersDomain = config.String("directory.users_domain", "", nil, config.Cluster,
 		"IM domain for accounts created by LDAP user synchronization when the cluster has several IM domains and the LDAP entry does not determine one. Empty: such LDAP entries are skipped.").Domains()
 	setLossWindow = config.Duration("directory.deletion_window", 24*time.Hour, 0, state.MaxLossWindow, config.Cluster,

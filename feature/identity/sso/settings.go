@@ -34,7 +34,7 @@ var (
 	setRequired = config.Bool("sso.require_for_chat", false, config.Cluster,
 		"Require single sign-on in the web chat while SAML is enabled. Other XMPP clients can still log in with a password.")
 	setAuthorities = config.Certificates("sso.authorities",
-		"CA certificates (PEM) for verifying the IdP's metadata URL and the OpenID Connect provider. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying the IdP's metadata URL and the OpenID Connect provider. Empty: use tls.trusted_cas and the system's CAs.")
 
 	setIssuer = config.String(state.IssuerSetting, "", checkOptionalURL, config.Cluster,
 		"Issuer URL of the OpenID Connect provider whose tokens XMPP clients may present with SASL OAUTHBEARER. Empty: no provider's tokens are accepted.")
@@ -43,7 +43,7 @@ var (
 	setUserClaim = config.String("sso.oidc_user_claim", "preferred_username", nil, config.Cluster,
 		"Claim of an OpenID Connect token that holds the user name or JID. Users must not be able to change it at the provider.")
 	setScope = config.String("sso.oidc_scope", "openid profile", nil, config.Cluster,
-		"OAuth scope that the OAUTHBEARER error challenge tells clients to request. Empty: none is named.")
+		"OAuth scope that the OAUTHBEARER error challenge tells clients to request. Empty: none is named.").Items(" ")
 )
 
 type roleMapping struct {
@@ -62,7 +62,7 @@ var roleGroups = []roleMapping{
 
 func groupsOf(role string) *config.StringSetting {
 	return config.String("sso."+role+"_groups", "", nil, config.Cluster,
-		"Values of sso.role_attribute that grant the "+strings.ReplaceAll(role, "_", " ")+" role, case-sensitive and separated by semicolons. Empty: none.")
+		"Values of sso.role_attribute that grant the "+strings.ReplaceAll(role, "_", " ")+" role, case-sensitive and separated by semicolons. Empty: none.").Items(";")
 }
 
 func checkBaseURLs(list string) error {

@@ -44,7 +44,7 @@ var (
 	hostNames = config.String("rooms.names", "conference", checkNames, config.Cluster,
 		"Subdomains of each IM domain that host MUC rooms. The first is advertised to clients.").List(config.Spaces)
 	creators = config.Enum("rooms.create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
-		"Who may create MUC rooms from a client. administrators includes the user groups that have this right (muster usergroup set --create-rooms true).")
+		"Who may create MUC rooms from a client. everyone: all local users. administrators: only administrators and the user groups given this right with muster usergroup set --create-rooms true.")
 	maxPersistent = config.Int(state.LimitSetting, 5000, 1, 100_000, config.Cluster,
 		"Maximum persistent MUC rooms in the cluster.")
 	maxOccupants = config.Int("rooms.max_occupants", 1000, 2, 10_000, config.Cluster,

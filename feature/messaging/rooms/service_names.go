@@ -44,7 +44,7 @@ func (f *Feature) Domains() []string {
 }
 
 var admins = config.String("rooms.administrators", "", checkAdmins, config.Cluster,
-	"JIDs of group chat administrators. They own every MUC room and may always create rooms, as cluster administrators do.").List(config.Spaces).Users()
+	"JIDs of group chat administrators. They own every MUC room and may always create rooms, as cluster administrators do. Empty: none.").List(config.Spaces).Users()
 
 // maxAdmins bounds the list: it is looked through whenever somebody enters.
 const maxAdmins = 100

@@ -25,9 +25,9 @@ var (
 	setS3Region = config.String("backup.s3_region", "", checkWord, config.Cluster,
 		"Region of an S3 backup destination, such as eu-central-1. Empty: detected automatically.")
 	setS3CA = config.Certificates("backup.s3_authorities",
-		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use tls.trusted_cas and the system's CAs.")
 	setHostKey = config.String("backup.sftp_host_key", "", checkHostKeys, config.Cluster,
-		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster backup test shows the server's key.")
+		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster backup test shows the server's key.").Items("\n")
 )
 
 // destinationSecret is the name of the S3 secret access key or SFTP password among the cluster's secrets.

@@ -29,7 +29,7 @@ var (
 	setBypass = config.String("outbound.proxy_bypass", "", outside.CheckBypass, config.Node,
 		"Destinations that are reached without outbound.proxy: domains (with their subdomains), IP addresses and CIDR ranges, such as corp.example.com,10.0.0.0/8. Empty: none.").List(config.Commas)
 	setPause = config.Duration("outbound.credentials_pause", outside.DefaultPause, time.Minute, 24*time.Hour, config.Cluster,
-		"Time for which no node uses credentials that an outside system has rejected, unless they are changed. Keep it above the reset interval of your account lockout policy.")
+		"Pause in login attempts after an external system, such as LDAP or CUCM, rejects a service account's password. Changing the credentials ends the pause. Keep it above the reset interval of your account lockout policy.")
 )
 
 // Feature reports on the outside systems.

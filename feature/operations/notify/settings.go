@@ -16,7 +16,7 @@ var (
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
 		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")
 	setAuthorities = config.Certificates("notify.authorities",
-		"CA certificates (PEM) for verifying alarm destinations. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying alarm destinations. Empty: use tls.trusted_cas and the system's CAs.")
 
 	setWebhook = config.String("notify.webhook", "", checkWebhook, config.Cluster,
 		"Webhook URL to which alarms are posted as JSON. The secret from muster alarm secret webhook replaces {secret} in the URL, or else is sent as a bearer token. Empty: off.")
@@ -24,7 +24,7 @@ var (
 	setMailServer = config.String("notify.mail_server", "", checkMailServer, config.Cluster,
 		"SMTP server for alarm email: smtp://mail.example.com:587 (STARTTLS required), smtps://mail.example.com, or smtp+plain://relay.example.com (unencrypted). Empty: off.")
 	setMailTo = config.String("notify.mail_to", "", checkAddresses, config.Cluster,
-		"Recipients of alarm email.").List(config.Commas)
+		"Email addresses that receive alarms through notify.mail_server. Empty: no email is sent.").List(config.Commas)
 	setMailFrom = config.String("notify.mail_from", "", checkSender, config.Cluster,
 		"Sender address of alarm email. Empty: the first address in notify.mail_to.")
 	setMailUser = config.String("notify.mail_user", "", checkWord, config.Cluster,

@@ -35,7 +35,7 @@ var (
 	setNetworks = config.String("pws.callback_networks", "", checkNetworks, config.Cluster,
 		"IP addresses and networks (CIDR) to which the Presence Web Service may send callbacks. Checked for every connection, after DNS resolution. Empty: no callbacks.").List(config.Commas)
 	setAuthorities = config.Certificates("pws.callback_authorities",
-		"CA certificates (PEM) for verifying HTTPS callback endpoints. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying HTTPS callback endpoints. Empty: use tls.trusted_cas and the system's CAs.")
 )
 
 func checkNetworks(text string) error {

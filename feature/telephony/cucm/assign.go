@@ -19,7 +19,7 @@ var (
 	setAssignment = config.Enum("callmanager.assignment", "balanced", []string{"balanced", "manual"}, config.Cluster,
 		"Home node assignment for CUCM users. balanced: the cluster assigns them. manual: follow the IM and Presence server assigned in CUCM, if any.")
 	setWriteAssignment = config.Bool("callmanager.write_assignment", false, config.Cluster,
-		"Write each user's home node back to CUCM. Requires AXL write access for callmanager.user.")
+		"Write each user's home node back to CUCM. Requires AXL write access for cucm.user.")
 )
 
 // writeSome is how many assignments are written back before changes are looked for again.

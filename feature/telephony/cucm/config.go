@@ -16,7 +16,7 @@ import (
 )
 
 var setUseLDAP = config.Bool("callmanager.use_ldap_hosts", true, config.Cluster,
-	"Keep directory.servers synchronized with the LDAP authentication servers configured in CUCM, unless an administrator has set directory.servers. Requires directory.base or directory.user_dn.")
+	"Keep ldap.servers synchronized with the LDAP authentication servers configured in CUCM, unless an administrator has set ldap.servers. Requires ldap.base or ldap.user_dn.")
 
 // configEvery is the longest time between two reads of the configuration: AXL does not report changes of LDAP authentication.
 const configEvery = 15 * time.Minute

@@ -24,7 +24,7 @@ import (
 // its own AXL session does the rest.
 
 var setWriteDND = config.Bool("callmanager.write_dnd", false, config.Cluster,
-	"Turn do not disturb on and off on a user's CUCM phones when the user sets it in a client. Requires AXL write access for callmanager.user.")
+	"Turn do not disturb on and off on a user's CUCM phones when the user sets it in a client. Requires AXL write access for cucm.user.")
 
 const (
 	dndEvery    = 500 * time.Millisecond // changes within this time are merged

@@ -352,7 +352,7 @@ type Further struct {
 	Name        string `json:"name" arg:"" help:"Name for the CUCM cluster, such as berlin."`
 	Servers     string `json:"servers" required:"" help:"CUCM servers, comma-separated, publisher first."`
 	User        string `json:"user" required:"" help:"CUCM application user with the role Standard AXL API Access."`
-	Certificate string `json:"certificate" help:"CUCM Tomcat certificate or its CA certificate, in PEM format (default: the system trust store)."`
+	Certificate string `json:"certificate" help:"CUCM Tomcat certificate or its CA certificate, in PEM format (default: tls.trusted_cas and the system's CAs)."`
 }
 
 func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {

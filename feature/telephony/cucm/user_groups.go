@@ -16,7 +16,7 @@ import (
 )
 
 var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
-	"Names of the CUCM access control groups to synchronize as user groups, separated by commas. Empty: none.")
+	"Names of the CUCM access control groups to synchronize as user groups, separated by commas. Empty: none.").Items(",")
 
 // userGroupNames splits the setting, whose names may contain spaces.
 func userGroupNames(text string) (names []string) {

@@ -116,6 +116,15 @@ func Trusted(text string) (all []*x509.Certificate) {
 	return all
 }
 
+// systemCAs starts a text of WithSystemCAs. Input cannot contain it, because ReadTrust and Visible keep only certificates.
+const systemCAs = "[system CAs]\n"
+
+// WithSystemCAs returns a text for Pool and Recognise in which certificates extend the system's CAs instead of
+// replacing them. It stays a text so that clients can compare it to detect a change.
+func WithSystemCAs(certificates string) string { return systemCAs + certificates }
+
+func includesSystemCAs(text string) bool { return strings.HasPrefix(text, systemCAs) }
+
 // Pool returns the roots that a stored PEM text names. It is nil, which means the system trust store, only
 // if the text is blank: a text without a readable certificate trusts nobody.
 func Pool(text string) *x509.CertPool {
@@ -123,6 +132,11 @@ func Pool(text string) *x509.CertPool {
 		return nil
 	}
 	pool := x509.NewCertPool()
+	if includesSystemCAs(text) {
+		if system, err := x509.SystemCertPool(); err == nil {
+			pool = system
+		}
+	}
 	for _, c := range Trusted(text) {
 		pool.AddCert(c)
 	}

@@ -14,6 +14,9 @@ import (
 // those of the system. setting is where they are named.
 func Recognise(host, certificates, setting string) *tls.Config {
 	named, roots := Trusted(certificates), Pool(certificates)
+	if includesSystemCAs(certificates) { // a shared store: one system's certificate must not pass for another's
+		named = nil
+	}
 	return &tls.Config{
 		ServerName: host, MinVersion: tls.VersionTLS12,
 		InsecureSkipVerify: true, // VerifyConnection does it

@@ -33,7 +33,7 @@ var (
 	setHosts = config.String("push.web_hosts", "fcm.googleapis.com *.push.services.mozilla.com *.notify.windows.com *.push.apple.com", checkHosts, config.Cluster,
 		"Web Push services that browsers may subscribe to: HOST or *.DOMAIN, with :PORT unless it is 443. Empty: none.").List(config.Spaces)
 	setAuthorities = config.Certificates("push.web_authorities",
-		"CA certificates (PEM) for verifying Web Push services, such as the CA of a TLS-inspecting proxy. Empty: use the system trust store.")
+		"CA certificates (PEM) for verifying Web Push services, such as the CA of a TLS-inspecting proxy. Empty: use tls.trusted_cas and the system's CAs.")
 )
 
 const nsChat = "urn:muster:chat"

@@ -25,9 +25,9 @@ var (
 
 var (
 	retention = config.Duration("backup.retention", 14*day, 0, maxDays*day, config.Cluster,
-		"Period for which scheduled backups and the archived log stay restorable. Manual backups stay until they are deleted. 0, or unset while backup.keep is set: retain by backup.keep.").OnUpgrade(0)
+		"Retention period of scheduled backups and the archived log. Manual backups stay until they are deleted. 0: retain a number of backups instead (backup.keep), which also applies if you have set only backup.keep.").OnUpgrade(0)
 	keep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
-		"Number of scheduled full backups to retain, and separately of those from muster backup write. Extra backups never shorten the restorable period. Applies if backup.retention is 0, or if only this setting is set.")
+		"Number of scheduled full backups to retain. As many manual backups (muster backup write) are retained in addition. Used instead of backup.retention if that is 0, or if you have set only backup.keep.")
 )
 
 var clockPattern = regexp.MustCompile(`^([01][0-9]|2[0-3]):[0-5][0-9]$`)
