@@ -33,6 +33,12 @@ func (s *DurationSetting) OnUpgrade(value time.Duration) *DurationSetting {
 	return s
 }
 
+// OnUpgrade sets the default for clusters that were created with a release that lacks the setting.
+func (s *IntSetting) OnUpgrade(value int64) *IntSetting {
+	s.d.upgraded = strconv.FormatInt(value, 10)
+	return s
+}
+
 // DefaultOn returns the setting's default on a cluster.
 func (d *Declaration) DefaultOn(r fsm.Reader) string {
 	if d.upgraded == "" {
