@@ -75,21 +75,21 @@ func TestCheck(t *testing.T) {
 
 func TestMeter(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	var m meter
+	var m Meter
 	const burst = 10
 	for i := range burst {
-		if wait := m.take(now.Add(time.Duration(i)*time.Millisecond), burst); wait != 0 {
+		if wait := m.Take(now.Add(time.Duration(i)*time.Millisecond), burst); wait != 0 {
 			t.Fatalf("update %d waits %v", i, wait)
 		}
 	}
-	if wait := m.take(now.Add(4*time.Second), burst); wait != 6*time.Second {
+	if wait := m.Take(now.Add(4*time.Second), burst); wait != 6*time.Second {
 		t.Errorf("the update too many waits %v", wait)
 	}
-	if wait := m.take(now.Add(Window), burst); wait != 0 {
+	if wait := m.Take(now.Add(Window), burst); wait != 0 {
 		t.Errorf("the next window's first update waits %v", wait)
 	}
-	m = meter{start: now, used: burst}
-	if wait := m.take(now.Add(-time.Hour), burst); wait != 0 {
+	m = Meter{start: now, used: burst}
+	if wait := m.Take(now.Add(-time.Hour), burst); wait != 0 {
 		t.Errorf("after a step of the clock an update waits %v", wait)
 	}
 }

@@ -15,14 +15,14 @@ const Window = 10 * time.Second
 var MaxUpdates = config.Int("presence.max_updates", 10, 0, 100_000, config.Cluster,
 	"Maximum presence updates broadcast per session in ten seconds. Further updates are delayed, and only the latest is sent. 0: no limit.").Since(2)
 
-// meter counts one session's updates.
-type meter struct {
+// Meter counts one session's updates.
+type Meter struct {
 	start time.Time
 	used  int64
 }
 
-// take asks for one update at now, of limit in a window; 0 is no limit. If it has to wait, wait is the time until the window ends.
-func (m *meter) take(now time.Time, limit int64) (wait time.Duration) {
+// Take asks for one update at now, of limit in a window; 0 is no limit. If it has to wait, wait is the time until the window ends.
+func (m *Meter) Take(now time.Time, limit int64) (wait time.Duration) {
 	if since := now.Sub(m.start); since >= Window || since < 0 {
 		m.start, m.used = now, 0
 	}

@@ -11,7 +11,7 @@ import (
 
 // held is a session's rate of presence, and its latest presence that waits for the window to end.
 type held struct {
-	meter
+	Meter
 	waiting *stanza.Packet
 }
 
@@ -35,7 +35,7 @@ func (f *Feature) broadcast(c *router.Ctx, p *stanza.Packet, priority int8) {
 		f.leave(c, p)
 		return
 	}
-	wait := h.take(time.Now(), c.Router().Live().Int(MaxUpdates))
+	wait := h.Take(time.Now(), c.Router().Live().Int(MaxUpdates))
 	if wait == 0 {
 		h.hold(c, nil)
 		f.publish(c, p)
@@ -89,7 +89,7 @@ func (f *Feature) publishLater(c *router.Ctx, wait time.Duration) {
 				own := &router.Ctx{Actor: c.Actor, Session: at}
 				p := h.waiting
 				h.hold(own, nil)
-				h.take(time.Now(), c.Router().Live().Int(MaxUpdates))
+				h.Take(time.Now(), c.Router().Live().Int(MaxUpdates))
 				f.publish(own, p)
 			}
 		})
