@@ -30,6 +30,7 @@ type Actor struct {
 	running  bool // true while a goroutine is handling the queued events
 	live     bool // true if a normal-priority (not background) event is waiting to be handled
 	deferred bool // true while the actor waits in the router's low-priority background queue
+	inBulk   bool // true while the actor waits in the queue of bulk fan-outs
 	dead     bool // true once the actor was evicted or moved to another node; it then rejects new events
 	overrun  bool // true if a callback event was dropped because the mailbox was full
 	idle     int  // number of periodic checks for idle actors (actors.sweep) since this actor last received an event
@@ -82,6 +83,7 @@ type event struct {
 	kind       eventKind
 	hops       uint8
 	background bool   // start the actor at background priority (scheduler.go)
+	bulk       bool   // start the actor as bulk work (fanout_bulk.go)
 	epoch      uint64 // control log index that this node must apply before it handles the event
 	seq        uint64 // for a stanza from the user's client, its sequence number; for an incoming stanza, the number of a persisted message to deliver first
 	at         *Attached

@@ -31,6 +31,12 @@ func (at *Attached) Confirmed(room jid.JID) uint64 {
 	return session.PositionIn(at.Attr(session.PositionsAttr), room.Bare().String())
 }
 
+// PresencePosition returns the number up to which the client has a MUC room's presence changes, or 0 if unknown. The
+// value dates from when the session attached to this actor.
+func (at *Attached) PresencePosition(room jid.JID) uint64 {
+	return session.PositionIn(at.Attr(session.PositionsAttr), session.PresenceKey(room.Bare().String()))
+}
+
 // Attrs calls fn for each attribute whose key begins with prefix, in key order.
 func (at *Attached) Attrs(prefix string, fn func(key, value string)) {
 	for _, k := range at.attrs.Keys(prefix) {

@@ -19,14 +19,21 @@ func (a *Actor) RouteMany(p *stanza.Packet, to []jid.JID) {
 	r := a.r
 	byNode := map[uint32]*frame.Fanout{}
 	var woken []*Actor
-	defer func() { r.startFanout(woken, p.Kind == stanza.KindPresence) }()
+	var bulk bulkFanout
+	defer func() {
+		r.startFanout(woken, p.Kind == stanza.KindPresence)
+		r.queueBulk(bulk)
+	}()
 	for _, j := range to {
 		if !r.IsLocal(j) {
 			a.Route(addressed(p, j))
 			continue
 		}
 		user := j.Bare()
-		if at := r.actors.get(user); at != nil {
+		if at := r.actors.get(user); len(to) > bulkRecipients && bulk.post(at, p, j) {
+			r.count.routed[p.Kind&3].Add(1)
+			continue
+		} else if at != nil {
 			done, start := at.enqueue(event{kind: eventRouted, p: addressed(p, j)})
 			if start {
 				woken = append(woken, at)
@@ -65,7 +72,8 @@ func addressed(p *stanza.Packet, to jid.JID) *stanza.Packet {
 }
 
 func (r *Router) sendFanout(node uint32, f *frame.Fanout) {
-	if err := r.sendFrame(node, frame.KindFanout, f.Encode(), false); err != nil {
+	urgent := f.Packet.Kind == stanza.KindPresence // a client's node fills gaps in room messages, but not in presence
+	if err := r.sendFrame(node, frame.KindFanout, f.Encode(), urgent); err != nil {
 		for _, j := range f.To {
 			r.congested(addressed(f.Packet, j), err)
 		}
@@ -92,8 +100,8 @@ type Fanout struct {
 	due    []BufferedSink // client connections whose buffered stanzas still have to be written
 	late   bool           // true if writes to clients may be delayed by presenceFlushDelay
 
-	background bool      // true if this worker also runs the router's low-priority tasks; guarded by the mu mutex
-	yielded    time.Time // when this worker last paused its low-priority tasks to let other goroutines run
+	refill  func(*Router, *Fanout) bool // runs the next task of the queue that this worker serves, if any; guarded by the mu mutex
+	yielded time.Time                   // when this worker last paused its low-priority tasks to let other goroutines run
 }
 
 // actorsPerGoroutine sets the parallelism of delivering one stanza to many users: one goroutine per this many actors.
@@ -116,16 +124,18 @@ func (v *Fanout) run() {
 			out.Write(v)
 		case a != nil:
 			a.runHere(v)
-		case !v.isBackground() || !v.r.runBackground(v):
+		case !v.runQueued():
 			return
 		}
 	}
 }
 
-func (v *Fanout) isBackground() bool {
+// runQueued runs the next background or bulk task, and returns false if this worker has none.
+func (v *Fanout) runQueued() bool {
 	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.background
+	refill := v.refill
+	v.mu.Unlock()
+	return refill != nil && refill(v.r, v)
 }
 
 // next removes and returns the next piece of work: a client connection to flush, or else an actor to run. Both results
@@ -183,10 +193,10 @@ func (v *Fanout) add(out BufferedSink) {
 // slow client, so that other clients are not delayed.
 func (v *Fanout) Wait() {
 	v.mu.Lock()
-	rest := &Fanout{r: v.r, late: v.late, actors: v.actors, due: v.due, background: v.background}
-	v.actors, v.due, v.background = nil, nil, false
+	rest := &Fanout{r: v.r, late: v.late, actors: v.actors, due: v.due, refill: v.refill}
+	v.actors, v.due, v.refill = nil, nil, nil
 	v.mu.Unlock()
-	if len(rest.actors) > 0 || len(rest.due) > 0 || rest.background {
+	if len(rest.actors) > 0 || len(rest.due) > 0 || rest.refill != nil {
 		v.r.start(rest)
 	}
 }

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -54,13 +55,18 @@ func (c *bufferedClient) has() string {
 
 // TestStanzasToMany checks that all recipients get the stanzas in order, and that a stalled client blocks no other.
 func TestStanzasToMany(t *testing.T) {
+	stanzasToMany(t, 40)
+	stanzasToMany(t, 2*bulkRecipients)
+}
+
+func stanzasToMany(t *testing.T, recipients int) {
 	simulate(t, 1, func(g *rig) {
 		r := g.nodes[1].r
 		g.users(1, "speaker")
 		reads := make(chan struct{})
 		var all []*bufferedClient
 		var to []jid.JID
-		for i := range 40 {
+		for i := range recipients {
 			name := fmt.Sprint("listener", i)
 			g.users(1, name)
 			c := &bufferedClient{}
@@ -146,6 +152,36 @@ func TestManyStanzasToOneElsewhere(t *testing.T) {
 			if id != fmt.Sprint(i) {
 				t.Fatalf("stanza %d is %s", i, id)
 			}
+		}
+	})
+}
+
+// TestBulkFanout checks that bulk work waits in its own queue, and that queued presence neither fills a mailbox nor is
+// overtaken by a live stanza.
+func TestBulkFanout(t *testing.T) {
+	simulate(t, 1, func(g *rig) {
+		r, c := g.nodes[1].r, &bufferedClient{}
+		g.users(1, "speaker", "listener")
+		s, err := r.Bind(context.Background(), BindRequest{User: addr("listener"), Resource: "r", Sink: c})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.End(true, nil)
+		settleBubble()
+		send := func(kind stanza.Kind, id string, copies int) {
+			if err := r.RunInActor(addr("speaker"), func(c *Ctx) {
+				c.RouteMany(stanza.WithInner(kind, "", id, addr("speaker"), jid.JID{}, nil), slices.Repeat([]jid.JID{s.JID()}, copies))
+			}); err != nil {
+				t.Fatal(err)
+			}
+			settleBubble()
+		}
+		r.bulk.pause()
+		if send(stanza.KindPresence, "p", 2*MaxMailbox); c.has() != "" {
+			t.Error("bulk work ran at live priority")
+		}
+		if send(stanza.KindMessage, "m", 1); c.has() != strings.Repeat("p ", 2*MaxMailbox)+"m" {
+			t.Errorf("got %d stanzas", len(strings.Fields(c.has())))
 		}
 	})
 }

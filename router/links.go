@@ -75,11 +75,7 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 			r.order.RunAfter(f.After, func() { r.receiveRouted(f.Packet, f.Hops, f.Epoch, f.After.Stored) })
 		})
 	case frame.KindFanout:
-		return with(frame.ParseFanout, payload, func(f frame.Fanout) {
-			for _, to := range f.To {
-				r.receiveRouted(addressed(f.Packet, to), 0, f.Epoch, 0)
-			}
-		})
+		return with(frame.ParseFanout, payload, r.handleFanoutFrame)
 	case frame.KindBatch:
 		return with(frame.ParseBatch, payload, r.handleBatchFrame)
 	case frame.KindAttach:
@@ -109,6 +105,8 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 		})
 	case frame.KindCall:
 		return with(frame.ParseCall, payload, func(f frame.Call) { r.handlePeerCall(peer, f) })
+	case frame.KindReplyPart:
+		return with(frame.ParseReply, payload, func(f frame.Reply) { r.calls.extend(peer, f.ID, f.Body) })
 	case frame.KindReply:
 		return with(frame.ParseReply, payload, func(f frame.Reply) { r.calls.complete(peer, f.ID, callResponse{f.Body, f.Err, f.Moved}) })
 	}

@@ -30,6 +30,7 @@ func frames() map[byte][]byte {
 		frame.KindEndUser:      frame.EndUser{User: bob, Resource: "r", Condition: "conflict"}.Encode(),
 		frame.KindToken:        frame.EncodeToken(Token{Session: 1, Input: 1}),
 		frame.KindCall:         frame.Call{To: bob, Method: "m"}.Encode(),
+		frame.KindReplyPart:    frame.Reply{ID: 1}.Encode(),
 		frame.KindReply:        frame.Reply{ID: 1}.Encode(),
 		frame.KindHandover:     frame.Handover{Session: 1}.Encode(),
 		frame.KindPromote:      frame.EncodeUser(bob),

@@ -107,6 +107,7 @@ type Router struct {
 	runnable    chan runner      // passes work to idle workers
 	overflow    runQueue[*Actor] // actors with normal-priority work that are waiting because all workers were busy
 	background  runQueue[backgroundTask]
+	bulk        runQueue[bulkFanout]
 	delayed     delayedFlushes
 	tokens      order.Tokens[*Actor]
 	count       counters
@@ -157,6 +158,7 @@ func New(o Options) (*Router, error) {
 	r.writes, r.runnable = &writes{r: r}, make(chan runner)
 	cores := runtime.GOMAXPROCS(0)
 	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
+	r.bulk.limit = r.background.limit
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
 	r.order.Met = r.dependencyMet
 	r.sessions = session.NewTable(r.ctx, o.NodeID, sessionNode{r}, o.PresenceStore, o.Logger)

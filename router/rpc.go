@@ -34,6 +34,7 @@ type outboundCalls struct {
 
 type outboundCall struct {
 	node     uint32
+	parts    []byte            // the beginning of a response that exceeds one frame
 	response chan callResponse // receives the RPC's single response; buffered so that sending never blocks
 }
 
@@ -235,7 +236,7 @@ func (as *outboundCalls) add(node uint32, ch chan callResponse) uint64 {
 		as.m = map[uint64]*outboundCall{}
 	}
 	as.last++
-	as.m[as.last] = &outboundCall{node, ch}
+	as.m[as.last] = &outboundCall{node: node, response: ch}
 	return as.last
 }
 
@@ -245,12 +246,24 @@ func (as *outboundCalls) drop(id uint64) {
 	delete(as.m, id)
 }
 
+// extend stores a part of a response.
+func (as *outboundCalls) extend(node uint32, id uint64, part []byte) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if q := as.m[id]; q != nil && q.node == node {
+		q.parts = append(q.parts, part...)
+	}
+}
+
 // complete passes a response to the waiting caller, if there is one.
 func (as *outboundCalls) complete(node uint32, id uint64, a callResponse) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if q := as.m[id]; q != nil && q.node == node {
 		delete(as.m, id)
+		if q.parts != nil {
+			a.body = append(q.parts, a.body...)
+		}
 		q.response <- a
 	}
 }
@@ -267,11 +280,27 @@ func (as *outboundCalls) lost(node uint32) {
 	}
 }
 
+const (
+	maxReplyPart   = 512 << 10 // bytes of a response per frame
+	sinceReplyPart = log.ClusterVersion(7)
+)
+
+// sendReply sends a response, in several frames if it is large. If the link fails, the peer retries or times out.
+func (r *Router) sendReply(peer uint32, id uint64, a callResponse) {
+	for ; len(a.body) > maxReplyPart; a.body = a.body[maxReplyPart:] {
+		if n, _ := r.homes.Node(peer); n.NewestVersion < sinceReplyPart {
+			break
+		}
+		if r.links.Send(peer, frame.KindReplyPart, frame.Reply{ID: id, Body: a.body[:maxReplyPart]}.Encode(), true) != nil {
+			return
+		}
+	}
+	_ = r.links.Send(peer, frame.KindReply, frame.Reply{ID: id, Body: a.body, Err: a.err, Moved: a.lost}.Encode(), true)
+}
+
 // handlePeerCall handles an RPC from another node.
 func (r *Router) handlePeerCall(peer uint32, f frame.Call) {
-	response := func(a callResponse) {
-		_ = r.links.Send(peer, frame.KindReply, frame.Reply{ID: f.ID, Body: a.body, Err: a.err, Moved: a.lost}.Encode(), true) // on failure the peer retries or times out
-	}
+	response := func(a callResponse) { r.sendReply(peer, f.ID, a) }
 	if f.To.IsZero() {
 		b, err := r.handleNodeCall(f.Method, f.Body)
 		response(callResponse{body: b, err: err})

@@ -53,3 +53,13 @@ func TestCallOnAStoppedRouter(t *testing.T) {
 		t.Errorf("a pending RPC: %v", a.err)
 	}
 }
+
+func TestResponseLargerThanAFrame(t *testing.T) {
+	simulate(t, 2, func(g *rig) {
+		want := strings.Repeat("abcde", maxReplyPart) + "end"
+		g.nodes[2].r.reg.OnCallNode("large", func([]byte) []byte { return []byte(want) })
+		if got, err := g.nodes[1].r.CallNode(context.Background(), 2, "large", nil); err != nil || string(got) != want {
+			t.Errorf("got %d of %d bytes: %v", len(got), len(want), err)
+		}
+	})
+}

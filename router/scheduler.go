@@ -158,7 +158,7 @@ func (r *Router) ActiveBackground(user jid.JID, fn func(c *Ctx)) {
 // output, so that all stanzas for one client go out in a single network write.
 func (r *Router) queueBackground(t backgroundTask) {
 	if r.background.push(t) {
-		r.start(&Fanout{r: r, background: true})
+		r.start(&Fanout{r: r, refill: (*Router).runBackground})
 	}
 }
 
@@ -167,7 +167,7 @@ func (r *Router) pauseBackground() (resume func()) {
 	r.background.pause()
 	return func() {
 		for range r.background.resume() {
-			r.start(&Fanout{r: r, background: true})
+			r.start(&Fanout{r: r, refill: (*Router).runBackground})
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (r *Router) runBackground(v *Fanout) bool {
 	case r.ctx.Err() != nil: // the router has stopped and the stores may be closed, so skip the task
 	case t.fn != nil:
 		r.guard("background", t.fn)
-	case t.actor.claim():
+	case t.actor.claim(&t.actor.deferred):
 		t.actor.runHere(v)
 	}
 	return true
@@ -205,6 +205,11 @@ func (r *Router) runBackground(v *Fanout) bool {
 // schedule queues an event and reports whether the caller must run the actor. The caller must hold the a.mu mutex.
 func (a *Actor) schedule(e event) (start bool) {
 	a.queue = append(a.queue, e)
+	if e.bulk { // the caller lists the actor in its bulkFanout
+		start = !a.running && !a.inBulk
+		a.inBulk = a.inBulk || start
+		return start
+	}
 	a.live = a.live || !e.background
 	switch {
 	case a.running:
@@ -218,12 +223,12 @@ func (a *Actor) schedule(e event) (start bool) {
 	return false
 }
 
-// claim reserves the actor for the worker that took it from the low-priority queue. If claim returns true, that worker
+// claim reserves the actor for the worker that took it from a queue, and clears that queue's flag. On true, the worker
 // must run the actor. It returns false if a normal-priority event has started the actor in the meantime.
-func (a *Actor) claim() bool {
+func (a *Actor) claim(queued *bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.deferred = false
+	*queued = false
 	if a.running || len(a.queue) == 0 {
 		return false
 	}

@@ -11,6 +11,8 @@ type Walls interface {
 	Separates(a, b jid.JID) bool
 	// Covers reports whether any ethical wall applies to j.
 	Covers(j jid.JID) bool
+	// Sides returns a key for j's positions at the walls. JIDs with the same key are separated from the same JIDs.
+	Sides(j jid.JID) string
 }
 
 // Walls returns the current ethical walls, or nil if there are none.

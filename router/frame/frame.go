@@ -45,6 +45,7 @@ const (
 	KindPromote   // asks a home node to prioritize a user's attach request (payload: the user's JID)
 	KindUpdate    // stanzas and state changes from a home node for one session (payload: Update)
 	KindBounced   // tells the home node that an OpBounce has reached its session (payload: Input)
+	KindReplyPart // a part of an RPC response; KindReply carries the last one (payload: Reply)
 )
 
 // reader decodes a payload.

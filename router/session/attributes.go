@@ -95,6 +95,7 @@ func (s *Session) setAttr(key, value string) {
 	s.t.byService.update(s, key, value)
 	if name, ok := strings.CutPrefix(key, ServiceAttr); ok && value == "" {
 		delete(s.positions, name)
+		delete(s.positions, PresenceKey(name))
 	}
 	s.recordChange(0)
 }

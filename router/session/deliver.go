@@ -10,6 +10,10 @@ import (
 func (s *Session) Deliver(p *stanza.Packet, batch Batch) {
 	s.out.Lock()
 	before, due := s.inOrder(p)
+	if due && p.PresencePosition() != 0 {
+		p = s.followStep(p)
+		due = p != nil
+	}
 	var left []*stanza.Packet
 	for _, q := range before {
 		if !s.deliverOrBuffer(q, batch) {
@@ -106,6 +110,7 @@ func (s *Session) AcknowledgedPaced(ps []*stanza.Packet) bool {
 	s.mu.Unlock()
 	if t.Session != 0 {
 		s.recordRoomAcks(ps)
+		s.confirmPresence(ps)
 	}
 	bounces := false
 	for _, p := range ps {

@@ -75,6 +75,9 @@ const (
 // Record makes the session resumable at other nodes. From then on, its state is persisted in a session record.
 func (s *Session) Record(rec Record) {
 	s.mu.Lock()
+	if s.record == nil {
+		s.positions = nil // from now on, only acknowledged presence counts
+	}
 	s.record = &rec
 	last := s.t.node.LastStored()
 	if s.t.node.ClusterVersion() >= SinceClaimFence {

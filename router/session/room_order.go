@@ -42,6 +42,9 @@ type roomCursor struct {
 	sent      Position
 	confirmed uint64 // number of the last message acknowledged through XEP-0198
 
+	presence    uint64 // the client was sent all presence changes up to this number
+	presenceKey string
+
 	member      bool         // true if the session is known to be in the room; false means that its ServiceAttr attribute must be checked
 	own, others stanza.Order // used to drop outdated room presence: the newest delivered about the client itself, and the newest about any occupant
 
@@ -141,6 +144,7 @@ func (s *Session) cursorOf(service jid.JID) *roomCursor {
 			s.cursors = map[jid.JID]*roomCursor{}
 		}
 		h = &roomCursor{service: service, name: service.String()}
+		h.presenceKey = PresenceKey(h.name)
 		s.cursors[service] = h
 	}
 	s.lastCursor = h

@@ -23,7 +23,8 @@ const (
 	checkpointBatch = 1024            // maximum sessions per batch; each batch is one log record
 )
 
-// positions maps a room's bare JID to the number of the last message that the client has confirmed.
+// positions maps a room's bare JID to the number of the last message that the client has confirmed, and its
+// PresenceKey to the presence position.
 type positions map[string]uint64
 
 // raise records n as the number of the room's last acknowledged message, if n is higher than the stored number. It

@@ -33,7 +33,7 @@ type ledgerEntry struct {
 	index  uint32 // position among the unacknowledged stanzas
 	kind   entryKind
 	number uint64 // the message's number in the message log; for an error reply, its bounceKey hash
-	room   string // bare JID of the MUC room; set only for entryRoom
+	room   string // bare JID of the MUC room, or its PresenceKey; set only for entryRoom
 }
 
 // entryKind is the type of a ledgerEntry. The values are persisted and must not change.
@@ -57,7 +57,7 @@ func bounceKey(p *stanza.Packet) uint64 {
 }
 
 // ledgerEntries converts the client's unacknowledged stanzas to ledger entries. It includes only the kinds that a
-// resumption could deliver again: persisted messages, MUC messages, carbon copies and error replies.
+// resumption could deliver again: persisted messages, MUC messages and presence, carbon copies and error replies.
 func (s *Session) ledgerEntries(unacked []*stanza.Packet) (entries []ledgerEntry) {
 	for i, p := range unacked {
 		e := ledgerEntry{index: uint32(i)}
@@ -79,7 +79,7 @@ func (s *Session) ledgerEntries(unacked []*stanza.Packet) (entries []ledgerEntry
 			entries = append(entries, e)
 		}
 	}
-	return entries
+	return append(entries, lastPresences(unacked)...) // last, so that a truncated ledger keeps the messages
 }
 
 // received lists the messages that reached a resuming client, according to its XEP-0198 count.

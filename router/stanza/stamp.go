@@ -16,6 +16,21 @@ type Stamp struct {
 	Session, Claims, Input uint64
 
 	Previous uint64 // for a persisted message: the log number of the room's preceding message, or 0 if there is none
+
+	Step Step // for presence, from cluster version 7; zero: none
+}
+
+// Step links a presence to a MUC room's numbered presence changes. A client that has the changes up to From has those
+// up to To once it receives the stanza. From is 0 at the start of an occupant list. If both are equal, the stanza
+// repeats that change.
+type Step struct{ From, To uint64 }
+
+// PresencePosition returns the end of the stanza's Step; 0 if it has none.
+func (p *Packet) PresencePosition() uint64 {
+	if p.Stamp == nil {
+		return 0
+	}
+	return p.Stamp.Step.To
 }
 
 // Order numbers the presence stanzas that a MUC room sends, so that a recipient can tell which of two is newer.
@@ -47,6 +62,9 @@ func (s *Stamp) appendBinary(dst []byte) []byte {
 	for _, n := range s.fields() {
 		dst = binary.AppendUvarint(dst, *n)
 	}
+	if s.Step != (Step{}) {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, s.Step.From), s.Step.To)
+	}
 	return dst
 }
 
@@ -58,6 +76,9 @@ func (r *binaryReader) stamp() *Stamp {
 	s := &Stamp{}
 	for _, n := range s.fields() {
 		*n = r.uint64()
+	}
+	if len(r.b) > 0 {
+		s.Step = Step{r.uint64(), r.uint64()}
 	}
 	return s
 }

@@ -9,6 +9,7 @@
 package walls
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 	"sync"
@@ -238,6 +239,15 @@ func (w *walls) Separates(a, b jid.JID) bool { return w.between(a, b) != nil }
 
 // Covers implements router.Walls.
 func (w *walls) Covers(j jid.JID) bool { return len(w.sidesOf(j)) > 0 }
+
+// Sides implements router.Walls.
+func (w *walls) Sides(j jid.JID) string {
+	var key []byte
+	for _, s := range w.sidesOf(j) {
+		key = append(binary.AppendUvarint(key, uint64(s.wall)), s.which)
+	}
+	return string(key)
+}
 
 // compiler serializes the updates of the snapshot.
 type compiler struct {

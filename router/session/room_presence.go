@@ -1,0 +1,68 @@
+package session
+
+import (
+	"slices"
+
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// A MUC room numbers its presence changes. A session's presence position is the number up to which its client has them
+// all, so that the room resends only later ones (router/DESIGN.md, "Room presence").
+
+// PresenceKey returns the key of a room's presence position in PositionsAttr. No bare JID ends with a slash.
+func PresenceKey(room string) string { return room + "/" }
+
+// followStep applies a room presence's Step. It returns the stanza to deliver, which keeps its Step only if no earlier
+// change is missing, or nil for a repeated change that the client has. The caller must hold the s.out mutex.
+func (s *Session) followStep(p *stanza.Packet) *stanza.Packet {
+	h, step := s.cursorOf(p.From.Bare()), p.Stamp.Step
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.presence == 0 {
+		h.presence = s.positions[h.presenceKey]
+	}
+	switch {
+	case step.From > h.presence:
+		stamp := *p.Stamp
+		stamp.Step = stanza.Step{}
+		p = p.Clone()
+		p.Stamp = &stamp
+		return p
+	case step.From == step.To:
+		return nil
+	case step.From == 0 || step.To > h.presence:
+		h.presence = step.To
+	}
+	if s.record == nil && h.member { // its queue lasts as long as the session
+		s.positions.raise(h.presenceKey, h.presence)
+	}
+	return p
+}
+
+// lastPresences returns a ledger entry for each room's last presence that has a position.
+func lastPresences(ps []*stanza.Packet) (entries []ledgerEntry) {
+	var rooms []jid.JID
+	for i, p := range slices.Backward(ps) {
+		if n := p.PresencePosition(); n != 0 && !slices.Contains(rooms, p.From.Bare()) {
+			rooms = append(rooms, p.From.Bare())
+			entries = append(entries, ledgerEntry{index: uint32(i), kind: entryRoom, number: n, room: PresenceKey(p.From.Bare().String())})
+		}
+	}
+	return entries
+}
+
+// confirmPresence raises the presence positions over acknowledged stanzas. Only a room's first position causes a write
+// of the session record; later ones are included in the next write.
+func (s *Session) confirmPresence(ps []*stanza.Packet) {
+	for _, e := range lastPresences(ps) {
+		s.mu.Lock()
+		first := s.positions[e.room] == 0
+		if s.attrs.m[ServiceAttr+ps[e.index].From.Bare().String()] != "" && s.positions.raise(e.room, e.number) {
+			if s.unrecorded = true; first {
+				s.recordLater()
+			}
+		}
+		s.mu.Unlock()
+	}
+}
