@@ -78,6 +78,9 @@ func (st *stream) writeFor(v *router.Fanout) {
 func (s *session) nextBatch(st *stream) (batch []item, managed, more bool) {
 	if s.st == st && len(s.pending) > 0 {
 		defer s.mu.Unlock()
+		if !s.quiet && !s.over {
+			s.releaseHeld()
+		}
 		batch, s.pending = s.pending, nil
 		if s.sm != nil && s.sm.wantsAck() {
 			batch = append(batch, item{raw: s.sm.ask(st)})

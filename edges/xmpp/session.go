@@ -46,7 +46,8 @@ type session struct {
 	lasting  uint64                 // of them: those that another node knows to be finished with
 	strays   []*stanza.Packet       // failed to be written just when stream management began
 	proof    *unproven              // what was written without stream management; nil: nothing yet
-	held     []*stanza.Packet       // what an inactive client need not see yet
+	held     heldQueue              // stanzas that are not numbered yet
+	presence presenceShare          // of the queue; valid while hibernating
 	quiet    bool                   // the client says that nobody looks (XEP-0352)
 	clean    bool                   // the client ended the stream itself
 	gone     bool                   // the client closed the connection, which one that sleeps does not
@@ -127,7 +128,7 @@ func (s *session) take(p *stanza.Packet) error {
 		s.overflow()
 		return fault.New(fault.Overloaded, "xmpp.deliver", s.full.String(), "the session's outbound queue overflowed because the client is not reading")
 	}
-	if (s.quiet || s.st == nil && s.bound != nil) && holdable(p) {
+	if s.holds(p) {
 		s.hold(p)
 		return nil
 	}
@@ -139,14 +140,19 @@ func (s *session) take(p *stanza.Packet) error {
 // tooMuch reports whether p is more than may wait. One stanza may be as large as it is: a roster without a limit is one.
 func (s *session) tooMuch(p *stanza.Packet) bool {
 	live := s.run.srv.o.Live
-	count, stanzas, bytes := len(s.pending), setQueueStanzas, setQueueBytes
+	count, size, stanzas, bytes := len(s.pending)+s.held.count, s.bytes, setQueueStanzas, setQueueBytes
 	if s.sm != nil {
-		count = len(s.sm.unacked)
+		count = len(s.sm.unacked) + s.held.count
 	}
-	if resuming := s.bound == nil && s.sm != nil; s.st == nil && !resuming {
+	switch {
+	case s.hibernating() && isAvailability(p): // presence has the limits of a connected client
+		count, size = s.presence.stanzas, s.presence.bytes
+	case s.hibernating():
+		count, size, stanzas, bytes = count-s.presence.stanzas, size-s.presence.bytes, setResumeStanzas, setResumeBytes
+	case s.st == nil && s.sm == nil:
 		stanzas, bytes = setResumeStanzas, setResumeBytes
 	}
-	return int64(count+len(s.held)) >= live.Int(stanzas) || int64(s.bytes) > 0 && int64(s.bytes+p.Size()) > live.Int(bytes)
+	return int64(count) >= live.Int(stanzas) || size > 0 && int64(size+p.Size()) > live.Int(bytes)
 }
 
 // overflow ends a session whose client does not keep up. What waits for it goes elsewhere.
@@ -331,7 +337,7 @@ func (s *session) end(clean bool) {
 	default:
 		s.run.resumable.expire(sm, s.handled())
 	}
-	s.pending, s.held, s.strays, s.proof, s.bytes = nil, nil, nil, nil, 0
+	s.pending, s.held, s.strays, s.proof, s.bytes = nil, heldQueue{}, nil, nil, 0
 	if sm != nil && !sm.until.IsZero() {
 		s.run.srv.counters.hibernated.Add(-1)
 	}
@@ -359,5 +365,5 @@ func (s *session) undelivered() []*stanza.Packet {
 			}
 		}
 	}
-	return append(out, s.held...)
+	return append(out, s.held.all()...)
 }

@@ -160,6 +160,10 @@ func (s *session) Returned(handled uint32) (rest router.Unacked, ok bool) {
 	var taken []*stanza.Packet
 	if s.sm != nil && !s.sm.unseen && !s.over {
 		taken, ok = s.acknowledge(handled)
+		if s.hibernating() {
+			s.releaseHeld()
+			s.measurePresence()
+		}
 		rest = router.Unacked{Acked: s.sm.acked, Stanzas: slices.Clone(s.sm.unacked)}
 	}
 	s.mu.Unlock()
@@ -215,9 +219,9 @@ func (s *session) acknowledge(h uint32) (taken []*stanza.Packet, ok bool) {
 	return taken, true
 }
 
-// counts reports whether the router is to be told that the client has a stanza: a kept message, one of a room, its removal from a room, or an error for one of its own.
+// counts reports whether the router is to be told that the client has a stanza: a persisted message, a MUC room's message or presence, or an error for one of its own.
 func counts(p *stanza.Packet) bool {
-	return p.Number != 0 || p.IsBounce() || p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat || p.IsRemoval()
+	return p.Number != 0 || p.IsBounce() || p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat || p.IsRemoval() || p.PresencePosition() != 0
 }
 
 // manage takes an element of stream management in a session.
@@ -306,7 +310,7 @@ func (s *session) manageFrom(m *management) {
 			s.bytes += i.p.Size()
 		}
 	}
-	for _, p := range s.held {
+	for _, p := range s.held.all() {
 		s.bytes += p.Size()
 	}
 	s.sm, m.base = m, s.given
@@ -325,6 +329,7 @@ func (s *session) hibernate() bool {
 		return false
 	}
 	s.pending = nil // its stanzas are in unacked
+	s.measurePresence()
 	s.sm.until = time.Now().Add(timeout)
 	s.run.srv.counters.hibernated.Add(1)
 	return true
@@ -461,8 +466,8 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 	old, s.st = s.st, st
 	st.live(s)
 	s.quiet = false // XEP-0352 section 5.1: a resumed session begins active
-	s.welcome(st, say)
 	s.releaseHeld()
+	s.welcome(st, say)
 	s.run.srv.counters.resumed.Add(1) // before the client knows
 	s.kick()
 	return old, 0, taken, resumed
@@ -470,7 +475,7 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 
 // welcome queues what a client gets first when its session goes on: say's answer, and what it has not acknowledged. s.mu is held.
 func (s *session) welcome(st *stream, say func(*session, []byte) []byte) {
-	s.pending = append(make([]item, 0, 2+len(s.sm.unacked)+len(s.held)), item{raw: say(s, s.resumedElement())})
+	s.pending = append(make([]item, 0, 2+len(s.sm.unacked)), item{raw: say(s, s.resumedElement())})
 	for _, p := range s.sm.unacked {
 		s.pending = append(s.pending, item{p: p})
 	}

@@ -16,6 +16,7 @@ func (s *session) Freeze() (router.Unacked, bool) {
 		return router.Unacked{}, false
 	}
 	s.detach()
+	s.releaseHeld()
 	return router.Unacked{Acked: s.sm.acked, Stanzas: slices.Clone(s.sm.unacked), Ambiguous: s.sm.unseen}, true
 }
 
