@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"muster/cmd/internal/configfile"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 )
@@ -38,10 +39,10 @@ type configFlags struct {
 	AcceptNewHolders bool `help:"Give roles and memberships to JIDs that belonged to a user who was since renamed or deleted."`
 }
 
-// request reads the file and resolves its secret references.
+// request reads the file and resolves its references.
 func (c configFlags) request() (configfile.Request, error) {
 	text, err := readTextFile(c.File)
-	request := configfile.Request{YAML: text, Prune: c.Prune, AcceptNewHolders: c.AcceptNewHolders, Secrets: map[string]string{}}
+	request := configfile.Request{YAML: text, Prune: c.Prune, AcceptNewHolders: c.AcceptNewHolders, Secrets: map[string]string{}, Files: map[string]string{}}
 	if err != nil {
 		return request, fault.New(fault.BadRequest, "config", c.File, "cannot read the cluster configuration: "+err.Error())
 	}
@@ -52,6 +53,11 @@ func (c configFlags) request() (configfile.Request, error) {
 	for name, reference := range references {
 		if request.Secrets[name], err = resolveSecret(c.File, name, reference); err != nil {
 			return request, err
+		}
+	}
+	for _, path := range configfile.CAFiles(text) {
+		if request.Files[path], err = readCAFile(relativeTo(c.File, path)); err != nil {
+			return request, fault.New(fault.BadRequest, "config", path, "cannot use the CA file: "+describe(err))
 		}
 	}
 	return request, nil
@@ -94,11 +100,17 @@ func (c configFlags) send(a *app, route string, acceptDeletion bool) (plan confi
 		return plan, printJSON(a.out, plan)
 	}
 	t := newTable(a.out)
+	name := func(change configfile.Change) string {
+		if change.Section == "settings" && a.showsOnTerminal() {
+			change.Name = config.PreferredName(change.Name)
+		}
+		return oneLine(change.Name)
+	}
 	for _, change := range plan.Changes {
-		t.row(change.Action, change.Section, oneLine(change.Name), oneLine(briefly(change.Detail)))
+		t.row(change.Action, change.Section, name(change), oneLine(briefly(change.Detail)))
 	}
 	for _, change := range plan.Unlisted {
-		t.row("keep", change.Section, oneLine(change.Name), "not in the file; --prune removes it")
+		t.row("keep", change.Section, name(change), "not in the file; --prune removes it")
 	}
 	err = t.flush()
 	for _, deletion := range plan.Deletions {

@@ -151,14 +151,23 @@ func settingsPage(_ *testing.T, p *page) {
 		"Sizes take `kB`, `MB`, `GB` and `TB` (powers of 1000) or `KiB`, `MiB`, `GiB` and `TiB` (powers of 1024). A bare number is in the setting's own unit, to which a size is rounded up.")
 	p.paragraph("The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
 		"A setting marked *per node* can be overridden with `--node`. Addresses and file paths are in [`musterd.yaml`](configuration.md).")
+	p.paragraph("A typical site needs only the settings marked *common*. `ldap.*` and `cucm.*` are stored as `directory.*` and `callmanager.*`; [both names work](../operator/settings.md#names).")
+	all := config.All()
+	for i := range all {
+		all[i].Name = config.PreferredName(all[i].Name)
+	}
+	slices.SortFunc(all, func(a, b config.Declaration) int { return strings.Compare(a.Name, b.Name) })
 	section := ""
-	for _, d := range config.All() {
+	for _, d := range all {
 		if prefix, _, _ := strings.Cut(d.Name, "."); prefix != section {
 			section = prefix
 			p.paragraph("## " + section)
 			p.table("Setting", "Default", "Values", "Since", "Description")
 		}
 		name, def := code(d.Name), "empty"
+		if d.Common {
+			name += " (common)"
+		}
 		if d.Scope == config.Node {
 			name += " (per node)"
 		}

@@ -13,55 +13,19 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
-	"muster/internal/format/text"
 	"muster/internal/security/certs"
 )
 
 type settingsCmd struct {
-	List  settingsListCmd  `cmd:"" default:"withargs" help:"List the settings with their values."`
-	Get   settingsGetCmd   `cmd:"" help:"Show a setting's value."`
-	Set   settingsSetCmd   `cmd:"" help:"Change a setting. It takes effect immediately on all nodes."`
-	Reset settingsResetCmd `cmd:"" help:"Reset a setting to its default."`
+	List   settingsListCmd   `cmd:"" default:"withargs" help:"List the common and the changed settings, or all with --all."`
+	Search settingsSearchCmd `cmd:"" help:"Search all settings by name, description or value."`
+	Get    settingsGetCmd    `cmd:"" help:"Show a setting's value."`
+	Set    settingsSetCmd    `cmd:"" help:"Change a setting. It takes effect immediately on all nodes."`
+	Reset  settingsResetCmd  `cmd:"" help:"Reset a setting to its default."`
 }
 
 func (a *app) settings(node string) (list []adminapi.Setting, err error) {
 	return list, a.node.Call(a.ctx, http.MethodGet, "/settings?node="+url.QueryEscape(node), nil, &list)
-}
-
-type settingsListCmd struct {
-	Prefix  string `arg:"" optional:"" help:"Only settings with this prefix."`
-	Node    string `help:"Show the effective values on this node (default: the cluster values)."`
-	Changed bool   `help:"Only settings that differ from their default."`
-	Verbose bool   `short:"v" help:"Include ranges and descriptions."`
-	JSON    bool   `help:"Print JSON."`
-}
-
-// Run lists settings.
-func (c *settingsListCmd) Run(a *app) error {
-	list, err := a.settings(c.Node)
-	if err != nil {
-		return err
-	}
-	kept := list[:0]
-	for _, s := range list {
-		if strings.HasPrefix(s.Name, c.Prefix) && (!c.Changed || s.Source != "default") {
-			kept = append(kept, s)
-		}
-	}
-	switch {
-	case c.JSON:
-		return printJSON(a.out, kept)
-	case c.Verbose:
-		for _, s := range kept {
-			describeSetting(a, s)
-		}
-		return nil
-	}
-	t := newTable(a.out, "SETTING", "VALUE", "SOURCE", "DEFAULT", "IN WORDS")
-	for _, s := range kept {
-		t.row(s.Name, orDash(s.Display(s.Value)), s.Source, orDash(s.Display(s.Default)), orDash(s.Words(s.Value)))
-	}
-	return t.flush()
 }
 
 func describeSetting(a *app, s adminapi.Setting) {
@@ -89,8 +53,9 @@ func (c *settingsGetCmd) Run(a *app) error {
 	}
 	for _, s := range list {
 		switch {
-		case s.Name != c.Name:
+		case s.Name != config.StoredName(c.Name):
 		case c.Verbose:
+			s.Name = c.Name
 			describeSetting(a, s)
 			return nil
 		default:
@@ -98,7 +63,7 @@ func (c *settingsGetCmd) Run(a *app) error {
 			return nil
 		}
 	}
-	return fault.New(fault.NotFound, "settings.get", c.Name, "no setting "+c.Name+"; muster settings list shows them")
+	return fault.New(fault.NotFound, "settings.get", c.Name, "no setting "+c.Name+"; find its name with muster settings search WORD")
 }
 
 type settingsSetCmd struct {
@@ -134,7 +99,7 @@ func (a *app) warnOfOverrides(name string) {
 	for _, n := range nodes {
 		list, _ := a.settings(n.Name)
 		for _, s := range list {
-			if s.Name == name && s.Source == "node" {
+			if s.Name == config.StoredName(name) && s.Source == "node" {
 				fmt.Fprintf(a.errs, "warning: %s keeps its own value (%s); remove it with muster settings reset %s --node %[1]s\n", n.Name, briefly(s.Value), name)
 			}
 		}
@@ -153,18 +118,23 @@ func (c *settingsSetCmd) value() (string, error) {
 	if c.Value != nil {
 		return *c.Value, nil
 	}
-	raw, err := os.ReadFile(c.File)
-	if err != nil {
-		return "", fault.New(fault.BadRequest, "settings.set", c.Name, err.Error())
+	if config.IsCertificates(config.StoredName(c.Name)) {
+		return readCAFile(c.File)
 	}
-	if config.IsCertificates(c.Name) {
-		return certs.ReadTrust(c.File, raw)
-	}
-	content, _, err := text.Decode(raw, "")
+	content, err := readTextFile(c.File)
 	if err != nil {
-		return "", fault.New(fault.BadRequest, "settings.set", c.Name, c.File+": "+err.Error())
+		return "", fault.New(fault.BadRequest, "settings.set", c.Name, "cannot read "+c.File+": "+err.Error())
 	}
 	return strings.TrimSpace(content), nil
+}
+
+// readCAFile returns the certificates of a file as PEM.
+func readCAFile(path string) (string, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return "", fault.New(fault.BadRequest, "settings.set", path, err.Error())
+	}
+	return certs.ReadTrust(path, raw)
 }
 
 // inWords repeats a duration or size, so that a mistaken unit shows; "" for other values.
@@ -177,12 +147,8 @@ func inWords(d config.Declaration, value string) string {
 
 // declaration returns the zero value for a setting that this release does not know.
 func declaration(name string) config.Declaration {
-	for _, d := range config.All() {
-		if d.Name == name {
-			return d
-		}
-	}
-	return config.Declaration{}
+	d, _ := config.Lookup(config.StoredName(name))
+	return d
 }
 
 // briefly is a value's first line: who sets a certificate has no use for all of it.

@@ -22,6 +22,7 @@ import (
 
 	"muster/cmd/internal/modules"
 	"muster/edges"
+	"muster/fsm/config"
 	"muster/internal/fault"
 )
 
@@ -218,6 +219,9 @@ func (s section) read(n *yaml.Node, path string) (errs []error) {
 }
 
 func (s section) value(key, value *yaml.Node, full string) []error {
+	if value.Kind == yaml.AliasNode {
+		value = value.Alias
+	}
 	switch read := s[key.Value].(type) {
 	case section:
 		return read.read(value, full)
@@ -294,8 +298,14 @@ func listen(s string) (string, error) {
 	return s, nil
 }
 
+// isOff accepts off, false and no, because YAML tools may take off for a boolean. 0 could mean a port.
+func isOff(s string) bool {
+	on, ok := config.ParseBool(s)
+	return ok && !on && s != "0"
+}
+
 func listenOrOff(s string) (string, error) {
-	if s == Off || s == "false" { // YAML readers may take off for a boolean
+	if isOff(s) {
 		return "", nil
 	}
 	return listen(s)
@@ -313,14 +323,14 @@ func hostPort(s string) (string, error) {
 }
 
 func hostPortOrOff(s string) (string, error) {
-	if s == Off || s == "false" {
+	if isOff(s) {
 		return Off, nil
 	}
 	return hostPort(s)
 }
 
 func level(s string) (l slog.Level, err error) {
-	switch s {
+	switch strings.ToLower(s) {
 	case "debug", "info", "warn", "error":
 		return l, l.UnmarshalText([]byte(s))
 	}
@@ -328,7 +338,7 @@ func level(s string) (l slog.Level, err error) {
 }
 
 func format(s string) (string, error) {
-	if s != "text" && s != "json" {
+	if s = strings.ToLower(s); s != "text" && s != "json" {
 		return "", errors.New("is not a log format; use text or json")
 	}
 	return s, nil

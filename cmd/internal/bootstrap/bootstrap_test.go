@@ -190,3 +190,10 @@ func TestListeners(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestOrdinarySpellings(t *testing.T) {
+	c, err := Parse([]byte("client: {listen: &none No, tls_listen: *none, advertise: False}\nlog: {level: WARN, format: JSON}"))
+	if err != nil || c.ClientListen+c.ClientTLSListen != "" || c.ClientAdvertise != Off || c.LogLevel != slog.LevelWarn || c.LogFormat != "json" {
+		t.Errorf("%+v, %v", c, err)
+	}
+}

@@ -1,6 +1,6 @@
 // Package configfile exports, compares and applies a cluster's configuration as one YAML file (muster config).
 //
-// Callers: cmd/internal/node registers the operations; the CLI resolves the file's secret references.
+// Callers: cmd/internal/node registers the operations; the CLI resolves the file's references to secrets and CA files.
 // Invariants: every change is an ordinary operation that the executor authorizes and audits; all changes of a file
 // are one log entry; no output contains a secret; a node never resolves a reference.
 package configfile
@@ -47,6 +47,7 @@ type Export struct {
 type Request struct {
 	YAML           string            `json:"yaml"`
 	Secrets        map[string]string `json:"secrets,omitempty"`         // values of the file's references, by secret name
+	Files          map[string]string `json:"files,omitempty"`           // contents of the CA files that settings refer to, by path as written
 	Prune          bool              `json:"prune,omitempty"`           // remove the items that a section does not list
 	AcceptDeletion bool              `json:"accept_deletion,omitempty"` // apply retention changes that delete data
 
@@ -101,6 +102,7 @@ type session struct {
 	Request
 	dryRun bool
 
+	domains      []string // the IM domains of the cluster and of the file
 	listedGroups []string // IDs of the local groups in the file, which may move between user_groups and roster_groups
 }
 

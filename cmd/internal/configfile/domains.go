@@ -20,12 +20,13 @@ var domains = section[string]{
 		}
 		return items, nil
 	},
-	canonical: func(_ *session, name, _ *string) error {
+	canonical: func(s *session, name, _ *string) error {
 		j, err := jid.Parse(*name)
 		if err != nil || !j.IsDomain() {
 			return errors.New("is not a valid domain name")
 		}
 		*name = j.Domain
+		s.domains = append(s.domains, j.Domain)
 		return nil
 	},
 	differ: transition[string],

@@ -19,10 +19,11 @@ const maxChanges = 1000
 func (s *session) plan(ctx context.Context) (*Plan, error) {
 	file, found := parse(s.YAML)
 	plan := &Plan{Changes: []Change{}}
+	s.domains = config.Domains(s.State)
 	var changes []Change
 	for _, section := range sections {
 		node := file[section.key()]
-		if node == nil {
+		if node == nil || isNull(node) && !s.Prune { // with Prune, a section without items must be explicit
 			continue
 		}
 		differences, err := section.compare(ctx, s, node, &found)

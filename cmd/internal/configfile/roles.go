@@ -24,15 +24,16 @@ var roles = section[string]{
 		err := s.Executor.Call(ctx, "role.list", struct{}{}, &list)
 		items := map[string]string{}
 		for _, r := range list.Roles {
-			items[r.User] = strings.ReplaceAll(r.Role, " ", "-")
+			items[r.User] = canonicalRole(r.Role)
 		}
 		return items, err
 	},
-	canonical: func(_ *session, user, role *string) error {
+	canonical: func(s *session, user, role *string) error {
+		*role = canonicalRole(*role)
 		if !slices.Contains(roleNames, *role) {
 			return errors.New("the role must be one of " + strings.Join(roleNames, ", "))
 		}
-		return canonicalUser(user)
+		return s.canonicalUser(user)
 	},
 	differ:   transition[string],
 	grantees: func(user, _, _ string) []string { return []string{user} },
@@ -42,8 +43,20 @@ var roles = section[string]{
 	},
 }
 
-func canonicalUser(user *string) error {
-	j, err := jid.Parse(strings.TrimSpace(*user))
+func canonicalRole(role string) string {
+	return strings.Join(strings.Fields(strings.ToLower(role)), "-")
+}
+
+// canonicalUser rewrites a user to a bare JID. As in the CLI, the domain may be omitted if there is only one.
+func (s *session) canonicalUser(user *string) error {
+	name := strings.TrimSpace(*user)
+	if name != "" && !strings.Contains(name, "@") {
+		if s.domains = sortedSet(s.domains); len(s.domains) != 1 {
+			return errors.New("there are several IM domains, so write " + name + "@DOMAIN")
+		}
+		name += "@" + s.domains[0]
+	}
+	j, err := jid.Parse(name)
 	if err != nil || j.Local == "" {
 		return errors.New(*user + " is not a user's JID, such as alice@example.com")
 	}

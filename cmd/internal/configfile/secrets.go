@@ -38,7 +38,7 @@ func (Reference) MarshalYAML() (any, error) { return stored, nil }
 // References returns the file's references to files and environment variables, by secret name.
 func References(text string) (map[string]Reference, error) {
 	file, found := parse(text)
-	if file[secrets.name] == nil {
+	if file[secrets.name] == nil || isNull(file[secrets.name]) {
 		return nil, found.err()
 	}
 	unresolved := section[Reference]{name: secrets.name, canonical: knownSecret}

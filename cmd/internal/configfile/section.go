@@ -18,6 +18,8 @@ type section[V any] struct {
 
 	// read returns the cluster's items in canonical form.
 	read func(ctx context.Context, s *session) (map[string]V, error)
+	// flatten rewrites the file's section to one key and one value of type V per item. It may be nil.
+	flatten func(s *session, node *yaml.Node, found *problems) *yaml.Node
 	// canonical rewrites an item of the file to the form that read returns.
 	canonical func(s *session, name *string, value *V) error
 	// check validates the file's items together. It may be nil.
@@ -87,6 +89,10 @@ func (c section[V]) decode(s *session, node *yaml.Node, found *problems) (items 
 	kind, step, shape := yaml.MappingNode, 2, "must be a mapping; write {} for an empty one"
 	if c.namesOnly {
 		kind, step, shape = yaml.SequenceNode, 1, "must be a list; write [] for an empty one"
+		node = asList(node)
+	}
+	if c.flatten != nil {
+		node = c.flatten(s, node, found)
 	}
 	if node.Kind != kind {
 		found.add(node.Line, c.name, errors.New(shape))

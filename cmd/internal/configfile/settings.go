@@ -32,7 +32,11 @@ var settings = section[settingValue]{
 		}
 		return items, nil
 	},
+	flatten: func(s *session, node *yaml.Node, found *problems) *yaml.Node {
+		return flattenSettings(node, found, s.caFile)
+	},
 	canonical: func(_ *session, key *string, value *settingValue) error {
+		*key = config.StoredName(*key)
 		name, node, perNode := strings.Cut(*key, "@")
 		if perNode && node == "" {
 			return errors.New("a node name must follow the @")
@@ -62,15 +66,6 @@ type settingValue string
 
 func canonicalSetting(name, value string) settingValue {
 	return settingValue(config.Display(name, config.Normalize(name, value)))
-}
-
-// UnmarshalYAML takes the text as written, so that 02:30 and off are not converted.
-func (v *settingValue) UnmarshalYAML(node *yaml.Node) error {
-	if node.Kind != yaml.ScalarNode {
-		return errors.New("must be a single value; write a list on one line, as for muster settings set")
-	}
-	*v = settingValue(node.Value)
-	return nil
 }
 
 // MarshalYAML leaves numbers and booleans unquoted.

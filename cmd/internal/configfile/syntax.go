@@ -7,10 +7,12 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"muster/fsm/config"
 	"muster/internal/fault"
 )
 
@@ -47,7 +49,7 @@ func (p problems) err() error {
 	return fault.New(fault.BadRequest, "config.diff", "", "the configuration is invalid, and nothing was changed:\n  "+strings.Join(p, "\n  "))
 }
 
-// Document parses a text that must be a single YAML mapping.
+// Document parses a text that must be a single YAML mapping, and expands its aliases.
 func Document(text string) (*yaml.Node, error) {
 	var doc yaml.Node
 	decoder := yaml.NewDecoder(strings.NewReader(text))
@@ -55,13 +57,13 @@ func Document(text string) (*yaml.Node, error) {
 	case errors.Is(err, io.EOF):
 		return nil, errors.New("the file is empty")
 	case err != nil:
-		return nil, err
+		return nil, fmt.Errorf("%w; indent with spaces, and put a value in quotes if it starts with {, [, * or @, or contains a colon and a space", err)
 	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
 		return nil, errors.New("the file has more than one YAML document; remove the --- between them")
 	case len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode:
 		return nil, errors.New("the file must be a YAML mapping, with lines such as key: value")
 	}
-	return doc.Content[0], nil
+	return doc.Content[0], expandAliases(doc.Content[0], 0, new(maxExpanded))
 }
 
 // parse returns the file's sections by name.
@@ -88,27 +90,65 @@ func parse(text string) (file map[string]*yaml.Node, found problems) {
 	return file, found
 }
 
-// Decode decodes a node strictly: it rejects a missing value, an alias and a key that the struct lacks.
-func Decode[V any](node *yaml.Node, to *V) error {
-	switch t := reflect.TypeFor[V](); {
-	case node.Kind == yaml.AliasNode:
-		return errors.New("YAML aliases are not supported; repeat the value")
-	case node.ShortTag() == "!!null":
-		return errors.New(`the value is missing; write "" for an empty text, or [] for an empty list`)
-	case t.Kind() == reflect.Struct && node.Kind == yaml.MappingNode:
-		var known []string
-		for field := range t.Fields() {
-			if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); name != "" {
-				known = append(known, name)
-			}
-		}
-		for pair := range slices.Chunk(node.Content, 2) {
-			if !slices.Contains(known, pair[0].Value) {
-				return fmt.Errorf("unknown key %s; valid keys: %s", pair[0].Value, strings.Join(known, ", "))
-			}
+var errMissingValue = errors.New(`the value is missing; write "" for an empty text, or [] for an empty list`)
+
+func isNull(node *yaml.Node) bool { return node.ShortTag() == "!!null" }
+
+func scalar(tag, value string, line int) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: tag, Value: value, Line: line}
+}
+
+// asList lets a single value stand for a list of one.
+func asList(node *yaml.Node) *yaml.Node {
+	if node.Kind != yaml.ScalarNode || isNull(node) {
+		return node
+	}
+	return &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}, Line: node.Line}
+}
+
+// conform rewrites a node to the spelling that package yaml requires for a type. It changes no node, since aliases share them.
+func conform(node *yaml.Node, t reflect.Type) (*yaml.Node, error) {
+	switch b, isBool := config.ParseBool(node.Value); {
+	case t.Kind() == reflect.Pointer:
+		return conform(node, t.Elem())
+	case t.Kind() == reflect.Bool && isBool:
+		return scalar("!!bool", strconv.FormatBool(b), node.Line), nil
+	case t.Kind() == reflect.Slice:
+		return asList(node), nil
+	case t.Kind() != reflect.Struct || node.Kind != yaml.MappingNode:
+		return node, nil
+	}
+	var known []string
+	types := map[string]reflect.Type{}
+	for field := range t.Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); name != "" {
+			known, types[name] = append(known, name), field.Type
 		}
 	}
-	err := node.Decode(to)
+	out := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
+	for pair := range slices.Chunk(node.Content, 2) {
+		if types[pair[0].Value] == nil {
+			return nil, fmt.Errorf("unknown key %s; valid keys: %s", pair[0].Value, strings.Join(known, ", "))
+		}
+		value, err := conform(pair[1], types[pair[0].Value])
+		if err != nil {
+			return nil, err
+		}
+		out.Content = append(out.Content, pair[0], value)
+	}
+	return out, nil
+}
+
+// Decode decodes a node of a Document. It rejects a missing value and a key that the struct lacks.
+func Decode[V any](node *yaml.Node, to *V) error {
+	if isNull(node) {
+		return errMissingValue
+	}
+	node, err := conform(node, reflect.TypeFor[V]())
+	if err != nil {
+		return err
+	}
+	err = node.Decode(to)
 	if mismatch, ok := errors.AsType[*yaml.TypeError](err); ok {
 		return errors.New("malformed value (" + mismatch.Errors[0] + ")")
 	}

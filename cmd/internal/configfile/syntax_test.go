@@ -30,6 +30,7 @@ func FuzzSettingValue(f *testing.F) {
 // FuzzFile: no input panics, and every item is either decoded or reported.
 func FuzzFile(f *testing.F) {
 	f.Add("domains: [a.test, [b]]\nwalls: {w: {side_a: [x], b: 1}}\nsecrets: {ldap: x}\nwall_groups: {g: &a [*a]}\nroles:\nredundancy_groups: {g: {}}")
+	f.Add("domains: a.test\nsettings: {tls: &t {trusted_cas: [{file: a}, b]}, ldap: {<<: *t, base: [~]}}\nroles:\nwalls: {w: {side_a: x}}\nsecrets: {ldap: x}")
 	f.Fuzz(func(t *testing.T, text string) {
 		file, _ := parse(text)
 		for _, node := range file {

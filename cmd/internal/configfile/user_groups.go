@@ -104,12 +104,13 @@ var groupRights = section[rights]{
 		items := map[string]rights{}
 		for _, g := range state.All(s.State) {
 			if g.Role != "" || g.CreatesRooms {
-				items[uniqueName(s, g)] = rights{strings.ReplaceAll(string(g.Role), " ", "-"), g.CreatesRooms}
+				items[uniqueName(s, g)] = rights{canonicalRole(string(g.Role)), g.CreatesRooms}
 			}
 		}
 		return items, nil
 	},
 	canonical: func(s *session, name *string, r *rights) error {
+		r.Role = canonicalRole(r.Role)
 		if *r == (rights{}) || r.Role != "" && !slices.Contains(roleNames[1:], r.Role) {
 			return errors.New("a group needs create_rooms: true, or one of the roles " + strings.Join(roleNames[1:], ", "))
 		}

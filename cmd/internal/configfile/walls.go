@@ -24,9 +24,9 @@ var wallGroups = section[[]string]{
 		}
 		return items, nil
 	},
-	canonical: func(_ *session, name *string, members *[]string) error {
+	canonical: func(s *session, name *string, members *[]string) error {
 		for i := range *members {
-			if err := canonicalUser(&(*members)[i]); err != nil {
+			if err := s.canonicalUser(&(*members)[i]); err != nil {
 				return err
 			}
 		}
