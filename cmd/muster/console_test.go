@@ -78,7 +78,7 @@ func testConsoleTasks(t *testing.T) {
 }
 
 func (r *accessRig) savingSettings() {
-	_, page := r.console("settings", nil)
+	_, page := r.console("settings?which=all", nil)
 	r.set("rooms.create", "administrators")
 	r.console("settings", submission(page, "confirm", "1", "rooms.create", "everyone", "archive.max_age", "90d", "federation.refused", "a.test, b.test", "certificates.warn_days", "20 5"))
 	r.wantSetting("rooms.create", "administrators")

@@ -36,6 +36,10 @@ async function open(group, title) {
   await page.locator(`::-p-xpath(//nav//summary[contains(., "${group}")])`).click();
   await Promise.all([page.waitForNavigation(), page.locator(`::-p-xpath(//nav//details[@open]//a[. = "${title}"])`).click()]);
 }
+async function addIntegration(title) {
+  await open("Integrations", "Add an integration");
+  await press(page, `::-p-xpath(//main//h2/a[. = "${title}"])`);
+}
 const field = (label) => `::-p-xpath(//*[@id = //label[normalize-space(text()) = "${label}"]/@for])`;
 const fill = (label, value) => page.locator(field(label)).fill(value);
 const upload = async (label, path) => (await page.$(`::-p-xpath(//label[. = "${label}"]/..//input[@type="file"])`)).uploadFile(path);
@@ -57,7 +61,7 @@ try {
   await logIn(page);
   await step("LDAP is tested before it is saved", async () => {
     const told = await simulate("directory", "--users", "5");
-    await open("Integrations", "LDAP directory");
+    await addIntegration("LDAP directory");
     await says(page, "Not configured");
     await fill("LDAP servers", [...new Set(told.match(/ldaps?:\/\/[\d.:]+\d/g))].join(" "));
     await upload("CA certificates", join(dir, "directory", "ca.pem"));
@@ -79,7 +83,7 @@ try {
   });
   await step("CUCM users are synchronized", async () => {
     const told = await simulate("callmanager", "--users", "5");
-    await open("Integrations", "Unified CM (CUCM)");
+    await addIntegration("Unified CM (CUCM)");
     await fill("CUCM servers", told.match(/callmanager\.servers (\S+)/)[1]);
     await fill("AXL username", "muster");
     await fill("AXL password", told.match(/echo (\S+) \|/)[1]);

@@ -73,10 +73,19 @@ func (q *request) configured(in integration) bool {
 	if in.name == "sso" && q.ssoStatus().IdP != "" {
 		return true
 	}
-	nodes := append([]cluster.Node{{}}, cluster.Nodes(q.c.o.State)...)
-	return len(in.switches) == 0 || slices.ContainsFunc(config.All(), func(d config.Declaration) bool {
-		return slices.Contains(in.switches, d.Name) && slices.ContainsFunc(nodes, func(n cluster.Node) bool {
-			value, _, _ := config.Effective(q.c.o.State, d.Name, n.ID)
+	return len(in.switches) == 0 || q.anyChanged(in.switches)
+}
+
+// anyChanged reports whether one of the settings differs from its default, for the cluster or for a node.
+func (q *request) anyChanged(settings []string) bool {
+	return slices.ContainsFunc(settings, func(name string) bool {
+		d, _ := config.Lookup(name)
+		nodes := []cluster.Node{{}}
+		if d.Scope == config.Node {
+			nodes = append(nodes, cluster.Nodes(q.c.o.State)...)
+		}
+		return slices.ContainsFunc(nodes, func(n cluster.Node) bool {
+			value, _, _ := config.Effective(q.c.o.State, name, n.ID)
 			return value != d.Default
 		})
 	})

@@ -8,6 +8,8 @@ type integration struct {
 	name     string   // in the URL
 	area     string   // settings with this prefix that no section lists appear under "Advanced"
 	switches []string // it is configured if one of these settings differs from its default
+	needs    []string // for one without switches: the menu lists it only if one of these settings differs from its default
+	builtIn  bool     // it also works unconfigured, so the menu always lists it
 	sections []section
 	alarms   []string // prefixes of its alarms' names
 	system   string   // its name in package outside: the page shows that system's servers and alarms
@@ -161,7 +163,7 @@ var integrations = []integration{
 		forms: []string{"features/policy", "do/policy."},
 	},
 	{
-		name: "files", area: "files", switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
+		name: "files", area: "files", builtIn: true, switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
 		system: "files-s3",
 		sections: []section{
 			{"uploads", []string{"files.enabled", "files.address", "files.max_size", "files.quota", "files.expiry"}},
@@ -217,7 +219,7 @@ var integrations = []integration{
 		forms: []string{"do/backup.test", "do/backup.secret", "do/backup.forget-secret"},
 	},
 	{
-		name: "push", area: "push", alarms: []string{"push-"},
+		name: "push", area: "push", needs: []string{"push.gateways", "push.web", "federation.policy", "components.domains"}, alarms: []string{"push-"},
 		system: "push",
 		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}},
 			{"webpush", []string{"push.web", "push.web_hosts", "push.web_authorities"}}},
@@ -266,13 +268,6 @@ func (in integration) owns(system string) bool {
 }
 
 func (in integration) path() string { return "integrations/" + in.name }
-
-func integrationEntries() (all []navEntry) {
-	for _, in := range integrations {
-		all = append(all, navEntry{"integration." + in.name, in.path(), "settings.list", in.forms})
-	}
-	return all
-}
 
 // integrationOfArea returns the URL of the page that edits an area's settings; "" if there is none.
 func integrationOfArea(area string) string {

@@ -157,4 +157,4 @@ func (q *request) parentOf(operation string) navLink {
 }
 
 // Navigation returns the groups of the side bar.
-func (v *view) Navigation() []navGroup { return v.q.navigation() }
+func (v *view) Navigation() []navGroup { return v.q.menu() }

@@ -76,6 +76,7 @@ func init() { // the handlers show links to one another
 
 		{"GET " + Root + "presence", "presence.list", showPresence},
 		{"POST " + Root + "presence", "presence.override", overridePresence},
+		{"GET " + Root + addIntegrationPath, "settings.list", showAddIntegration},
 		{"GET " + Root + "integrations/{integration}", "settings.list", showIntegration},
 		{"POST " + Root + "integrations/{integration}", "settings.set", postIntegration},
 		{"POST " + Root + "sso/metadata", "sso.metadata", downloadSPMetadata},

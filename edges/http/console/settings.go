@@ -16,17 +16,21 @@ import (
 type settingsPage struct {
 	Areas   []area
 	Pages   []navLink // other pages that match the search
-	Which   string
+	Which   string    // "all", "changed", or "" for the common and the changed settings
 	Search  string
 	Node    string // whose values are shown; "": the cluster's
 	Nodes   []string
 	All     int
+	Common  int // including the changed ones
 	Changed int
 	History []settingChange
 	Older   bool          // the history has more entries
 	Pending []settingView // what would be saved
 	Bad     bool          // something of it cannot be
 }
+
+// Short reports whether the page omits the advanced settings that have their default.
+func (p settingsPage) Short() bool { return p.Which == "" && p.Search == "" }
 
 // area is the settings whose names begin alike.
 type area struct {
@@ -38,12 +42,13 @@ type area struct {
 
 // areaGroups orders the areas as the navigation does. An area that is not listed comes last in the first group.
 var areaGroups = []struct{ name, areas string }{
-	{"system", "ha cluster replication assign backup disk cache health monitor log proxy contact"},
-	{"users", "account register session c2s web chat roster blocking search vcard pubsub"},
-	{"messaging", "archive retention offline message rooms multicast bytestreams"},
+	{"system", "backup ha cluster replication assign disk cache health monitor log proxy contact"},
+	{"users", "account im register session c2s web chat roster blocking privacy search vcard pubsub"},
+	{"messaging", "archive retention offline message rooms multicast bytestreams bots"},
 	{"presence", "presence"},
-	{"integrations", "directory callmanager sip calendar federation components files push calls turn notify"},
-	{"security", "console audit certificates"},
+	{"compliance", "compliance"},
+	{"integrations", "directory sso callmanager sip callcontrol jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
+	{"security", "tls console audit certificates"},
 }
 
 func areaRank(name string) (group, place int) {
@@ -77,6 +82,9 @@ func showSettings(q *request) error {
 	for _, s := range list {
 		v := q.settingView(s)
 		v.Last = last[s.Name]
+		if v.Common || v.Changed() {
+			page.Common++
+		}
 		if v.Changed() {
 			page.Changed++
 		}
@@ -125,10 +133,10 @@ func (q *request) settingWanted(v settingView, area string, page settingsPage) b
 	switch {
 	case v.Dirty():
 		return true
-	case page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
+	case page.Short() && !v.Common && !v.Changed(), page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
 		return false
 	}
-	return hasWords(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
+	return hasWords(page.Search, v.Name, v.Alias, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
 }
 
 // hasWords reports whether every word of a search occurs in one of the texts, in any letter case.
@@ -166,7 +174,7 @@ func saveSettings(q *request) error {
 	case 0:
 		return q.done(q.settingsURL(), "settings.unchanged")
 	case 1:
-		return q.done(q.settingsURL(), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
+		return q.done(q.settingsURL(), "settings.savedone", config.PreferredName(edited[0].Name), cmp.Or(abbreviate(edited[0].Edited), "–"))
 	}
 	return q.done(q.settingsURL(), "settings.saved", len(edited))
 }
@@ -215,5 +223,5 @@ func revertSetting(q *request) error {
 	if err != nil {
 		return q.again(showSettings, err)
 	}
-	return q.done(q.settingsURL(), "settings.reverted", name)
+	return q.done(q.settingsURL(), "settings.reverted", config.PreferredName(name))
 }
