@@ -29,7 +29,7 @@ func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) [
 			if err != nil {
 				result = plainly(err).Error()
 				if strings.Contains(result, "unknown authority") { // the LDAP library does not wrap the x509 error
-					result += "; add the certificate of its CA to directory.authorities"
+					result += "; add the certificate of its CA to tls.trusted_cas, or to directory.authorities if that is set"
 				}
 			}
 			all = append(all, operation.Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Milliseconds: took.Milliseconds()})

@@ -38,6 +38,7 @@ async function open(group, title) {
 }
 async function addIntegration(title) {
   await open("Integrations", "Add an integration");
+  await inspectPage(page, "Add an integration", problems);
   await press(page, `::-p-xpath(//main//h2/a[. = "${title}"])`);
 }
 const field = (label) => `::-p-xpath(//*[@id = //label[normalize-space(text()) = "${label}"]/@for])`;
@@ -80,6 +81,17 @@ try {
     await save();
     await says(page, "A value is stored");
     muster("directory", "test", "user00001");
+  });
+  await step("the trust store replaces LDAP's own CA", async () => {
+    muster("settings", "reset", "ldap.authorities");
+    await open("Integrations", "LDAP directory");
+    await test("Test failed", "tls.trusted_cas");
+    await open("System", "Settings");
+    await Promise.all([page.waitForNavigation(), (await page.$("[name='file:tls.trusted_cas']")).uploadFile(join(dir, "directory", "ca.pem"))]);
+    await inspectPage(page, "settings", problems);
+    await press(page, "#pending button.main");
+    await open("Integrations", "LDAP directory");
+    await test("Test passed");
   });
   await step("CUCM users are synchronized", async () => {
     const told = await simulate("callmanager", "--users", "5");
@@ -162,7 +174,7 @@ try {
   problems.push((await page.evaluate(() => document.body.innerText).catch(() => "")).slice(0, 2500));
 }
 await browser.close();
-for (const name of ["directory.servers", "callmanager.servers", "sip.gateways"]) muster("settings", "reset", name);
+for (const name of ["directory.servers", "callmanager.servers", "sip.gateways", "tls.trusted_cas"]) muster("settings", "reset", name);
 await Promise.all(simulators.map(stop));
 for (const p of new Set(problems)) console.log("FAIL " + p);
 process.exit(problems.length ? 1 : 0);
