@@ -166,9 +166,10 @@ func (r *accessRig) unsavedValues() {
 
 // savingSecrets: every secret field stores the secret that the page then reports.
 func (r *accessRig) savingSecrets() {
-	_, home := r.console("", nil)
+	_, catalog := r.console("integrations/add", nil)
+	_, catalog, _ = strings.Cut(catalog, "<main")
 	found := 0
-	for _, link := range regexp.MustCompile(`<li><a href="/console/(integrations/[a-z-]+)"`).FindAllStringSubmatch(home, -1) {
+	for _, link := range regexp.MustCompile(`<a href="/console/(integrations/[a-z-]+)"`).FindAllStringSubmatch(catalog, -1) {
 		_, page := r.console(link[1], nil)
 		form := url.Values{}
 		for _, m := range regexp.MustCompile(`name="(secret\.\w+)"`).FindAllStringSubmatch(page, -1) {

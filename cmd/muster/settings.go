@@ -92,15 +92,27 @@ func (c *settingsSetCmd) Run(a *app) error {
 
 // warnOfOverrides names the nodes on which a cluster-wide value has no effect. The change has succeeded, so errors are ignored.
 func (a *app) warnOfOverrides(name string) {
+	if declaration(name).Scope != config.Node {
+		return
+	}
+	a.eachOverride(func(node string, s adminapi.Setting) {
+		if s.Name == config.StoredName(name) {
+			fmt.Fprintf(a.errs, "warning: %s keeps its own value (%s); remove it with muster settings reset %s --node %[1]s\n", node, briefly(s.Value), name)
+		}
+	})
+}
+
+// eachOverride visits the values that are set for single nodes. It skips those that it cannot read.
+func (a *app) eachOverride(visit func(node string, s adminapi.Setting)) {
 	var nodes []adminapi.Node
-	if declaration(name).Scope != config.Node || a.node.Call(a.ctx, http.MethodGet, "/nodes", nil, &nodes) != nil {
+	if a.node.Call(a.ctx, http.MethodGet, "/nodes", nil, &nodes) != nil {
 		return
 	}
 	for _, n := range nodes {
 		list, _ := a.settings(n.Name)
 		for _, s := range list {
-			if s.Name == config.StoredName(name) && s.Source == "node" {
-				fmt.Fprintf(a.errs, "warning: %s keeps its own value (%s); remove it with muster settings reset %s --node %[1]s\n", n.Name, briefly(s.Value), name)
+			if s.Source == "node" {
+				visit(n.Name, s)
 			}
 		}
 	}

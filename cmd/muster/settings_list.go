@@ -50,6 +50,11 @@ func (c *settingsListCmd) Run(a *app) error {
 		return err
 	}
 	fmt.Fprintf(a.out, "%s not shown. Use muster settings search WORD, or --all.\n", plural.Count(len(list)-len(shown), "advanced setting is", "advanced settings are"))
+	if c.Node == "" {
+		a.eachOverride(func(node string, s adminapi.Setting) {
+			fmt.Fprintf(a.out, "%s has its own value: %s = %s\n", node, cmp.Or(s.Alias, s.Name), oneLine(orDash(valueWithUnit(s))))
+		})
+	}
 	return nil
 }
 
@@ -148,9 +153,15 @@ func printSettingSummaries(a *app, list []adminapi.Setting) error {
 	return err
 }
 
+// zeroMeaning matches the part of a description that explains the value 0.
+var zeroMeaning = regexp.MustCompile(`\. (0: [^.,]+)`)
+
 func valueWithUnit(s adminapi.Setting) string {
 	if config.IsCertificates(s.Name) && s.Value != "" {
 		return plural.Count(len(certs.Trusted(s.Value)), "certificate", "certificates")
+	}
+	if m := zeroMeaning.FindStringSubmatch(s.Doc); m != nil && (s.Value == "0" || s.Display(s.Value) == "0s") {
+		return m[1]
 	}
 	return cmp.Or(s.Words(s.Value), s.Display(s.Value))
 }

@@ -41,6 +41,7 @@ func TestSettingForms(t *testing.T) {
 
 func (r *accessRig) settingLists(s *shell) {
 	r.set("rooms.history", "7")
+	s.must("settings", "set", "disk.reserve", "100", "--node", "n1")
 	short := s.must("settings", "--common")
 	_, page := r.console("settings", nil)
 	for _, list := range []string{short, page} {
@@ -48,6 +49,8 @@ func (r *accessRig) settingLists(s *shell) {
 			r.t.Errorf("an advanced setting is shown: %.300s", list)
 		}
 	}
+	contains(r.t, short, "0: retain forever", "n1 has its own value: disk.reserve = 100 MiB")
+	contains(r.t, page, "which=changed&amp;node=n1")
 	piped, asJSON := s.must("settings"), s.must("settings", "--json")
 	_, page = r.console("settings?which=all", nil)
 	for _, d := range config.All() {
@@ -136,6 +139,9 @@ group_rights:
 		"directory.extra_bases": "ou=New York,dc=x;ou=b,dc=x", "rooms.anonymous": "true", "federation.policy": "off", "push.gateways": "a.test b.test",
 	} {
 		r.wantSetting(name, want)
+	}
+	if pool := r.node.Router().Live().OrTrustStore(""); !strings.Contains(pool, ca) {
+		r.t.Error("the node does not use the trust store")
 	}
 	contains(r.t, s.must("config", "apply", path), "No changes.")
 	contains(r.t, s.must("config", "export"), "\n  directory.kind: active-directory\n")

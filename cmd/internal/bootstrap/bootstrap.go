@@ -21,6 +21,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/yamlerror"
 	"muster/edges"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -150,7 +151,7 @@ func Parse(text []byte, list ...edges.Edge) (Config, error) {
 	c := defaults(list)
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		return Config{}, fmt.Errorf("%s; the file must be YAML, see muster cluster example", strings.TrimPrefix(err.Error(), "yaml: "))
+		return Config{}, fmt.Errorf("%s; the file must be YAML, see muster cluster example", yamlerror.Explain(string(text), err))
 	}
 	if len(doc.Content) == 0 {
 		return c.check(nil)

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"muster/cmd/internal/yamlerror"
 	"muster/fsm/config"
 	"muster/internal/fault"
 )
@@ -57,7 +58,7 @@ func Document(text string) (*yaml.Node, error) {
 	case errors.Is(err, io.EOF):
 		return nil, errors.New("the file is empty")
 	case err != nil:
-		return nil, fmt.Errorf("%w; indent with spaces, and put a value in quotes if it starts with {, [, * or @, or contains a colon and a space", err)
+		return nil, errors.New(yamlerror.Explain(text, err))
 	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
 		return nil, errors.New("the file has more than one YAML document; remove the --- between them")
 	case len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode:

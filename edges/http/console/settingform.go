@@ -63,6 +63,14 @@ func (s settingView) PEM() bool { return config.IsCertificates(s.Name) }
 // List reports whether it holds several items.
 func (s settingView) List() bool { return config.IsList(s.Name) }
 
+// WithUnit adds the unit to one of its values if it is a size. A duration already has one.
+func (s settingView) WithUnit(value string) string {
+	if s.Unit == "" {
+		return value
+	}
+	return cmp.Or(s.Words(value), value)
+}
+
 // Rows is the height of its field; 0 for a single-line input.
 func (s settingView) Rows() int {
 	switch {

@@ -20,6 +20,7 @@ type settingsPage struct {
 	Search  string
 	Node    string // whose values are shown; "": the cluster's
 	Nodes   []string
+	Own     []nodeValue // the nodes that have values of their own
 	All     int
 	Common  int // including the changed ones
 	Changed int
@@ -82,6 +83,9 @@ func showSettings(q *request) error {
 	for _, s := range list {
 		v := q.settingView(s)
 		v.Last = last[s.Name]
+		if node == "" && v.Scope == config.Node {
+			page.Own = q.addOverrides(page.Own, v)
+		}
 		if v.Common || v.Changed() {
 			page.Common++
 		}
