@@ -85,7 +85,7 @@ try {
   await step("the trust store replaces LDAP's own CA", async () => {
     muster("settings", "reset", "ldap.authorities");
     await open("Integrations", "LDAP directory");
-    await test("Test failed", "tls.trusted_cas");
+    await test("Test failed", "Trust store");
     await open("System", "Settings");
     await Promise.all([page.waitForNavigation(), (await page.$("[name='file:tls.trusted_cas']")).uploadFile(join(dir, "directory", "ca.pem"))]);
     await inspectPage(page, "settings", problems);

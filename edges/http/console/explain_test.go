@@ -9,9 +9,10 @@ func TestExplainNamesFieldsInsteadOfCommands(t *testing.T) {
 	for text, want := range map[string]string{
 		"check callmanager.user, and set the password with muster cucm password": `check "AXL username", and set the password with the "AXL password" field`,
 		"Diagnose with muster ldap test and retry.":                              `Diagnose with "Test connection" on the LDAP page and retry.`,
-		"Set directory.servers.":                                                 `Set "LDAP servers".`,
-		"run muster cucm password --callmanager berlin":                          "run muster cucm password --callmanager berlin",
-		"ldap://directory.base and files.log.example.com are down":               "ldap://directory.base and files.log.example.com are down",
+		"Set ldap.servers.":                                        `Set "LDAP servers".`,
+		"Set directory.servers.":                                   `Set "LDAP servers".`,
+		"run muster cucm password --callmanager berlin":            "run muster cucm password --callmanager berlin",
+		"ldap://directory.base and files.log.example.com are down": "ldap://directory.base and files.log.example.com are down",
 	} {
 		if got := languages["en"].explain(text); got != want {
 			t.Errorf("got %s, want %s", got, want)
