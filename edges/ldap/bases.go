@@ -69,7 +69,7 @@ func (p *plan) searchUsers(l *link, search *ldap.SearchRequest) (*ldap.SearchRes
 		case ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject):
 			missing = missingBase(search.BaseDN, err)
 		case err != nil:
-			return found, err
+			return found, missingBase(search.BaseDN, err)
 		default:
 			all.Entries = append(all.Entries, found.Entries...)
 		}
@@ -80,10 +80,29 @@ func (p *plan) searchUsers(l *link, search *ldap.SearchRequest) (*ldap.SearchRes
 	return all, missing
 }
 
+// baseError is an LDAP result that means a wrong search base. Its text omits the result code.
+type baseError struct {
+	base   string
+	result error
+}
+
+// Error implements error.
+func (e baseError) Error() string {
+	return "the search base " + e.base + " does not exist, or the search account cannot read it; find the setting to correct with muster test ldap"
+}
+
+// Unwrap returns the LDAP result.
+func (e baseError) Unwrap() error { return e.result }
+
+// isWrongBase reports whether a search failed because of its base. Active Directory answers with a referral if the domain is wrong.
+func isWrongBase(err error) bool {
+	return ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultReferral)
+}
+
 // missingBase names the base in the error of a search that did not find it.
 func missingBase(base string, err error) error {
-	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
-		return ldap.NewError(ldap.LDAPResultNoSuchObject, errors.New("the search base "+base+" does not exist"))
+	if isWrongBase(err) {
+		return baseError{base, err}
 	}
 	return err
 }

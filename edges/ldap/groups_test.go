@@ -178,7 +178,7 @@ func TestSeveralBases(t *testing.T) {
 		if _, err := w.check("amy", "x"); err != nil {
 			t.Errorf("a missing base stops the logins of another: %v", err)
 		}
-		if _, err := w.ReadUsers(t.Context(), []string{"corp.test"}); !strings.Contains(fault.Public(err), "ou=nope,dc=corp does not exist") {
+		if _, err := w.ReadUsers(t.Context(), []string{"corp.test"}); !strings.HasPrefix(fault.Public(err), "the search base ou=nope,dc=corp does not exist") {
 			t.Errorf("a partial list of users: %v", err)
 		}
 	})

@@ -130,7 +130,7 @@ func (p *plan) probe(l *link, setting, base, filter string) (found bool, err err
 	switch {
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultAdminLimitExceeded):
 		return true, nil
-	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultReferral):
+	case isWrongBase(err):
 		return false, fmt.Errorf("the search base %q does not exist, or the search account cannot read it: correct %s", base, setting)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "":
 		return false, errors.New("the LDAP server does not allow anonymous searches: set directory.bind_dn and its password")
