@@ -84,6 +84,8 @@ type Feature struct {
 	sip   func(domain string) bool          // see ExcludeSIP
 	hosts func(domain string) []router.Item // what the cluster serves below a domain
 
+	uploadHosts func() (hosts []string, configured bool) // see UseUploads
+
 	peers      Peers
 	peerMails  peerMails
 	dialback   dialback

@@ -289,12 +289,10 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 		more = append(more, srvService{"_sipfederationtls", "sip_federation", ofUsers})
 	}
 	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()), more...)}
-	uploads, _, _ := config.Effective(f.r.State(), "files.enabled", 0)
-	uploadURL, _, _ := config.Effective(f.r.State(), "files.address", 0)
 	for _, domain := range domains {
 		if f.r.IsLocalDomain(domain) {
 			out.Records = append(out.Records, f.webRecords(domain)...)
-			if uploads == "true" && uploadURL == "" {
+			if f.inUploadURLs(jid.ASCIIDomain(domain)) {
 				out.Records = append(out.Records, uploadRecords(ctx, jid.ASCIIDomain(domain), cluster.Nodes(f.r.State()), net.DefaultResolver.LookupNetIP)...)
 			}
 		}

@@ -9,7 +9,19 @@ import (
 	"muster/fsm/cluster"
 )
 
-// uploadRecords returns the address records that default upload URLs need. Those URLs name the IM
+// UseUploads sets the source of the host names in upload URLs, for the DNS records.
+func (f *Feature) UseUploads(hosts func() (hosts []string, configured bool)) { f.uploadHosts = hosts }
+
+// inUploadURLs reports whether upload URLs name an IM domain by default.
+func (f *Feature) inUploadURLs(domain string) bool {
+	if f.uploadHosts == nil {
+		return false
+	}
+	hosts, configured := f.uploadHosts()
+	return !configured && slices.Contains(hosts, domain)
+}
+
+// uploadRecords returns the address records for upload URLs that name the IM
 // domain itself, which the SRV records do not make resolvable. lookup resolves a node's host name.
 func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []Record) {
 	add := func(line string) {

@@ -122,6 +122,7 @@ feature/peering/move -> feature/contacts/roster/state: subscriptions are reconci
 feature/peering/move -> feature/operations/migration: the profile moves as XEP-0227 data
 feature/peering/move -> feature/messaging/message/state: the message archive and offline messages move, after the outbound queue has drained
 feature/operations/backups -> feature/compliance/state: old backups are deleted by the deletion time
+feature/operations/checklist -> feature/compliance/state: compliance recording is an item
 feature/operations/clock -> feature/compliance/state: a time jump delays deletion by the grace period
 feature/telephony/cucm -> feature/compliance/state: former users are deleted by the deletion time
 feature/peering/move -> feature/compliance/state: a legal hold stops a move

@@ -13,6 +13,8 @@ type Report struct {
 	Status  Status   `json:"status"` // worst status among the results; Skipped counts as OK
 	Node    string   `json:"node"`   // the node that ran the checks
 	Results []Result `json:"results"`
+
+	Checklist []Item `json:"checklist,omitempty"` // of the installation; absent on a witness
 }
 
 // AlarmResult is the Result.Name used for an active alarm that no health check explains. Result.Subject then holds the
@@ -45,9 +47,9 @@ func NewReport(node string, results []Result, alarms map[string][]monitor.Alarm)
 	}
 	slices.SortStableFunc(results, func(a, b Result) int { return b.Status.rank() - a.Status.rank() })
 	if !results[0].Status.Bad() {
-		return Report{OK, node, results}
+		return Report{Status: OK, Node: node, Results: results}
 	}
-	return Report{results[0].Status, node, results}
+	return Report{Status: results[0].Status, Node: node, Results: results}
 }
 
 // Count returns the number of results with status s.

@@ -48,6 +48,7 @@ import (
 	"muster/feature/messaging/rooms"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
+	"muster/feature/operations/checklist"
 	"muster/feature/operations/clock"
 	"muster/feature/operations/commands"
 	"muster/feature/operations/integrations"
@@ -101,6 +102,8 @@ func Features(release string) []router.Feature {
 	groups.UseArchive(history)
 	uploads := files.New()
 	records.UseFiles(uploads)
+	federated.UseUploads(uploads.URLHosts)
+	notifier, backup := notify.New(), backups.New()
 	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads, nodes, jingleCalls} {
 		f.UseRecorder(records.Recorder())
 	}
@@ -175,8 +178,9 @@ func Features(release string) []router.Feature {
 		records,
 		waiting,
 		audit.New(),
-		notify.New(),
-		backups.New(),
+		notifier,
+		backup,
+		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),
 		integrations.New(),
 		jobs.New(),
 		clock.New(),

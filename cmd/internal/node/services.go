@@ -134,6 +134,7 @@ func (n *Node) Operator() *operate.Operator {
 		Drain:          n.requestDrain,
 		Checkers:       func() []health.Checker { return partsAs[health.Checker](n) },
 		NodeAlarms:     n.askAboutAlarms,
+		Checklist:      part[operate.Checklist](n),
 		CheckNetwork:   true,
 	})
 }

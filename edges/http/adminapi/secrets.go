@@ -13,27 +13,31 @@ type Secret struct {
 	field  string // that operation's field for the value
 	of     string // that operation's field "of", if it has one
 	remove string // the operation that deletes it, if there is one
+	About  string // completes "Set the"
 }
 
-// Secrets are those that console forms and muster config can set. The keys appear in configuration files and never change.
+// Secrets are those that console forms, muster secret and muster config can set. The keys appear in configuration files and never change.
 var Secrets = map[string]Secret{
-	"ldap":         {"ldap.bind", "directory.password", "password", "", ""},
-	"cucm":         {"callmanager.password", "sync.password", "password", "", ""},
-	"calendar":     {"calendar.password", "calendar.password", "password", "", ""},
-	"proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", ""},
-	"postgresql":   {"postgresql.password", "postgresql.password", "password", "", ""},
-	"journal":      {"journal.password", "journal.password", "password", "", ""},
-	"turn":         {"calls.turn", "calls.secret", "secret", "", ""},
-	"bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget"},
-	"copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget"},
-	"backup":       {"backup.destination", "backup.secret", "secret", "", "backup.forget-secret"},
-	"webhook":      {"notify.webhook", "alarm.secret", "secret", "webhook", "alarm.forget"},
-	"mail":         {"notify.mail", "alarm.secret", "secret", "mail", "alarm.forget"},
-	"snmp":         {"notify.snmp", "alarm.secret", "secret", "snmp", "alarm.forget"},
-	"snmp_privacy": {"notify.snmp-privacy", "alarm.secret", "secret", "snmp-privacy", "alarm.forget"},
+	"ldap":         {"ldap.bind", "directory.password", "password", "", "", "bind password of the LDAP search account"},
+	"cucm":         {"callmanager.password", "sync.password", "password", "", "", "password of the CUCM application user for AXL"},
+	"calendar":     {"calendar.password", "calendar.password", "password", "", "", "password or client secret of the account that reads calendars"},
+	"proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", "", "password for the outbound HTTP proxy"},
+	"postgresql":   {"postgresql.password", "postgresql.password", "password", "", "", "password of the PostgreSQL role"},
+	"journal":      {"journal.password", "journal.password", "password", "", "", "SMTP password for compliance journaling"},
+	"turn":         {"calls.turn", "calls.secret", "secret", "", "", "secret shared with external TURN servers (static-auth-secret in coturn)"},
+	"bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget", "S3 secret access key for uploaded files"},
+	"copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget", "SFTP password for copies of uploaded files"},
+	"backup":       {"backup.destination", "backup.secret", "secret", "", "backup.forget-secret", "S3 secret access key or SFTP password of the backup destination"},
+	"webhook":      {"notify.webhook", "alarm.secret", "secret", "webhook", "alarm.forget", "token of the alarm webhook"},
+	"mail":         {"notify.mail", "alarm.secret", "secret", "mail", "alarm.forget", "SMTP password for alarm emails"},
+	"snmp":         {"notify.snmp", "alarm.secret", "secret", "snmp", "alarm.forget", "SNMPv2c community or SNMPv3 authentication password"},
+	"snmp_privacy": {"notify.snmp-privacy", "alarm.secret", "secret", "snmp-privacy", "alarm.forget", "SNMPv3 privacy password"},
 
-	"backup_passphrase": {"backup.passphrase", "backup.passphrase", "passphrase", "", "backup.forget"},
+	"backup_passphrase": {"backup.passphrase", "backup.passphrase", "passphrase", "", "backup.forget", "passphrase that encrypts stored backups"},
 }
+
+// Operations returns the operations that store and delete the secret, and their field "of". The last two may be empty.
+func (s Secret) Operations() (set, remove, of string) { return s.set, s.remove, s.of }
 
 // Store stores the secret as the context's caller.
 func (s Secret) Store(ctx context.Context, x *operation.Executor, value string) error {

@@ -17,6 +17,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/router"
 )
 
 // Root is the path below which the chat is.
@@ -61,7 +62,7 @@ type page struct {
 	Peers   string // IM domains of peer clusters, likewise
 	Nodes   string // host and port of the nodes' HTTPS, likewise
 	Socket  string // where the setting web.address has clients connect; "" for the nodes
-	Store   string // the host of the setting files.address; "" if there is none
+	Store   string // hosts in upload URLs, separated by spaces
 	Preview bool
 	SSO     bool
 	SSOOnly bool
@@ -78,11 +79,7 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 		p.Peers = strings.Join(c.o.PeerDomains(), " ")
 	}
 	p.SSOOnly = c.o.SSOOnly != nil && c.o.SSOOnly()
-	if address, _, _ := config.Effective(c.o.State, "files.address", 0); address != "" {
-		if u, err := url.Parse(address); err == nil {
-			p.Store = u.Hostname()
-		}
-	}
+	p.Store = strings.Join(c.fileHosts(), " ")
 	if text := strings.TrimSpace(setNotice.Get(c.o.State, 0)); text != "" {
 		lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 		p.Heading, p.Notice = lines[0], lines[1:]
@@ -98,6 +95,23 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, _ = w.Write(out.Bytes()) // the browser went away: nobody is left to tell
+}
+
+// fileHosts returns the hosts that upload URLs can have besides the IM domains and the nodes' HTTPS addresses.
+func (c *Chat) fileHosts() (hosts []string) {
+	add := func(address string) {
+		if u, err := url.Parse(address); err == nil && u.Host != "" {
+			hosts = append(hosts, u.Hostname())
+		}
+	}
+	address, _, _ := config.Effective(c.o.State, "files.address", 0)
+	add(address)
+	for _, n := range cluster.Nodes(c.o.State) {
+		if public := router.PublicAddr(n, "https"); public != n.Addrs["https"] {
+			add("https://" + public)
+		}
+	}
+	return hosts
 }
 
 // nodes returns where the nodes take browsers; those that are up come first.

@@ -14,6 +14,7 @@ type overviewPage struct {
 	*picture
 	Verdict  verdict
 	Tasks    []task
+	Pending  []checklistItem
 	Need     int // tasks that do not end by themselves
 	Day      []column
 	Broken   time.Duration
@@ -47,6 +48,8 @@ func overview(q *request) error {
 	}
 	page.Groups, page.Full = groupsOf(p)
 	page.Charts, page.Systems = charts(q.c.watch.since(chartSpan), now), q.systems(p)
+	pending, line := q.pendingItems()
+	page.Pending, page.Systems = pending, append(page.Systems, line)
 	hideUnknownLag(page.Charts, p)
 	return q.page("overview", page)
 }

@@ -12,6 +12,9 @@ func init() { // the handlers show links to one another
 		{"GET " + Root + "live", "cluster.events", follow},
 		{"POST " + Root + "logout", anyRole, logout},
 		{"POST " + Root + "language", anyRole, chooseLanguage},
+		{"GET " + Root + "checklist", "checklist.list", showChecklist},
+		{"POST " + Root + "checklist/dismiss", "checklist.dismiss", changeChecklist("checklist.dismiss")},
+		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist("checklist.restore")},
 
 		{"GET " + Root + "users", "user.list", listUsers},
 		{"GET " + Root + "users/new", "user.create", newUser},

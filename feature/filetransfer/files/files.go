@@ -17,7 +17,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +24,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,8 +36,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
-	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/storage/blob"
 	"muster/router"
@@ -54,7 +50,7 @@ var (
 	maxSize = config.Int("files.max_size", 1024, 1, 1<<40, config.Cluster,
 		"Maximum size of one uploaded file, in MiB.").Size(config.MiB)
 	address = config.String("files.address", "", checkAddress, config.Cluster,
-		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the user's IM domain with the port of https.listen.")
+		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the node's host name or the IM domain (see files.node_urls), with the port of https.listen.")
 )
 
 func checkAddress(text string) error {
@@ -230,7 +226,7 @@ func (f *Feature) request(c *router.Ctx, iq *stanza.Packet) {
 		c.ReplyFault(iq, errBucket)
 		return
 	}
-	base, err := f.base(owner)
+	base, err := baseURL(f.r.State(), f.r.Node(), owner.Domain)
 	if err != nil {
 		c.ReplyFault(iq, err)
 		return
@@ -241,19 +237,6 @@ func (f *Feature) request(c *router.Ctx, iq *stanza.Packet) {
 	b := stanza.NewBuilder("").Open("slot", stanza.NSUpload)
 	b.Leaf("put", "", "url", get+"?slot="+f.seal(s)).Leaf("get", "", "url", get)
 	c.Reply(iq.Result(b.Bytes()))
-}
-
-// base is how the addresses of a user's files begin.
-func (f *Feature) base(owner jid.JID) (string, error) {
-	if base := f.r.Live().String(address); base != "" {
-		return strings.TrimSuffix(base, "/"), nil
-	}
-	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
-	_, port, err := net.SplitHostPort(me.Addrs["https"])
-	if err != nil {
-		return "", fault.New(fault.Unavailable, "file.slot", "", "file upload is unavailable: the administrator must set https.listen or files.address")
-	}
-	return "https://" + cmp.Or(map[string]string{"443": owner.Domain}[port], net.JoinHostPort(owner.Domain, port)), nil
 }
 
 // changed follows the rows: what is gone goes from the disk, and what this node is to have now is fetched.

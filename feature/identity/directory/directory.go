@@ -101,7 +101,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
 		operation.New("directory.groups", operation.HelpDesk, "List the synchronized LDAP groups and their synchronization status.", f.groups),
-		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now.", f.sync),
+		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now. For users, run muster ldap sync-users.", f.sync),
 		operation.New("directory.preview", operation.Administrator, "Show what LDAP user synchronization would change, without changing anything.", f.preview),
 		operation.Change("directory.sync-users", operation.Administrator, "Synchronize users from LDAP now.", f.syncUsersNow),
 		operation.New("directory.users", operation.HelpDesk, "Show the progress or last result of LDAP user synchronization.", f.userStatus),

@@ -143,6 +143,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(askActivity, f.answerActivity)
 	reg.OnCallNode(askList, f.answerList)
 	reg.OnCallNode(askCheck, f.answerCheck)
+	reg.OnCallNode(askVerified, f.answerVerified)
 	if f.host != nil {
 		f.declareJobs(reg)
 	}

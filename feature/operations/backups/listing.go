@@ -73,6 +73,20 @@ func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfil
 	return slices.Clone(files), err
 }
 
+// lastListed is stored for callers that cannot wait for a remote destination. The scheduler refreshes the listing.
+func (f *Feature) lastListed() ([]backupfile.File, error) {
+	url, l := f.destination(), &f.listing
+	if url == "" {
+		return f.inventory(context.Background(), f.directory())
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.url != url {
+		return nil, nil
+	}
+	return slices.Clone(l.files), l.err
+}
+
 func (l *listing) invalidate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -266,6 +266,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 		if in.Channel != "" && in.Channel != name {
 			continue
 		}
+		target := f.target(name)
 		s, _, secrets, err := f.destination(ctx, name)
 		if err == nil && s == nil {
 			continue
@@ -282,6 +283,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 		if err != nil {
 			failed++
 		}
+		f.recordTest(ctx, name, target, err == nil)
 		out.Steps = append(out.Steps, t.steps...)
 	}
 	switch {

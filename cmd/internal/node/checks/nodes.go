@@ -184,7 +184,7 @@ var (
 		Failed: "A single-node installation has no failover"})
 	ruleTwoNodes = health.Declare(health.Rule{Name: "two-nodes", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Failed: "The cluster has two nodes and no third voter", Problem: "The failure of either node stops the service, so there are about twice as many outages as with a single node.",
-		Cause: "The quorum of two voters needs both.", Fix: "Add a third node, or a witness with muster node join --witness."})
+		Cause: "The quorum of two voters needs both.", Fix: "Add a third node, or a witness with muster setup --witness."})
 	rulePrimarySite = health.Declare(health.Rule{Name: "primary-site", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Failed: "The primary site has too few nodes to keep quorum on its own"})
 	ruleSite = health.Declare(health.Rule{Name: "site", Group: health.Data, Severity: health.Warning, Page: "nodes",

@@ -21,6 +21,11 @@ const snapshotTimeout = 4 * time.Second
 var ruleWitness = health.Declare(health.Rule{Name: "witness", Group: health.Integrations, Severity: health.Skipped,
 	Failed: "A witness does not check features and outside systems; run muster check on another node"})
 
+// Checklist is the feature that owns the installation checklist.
+type Checklist interface {
+	Checklist(ctx context.Context) []health.Item
+}
+
 // Check implements http.Overview.
 func (o *Operator) Check(ctx context.Context) (health.Report, error) {
 	return o.checkCluster(ctx, jid.JID{}, "")
@@ -52,18 +57,26 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 			list = append(list, checks.Login(s, user, password))
 		}
 	}
+	var items []health.Item
+	var listing sync.WaitGroup
 	if slices.ContainsFunc(s.Nodes, func(n adminapi.Node) bool { return n.ID == o.p.Self && n.Witness }) {
 		results = append(results, ruleWitness.Result(false))
 	} else {
 		for _, c := range o.p.Checkers() {
 			list = append(list, c.Checks()...)
 		}
+		if o.p.Checklist != nil {
+			listing.Go(func() { items = o.p.Checklist.Checklist(ctx) })
+		}
 	}
 	results = append(results, health.Run(ctx, o.p.Logger, list)...)
 
 	alarms := o.p.NodeAlarms(ctx) // last, to include those raised meanwhile
 	alarms[o.p.Name] = o.p.Alarms.Active()
-	return health.NewReport(o.p.Name, append(checks.Nodes(s, alarms), results...), alarms), nil
+	report := health.NewReport(o.p.Name, append(checks.Nodes(s, alarms), results...), alarms)
+	listing.Wait()
+	report.Checklist = items
+	return report, nil
 }
 
 func (o *Operator) snapshot(ctx context.Context) (*adminapi.Snapshot, error) {

@@ -122,6 +122,7 @@ type Parts struct {
 
 	Checkers     func() []health.Checker                              // the features and edges that have checks
 	NodeAlarms   func(ctx context.Context) map[string][]monitor.Alarm // by the name of each node that answers
+	Checklist    Checklist                                            // may be nil
 	CheckNetwork bool                                                 // checks may connect to the nodes' client ports and query DNS
 }
 

@@ -6,7 +6,7 @@ import { tr } from './texts.js';
 
 const root = '/files/';
 const page = document.documentElement.dataset;
-const house = new Set([location.hostname, ...page.domains.split(' '), ...page.nodes.split(' ').map((n) => n.replace(/:\d+$/, '')), page.files]);
+const house = new Set([location.hostname, ...page.domains.split(' '), ...page.nodes.split(' ').map((n) => n.replace(/:\d+$/, '')), ...(page.files ?? '').split(' ')]);
 const retryTime = 2000;
 
 /**

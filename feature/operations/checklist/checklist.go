@@ -1,0 +1,128 @@
+// Package checklist decides whether an installation is finished.
+//
+// Callers: the console's overview and the health check show its items. Invariants: an item is done only while the
+// cluster's present state proves it; only dismissals are stored; no item raises an alarm or changes an exit status.
+package checklist
+
+import (
+	"context"
+	"crypto/x509"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+	"muster/internal/process/panics"
+	"muster/monitor/health"
+	"muster/router"
+)
+
+const (
+	timeout = 3 * time.Second        // of all items, which are checked concurrently
+	grace   = 200 * time.Millisecond // in which an item can still judge the answers that came in time
+)
+
+var textUnknown = phrase.New("checklist.unknown", "This item could not be checked: %s")
+
+// Probe returns what an item still lacks, with the remedy; "" if it is done.
+type Probe func(ctx context.Context) (problem string, err error)
+
+// Sources are the features that know an item's facts.
+type Sources struct {
+	Backups, Alarms Probe
+
+	// UploadHosts returns the host names in new upload URLs, and whether files.address sets them.
+	UploadHosts func() (hosts []string, configured bool)
+}
+
+// Host is what the checklist needs of its node.
+type Host interface {
+	// ServerCertificates returns the certificates that clients see, by the name of each node that answers.
+	ServerCertificates(ctx context.Context) map[string][]Certificate
+	// Voters returns the number of voters of the Raft log that has the fewest.
+	Voters() int
+	LookupHost(ctx context.Context, host string) ([]string, error)
+}
+
+// Certificate is a server certificate as its node reports it.
+type Certificate struct {
+	Leaf    *x509.Certificate // only the names and the issuer
+	Problem string
+}
+
+// Feature serves the installation checklist.
+type Feature struct {
+	r       *router.Router
+	host    Host // nil without a node
+	sources Sources
+}
+
+var _ router.Feature = (*Feature)(nil)
+
+// New returns the feature.
+func New(s Sources) *Feature { return &Feature{sources: s} }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "checklist" }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
+	return nil
+}
+
+// facts are what one evaluation reads.
+type facts struct {
+	Sources
+	host         Host
+	state        fsm.Reader
+	certificates func() map[string][]Certificate
+}
+
+// Checklist checks the items that are not dismissed. It returns shortly after ctx ends, even if a disk or a node hangs.
+func (f *Feature) Checklist(ctx context.Context) []health.Item {
+	if f.host == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	known := facts{f.sources, f.host, f.r.State(), sync.OnceValue(func() map[string][]Certificate { return f.host.ServerCertificates(ctx) })}
+	steps, skipped := known.steps(), dismissed(known.state)
+	items := make([]health.Item, len(steps))
+	var running sync.WaitGroup
+	for i, s := range steps {
+		items[i] = health.Item{Name: s.name, State: health.ItemDismissed, Title: s.title, Page: s.page}
+		if !slices.Contains(skipped, s.name) {
+			running.Go(func() { items[i].State, items[i].Problem = f.judge(ctx, s.probe) })
+		}
+	}
+	running.Wait()
+	return items
+}
+
+func (f *Feature) judge(ctx context.Context, probe Probe) (health.ItemState, string) {
+	var problem string
+	ended := make(chan error, 1)
+	go func() {
+		ended <- panics.Call(f.r.Logger(), "check_panicked", func() (err error) {
+			problem, err = probe(ctx)
+			return err
+		}, "check", "checklist")
+	}()
+	deadline, _ := ctx.Deadline()
+	var err error
+	select {
+	case err = <-ended:
+	case <-time.After(time.Until(deadline) + grace):
+		err = context.DeadlineExceeded
+	}
+	switch {
+	case err != nil:
+		return health.ItemUnknown, textUnknown.Text(fault.Explain(err))
+	case problem != "":
+		return health.ItemOpen, problem
+	}
+	return health.ItemDone, ""
+}

@@ -1,0 +1,90 @@
+package checklist
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/monitor/health"
+)
+
+// The setting accepts unknown names, so that a later release can add items without changing its validation.
+var setDismissed = config.String("checklist.dismissed", "", func(string) error { return nil }, config.Cluster,
+	"Items of the installation checklist that do not apply to this cluster: voters, uploads, certificates, alarms, compliance or backups. Empty: all apply.").List(config.Spaces)
+
+const maxAttempts = 10 // of a dismissal that races with others
+
+var (
+	textDismissed = phrase.New("checklist.dismissed", "The checklist item %s is dismissed.")
+	textRestored  = phrase.New("checklist.restored", "The checklist item %s is checked again.")
+)
+
+func dismissed(r fsm.Reader) []string { return strings.Fields(setDismissed.Get(r, 0)) }
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("checklist.list", operation.Reader, "Show which steps of the installation are done, open or dismissed.", f.list),
+		operation.Change("checklist.dismiss", operation.Administrator, "Dismiss an item of the installation checklist that does not apply to this cluster.", f.dismiss),
+		operation.Change("checklist.restore", operation.Administrator, "Return a dismissed item to the installation checklist.", f.restore),
+	}
+}
+
+// List is the result of checklist.list.
+type List struct {
+	Finished bool          `json:"finished"` // every item is done or dismissed
+	Items    []health.Item `json:"items"`
+}
+
+// Choice names an item.
+type Choice struct {
+	Item string `json:"item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,backups" help:"Name of the checklist item."`
+}
+
+// Done is the result of a change.
+type Done struct {
+	Text string `json:"text"`
+}
+
+func (f *Feature) list(ctx context.Context, _ *struct{}) (*List, error) {
+	items := f.Checklist(ctx)
+	return &List{len(items) > 0 && !slices.ContainsFunc(items, health.Item.Pending), items}, nil
+}
+
+func (f *Feature) dismiss(ctx context.Context, in *Choice) (*Done, error) {
+	return &Done{textDismissed.Text(in.Item)}, f.store(ctx, in.Item, true)
+}
+
+func (f *Feature) restore(ctx context.Context, in *Choice) (*Done, error) {
+	return &Done{textRestored.Text(in.Item)}, f.store(ctx, in.Item, false)
+}
+
+// store changes one name of the setting by compare-and-swap, so that no concurrent change is lost.
+func (f *Feature) store(ctx context.Context, item string, dismiss bool) error {
+	state, key := f.r.State(), config.SettingKey(setDismissed.Name(), 0)
+	info, _ := cluster.Get(state)
+	if err := config.CheckVersion(setDismissed.Name(), info.Version); err != nil {
+		return fault.Reword(err)
+	}
+	for attempt := 1; ; attempt++ {
+		unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(state, config.SettingTable, key)}
+		names := slices.DeleteFunc(dismissed(state), func(name string) bool { return name == item })
+		if dismiss {
+			names = append(names, item)
+		}
+		slices.Sort(names)
+		entry, err := fsm.If(unchanged, config.SetEntry(setDismissed.Name(), strings.Join(names, " "), 0))
+		if err == nil {
+			err = f.r.Propose(ctx, entry)
+		}
+		if !fault.Is(err, fault.Stale) || attempt == maxAttempts {
+			return err
+		}
+	}
+}

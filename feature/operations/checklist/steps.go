@@ -1,0 +1,166 @@
+package checklist
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+	"muster/internal/security/certs"
+	"muster/monitor/health"
+	"muster/router"
+)
+
+const minVoters = 3 // with fewer, the loss of any voter ends the quorum
+
+var (
+	titleVoters       = phrase.New("checklist.voters", "Add a third node or a witness")
+	titleUploads      = phrase.New("checklist.uploads", "Set the address for file uploads")
+	titleCertificates = phrase.New("checklist.certificates", "Install a certificate from your CA")
+	titleAlarms       = phrase.New("checklist.alarms", "Set and test an alarm destination")
+	titleCompliance   = phrase.New("checklist.compliance", "Decide on compliance recording")
+	titleBackups      = phrase.New("checklist.backups", "Schedule and verify backups")
+
+	textVoters     = phrase.New("checklist.voters.few", "Automatic failover requires three voting nodes, and the cluster has %d. Run muster node token here, then muster setup on the new host.")
+	textTemporary  = phrase.New("checklist.certificates.temporary", "%s uses the temporary certificate from setup, which clients do not trust. Run muster certs request, then muster certs install.")
+	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates")
+	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or dismiss this item if you need no such record.")
+	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the DNS record, or set files.address.")
+	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set files.address to a URL that reaches the nodes or their load balancer.")
+	textUncovered  = phrase.New("checklist.uploads.uncovered", "Upload URLs use the name %s, which the certificate of %s lacks, so clients reject them. Install a certificate with that name.")
+	textOneNode    = phrase.New("checklist.uploads.one-node", "Each file link names a single node, and fails while that node is down. Set files.address to a URL whose host name points to all nodes.")
+	textNoHTTPS    = phrase.New("checklist.uploads.no-https", "No node has an HTTPS port, so file transfers fail. Set https.listen in musterd.yaml.")
+)
+
+// step declares an item. Its name never changes.
+type step struct {
+	name, title, page string
+	probe             Probe
+}
+
+// steps lists the items in the order of the manual: the certificate needs the names of the nodes and of uploads.
+func (f facts) steps() []step {
+	return []step{
+		{"voters", titleVoters.Text(), "nodes", f.voters},
+		{"uploads", titleUploads.Text(), "integrations/files", f.uploads},
+		{"certificates", titleCertificates.Text(), "certificates", f.serverCertificates},
+		{"alarms", titleAlarms.Text(), "integrations/alarms", f.Alarms},
+		{"compliance", titleCompliance.Text(), "settings?search=compliance", f.compliance},
+		{"backups", titleBackups.Text(), "backups", f.Backups},
+	}
+}
+
+func (f facts) voters(context.Context) (string, error) {
+	if n := f.host.Voters(); n < minVoters {
+		return textVoters.Text(n), nil
+	}
+	return "", nil
+}
+
+func (f facts) compliance(context.Context) (string, error) {
+	if !compliance.Enabled.Get(f.state, 0) {
+		return textNoRecord.Text(), nil
+	}
+	return "", nil
+}
+
+func (f facts) serving() []cluster.Node { return cluster.Serving(cluster.Nodes(f.state)) }
+
+// certificatesOf returns none for a node that is down, which has its own alarm.
+func (f facts) certificatesOf(n cluster.Node) ([]Certificate, error) {
+	all := f.certificates()[n.Name]
+	if len(all) == 0 && n.Up {
+		return nil, fault.New(fault.Unavailable, "checklist.list", n.Name, textSilent.Text(n.Name))
+	}
+	return all, nil
+}
+
+func (f facts) serverCertificates(context.Context) (string, error) {
+	for _, n := range f.serving() {
+		all, err := f.certificatesOf(n)
+		if err != nil {
+			return "", err
+		}
+		for _, c := range all {
+			if certs.IsTemporary(c.Leaf) {
+				return textTemporary.Text(n.Name), nil
+			} else if c.Problem != "" {
+				return c.Problem, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+func (f facts) uploads(ctx context.Context) (string, error) {
+	if on, _, _ := config.Effective(f.state, "files.enabled", 0); on == "false" {
+		return "", nil
+	}
+	hosts, configured := f.UploadHosts()
+	if len(hosts) == 0 {
+		return textNoHTTPS.Text(), nil
+	}
+	nodes := f.serving()
+	for _, host := range hosts {
+		if !configured && len(nodes) > 1 && len(named(nodes, host)) == 1 {
+			return textOneNode.Text(), nil
+		}
+		if problem, err := f.uploadHost(ctx, host, configured); problem != "" || err != nil {
+			return problem, err
+		}
+	}
+	return "", nil
+}
+
+// uploadHost checks a name in upload URLs. A configured one that points to no node is taken for a load balancer.
+func (f facts) uploadHost(ctx context.Context, host string, configured bool) (string, error) {
+	nodes, err := f.nodesAt(ctx, host)
+	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+		return textUnresolved.Text(host), nil
+	} else if err != nil {
+		return "", err
+	}
+	if len(nodes) == 0 && !configured {
+		return textElsewhere.Text(host), nil
+	}
+	for _, n := range nodes {
+		all, err := f.certificatesOf(n)
+		if err != nil {
+			return "", err
+		}
+		if len(all) > 0 && !slices.ContainsFunc(all, func(c Certificate) bool { return c.Leaf.VerifyHostname(host) == nil }) {
+			return textUncovered.Text(host, n.Name), nil
+		}
+	}
+	return "", nil
+}
+
+// nodesAt returns the nodes that a name points to. As in the health check, reserved test domains are not looked up.
+func (f facts) nodesAt(ctx context.Context, host string) ([]cluster.Node, error) {
+	if health.IsTestDomain(host) {
+		return named(f.serving(), host), nil
+	}
+	targets, err := f.host.LookupHost(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	nodes := slices.DeleteFunc(f.serving(), func(n cluster.Node) bool {
+		own, _ := f.host.LookupHost(ctx, httpsHost(n)) // a node without an address is no target
+		return !slices.ContainsFunc(own, func(ip string) bool { return slices.Contains(targets, ip) })
+	})
+	return nodes, ctx.Err()
+}
+
+func named(nodes []cluster.Node, host string) []cluster.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n cluster.Node) bool { return httpsHost(n) != host })
+}
+
+func httpsHost(n cluster.Node) string {
+	host, _, _ := net.SplitHostPort(router.PublicAddr(n, "https"))
+	return host
+}
