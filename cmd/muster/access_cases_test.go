@@ -163,7 +163,11 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
 		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
 		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
-		"alarm.test":   {{prepare: func(*accessCase) { r.set("notify.webhook", webhook.URL); alarmed.Store(false) }, effect: alarmed.Load}},
+		"alarm.test": {{prepare: func(*accessCase) {
+			r.set("notify.webhook", webhook.URL)
+			r.check(r.node.Router().StoreSecret(context.Background(), "notify.webhook.tested", ""))
+			alarmed.Store(false)
+		}, effect: alarmed.Load}},
 
 		"application.create":   {{in: crm, prepare: first("application.delete", crm)}},
 		"application.delete":   {{in: crm, prepare: first("application.create", crm)}},
@@ -246,7 +250,11 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"cluster.events":     {{web: "GET live", shows: "event:"}},
 		"cluster.statistics": {{xmpp: "get-server-stats", shows: "nodesnum"}},
 		"cluster.status":     {{cli: "status", web: "GET ", shows: "n1"}},
-		"system.check":       {{cli: "check --all", web: "GET checks", shows: "n1 is "}}, // ready or not: other cases stop its services
+		"checklist.list":     {{web: "GET checklist", shows: "Schedule and verify backups"}},
+		"checklist.dismiss":  {{in: object{"item": "voters"}, web: "POST checklist/dismiss?item=voters", prepare: first("checklist.restore", object{"item": "voters"})}},
+		"checklist.restore":  {{in: object{"item": "voters"}, web: "POST checklist/restore?item=voters", prepare: first("checklist.dismiss", object{"item": "voters"})}},
+
+		"system.check": {{cli: "check --all", web: "GET checks", shows: "n1 is "}}, // ready or not: other cases stop its services
 		"system.check-login": {{in: object{"user": alice, "body": object{"password": testSecret}}, cli: "check --all --login " + alice,
 			web: "POST checks?user=" + alice + "&password=" + testSecret, shows: "n1: the login check failed"}}, // this node advertises port 0
 		"cluster.version":  {{cli: "cluster version raise", web: "POST version", fails: "the newest that this release supports"}},

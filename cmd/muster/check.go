@@ -25,7 +25,7 @@ const checkTimeout = 25 * time.Second
 
 type checkCmd struct {
 	Login string `placeholder:"JID" help:"Also log in as this user at every node and send a test message. The password is prompted for, or read from the first line of standard input."`
-	All   bool   `help:"Also list the checks that passed or were skipped."`
+	All   bool   `help:"Also list the checks that passed or were skipped, and the whole installation checklist."`
 	JSON  bool   `help:"Print JSON."`
 }
 
@@ -88,6 +88,7 @@ func (c *checkCmd) print(a *app, r health.Report) {
 			}
 		}
 	}
+	printChecklist(a.out, r.Checklist, c.All)
 }
 
 // isCheck reports whether the command line, valid or not, selects muster check.

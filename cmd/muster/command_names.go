@@ -9,6 +9,7 @@ var renamed = map[string]string{
 	"muster sync now":         "sync",
 	"muster sync preflight":   "test",
 	"muster directory":        "ldap",
+	"muster directory sync":   "sync-groups",
 	"muster demo callmanager": "cucm",
 	"muster demo directory":   "ldap",
 	"muster certs check":      "test",

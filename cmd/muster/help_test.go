@@ -40,3 +40,29 @@ func TestReleasedCommandNamesAreHiddenAliases(t *testing.T) {
 		}
 	}
 }
+
+func TestCommonTasksAreCommands(t *testing.T) {
+	for _, task := range commonTasks {
+		group, rest, _ := strings.Cut(task[0], " ")
+		for verb := range strings.SplitSeq(strings.TrimRight(rest, "[]ABCDEFGHIJKLMNOPQRSTUVWXYZ "), "|") {
+			command := strings.TrimSpace("muster " + group + " " + verb)
+			contains(t, helpOf(t, command), "Usage: "+command)
+		}
+	}
+}
+
+func TestHelpCommand(t *testing.T) {
+	s := &shell{t: t}
+	for _, command := range []string{"", "user create", "secret set mail", "status"} {
+		if got := s.must(strings.Fields("help " + command)...); got != helpOf(t, "muster "+command) {
+			t.Errorf("muster help %s:\n%s", command, got)
+		}
+	}
+	contains(t, s.must("help", "all"), "sipfederation", "Manage MUC rooms.")
+	if _, _, status := s.run("help", "nonsense"); status != usageStatus {
+		t.Errorf("status %d for an unknown command", status)
+	}
+	if ldap := s.must("help", "ldap"); strings.Contains(ldap, "ldap password") || !strings.Contains(ldap, "muster secret set ldap") {
+		t.Errorf("a moved command must be replaced by a pointer:\n%s", ldap)
+	}
+}

@@ -39,13 +39,16 @@ type cli struct {
 	Node        nodeCmd        `cmd:"" help:"Join, list, drain and remove nodes."`
 	Upgrade     upgradeCmd     `cmd:"" help:"Plan a rolling upgrade."`
 	Publisher   publisherCmd   `cmd:"" help:"Move the publisher role."`
-	Status      statusCmd      `cmd:"" help:"Show the cluster status as seen by this node."`
+	Status      statusGroup    `cmd:"" help:"Show the status of the cluster, or of one system such as LDAP or CUCM. For --check and --json, see muster help status cluster."`
+	Test        struct{}       `cmd:"" help:"Test the connection to a system such as LDAP or CUCM."`
+	Secret      secretGroup    `cmd:"" help:"Store or delete the passwords and keys that the cluster uses. Values are prompted for, or read from standard input."`
+	Checklist   checklistCmd   `cmd:"" help:"Show what the installation still lacks, and dismiss items that do not apply."`
 	Check       checkCmd       `cmd:"" help:"Check the health of the whole cluster. Exits with 0 (OK), 1 (warning), 2 (critical) or 3 (unknown), like a Nagios plugin."`
 	Replication replicationCmd `cmd:"" help:"Show and compare the nodes' replicated state."`
 	HA          haCmd          `cmd:"" name:"ha" help:"Show high availability status, and start a failover or fallback."`
 	Services    servicesCmd    `cmd:"" help:"List, start and stop this node's services."`
 	Override    overrideCmd    `cmd:"" help:"Start this node's services without waiting for replication or the first CUCM synchronization. They may serve stale data."`
-	Alarm       alarmCmd       `cmd:"" aliases:"alarms" help:"Show alarms, and configure and test alarm destinations."`
+	Alarm       alarmCmd       `cmd:"" aliases:"alarms" help:"Show the active alarms and the alarm history."`
 	Sessions    sessionsCmd    `cmd:"" help:"List and end client sessions."`
 	Message     messageCmd     `cmd:"" help:"Send messages as a bot, and trace message delivery."`
 	User        userCmd        `cmd:"" help:"Manage users."`
@@ -71,6 +74,7 @@ type cli struct {
 	Size    sizeCmd    `cmd:"" help:"Estimate the number and size of nodes for a deployment."`
 	Restore restoreCmd `cmd:"" help:"Restore a backup to this host, which becomes the first node of a new cluster. Start musterd afterwards."`
 	Demo    demoCmd    `cmd:"" help:"Run a demo cluster and simulators on this machine."`
+	Help    helpCmd    `cmd:"" help:"Show the common tasks, or explain a command."`
 	Version versionCmd `cmd:"" help:"Show the release."`
 
 	Man        manCmd        `cmd:"" hidden:"" help:"Write the manual pages."`
@@ -105,7 +109,11 @@ func newParser(c *cli, out, errs io.Writer, exit func(int)) (*kong.Kong, error) 
 	return kong.New(c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
 		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
 		kong.Vars{"version": "muster " + version}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(exit),
-		kong.Help(printHelp), kong.PostBuild(func(k *kong.Kong) error { nameCommands(k.Model.Node, "muster"); return nil }))
+		kong.Help(printHelp), kong.PostBuild(func(k *kong.Kong) error {
+			nameCommands(k.Model.Node, "muster")
+			gatherVerbs(k.Model.Node)
+			return nil
+		}))
 }
 
 // run is main without the process around it. It returns the exit status.
@@ -136,6 +144,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		return usageStatus
 	}
 	a := &app{ctx: ctx, in: in, out: out, errs: errs}
+	if cmd.Selected() == childNamed(parser.Model.Node, "help") {
+		return c.Help.show(a, parser.Model.Node)
+	}
 	if a.where, err = locate(&c, cmd); err == nil {
 		a.node = adminapi.NewClient(a.data)
 		if o, flags, ok := selectedOperation(cmd, operations); ok {

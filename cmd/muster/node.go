@@ -65,7 +65,7 @@ func member(c bootstrap.Config) cluster.Member {
 type nodeCmd struct {
 	List   nodeListCmd   `cmd:"" default:"withargs" help:"List the nodes."`
 	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
-	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
+	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster manually, instead of with muster setup. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
 	Drain  nodeDrainCmd  `cmd:"" help:"Move a node's XMPP clients to other nodes, at the pace that those can take. It accepts no new ones until it restarts."`
 	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites."`
@@ -87,7 +87,7 @@ func (c *nodeTokenCmd) Run(a *app) error {
 		return printJSON(a.out, t)
 	}
 	fmt.Fprintf(a.out, "%s\n", t.Token)
-	fmt.Fprintf(a.errs, "valid once, until %s; on the new node: muster --config FILE node join %s --token-file - \n", clock(t.Expires), t.Address)
+	fmt.Fprintf(a.errs, "valid once, until %s; on the new node, run muster setup and enter the cluster address %s and this token\n", clock(t.Expires), t.Address)
 	return nil
 }
 

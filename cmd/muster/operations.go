@@ -54,18 +54,18 @@ var groupHelp = map[string]string{
 	"turn":        "Show the status of the built-in STUN and TURN server.",
 	"calls":       "Manage the TURN secret for audio and video calls.",
 	"component":   "List external components (XEP-0114).",
-	"directory":   "Manage LDAP authentication, groups and account polling.",
+	"directory":   "Synchronize users and groups from LDAP, and manage suspended accounts.",
 	"endpoint":    "Publish presence for users from external sources.",
-	"federation":  "Show and test XMPP federation (s2s).",
+	"federation":  "Print the DNS records for XMPP clients and federation (s2s).",
 	"file":        "Manage uploaded files and file storage.",
 	"log":         "Search the server log of all nodes.",
 	"totp":        "List and reset TOTP second factors.",
 	"time":        "Show, confirm and repair the cluster's replicated time.",
 	"job":         "Show the status of background jobs.",
-	"integration": "Show the status of outside systems, and manage the outbound proxy.",
-	"jabber":      "Test what Cisco Jabber receives at login.",
+	"integration": "Resume an integration, such as LDAP or CUCM, whose credentials were rejected.",
+	"jabber":      "Show what Cisco Jabber receives at login.",
 	"profile":     "Manage local service profiles for Cisco Jabber.",
-	"pws":         "Show the sessions, subscriptions and endpoints of the Presence Web Service.",
+	"pws":         "Show the sessions and subscriptions of the Presence Web Service.",
 	"peer":        "Manage intercluster peering.",
 	"policy":      "Test the external compliance servers that apply message policies.",
 	"move":        "Show and cancel moves of users to peer clusters.",
@@ -73,7 +73,7 @@ var groupHelp = map[string]string{
 	"usergroup":   "Manage user groups for ethical walls, retention, holds, roles, rooms and rosters.",
 	"wall":        "Manage ethical walls and their groups.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
-	"callcontrol": "Place and end calls on users' desk phones, and show the state of remote call control.",
+	"callcontrol": "Place and end calls on users' desk phones (remote call control).",
 	"presence":    "Show, explain and override composed presence.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",
 	"retention":   "Preview, list and cancel the deletions that retention changes cause.",
@@ -85,7 +85,7 @@ var groupHelp = map[string]string{
 	"bot":         "Manage bot accounts and their tokens.",
 	"webhook":     "Manage incoming webhooks.",
 
-	"sipfederation": "Show and test SIP federation, and list Microsoft users for intradomain routing.",
+	"sipfederation": "Manage the Skype for Business and Lync users of partitioned intradomain federation.",
 }
 
 // summary says what a group can do: "Create, list, show."
@@ -191,6 +191,9 @@ func selectedOperation(cmd *kong.Context, all []operation.Operation) (operation.
 	}
 	for _, o := range all {
 		if o.Name == node.Tag.Get("operation") {
+			if argument, ok := node.Tag.Vars[fixedArgument]; ok {
+				node.Target.Field(0).SetString(argument)
+			}
 			return o, node.Target, true
 		}
 	}

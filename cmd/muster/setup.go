@@ -262,6 +262,9 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 	if https := conf.Listeners()["https"]; https != "" {
 		q.say("\nhttps://%s/ is the web console. muster status shows the cluster status.", https)
 	}
+	if !q.member(conf).Witness {
+		q.say("Next, run muster checklist: it shows what the installation still lacks, such as backups.")
+	}
 	return nil
 }
 

@@ -84,6 +84,9 @@ func meantCommand(node *kong.Node, args []string) string {
 	if name := nearestCommand(node.Parent, args[at+1]); name != "" {
 		return fmt.Sprintf("there is no command %s, did you mean %q?", args[at+1], name)
 	}
+	if len(node.Positional) == 0 && !strings.HasPrefix(args[at+1], "-") {
+		return "there is no command " + args[at+1]
+	}
 	return ""
 }
 
