@@ -25,7 +25,7 @@ func TestBaseURL(t *testing.T) {
 		r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "test", Node: cluster.Member{
 			Name: "im1", ClusterAddr: "im1.example.com:7400", Addrs: map[string]string{"https": c.https}, NewestVersion: c.created}}))
 		r.Must(config.SetEntry("files.address", c.address, 0))
-		if got, err := baseURL(r, 1, "example.com"); got != c.want || (err != nil) != (c.want == "") {
+		if got, err := baseURL(r.M, 1, "example.com"); got != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, c.want)
 		}
 	}

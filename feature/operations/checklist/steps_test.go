@@ -29,7 +29,7 @@ func oneNode(t *testing.T, certificates ...Certificate) facts {
 	r := fsmtest.New(t, config.Module(), cluster.Module())
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "test", Node: cluster.Member{
 		Name: "im1", ClusterAddr: "im1.corp:7400", Addrs: map[string]string{"https": "im1.corp:8443"}, NewestVersion: log.NewestVersion}}))
-	return facts{host: zone{}, state: r, certificates: func() map[string][]Certificate { return map[string][]Certificate{"im1": certificates} }}
+	return facts{host: zone{}, state: r.M, certificates: func() map[string][]Certificate { return map[string][]Certificate{"im1": certificates} }}
 }
 
 func issued(by string, names ...string) *x509.Certificate {
