@@ -71,6 +71,6 @@ func (s *Service) Redirect(ctx context.Context, who jid.JID, refusal error) erro
 	case fault.Is(err, fault.NotFound), fault.Is(err, fault.NotSupported):
 		return refusal
 	default:
-		return &fault.Error{Code: fault.Unavailable, Op: "auth.redirect", Subject: who.String(), Err: err, Text: "the account's cluster is unavailable: try again in a moment"}
+		return &fault.Error{Code: fault.Unavailable, Op: "auth.redirect", Subject: who.String(), Err: err, Text: "the peer cluster that hosts this account is unavailable: try again in a moment"}
 	}
 }

@@ -176,7 +176,7 @@ func soleVoter(node uint32) raft.Configuration {
 
 func beginLog(g *guardedLog, records []*raft.Log) error {
 	if last, err := g.LastIndex(); err != nil || last != 0 {
-		return fault.New(fault.Conflict, "replication.init", "", "the data directory already contains a Raft log")
+		return fault.New(fault.Conflict, "replication.init", "", "the data directory already contains a Raft log; choose an empty directory")
 	}
 	if err := g.SetUint64(keyTerm, 1); err != nil {
 		return fault.Wrap(err, fault.Internal, "replication.init", "")

@@ -171,7 +171,7 @@ func (g *Group) restore(id string) (*snapMeta, error) {
 		return nil, err
 	}
 	if got := g.cfg.Machine.Applied(); got != meta.StateIndex {
-		return nil, fault.New(fault.Internal, "replication.restore", id, fmt.Sprintf("the snapshot's state is at index %d, its description says %d", got, meta.StateIndex))
+		return nil, fault.New(fault.Internal, "replication.restore", id, fmt.Sprintf("the Raft snapshot is inconsistent: its data is at log index %d, but its metadata says %d", got, meta.StateIndex))
 	}
 	if err := g.verifyState(); err != nil {
 		return nil, err

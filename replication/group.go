@@ -436,7 +436,7 @@ func (g *Group) LeaderContact() time.Duration {
 func (g *Group) WaitIndex(ctx context.Context, index uint64) error {
 	if err := g.progress.wait(ctx, index); err != nil {
 		return &fault.Error{Code: fault.Timeout, Op: "replication.wait", Subject: fmt.Sprint(index),
-			Text: "this node has not caught up in time", Err: err}
+			Text: "this node has not caught up in time with the cluster's latest changes; try again, or check muster status", Err: err}
 	}
 	return nil
 }

@@ -401,9 +401,9 @@ func (g *guardedLog) fail(doing string, err error) {
 	if g.ended.Load() && g.exit != nil {
 		runtime.Goexit()
 	}
-	f := &fault.Error{Code: fault.Internal, Op: "replication.log", Text: "the log store failed", Err: err}
+	f := &fault.Error{Code: fault.Internal, Op: "replication.log", Text: "the log store failed: the Raft log cannot be read or written; check this node's disk", Err: err}
 	if g.broken.CompareAndSwap(nil, f) {
-		g.watch.problems.set("disk", "the log store failed: "+fault.Public(err))
+		g.watch.problems.set("disk", "the log store failed: the Raft log cannot be read or written; check this node's disk: "+fault.Public(err))
 	}
 	if g.exit != nil {
 		g.exit(doing + ": " + whyFailed(err))

@@ -104,7 +104,7 @@ func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, request []byte) (
 		return nil, fault.Wrap(err, fault.BadRequest, "cluster.recover", "")
 	}
 	if f := r.gatekeeper.Mesh.Identity().Fence; f == nil || f.ID != req.Fence {
-		return nil, fault.New(fault.Conflict, "cluster.recover", "", "another recovery was started at the same time")
+		return nil, fault.New(fault.Conflict, "cluster.recover", "", "another recovery was started at the same time; run muster cluster recover on one node only")
 	}
 	control := r.groups[0]
 	defer time.AfterFunc(restartDelay, func() { // restart even after an error, or an instruction already stored would take effect unexpectedly at a later start

@@ -184,7 +184,7 @@ func (t rollbackGuard) AppendEntries(id raft.ServerID, target raft.ServerAddress
 	return nil
 }
 
-var errLogBehind = fault.New(fault.Stale, "replication.vote", "", "the vote was not requested: this node's log may lack committed records")
+var errLogBehind = fault.New(fault.Stale, "replication.vote", "", "this node does not stand for Raft leader, because its log may lack committed records; it resynchronizes automatically")
 
 // mayRequestVote reports whether this node may request the given node's vote in a term. The end of the local log (mine)
 // must not be behind a committed position seen on either node, and this node must not abstain, unless no voter has more.

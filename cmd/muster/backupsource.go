@@ -15,7 +15,7 @@ import (
 // backupSource is the backup that verify and restore read, with the credentials for a remote one.
 type backupSource struct {
 	File  string  `arg:"" help:"Backup file, or - for standard input. For a directory, S3 URL or SFTP URL, the latest backup there is used, with its archived log; append /NAME to choose another."`
-	Until *string `placeholder:"TIME" help:"Replay the archived log up to this second, such as 2027-03-05T14:29:59 (local time unless it has an offset), or latest."`
+	Until *string `placeholder:"TIME" help:"Point-in-time restore: replay the archived log up to this second, such as 2027-03-05T14:29:59 (local time unless it has an offset), or latest."`
 	backupAccess
 }
 

@@ -150,8 +150,8 @@ func printChecked(a *app, c adminapi.CheckedCertificate) error {
 
 type certsInstallCmd struct {
 	certificateFiles
-	Node   string `placeholder:"NAME" help:"Install it on this node only."`
-	Anyway bool   `help:"Install it even if clients would reject it."`
+	Node   string `placeholder:"NAME" help:"Name of the only node to install the certificate on (default: all nodes)."`
+	Anyway bool   `help:"Install the certificate even if clients would reject it."`
 }
 
 // Run stores the certificate in the cluster.
@@ -169,7 +169,7 @@ func (c *certsInstallCmd) Run(a *app) error {
 }
 
 type certsForgetCmd struct {
-	Node string `placeholder:"NAME" help:"Revert this node only."`
+	Node string `placeholder:"NAME" help:"Name of the only node to revert to its certificate files (default: all nodes)."`
 }
 
 // Run deletes the installed certificate.

@@ -23,7 +23,7 @@ type ciscoImportCmd struct {
 	Conference   []string `placeholder:"[OLD=]NEW" help:"Move the rooms of the conference domain OLD to the MUC domain NEW. Without OLD: those of all other domains. Default: rooms keep their JIDs."`
 	PasswordFile string   `placeholder:"FILE" help:"File with the PostgreSQL password (default: PGPASSWORD or ~/.pgpass)."`
 	Since        string   `placeholder:"TIME" help:"Read only the messages from this date or time on, in --time-zone unless it has an offset."`
-	TimeZone     string   `default:"UTC" placeholder:"ZONE" help:"Time zone of sent_date values without an offset, such as Europe/Berlin."`
+	TimeZone     string   `default:"UTC" placeholder:"ZONE" help:"Time zone of Cisco's message times (column sent_date) that have no offset, such as Europe/Berlin."`
 	Encoding     string   `placeholder:"NAME" help:"Encoding of files without a byte order mark, such as windows-1252 (default: utf-8)."`
 	UpdateRooms  bool     `help:"Replace the configuration, subject and affiliations of rooms that were imported before. Discards the changes made to them in Muster."`
 	DryRun       bool     `short:"n" help:"Show the report without importing."`

@@ -66,14 +66,14 @@ func planAlone(a *app) (*replication.Recovery, error) {
 	}
 	if n, ok := r.Answering(); ok {
 		return nil, fault.New(fault.Conflict, "cluster.recover", n.Name, fmt.Sprintf(
-			"%s answers at %s. Start musterd here and, if there is still no quorum, run this command again to continue with all surviving nodes. To give %[1]s up, stop it first", n.Name, n.ClusterAddr))
+			"%s answers at %s. Start musterd here and, if there is still no quorum, run this command again to continue with all surviving nodes. To recover without %[1]s, stop it first", n.Name, n.ClusterAddr))
 	}
 	return r, nil
 }
 
 func recoverAlone(a *app, r *replication.Recovery) error {
 	if n, ok := r.Answering(); ok { // the prompt may have waited for long
-		return fault.New(fault.Conflict, "cluster.recover", n.Name, n.Name+" answers again; nothing was changed")
+		return fault.New(fault.Conflict, "cluster.recover", n.Name, n.Name+" answers again, so it is not lost and the recovery was canceled; nothing was changed")
 	}
 	if err := r.Execute(); err != nil {
 		return err

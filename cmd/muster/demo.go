@@ -50,7 +50,7 @@ func (c *demoRunCmd) Run(a *app) error {
 
 type demoNodeCmd struct {
 	demoFlags
-	Node int `arg:"" help:"Number of the node, from 1."`
+	Node int `arg:"" help:"Number of the demo node to restart, such as 2 for node2."`
 }
 
 // Run starts the node.

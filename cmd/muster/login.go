@@ -90,7 +90,7 @@ type loginUnlockCmd struct {
 func (c *loginUnlockCmd) Run(a *app) (err error) {
 	subject := c.Subject
 	if strings.HasPrefix(subject, "application:") {
-		return fault.New(fault.BadRequest, "login.unlock", subject, "an application user is unlocked by its IP address, which muster login list shows")
+		return fault.New(fault.BadRequest, "login.unlock", subject, "to unlock an application user, give its IP address, which muster login list shows")
 	}
 	if _, err := netip.ParseAddr(subject); err != nil {
 		if subject, err = a.address(subject); err != nil {

@@ -38,7 +38,7 @@ type cli struct {
 	Cluster     clusterCmd     `cmd:"" help:"Create, upgrade or recover a cluster."`
 	Node        nodeCmd        `cmd:"" help:"Join, list, drain and remove nodes."`
 	Upgrade     upgradeCmd     `cmd:"" help:"Plan a rolling upgrade."`
-	Publisher   publisherCmd   `cmd:"" help:"Move the publisher role."`
+	Publisher   publisherCmd   `cmd:"" help:"Make another node the publisher, the node through which new nodes join."`
 	Status      statusGroup    `cmd:"" help:"Show the status of the cluster, or of one system such as LDAP or CUCM. For --check and --json, see muster help status cluster."`
 	Test        struct{}       `cmd:"" help:"Test the connection to a system such as LDAP or CUCM."`
 	Secret      secretGroup    `cmd:"" help:"Store or delete the passwords and keys that the cluster uses. Values are prompted for, or read from standard input."`

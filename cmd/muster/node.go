@@ -67,7 +67,7 @@ type nodeCmd struct {
 	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
 	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster manually, instead of with muster setup. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
-	Drain  nodeDrainCmd  `cmd:"" help:"Move a node's XMPP clients to other nodes, at the pace that those can take. It accepts no new ones until it restarts."`
+	Drain  nodeDrainCmd  `cmd:"" help:"Move a node's XMPP clients gradually to other nodes, before maintenance. The node accepts no new clients until it restarts."`
 	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites."`
 	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its uploaded files and users move to the other nodes."`
 }
@@ -92,7 +92,7 @@ func (c *nodeTokenCmd) Run(a *app) error {
 }
 
 type nodeJoinCmd struct {
-	Address   string `arg:"" help:"Cluster port of any member, host:port."`
+	Address   string `arg:"" help:"Address of any running node with its cluster port, such as im1.example.com:7400."`
 	TokenFile string `required:"" help:"File containing the join token from muster node token; - for standard input."`
 	placement
 }

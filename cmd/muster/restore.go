@@ -16,7 +16,7 @@ type restoreCmd struct {
 	Name              string `help:"Name of the new cluster (default: the name in the backup)."`
 	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
 	NewKey            bool   `help:"Replace the cluster key, for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
-	UndoRevocations   bool   `help:"Also undo the password changes, disabled users and revoked roles and tokens that the archived log holds after the restored time."`
+	UndoRevocations   bool   `help:"Also roll back password changes, disabled accounts and revoked roles and tokens to the restored time. By default, later ones stay in force."`
 	Quiet             bool   `short:"q" help:"Do not show progress."`
 }
 

@@ -65,10 +65,10 @@ func (a *app) setService(name, node, verb string) error {
 }
 
 type overrideCmd struct {
-	For    time.Duration `default:"15m" help:"Duration of the override."`
+	For    time.Duration `default:"15m" help:"How long the services may run without waiting for replication."`
 	Reason string        `help:"Reason, for the audit log."`
 	Node   string        `help:"Name of the node (default: this node)."`
-	End    bool          `help:"End an override now."`
+	End    bool          `help:"End the forced start now, so that services wait for replication again."`
 }
 
 // Run opens the gates.

@@ -87,7 +87,7 @@ func (s serviceUser) give(more ...string) error {
 	}
 	if err != nil {
 		return &fault.Error{Code: fault.Forbidden, Op: "muster", Subject: s.data, Err: err,
-			Text: fmt.Sprintf("cannot give %s to the service user, so musterd may fail to start; run chown -R %d:%d on it", s.data, s.uid, s.gid)}
+			Text: fmt.Sprintf("cannot make the service user the owner of %s, so musterd may fail to start; run chown -R %d:%d on it", s.data, s.uid, s.gid)}
 	}
 	return nil
 }

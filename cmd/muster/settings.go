@@ -70,7 +70,7 @@ type settingsSetCmd struct {
 	Name  string  `arg:"" help:"Name of the setting."`
 	Value *string `arg:"" optional:"" help:"New value. Durations take s, m (minutes), h, d, w, mo and y; sizes take units such as MB and GiB."`
 	File  string  `help:"Read the value from this file. CA settings accept PEM, DER and PKCS#7 (.p7b)."`
-	Node  string  `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
+	Node  string  `help:"Change the setting only for the node with this name (default: for the whole cluster)."`
 	Yes   bool    `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
 }
 
@@ -174,7 +174,7 @@ func briefly(value string) string {
 
 type settingsResetCmd struct {
 	Name string `arg:"" help:"Name of the setting."`
-	Node string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
+	Node string `help:"Change the setting only for the node with this name (default: for the whole cluster)."`
 	Yes  bool   `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
 }
 
@@ -305,7 +305,7 @@ func (c *assignModeCmd) Run(a *app) error {
 type assignUserCmd struct {
 	Users    []string `arg:"" help:"JIDs of the users."`
 	Node     string   `help:"New home node (default: chosen as in balanced mode)."`
-	Unassign bool     `help:"Remove the assignment. Unassigned users cannot log in."`
+	Unassign bool     `help:"Remove the users' home node assignment. Unassigned users cannot log in."`
 }
 
 // Run assigns users.

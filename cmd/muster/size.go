@@ -50,7 +50,7 @@ type sizeCmd struct {
 	ClientsPerUser float64      `default:"1.5" help:"Concurrent clients per user."`
 	Contacts       int          `default:"75" help:"Roster contacts per user."`
 	MessagesPer    float64      `name:"messages-per-hour" default:"25" help:"Messages per user in the busiest hour."`
-	Witness        bool         `help:"Plan for two sites and a witness."`
+	Witness        bool         `help:"Plan for two data centers, and a witness (a node that only votes) at a third site."`
 	Storage        storageFlags `embed:""`
 	JSON           bool         `help:"Print JSON."`
 }

@@ -228,13 +228,13 @@ func (c *Client) Changes(ctx context.Context, from cucm.Position) (cucm.Changes,
 	}
 	err := c.call(ctx, "listChange", start+changed, &answer)
 	if _, refused := codeOf(err); refused && start != "" {
-		return cucm.Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "CUCM reset its AXL change queue", Err: err}
+		return cucm.Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "CUCM reset its AXL change queue, so a full synchronization is needed", Err: err}
 	}
 	if err != nil {
 		return cucm.Changes{}, err
 	}
 	if start != "" && answer.Queue != from.Queue {
-		return cucm.Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "CUCM reset its AXL change queue")
+		return cucm.Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "CUCM reset its AXL change queue, so a full synchronization is needed")
 	}
 	out := cucm.Changes{Next: cucm.Position{Queue: answer.Queue, Next: answer.Next}, More: answer.Last >= answer.Next && answer.Next > from.Next}
 	for _, ch := range answer.Changes {

@@ -66,7 +66,7 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	case len(p.servers) == 0:
 		return nil, fault.New(fault.Unavailable, "directory.groups", "", "LDAP is not configured: set directory.servers")
 	case len(p.groupBases) == 0:
-		return nil, fault.New(fault.Unavailable, "directory.groups", "", "both directory.base and directory.groups_base are empty")
+		return nil, fault.New(fault.Unavailable, "directory.groups", "", "both directory.base and directory.groups_base are empty; set one of them to the DN under which LDAP groups are searched")
 	case p.untrusting != nil:
 		return nil, p.untrusting
 	}

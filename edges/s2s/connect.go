@@ -279,7 +279,7 @@ func (s *Server) probe(ctx context.Context, domain string, tell func(string, tim
 	defer cancel()
 	own := s.n.Router.IMDomains()
 	if len(own) == 0 {
-		tell("begin", 0, fault.New(fault.NotFound, "server.probe", domain, "this cluster has no domain yet"))
+		tell("begin", 0, fault.New(fault.NotFound, "server.probe", domain, "this cluster has no domain yet; add one with muster domain add"))
 		return
 	}
 	key := pair{own[0], domain}

@@ -48,7 +48,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		return named, nil
 	}
 	if net.ParseIP(strings.Trim(domain, "[]")) != nil {
-		return nil, fault.New(fault.NotFound, "server.resolve", domain, "an IP address is not a domain")
+		return nil, fault.New(fault.NotFound, "server.resolve", domain, "an IP address is not a domain; federate with the remote server's XMPP domain name")
 	}
 	ctx, cancel := context.WithTimeout(ctx, dnsTime)
 	defer cancel()

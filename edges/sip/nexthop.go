@@ -130,7 +130,7 @@ func numericHop(hop string) (netip.AddrPort, bool) {
 // resolve finds the addresses of a peer that calls itself by a name, in the order in which they are tried.
 func (s *service) resolve(ctx context.Context, transport, hop string) (all []netip.AddrPort, err error) {
 	if hop == nowhere {
-		return nil, fault.New(fault.Unavailable, "sip.resolve", "", "the connection of the last SIP request has closed")
+		return nil, fault.New(fault.Unavailable, "sip.resolve", "", "the connection of the last SIP request has closed, so the device cannot be reached until it reconnects")
 	}
 	if at, ok := numericHop(hop); ok {
 		return []netip.AddrPort{at}, nil

@@ -80,7 +80,7 @@ func (s *service) register(q *stack.Request) (*sip.Response, func()) {
 		one, err := s.enrol(q, u, c, path, min(expires, maxRegistration))
 		if fault.Is(err, fault.Conflict) { // session.conflict is reject, and another node has the binding
 			s.unbindElsewhere(nodes, elsewhere)
-			err = fault.New(fault.Unavailable, "sip.register", u.String(), "the registration is moving from another node; try again")
+			err = fault.New(fault.Unavailable, "sip.register", u.String(), "the SIP registration is moving here from another node; try again")
 		}
 		if err != nil {
 			return wire.Refuse(r, err), nil

@@ -13,7 +13,7 @@ const auditPage = 100
 
 // AuditQuery is the input of compliance.audit.
 type AuditQuery struct {
-	Before int `json:"before" help:"Value of next from the previous page."`
+	Before int `json:"before" help:"Paging token for more results: the field next of the previous result."`
 }
 
 // AuditList is the compliance entries of the audit log, newest first.

@@ -46,7 +46,7 @@ type NewExport struct {
 	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" help:"JID of a MUC room."`
 	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" time:"end" help:"Last day, or the time before which the range ends."`
+	Until       string   `json:"until" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
 	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to."`

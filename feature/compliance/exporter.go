@@ -29,7 +29,7 @@ const (
 
 var (
 	textFilesMissing = phrase.New("compliance.files-missing", "Incomplete: linked files that are missing: %d (%s). manifest.json gives the reasons under missing_files; download the export again if one is temporary.")
-	textFileCut      = phrase.New("compliance.file-cut", "the archive has only the first %d bytes: %s")
+	textFileCut      = phrase.New("compliance.file-cut", "the file is truncated, and the export's ZIP archive has only the first %d bytes: %s")
 )
 
 // namedFiles is the number of missing files that a warning names.

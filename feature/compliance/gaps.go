@@ -23,21 +23,21 @@ const (
 )
 
 var (
-	textGaps = phrase.New("compliance.gaps", "Incomplete: the time range includes known gaps in the record.")
+	textGaps = phrase.New("compliance.gaps", "Incomplete: the time range includes periods for which compliance records are known to be missing.")
 
 	gapReasons = map[state.GapKind]phrase.Phrase{
 		state.RecordingOff:        phrase.New("compliance.gap-off", "Recording was off. Only users and rooms under a legal hold were recorded."),
 		state.AcceptedLoss:        phrase.New("compliance.gap-loss", "The external database lost records, and an administrator accepted the loss."),
-		state.RecordingFailed:     phrase.New("compliance.gap-failed", "A node could not record some room joins, leaves, downloads or stopped attempts."),
+		state.RecordingFailed:     phrase.New("compliance.gap-failed", "A node could not record some room joins, leaves, downloads or blocked messages."),
 		state.RecordsExpired:      phrase.New("compliance.gap-expired", "Records past their retention period are deleted, unless a legal hold covers them."),
 		state.ClusterRestored:     phrase.New("compliance.gap-restored", "The cluster was restored from a backup that lacks these records."),
 		state.RestoreUnverified:   phrase.New("compliance.gap-unverified", "The cluster was restored from an earlier backup. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
 		state.RolledBack:          phrase.New("compliance.gap-rolled-back", "The cluster was rolled back to an earlier state, such as VM snapshots. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
-		state.TextUnindexed:       phrase.New("compliance.gap-unindexed", "The external database is reindexing records that an earlier release exported. Until it has finished, a text search can miss attributes and words divided by markup. Search again later, or without text."),
+		state.TextUnindexed:       phrase.New("compliance.gap-unindexed", "The external database is reindexing records that an earlier release exported. Until it has finished, a text search can miss text in XML attributes and words that contain formatting. Search again later, or without text."),
 		state.HistoryUnrecorded:   phrase.New("compliance.gap-history", "Before cluster version 6, it was not recorded who retrieved a room's history. Room messages that the participant read only as history are missing. Search by room to include them."),
 		state.DatabaseUnreachable: phrase.New("compliance.gap-unreachable", "The external database could not be searched."),
 		state.DatabaseRemoved:     phrase.New("compliance.gap-removed", "Records were moved to an external database that is no longer configured."),
-		state.RoomsUnreachable:    phrase.New("compliance.gap-rooms", "A node did not list its rooms, so messages received in a room whose join record has expired may be missing. Try again."),
+		state.RoomsUnreachable:    phrase.New("compliance.gap-rooms", "A node did not respond, so the results may lack messages that the user received in rooms joined long ago. Try again."),
 	}
 )
 

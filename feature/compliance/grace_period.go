@@ -24,7 +24,7 @@ var (
 		"Existing messages, compliance records or files will be deleted when the grace period (`retention.grace`) ends. A retention setting or rule was changed, a user joined a group that has a retention rule, or the cluster was restored from a backup.",
 		"See how much data will be deleted with `muster retention pending`. If the deletion is not intended, run `muster retention cancel NAME`.")
 
-	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted from %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
+	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted starting at %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
 	textNonePending  = phrase.New("retention.none-pending", "No deletion is pending.")
 	textCanceled     = phrase.New("retention.canceled", "The deletion is canceled, and %s is %s again.")
 )
@@ -33,7 +33,7 @@ func (f *Feature) retentionOperations() []operation.Operation {
 	const officer = operation.Compliance
 	return []operation.Operation{
 		operation.New("retention.preview", officer, "Show how much existing data a retention change would delete, without making the change.", f.preview),
-		operation.New("retention.pending", officer, "List the retention changes that wait for their grace period, and what they will delete.", f.listPending),
+		operation.New("retention.pending", officer, "List the retention changes whose deletions have not started yet (retention.grace), and the data that each will delete.", f.listPending),
 		operation.Change("retention.cancel", officer, "Cancel a pending deletion by restoring the previous retention setting or rule.", f.cancelPending),
 	}
 }

@@ -22,7 +22,7 @@ const (
 var (
 	textNewMembers      = phrase.New("retention.new-members", "the retention of the new members of group %s (%s)")
 	textPreviousPeriod  = phrase.New("retention.previous-period", "their previous period")
-	textMembersCanceled = phrase.New("retention.members-canceled", "The deletion is canceled. The rule of group %s shortens only the future records of its new members.")
+	textMembersCanceled = phrase.New("retention.members-canceled", "The deletion is canceled. For the new members of group %s, its shorter retention period applies only to future records.")
 )
 
 // followGroups notes who joined and left the groups that have a retention rule, and ends the grace periods that are due.

@@ -49,7 +49,7 @@ type ArchiveMeter interface {
 // Proposal is the input of retention.preview.
 type Proposal struct {
 	Name  string `json:"name" arg:"" help:"A retention setting such as archive.max_age, or a rule as domain:NAME or group:NAME."`
-	Value string `json:"value" arg:"" help:"New value, or default."`
+	Value string `json:"value" arg:"" help:"Retention value to preview, such as 90d, or default."`
 }
 
 // Proposal returns the change for a preview.

@@ -36,11 +36,11 @@ type Search struct {
 	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" help:"JID of a MUC room."`
 	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" time:"end" help:"Last day, or the time before which the range ends."`
+	Until       string   `json:"until" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
 	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Limit       int      `json:"limit" help:"Maximum number of records, up to 1000 (default: 50)."`
-	After       string   `json:"after" help:"Value of next from the previous page."`
+	After       string   `json:"after" help:"Paging token for more results: the field next of the previous result."`
 }
 
 // Line is a record as searches show it.
@@ -165,7 +165,7 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 // Around is the input of compliance.context.
 type Around struct {
 	ID    string `json:"id" arg:"" help:"ID of a record from a search result."`
-	Count int    `json:"count" help:"Number of records before and after it, up to 100 (default: 10)."`
+	Count int    `json:"count" help:"Number of records to show before and after the selected record, up to 100 (default: 10)."`
 }
 
 // Conversation is a record in its context, oldest first.

@@ -29,7 +29,7 @@ func fromGateway(p *stanza.Packet) bool { return p.Kind == stanza.KindIQ && !p.I
 // send is the s2s transport.
 func (f *Feature) send(p *stanza.Packet, done func(error)) {
 	if !forGateway(p) && f.gatewayOnly(p.To.Domain) {
-		done(fault.New(fault.NotFound, "federation.send", p.To.Domain, p.To.Domain+" is allowed only as a push gateway"))
+		done(fault.New(fault.NotFound, "federation.send", p.To.Domain, p.To.Domain+" is allowed only as a push gateway (push.gateways), not as a federation partner"))
 		return
 	}
 	f.ways.Send(f.forRemote(p), done)

@@ -22,7 +22,7 @@ func (f *Feature) sendToComponent(p *stanza.Packet, id router.Transfer, done fun
 	hosts, fromUser := f.peers.ComponentHosts(p.To.Domain), p.From.Local != "" && f.r.IsLocal(p.From)
 	switch own := f.Component(p.To.Domain) != ""; {
 	case !own && !fromUser:
-		done(fault.New(fault.NotAcceptable, "components.send", p.To.Domain, "the component "+p.To.Domain+" is on a peer cluster, where only users can reach it"))
+		done(fault.New(fault.NotAcceptable, "components.send", p.To.Domain, "the component "+p.To.Domain+" is connected to a peer cluster, and only users, not other components or remote servers, can reach it from here"))
 	case !own && len(hosts) == 1:
 		f.peers.SendVia(hosts[0], p, id, done)
 	default:

@@ -23,7 +23,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Change("peer.invite", operation.Administrator, "Create a one-time token with which another cluster becomes a peer.", f.invite),
 		operation.Change("peer.add", operation.Administrator, "Pair with the cluster that created a peering token. The CLI prompts for the token, or reads it from standard input.", f.add),
-		operation.Change("peer.remove", operation.Administrator, "Remove a peer cluster, close its connections and delete its users from the directory.", f.remove),
+		operation.Change("peer.remove", operation.Administrator, "Remove a peer cluster, close its connections and delete this cluster's copy of its user list.", f.remove),
 		operation.Change("peer.sync", operation.Administrator, "Fetch a peer's complete user directory again.", f.resync),
 		operation.Change("peer.rotate-ca", operation.Administrator, "Replace this cluster's peering CA without interrupting traffic. Peers then refuse certificates of the previous CA.", f.rotateCA),
 		operation.New("peer.status", operation.Reader, "Show the peer clusters with the state of DNS, TCP, TLS and directory sync.", f.status),

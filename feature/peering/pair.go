@@ -28,7 +28,7 @@ const (
 
 // Invite is the input of peer.invite.
 type Invite struct {
-	LocalName string `json:"local_name" optional:"" help:"Name of this cluster in the mesh, such as emea. Default: the current one, at first the cluster name."`
+	LocalName string `json:"local_name" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
 	Minutes   int    `json:"minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. 0 or omitted: 60."`
 }
 
@@ -45,7 +45,7 @@ type Invitation struct {
 type Add struct {
 	Address   string `json:"address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
 	Token     string `json:"token" required:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
-	LocalName string `json:"local_name" optional:"" help:"Name of this cluster in the mesh, such as emea. Default: the current one, at first the cluster name."`
+	LocalName string `json:"local_name" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
 }
 
 // Added is the result of peer.add.

@@ -24,7 +24,7 @@ func (f *Feature) Call(ctx context.Context, peerID, method string, req []byte) (
 	case l == nil:
 		return nil, errNoPeer
 	case len(req) > MaxCall:
-		return nil, fault.New(fault.TooLarge, "peer.call", method, "the request is too large for a peer")
+		return nil, fault.New(fault.TooLarge, "peer.call", method, "the request is too large for a peer cluster and was not sent")
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -121,7 +121,7 @@ func (l *link) handle(method string, req []byte) ([]byte, error) {
 	defer cancel()
 	result, err := h(ctx, *l.peer.Load(), req)
 	if len(result) > MaxCall {
-		return nil, fault.New(fault.TooLarge, "peer.call", method, "the result is too large for a peer")
+		return nil, fault.New(fault.TooLarge, "peer.call", method, "the result is too large for a peer cluster; narrow the query")
 	}
 	return result, err
 }

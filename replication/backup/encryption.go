@@ -108,7 +108,7 @@ func cipherOf(h []byte, passphrase pki.Secret) (cipher.AEAD, error) {
 	p := h[len(magic):]
 	time, memory, threads := binary.BigEndian.Uint32(p), binary.BigEndian.Uint32(p[4:]), p[8]
 	if time == 0 || time > maxArgonTime || memory < 8 || memory > maxArgonMemory || threads == 0 || threads > maxArgonThreads {
-		return nil, fault.New(fault.BadRequest, "backup.open", "", "the backup's header is damaged")
+		return nil, fault.New(fault.BadRequest, "backup.open", "", "the backup's header is damaged; copy the file again, or use another backup")
 	}
 	key := argon2.IDKey(passphrase, p[9:9+saltSize], time, memory, threads, 32)
 	block, err := aes.NewCipher(key)

@@ -113,7 +113,7 @@ const (
 
 var safeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
 
-var errManifest = fault.New(fault.BadRequest, "backup.open", "", "the backup's manifest is malformed")
+var errManifest = fault.New(fault.BadRequest, "backup.open", "", "the backup's manifest is malformed, so the backup cannot be restored; use another one")
 
 // encode returns the bytes that readManifest reads. It refuses a manifest beyond that function's limits.
 func (m *sealedManifest) encode() ([]byte, error) {

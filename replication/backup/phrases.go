@@ -10,7 +10,7 @@ var (
 
 	textBackupNeedsPool       = phrase.New("backup.needs-pool", "this backup cannot be read without the muster-files directory next to it; name its location, or create a single file with muster backup export")
 	textBackupOtherPassphrase = phrase.New("backup.other-passphrase", "the stored passphrase does not open this backup, so it cannot be downloaded as a single file; use muster backup export with its own passphrase")
-	textSSTablesLost          = phrase.New("backup.sstables-lost", "%d of the backup's SSTables are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. After muster backup check, the next backup replaces those that the node still has")
+	textSSTablesLost          = phrase.New("backup.sstables-lost", "%d of the backup's SSTables (database files) are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. After muster backup check, the next backup replaces those that the node still has")
 
 	textChainLost      = phrase.New("backup.chain.lost", "%s is missing or damaged")
 	textChainAfterBase = phrase.New("backup.chain.after-base", "%s, directly after the full backup of %s")
@@ -20,5 +20,5 @@ var (
 	textGapCompacted = phrase.New("backup.gap.compacted", "Raft log records were compacted or damaged before they were archived")
 	textGapDiverged  = phrase.New("backup.gap.diverged", "the Raft logs differ from the archived ones, as after a VM snapshot rollback or a quorum recovery")
 	textGapDeleted   = phrase.New("backup.gap.deleted", "archived log segments were deleted")
-	textGapCursor    = phrase.New("backup.gap.cursor", "the cursor in muster-log/heads was deleted or damaged")
+	textGapCursor    = phrase.New("backup.gap.cursor", "the file in muster-log/heads that records the progress of log archiving was deleted or damaged")
 )

@@ -111,7 +111,7 @@ func (a *Archiver) consistentCut(ctx context.Context) (cut backupstore.Cut, err 
 			return cut, err
 		}
 	}
-	return cut, fault.New(fault.Unavailable, "backup.archive", "", "no consistent restore point was found during a bulk change")
+	return cut, fault.New(fault.Unavailable, "backup.archive", "", "no consistent restore point was found during a bulk change, such as an import; log archiving tries again")
 }
 
 // pendingPoints returns the oldest restore points that still need archiving: at most segmentPoints, and none beyond the

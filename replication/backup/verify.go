@@ -82,7 +82,7 @@ func check(dirs folders, m *sealedManifest, machines Machines, then func(control
 	return r, err
 }
 
-var errMismatch = fault.New(fault.BadRequest, "backup.verify", "", "the backup's state does not match its manifest")
+var errMismatch = fault.New(fault.BadRequest, "backup.verify", "", "the backup's state does not match its manifest, so the backup is damaged; use another one")
 
 func checkState(dir string, want *State, open OpenMachine, r *Report, counted []Counted, then func(*fsm.Machine) error) error {
 	return inspect(dir, open, func(machine *fsm.Machine) error {

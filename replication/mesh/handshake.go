@@ -279,7 +279,7 @@ func clientConfig(id *pki.Identity, node uint32) *tls.Config {
 			}
 			got, err := checkPeer(id, st.PeerCertificates[0])
 			if err == nil && got != node {
-				err = fault.New(fault.Unauthorized, "mesh.peer", fmt.Sprint(node), fmt.Sprintf("node %d answers at node %d's address", got, node))
+				err = fault.New(fault.Unauthorized, "mesh.peer", fmt.Sprint(node), fmt.Sprintf("node %d answers at node %d's address; check cluster.advertise in musterd.yaml on both nodes", got, node))
 			}
 			if err == nil && !id.Fence.Admits(got, st.PeerCertificates[0]) { // reject an excluded peer before reading its reply, which may claim that this node was removed
 				err = fault.New(fault.Unauthorized, "mesh.peer", fmt.Sprint(node), "the node was excluded by a cluster recovery")

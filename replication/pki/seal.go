@@ -30,7 +30,7 @@ func Open(key Secret, sealed []byte, label string) ([]byte, error) {
 	}
 	plain, err := gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], []byte(label))
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Unauthorized, Op: "pki.open", Subject: label, Text: "the key is wrong or the encrypted value was modified", Err: err}
+		return nil, &fault.Error{Code: fault.Unauthorized, Op: "pki.open", Subject: label, Text: "a stored secret cannot be decrypted: the key is wrong or the encrypted value was modified", Err: err}
 	}
 	return plain, nil
 }

@@ -64,7 +64,7 @@ func ListenWith(address string, o Options, cert, key []byte) (*Server, error) {
 	}
 	ln, err := sockets.Listen("tcp", address)
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Unavailable, Op: "callmanager.listen", Subject: address, Text: "cannot listen on " + address + ": is another call manager there?", Err: err}
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "callmanager.listen", Subject: address, Text: "cannot listen on " + address + ": is muster demo cucm already running?", Err: err}
 	}
 	s := &Server{Simulation: New(o), Address: ln.Addr().String(), Certificate: cert, Key: key}
 	s.http = &http.Server{Handler: s.Simulation, TLSConfig: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},

@@ -445,7 +445,7 @@ func RunNode(ctx context.Context, dir, binary string, number int, out io.Writer)
 		return err
 	}
 	if number < 1 || number > len(c.Nodes) {
-		return fault.New(fault.NotFound, "demo.node", strconv.Itoa(number), fmt.Sprintf("the cluster has the nodes 1 to %d", len(c.Nodes)))
+		return fault.New(fault.NotFound, "demo.node", strconv.Itoa(number), fmt.Sprintf("no such node: the demo cluster has the nodes 1 to %d", len(c.Nodes)))
 	}
 	if binary, err = filepath.Abs(binary); err != nil {
 		return fault.Wrap(err, fault.BadRequest, "demo.node", binary)

@@ -45,7 +45,7 @@ func ListenWith(address string, o Options, cert, key []byte) (*Server, error) {
 	}
 	ln, err := sockets.Listen("tcp", address)
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Unavailable, Op: "exchange.listen", Subject: address, Text: "cannot listen on " + address + ": is another calendar server there?", Err: err}
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "exchange.listen", Subject: address, Text: "cannot listen on " + address + ": is muster demo calendar already running?", Err: err}
 	}
 	s := &Server{Simulation: New(o), Address: ln.Addr().String(), Certificate: cert, Key: key}
 	s.http = &http.Server{Handler: s.Simulation.handler(), TLSConfig: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, ConnContext: withConnection,

@@ -56,13 +56,13 @@ var (
 		"Two running nodes cannot reach each other's cluster port, in one or both directions. One of the two nodes stops serving users. A witness node is not affected as long as it can reach the Raft leader.",
 		"Repair the network or the firewall rules between the two nodes. Recovery is automatic.")
 	alarmSlowDisk = monitor.DeclareAlarm(monitor.FaultDisk+"/NODE", monitor.Critical,
-		"Three of the node's last eight log writes took half a second or more. If another node's disk is healthy, the slow node transfers Raft leadership, reports itself as not ready and fails over its users.",
+		"The node's disk is slow: three of its last eight Raft log writes took half a second or more. If another node's disk is healthy, the slow node transfers Raft leadership, reports itself as not ready and fails over its users.",
 		"Check the node's storage. The alarm clears 30 seconds after writes are fast again.")
 	alarmStalled = monitor.DeclareAlarm(monitor.FaultStall+"/NODE", monitor.Critical,
 		"A write to the node's disk has not ended for more than 5 seconds. The node takes no part in replication, and its users fail over if other nodes have a quorum.",
 		"Check the node's storage. The node returns automatically when the write ends.")
 	alarmClock = monitor.DeclareAlarm(monitor.FaultClock+"/NODE", monitor.Critical,
-		"The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If there is no majority of clocks, all nodes keep serving and raise this alarm.",
+		"The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If no majority of the clocks agree, all nodes keep serving and raise this alarm.",
 		"Correct the clock and check NTP. No restart is needed.")
 	alarmCPU = monitor.DeclareAlarm(monitor.FaultCPU+"/NODE", monitor.Warning,
 		"The node's process repeatedly waits 100 ms or more for a processor. Chat is slow, logins are admitted more slowly, and the cluster takes longer to declare the node down.",

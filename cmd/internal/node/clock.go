@@ -15,7 +15,7 @@ import (
 // clockMemory is how long a silent node's clock still counts, so that a restart does not change the majority.
 const clockMemory = time.Minute
 
-var errClocksUnknown = fault.New(fault.NoQuorum, "node.clock", "", "this node has not compared its clock with a quorum yet")
+var errClocksUnknown = fault.New(fault.NoQuorum, "node.clock", "", "this node has not compared its clock with a quorum yet; wait until most nodes are running")
 
 // readClocks stores the readings of the other nodes' clocks for judgeClock. Old readings count only while the recent
 // ones cover no quorum, because a partitioned node must still notice a step of its own clock.

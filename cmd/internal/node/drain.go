@@ -44,7 +44,7 @@ func (n *Node) setDrain(on bool) error {
 	case on == n.drain.active.Load():
 		return nil
 	case on && n.witness():
-		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, n.identity.Name+" is a witness and has no clients")
+		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, n.identity.Name+" is a witness and has no clients, so it needs no drain")
 	case on && !n.topology().CanTakeClientsOf(n.identity.NodeID):
 		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, monitor.NoOtherNodeText())
 	}

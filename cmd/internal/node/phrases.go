@@ -8,15 +8,15 @@ import (
 // Alarm reasons and status messages. The console translates them by key.
 var (
 	textBehindCopying             = phrase.New("behind.copying", "the %s log is being resynchronized (%s)")
-	textLogBudget                 = phrase.New("alarm.replication-log-budget", "entries of the %s log were deleted for lack of space, so a full snapshot is needed for %s; raise replication.log_budget or extend the volume")
+	textLogBudget                 = phrase.New("alarm.replication-log-budget", "old entries of the %s replication log were deleted for lack of space, so a full copy of the data is needed for %s; raise replication.log_budget or extend the volume")
 	textTransferSuspended         = phrase.New("alarm.replication-transfer", "the snapshot of the %s log cannot be received: %s")
 	textSnapshotDamaged           = phrase.New("alarm.node-differs.snapshot", "the message archive that this node received in a snapshot is damaged")
 	textBehindIndex               = phrase.New("behind.index", "the %s log is catching up (index %d of %d)")
 	textNodeWithdrawn             = phrase.New("alarm.node-down.withdrawn", "node %s is running but withdrawn from service: %s")
 	textDraining                  = phrase.New("alarm.node-draining", "node %s is draining and accepts no new clients: restart it, or run muster node drain --cancel %s")
-	textOutageChecking            = phrase.New("outage.checking", "it was declared down and is checking its logs")
+	textOutageChecking            = phrase.New("outage.checking", "the other nodes declared it down, and it is checking that its replicated data is current")
 	textOutageStarting            = phrase.New("outage.starting", "it has restarted and its services are waiting to start")
-	textOutageUnstable            = phrase.New("outage.unstable", "its links have failed repeatedly and must work for 10 seconds first")
+	textOutageUnstable            = phrase.New("outage.unstable", "its connections to the other nodes have failed repeatedly and must first be stable for 10 seconds")
 	textOutageNoLeader            = phrase.New("outage.no-leader", "it has no contact with the leader of the %s log")
 	textWithdrawn                 = phrase.New("withdrawn", "this node is withdrawn from service: %s")
 	textBeganAnew                 = phrase.New("alarm.began-anew", "this node's %s log was cleared and is being resynchronized from the other nodes: %s. The old log remains in %s.replaced until you delete it")

@@ -29,7 +29,7 @@ func (n *Node) answerRecovery(w nethttp.ResponseWriter, r *nethttp.Request) {
 	if r.Method != nethttp.MethodPost {
 		plan, err = n.planRecovery(r.Context())
 	} else if err = json.NewDecoder(io.LimitReader(r.Body, http.MaxBody)).Decode(&lost); err != nil {
-		err = fault.New(fault.BadRequest, "cluster.recover", "", "the request must list the ids of the lost nodes")
+		err = fault.New(fault.BadRequest, "cluster.recover", "", "a cluster recovery request must list the IDs of the lost nodes")
 	} else {
 		plan, err = n.recoverer.Recover(r.Context(), lost, operation.CallerOf(r.Context()).Name)
 	}

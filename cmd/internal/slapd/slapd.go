@@ -104,7 +104,7 @@ func Start(ctx context.Context, dir, address string, ca *certs.CA, d Directory) 
 	}
 	if c, err := net.DialTimeout("tcp", address, time.Second); err == nil {
 		_ = c.Close()
-		return nil, fault.New(fault.Conflict, "slapd.start", address, "a server listens on "+address+" already: is muster demo ldap running elsewhere, or a slapd left of it?")
+		return nil, fault.New(fault.Conflict, "slapd.start", address, "a server listens on "+address+" already: is muster demo ldap running elsewhere, or did it leave a slapd process behind?")
 	}
 	conf := filepath.Join(dir, "slapd.conf")
 	if err := prepare(dir, conf, ca, d); err != nil {

@@ -58,7 +58,7 @@ type (
 	// ListUsers selects a page of users.
 	ListUsers struct {
 		Prefix string `query:"prefix" help:"Only JIDs with this prefix."`
-		After  string `query:"after" help:"Only JIDs after this one."`
+		After  string `query:"after" help:"Start the list after this JID, to get the next page."`
 		Limit  int    `query:"limit" default:"1000" help:"Maximum number of users."`
 	}
 
@@ -101,7 +101,7 @@ type (
 	// SetSetting changes a setting.
 	SetSetting struct {
 		Name    string        `path:"name"`
-		TagNode string        `query:"node" help:"With If-Match: the node that the body names."`
+		TagNode string        `query:"node" help:"Name of the node whose setting is changed, as in the request body. Required with an If-Match header."`
 		Body    SettingChange `body:""`
 	}
 
@@ -136,7 +136,7 @@ type (
 	Override struct {
 		Node   string        `query:"node" help:"Name of the node."`
 		For    time.Duration `query:"for" default:"15m" max:"24h" help:"Duration, such as 10m."`
-		Reason string        `query:"reason" help:"Reason for the override."`
+		Reason string        `query:"reason" help:"Reason for forcing the services to start, for the audit log."`
 	}
 
 	// CreateBackup streams a backup.

@@ -101,7 +101,7 @@ func (im *Import) sendBatch(ctx context.Context, batch []item, check bool) error
 		cancel()
 		switch {
 		case err == nil && len(got) != len(batch):
-			return fault.New(fault.Internal, "import", "", fmt.Sprintf("the node returned results for %d of %d rows", len(got), len(batch)))
+			return fault.New(fault.Internal, "import", "", fmt.Sprintf("the node returned results for %d of %d rows, so the import is incomplete; repeat it", len(got), len(batch)))
 		case err == nil:
 			im.count(batch, got, check)
 			return nil

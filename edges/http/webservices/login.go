@@ -107,7 +107,7 @@ func (s *service) checkUser(r *http.Request, u jid.JID, password, client string)
 			return account, nil
 		}
 	}
-	return user.User{}, fault.New(fault.Unavailable, "jabber.login", u.String(), "the account is being changed: try again")
+	return user.User{}, fault.New(fault.Unavailable, "jabber.login", u.String(), "the account was modified during the login: try again")
 }
 
 // applicationPrefix marks application users in lockouts and in the login history.

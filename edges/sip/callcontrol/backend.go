@@ -48,7 +48,7 @@ var (
 		"The PBX rejects subscriptions to dialog events. CSTA clients see only calls that pass through this cluster.",
 		"Allow the `dialog` event package on the PBX's SIP trunk, or turn `callcontrol.dialog_events` off.")
 
-	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "trunk %s does not accept controlled calls; diagnose with muster callcontrol test")
+	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "SIP trunk %s does not accept calls placed by remote call control; diagnose with muster callcontrol test")
 	textCallEvents = phrase.New("alarm.callcontrol-dialog-events", "the PBX rejects dialog event subscriptions with %d, so CSTA clients miss calls that were dialed on the phone; allow them or turn callcontrol.dialog_events off")
 )
 

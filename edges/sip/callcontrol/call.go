@@ -50,7 +50,7 @@ func (b *Backend) newCall(info csta.Call) (*phoneCall, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.all) >= maxControlledCalls {
-		return nil, fault.New(fault.Overloaded, "callcontrol", "", "this node controls too many calls; try again later")
+		return nil, fault.New(fault.Overloaded, "callcontrol", "", "this node has reached its limit of calls under remote call control; try again later")
 	}
 	c.ctx, c.cancel = context.WithCancel(run.Context())
 	c.upkeep = time.AfterFunc(csta.ReportInterval, func() { b.host.Guard(c.probe) })

@@ -108,7 +108,7 @@ func (r *fedRun) sendMessage(pair fedPair, p *stanza.Packet) error {
 	}
 	c := r.conversation(pair, peer)
 	if c == nil {
-		return fault.New(fault.Overloaded, "sipfederation.send", pair.remote.Domain, "this node has too many SIP conversations")
+		return fault.New(fault.Overloaded, "sipfederation.send", pair.remote.Domain, "this node has too many SIP conversations with federated users; try again later")
 	}
 	res, err := c.say([]byte(text), headers)
 	if err != nil {

@@ -22,11 +22,11 @@ const (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("journal.status", operation.Reader, "Show the progress of journaling and the refused conversations.", f.status),
+		operation.New("journal.status", operation.Reader, "Show the progress of email journaling, and the conversations that the archiving service refused.", f.status),
 		operation.New("journal.test", operation.HelpDesk, "Test the SMTP connection to the archiving service without sending an email.", f.test),
 		operation.Change("journal.password", operation.Administrator, "Set the SMTP password for journaling.", f.setPassword),
-		operation.Change("journal.send", operation.Administrator, "Journal today's records now, and retry the refused conversations.", f.flush),
-		operation.Change("journal.skip", operation.Administrator, "Give up the refused conversations. They are not journaled, and their records can expire.", f.skip),
+		operation.Change("journal.send", operation.Administrator, "Email today's compliance records to the archiving service now, and retry the conversations that it refused.", f.flush),
+		operation.Change("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip),
 	}
 }
 

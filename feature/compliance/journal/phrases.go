@@ -14,13 +14,13 @@ var (
 
 	reasonFailed  = phrase.New("alarm.journal-failed.reason", "journaling fails: %s. The records stay on the nodes; diagnose with muster journal test")
 	reasonLag     = phrase.New("alarm.journal-lag.reason", "journaling is more than %s behind, and records do not expire until they are sent; see muster journal status")
-	reasonRefused = phrase.New("alarm.journal-refused.reason", "conversations that could not be journaled: %d. Later records do not expire; see muster journal status")
+	reasonRefused = phrase.New("alarm.journal-refused.reason", "conversations that could not be journaled: %d. Until they are sent or skipped, later compliance records do not expire; see muster journal status")
 
 	textOff          = phrase.New("journal.off", "Journaling is off. Set journal.to and journal.server.")
 	textNoNode       = phrase.New("journal.no-node", "No node is journaling at the moment. Check the cluster's quorum.")
 	textFailing      = phrase.New("journal.failing", "Journaling fails. The records stay on the nodes until it works again.")
 	textSending      = phrase.New("journal.sending", "Journal emails are being sent.")
-	textSomeRefused  = phrase.New("journal.some-refused", "Some conversations could not be journaled. Deferred ones are retried within 30 minutes, and the others every 6 hours.")
+	textSomeRefused  = phrase.New("journal.some-refused", "Some conversations could not be journaled. Temporary SMTP failures are retried within 30 minutes, and permanent ones every 6 hours.")
 	textNotRecording = phrase.New("journal.not-recording", "Only users and rooms under a legal hold are journaled, because compliance.enabled is off.")
 	textUpToDate     = phrase.New("journal.up-to-date", "The journal is up to date. Today's conversations are sent after midnight UTC.")
 	textPasswordSet  = phrase.New("journal.password-set", "The SMTP password is set. It is used with journal.user.")

@@ -27,7 +27,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("postgresql.status", operation.Reader, "Show the progress and lag of the export to PostgreSQL.", f.status),
 		operation.New("postgresql.test", operation.HelpDesk, "Test the connection to each PostgreSQL server and show each step's result and duration.", f.test),
 		operation.Change("postgresql.password", operation.Administrator, "Set the password of the PostgreSQL role.", f.setPassword),
-		operation.Change("postgresql.accept-loss", operation.Administrator, "Resume the export to a database that lacks messages which the nodes no longer store.", f.acceptLoss),
+		operation.Change("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss),
 	}
 }
 

@@ -21,10 +21,10 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
 		operation.Change("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
 		operation.Change("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall),
-		operation.New("wall.members", operation.Compliance, "List the members of a wall group, or of another group that a wall uses.", f.listMembers),
-		operation.Change("wall.add-members", operation.Compliance, "Add users to a wall group, and create the group if it is new.", f.addMembers),
-		operation.Change("wall.remove-members", operation.Compliance, "Remove users from a wall group.", f.removeMembers),
-		operation.Change("wall.delete-group", operation.Compliance, "Delete a wall group that no wall uses.", f.deleteGroup),
+		operation.New("wall.members", operation.Compliance, "List the members of a group that is used in ethical walls.", f.listMembers),
+		operation.Change("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers),
+		operation.Change("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers),
+		operation.Change("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup),
 		operation.Sensitive("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check),
 		operation.New("wall.status", operation.Reader, "Check that no side of an ethical wall is empty or incomplete.", f.wallStatus),
 	}
@@ -37,7 +37,7 @@ type Nothing struct{}
 type WallInput struct {
 	Name   string   `json:"name" arg:"" help:"Name of the wall."`
 	SideA  []string `json:"side_a" help:"Parties on one side: group:NAME (a wall group or any other user group), ldap:NAME or domain:NAME."`
-	SideB  []string `json:"side_b" help:"Parties on the other side, in the same form."`
+	SideB  []string `json:"side_b" help:"Parties on the other side of the ethical wall: group:NAME, ldap:NAME or domain:NAME."`
 	Reason string   `json:"reason" help:"Why the wall exists. Users do not see it."`
 }
 
@@ -70,12 +70,12 @@ type WallName struct {
 
 // GroupName names a wall group.
 type GroupName struct {
-	Group string `json:"group" arg:"" help:"Name of the wall group."`
+	Group string `json:"group" arg:"" help:"Name of the ethical wall group."`
 }
 
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
-	Group string   `json:"group" arg:"" help:"Name of the wall group."`
+	Group string   `json:"group" arg:"" help:"Name of the ethical wall group."`
 	Users []string `json:"users" arg:"" help:"JIDs of local or federated users."`
 }
 
@@ -266,7 +266,7 @@ type Problem struct {
 
 var (
 	textWallsComplete   = phrase.New("wall.complete", "Ethical walls in force: %d.")
-	textWallsIncomplete = phrase.New("wall.incomplete", "Empty sides and incomplete groups in ethical walls: %d. The alarm wall-incomplete names them.")
+	textWallsIncomplete = phrase.New("wall.incomplete", "Ethical wall sides without members, and groups that could not be read completely: %d. The alarm wall-incomplete names them.")
 )
 
 func (f *Feature) wallStatus(ctx context.Context, _ *Nothing) (*WallStatus, error) {

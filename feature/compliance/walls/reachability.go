@@ -44,7 +44,7 @@ type Finding struct {
 
 var (
 	textByWall       = phrase.New("wall.by-wall", "the ethical wall %s separates them")
-	textByPeer       = phrase.New("wall.by-peer", "a peer cluster reports this member; run the test there for the path")
+	textByPeer       = phrase.New("wall.by-peer", "a peer cluster reports this member; run the test there to see through which groups")
 	textByBlock      = phrase.New("wall.by-block", "%s blocks %s")
 	textByList       = phrase.New("wall.by-list", "a privacy list of %s denies it")
 	textUnsubscribed = phrase.New("wall.unsubscribed", "%s has not approved a subscription")

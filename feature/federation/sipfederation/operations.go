@@ -28,9 +28,9 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("sipfederation.status", operation.Reader, "Show each SIP federated domain's connection and subscriptions on all nodes.", f.status),
 		operation.New("sipfederation.test", operation.Reader, "Test SIP federation with one or all domains and show each step's result.", f.test),
-		operation.New("sipfederation.users", operation.Reader, "List the Microsoft users that advanced intradomain routing reaches.", f.users),
-		operation.Change("sipfederation.add-users", operation.Administrator, "Add Microsoft users to advanced intradomain routing.", f.addUsers),
-		operation.Change("sipfederation.remove-users", operation.Administrator, "Remove Microsoft users from advanced intradomain routing.", f.removeUsers),
+		operation.New("sipfederation.users", operation.Reader, "List the Skype for Business and Lync users who share an IM domain with this cluster (advanced intradomain routing).", f.users),
+		operation.Change("sipfederation.add-users", operation.Administrator, "Route users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.addUsers),
+		operation.Change("sipfederation.remove-users", operation.Administrator, "Stop routing users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.removeUsers),
 	}
 }
 

@@ -116,7 +116,7 @@ var (
 	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster file status")
 	unavailableText = phrase.New("alarm.files-unavailable", "files that cannot be downloaded because no intact replica is reachable: %d. Start the nodes that are down, or restore the files from a backup; muster file problems lists them")
 	damagedText     = phrase.New("alarm.files-damaged", "file replicas that failed their checksum on this node: %d. They are repaired from other nodes; check this node's disk and run muster file verify")
-	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that are retained until every peer cluster has answered: %d. Check muster peer status, and upgrade peers that run an earlier release")
+	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that stay on disk until every peer cluster confirms that its compliance records do not need them: %d. Check muster peer status, and upgrade peers that run an earlier release")
 	siteText        = phrase.New("alarm.files-site", "uploads were refused because no node in another site stored a replica; check disk space there and the link between the sites")
 )
 

@@ -337,7 +337,7 @@ func (f *Feature) answerPost(ctx context.Context, name string) error {
 	}
 	file, ok := f.awaitRow(ctx, idOf(name))
 	if !ok || file.Copy != name {
-		return fault.New(fault.NotFound, "file.replicate", name, "the node has no record of the file")
+		return fault.New(fault.NotFound, "file.replicate", name, "the node does not know this uploaded file; it was deleted, or has not been replicated there yet")
 	}
 	return f.repair(ctx, file)
 }
@@ -358,7 +358,7 @@ func (f *Feature) sendCopy(w http.ResponseWriter, r *http.Request, shelf *blob.S
 	}
 	defer content.Close()
 	if len(ref.Digest) != sha256.Size {
-		http.Error(w, "the node has no record of the file", http.StatusNotFound)
+		http.Error(w, "the node does not know this uploaded file; it was deleted, or has not been replicated there yet", http.StatusNotFound)
 		return
 	}
 	w.Header().Set("Content-Type", blob.Unknown)

@@ -9,7 +9,7 @@ var (
 	textFilesUnchecked     = phrase.New("files.unchecked", "No problem is known, but not all replicas could be checked on %s.")
 	textFilesVerified      = phrase.New("files.verified", "All replicas match the checksum.")
 	textFilesUnverified    = phrase.New("files.unverified", "Not all replicas could be verified or repaired.")
-	textFilesScrubStarted  = phrase.New("files.scrub-started", "Scrub started; muster file status shows its progress.")
+	textFilesScrubStarted  = phrase.New("files.scrub-started", "Checksum verification of all files has started; muster file status shows its progress.")
 	textFilesDegraded      = phrase.New("files.degraded", "Some files are unavailable or under-replicated; muster file problems lists them.")
 	textFilesLogCut        = phrase.New("files.log-cut", "Only the newest entries are shown. Filter by user or file to see older ones.")
 	textFilesLogOff        = phrase.New("files.log-off", "The file transfer log is off. To turn it on, set files.log to a retention period such as 30d.")

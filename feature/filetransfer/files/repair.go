@@ -25,7 +25,7 @@ const orphansNote = "orphans"
 
 var errNotServing = fault.New(fault.Unavailable, "file.service", "", "the file service is not running on this node; try again later")
 
-var errPartitioned = fault.New(fault.Unavailable, "file.repair", "", "this node has no quorum, so it does not repair its replicas")
+var errPartitioned = fault.New(fault.Unavailable, "file.repair", "", "this node has no quorum, so it does not repair its replicas of uploaded files; start the other nodes or repair the network")
 
 func refOf(file state.File) blob.Ref {
 	return blob.Ref{Name: file.Copy, Size: file.Size, Digest: file.Digest}

@@ -126,7 +126,7 @@ func (f *Feature) note(e state.Event) {
 	defer c.mu.Unlock()
 	if len(c.waiting) >= maxWaiting {
 		if c.lost++; e.What == state.Fetched && f.covered(e.Owner) {
-			f.recorder.Lose(&compliance.Record{Type: compliance.Download, From: e.Owner}, fault.New(fault.Overloaded, "file.trail", "", "too many file transfers are waiting to be logged"))
+			f.recorder.Lose(&compliance.Record{Type: compliance.Download, From: e.Owner}, fault.New(fault.Overloaded, "file.trail", "", "too many file transfers are waiting to be logged; try again later"))
 		}
 		return
 	}

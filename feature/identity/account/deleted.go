@@ -70,7 +70,7 @@ func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUs
 
 // Restore is the input of user.restore.
 type Restore struct {
-	User string `json:"user" arg:"" help:"JID of the deleted user, or the alias if several had that JID."`
+	User string `json:"user" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
 	As   string `json:"as" help:"Restore the user under this JID, for example because another account has the old one."`
 }
 
@@ -99,8 +99,8 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 
 // Purge is the input of user.purge.
 type Purge struct {
-	User   string `json:"user" arg:"" help:"JID of the deleted user, or the alias if several had that JID."`
-	Delete bool   `json:"delete" help:"Delete and erase the account that has this JID now, instead of a deleted one."`
+	User   string `json:"user" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
+	Delete bool   `json:"delete" help:"Erase the active account with this JID, instead of an account that is already deleted."`
 }
 
 // Purged is the result of user.purge.

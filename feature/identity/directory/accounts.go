@@ -342,7 +342,7 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 	}
 	u, _ := user.Get(f.router.State(), who.String())
 	if u.Directory.Status != user.DirectoryReplaced {
-		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "the user's LDAP entry was not replaced; see muster ldap suspended")
+		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "there is nothing to accept, because the user's LDAP entry was not replaced; see muster ldap suspended")
 	}
 	if err := f.router.Propose(ctx, user.DirectoryEntry(u, user.Directory{})); err != nil {
 		return nil, err

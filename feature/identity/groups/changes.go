@@ -34,7 +34,7 @@ type Users struct {
 type Properties struct {
 	Group       string `json:"group" arg:"" help:"Name or ID of the user group."`
 	Role        string `json:"role" enum:"none,reader,auditor,compliance,help-desk" help:"Administrative role of the members. A user's own role takes precedence."`
-	CreateRooms string `json:"create_rooms" enum:"true,false" help:"Whether the members may create MUC rooms while rooms.create is administrators."`
+	CreateRooms string `json:"create_rooms" enum:"true,false" help:"Whether the members may create MUC rooms even if the setting rooms.create allows only administrators."`
 	Rosters     string `json:"rosters" enum:"true,false" help:"Whether the members of a local group appear in each other's rosters."`
 }
 
@@ -188,7 +188,7 @@ func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
 	}
 	switch {
 	case u.Rostered != nil && g.Source() != state.Local:
-		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "rosters show local groups, and the LDAP groups that match directory.groups")
+		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "this option applies only to local groups; rosters show the LDAP groups that match directory.groups")
 	case in.Rosters == "true" && !g.Rostered && g.Members > state.MaxRosterMembers:
 		return nil, fault.New(fault.TooLarge, "usergroup", g.Name, fmt.Sprintf("rosters show only groups of up to %d members", state.MaxRosterMembers))
 	}

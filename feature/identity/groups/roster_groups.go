@@ -46,7 +46,7 @@ type GroupName struct {
 type NewMembers struct {
 	Group   string   `json:"group" arg:"" help:"Name of the shared roster group."`
 	Users   []string `json:"users" arg:"" account:"short" help:"JIDs of the users."`
-	Replace bool     `json:"replace" help:"Remove all other members."`
+	Replace bool     `json:"replace" help:"Replace the group's members with the listed users."`
 }
 
 // GroupMembers is the input of roster.group-remove.

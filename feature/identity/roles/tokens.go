@@ -71,7 +71,7 @@ func (f *Feature) createToken(ctx context.Context, in *NewToken) (*MadeToken, er
 		in.Days = tokenDays
 	}
 	if by := operation.CallerOf(ctx); by.Surface == "web" && f.Role(by.Name) != operation.Administrator {
-		return nil, fault.New(fault.Forbidden, "token.create", by.Name, "a role from the identity provider ends with its session and cannot own an API token: create the token as a local administrator or with muster token create")
+		return nil, fault.New(fault.Forbidden, "token.create", by.Name, "your role comes from the identity provider and ends with your session, so you cannot own an API token: create the token as a local administrator or with muster token create")
 	}
 	owner, err := f.ownerFor(operation.CallerOf(ctx).Name)
 	if err != nil {

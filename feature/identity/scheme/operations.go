@@ -83,7 +83,7 @@ type ChangeRequest struct {
 	Scheme string `json:"scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
 	Domain string `json:"domain" help:"Default domain. Empty: callmanager.domain, or the cluster's only domain."`
 	Local  bool   `json:"local" help:"Include local accounts. Their email address counts as the directory URI."`
-	Force  bool   `json:"force" help:"Proceed although some users cannot be renamed. They keep their JIDs, with which LDAP users cannot log in."`
+	Force  bool   `json:"force" help:"Proceed although some users cannot be renamed. They keep their old JIDs, and those who authenticate against LDAP can no longer log in."`
 }
 
 // Started is the result of scheme.change.

@@ -22,7 +22,7 @@ var setBind = config.Bool("sso.bind_subjects", true, config.Cluster,
 
 var (
 	textOtherSubject = phrase.New("sso.other-subject", "the account %s belongs to another user of the identity provider; if it is yours, ask your administrator to run muster sso unbind")
-	textUnbound      = phrase.New("sso.unbound", "Accounts unbound: %d. The next single sign-on binds each again.")
+	textUnbound      = phrase.New("sso.unbound", "Accounts unbound: %d. Each is linked to its identity provider user again at its next single sign-on.")
 )
 
 const (

@@ -149,7 +149,7 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 type NewWebhook struct {
 	Name string `json:"name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
 	To   string `json:"to" required:"" help:"JID of a persistent room or a user of this cluster."`
-	Bot  string `json:"bot" required:"" account:"short" help:"JID of the bot whose rights the webhook has."`
+	Bot  string `json:"bot" required:"" account:"short" help:"JID of the bot account as which the webhook posts."`
 }
 
 // Webhook is a new webhook.

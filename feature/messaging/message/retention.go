@@ -385,9 +385,9 @@ func (t *Retention) trim(ctx context.Context, why string, ask question, before u
 	return err
 }
 
-var errSuspended error = fault.New(fault.Unavailable, "message.retention", "", "message deletion is temporarily suspended by retention protection")
+var errSuspended error = fault.New(fault.Unavailable, "message.retention", "", "the deletion of expired messages is postponed, because a legal hold, an export or a grace period still protects them")
 
-var errEvictionDue error = fault.New(fault.Unavailable, "message.retention", "", "message deletion yields to an eviction")
+var errEvictionDue error = fault.New(fault.Unavailable, "message.retention", "", "the deletion of expired messages is postponed while exported messages are removed from the nodes; it resumes automatically")
 
 func (t *Retention) guard() *compliance.Guard {
 	return compliance.NewGuard(t.Control, t.Messages, time.Now())

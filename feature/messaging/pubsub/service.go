@@ -155,7 +155,7 @@ func abandon(c *router.Ctx) {
 	for _, lane := range lanesOf(c) {
 		for _, iq := range lane {
 			c.Reply(iq.ErrorReply(stanza.FromFault(fault.New(fault.Unavailable, "pubsub.service", c.User().String(),
-				"the service moved to another cluster node; check the outcome and try again"))))
+				"the pubsub service moved to another cluster node; check the outcome and try again"))))
 		}
 	}
 }

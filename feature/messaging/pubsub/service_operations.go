@@ -169,7 +169,7 @@ var (
 type ServiceAffiliation struct {
 	Service     string `json:"service" arg:"" help:"Domain of the service, such as pubsub.example.com."`
 	Node        string `json:"node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
-	JID         string `json:"jid" arg:"" help:"Bare JID of a local user, a federated user or a component. A remote domain as outcast bans its users."`
+	JID         string `json:"jid" arg:"" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
 	Affiliation string `json:"affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
 }
 

@@ -62,7 +62,7 @@ func (f *Feature) opAddGroup(ctx context.Context, q *RoomGroup) (*GroupResult, e
 		return nil, err
 	}
 	if g.IsWallGroup() {
-		return nil, fault.New(fault.NotAllowed, "room.add-group", g.Name, "compliance officers can change a wall group, so it cannot grant rights; create a group with muster usergroup add")
+		return nil, fault.New(fault.NotAllowed, "room.add-group", g.Name, "an ethical wall group cannot grant rights, because compliance officers can change its members; create a group with muster usergroup add")
 	}
 	text := textGroupAddedOpen
 	if room.Config.MembersOnly {

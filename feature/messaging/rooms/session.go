@@ -34,7 +34,7 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 			return
 		}
 		if from := q.packet.From.Bare(); q.session != 0 && q.packet.Type != stanza.TypeUnavailable && !f.r.IsUser(from) { // nothing could be routed to the sender
-			reply(nil, fault.New(fault.Unavailable, "rooms.ask", from.String(), "the room's node does not know your account yet; try again"))
+			reply(nil, fault.New(fault.Unavailable, "rooms.ask", from.String(), "your account has not been replicated to the room's node yet; try again"))
 			return
 		}
 		f.inFrom(c, q.packet.From, func(c *router.Ctx, r *room) {

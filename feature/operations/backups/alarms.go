@@ -29,7 +29,7 @@ var (
 		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no backups there.",
 		"Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node.")
 	alarmStale = monitor.DeclareAlarm("backup-stale", monitor.Warning,
-		"The last restorable moment is older than the backup schedule allows, for example because the only node with a schedule is down or was removed.",
+		"Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed.",
 		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue.")
 	alarmUnconfirmed = monitor.DeclareAlarm("restore-unconfirmed", monitor.Warning,
 		"The cluster was restored from a backup. Until you confirm the restore, the cluster does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
@@ -44,7 +44,7 @@ var (
 	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster backup test")
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
-	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so earlier moments may not be restorable. Copy them back, or accept each loss with muster backup delete")
+	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so a restore to an earlier time may be impossible. Copy them back, or accept each loss with muster backup delete")
 	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no backups there. Mount the storage or, if the repository is lost, run muster backup init")
 	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
 	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+

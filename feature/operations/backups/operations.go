@@ -32,7 +32,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow),
 		operation.Change("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow),
 		operation.Change("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup),
-		operation.Change("backup.init", operation.Administrator, "Create a backup repository at this node's backup location, or accept the one that is there, in place of a lost one.", f.initRepository),
+		operation.Change("backup.init", operation.Administrator, "Resume backups after their storage was lost or replaced: create a repository at this node's backup location, or adopt the one found there.", f.initRepository),
 		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase that encrypts scheduled and stored backups.", f.setPassphrase),
 		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
 		operation.Change("backup.forget", operation.Administrator, "Delete the stored backup passphrase.", f.forgetPassphrase),

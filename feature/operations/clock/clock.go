@@ -20,7 +20,7 @@ import (
 const maxLead = 2 * cluster.ClockTolerance
 
 var (
-	textCorrect   = phrase.New("time.correct", "The replicated time is not ahead of this node's clock, and no jump delays deletion.")
+	textCorrect   = phrase.New("time.correct", "The cluster's replicated time is not ahead of this node's clock, and no clock jump postpones the deletion of expired data.")
 	textBehind    = phrase.New("time.behind", "This node's clock is %s ahead of the replicated time. Either the clock is wrong, or the node receives no log entries; see muster alarms.")
 	textConfirmed = phrase.New("time.confirmed", "The time is confirmed. Data that has expired by now will be deleted.")
 	textVersion   = phrase.New("time.version", "this requires cluster version %d; upgrade all nodes and run muster cluster version raise")
@@ -50,9 +50,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("time.status", operation.Reader, "Show the cluster's replicated time, this node's clock, and the time jumps that delay deletion.", f.status),
-		operation.Change("time.confirm", operation.Administrator, "Confirm that the time is correct after a jump, so that expired data is deleted without waiting for the grace period.", f.confirm),
-		operation.Change("time.repair", operation.Administrator, "Set a replicated time that is ahead back to this node's clock, and re-date the messages and compliance records that lie in the future. This cannot be undone.", f.repair),
+		operation.New("time.status", operation.Reader, "Compare this node's clock with the cluster's shared clock (replicated time), and list the clock jumps that postpone the deletion of expired data.", f.status),
+		operation.Change("time.confirm", operation.Administrator, "Confirm that the cluster's time is correct after a forward clock jump, so that expired data is deleted without waiting for the grace period.", f.confirm),
+		operation.Change("time.repair", operation.Administrator, "Set the cluster's shared clock (replicated time) back to this node's clock, and correct messages and compliance records that are dated in the future. This cannot be undone.", f.repair),
 	}
 }
 

@@ -13,13 +13,13 @@ import (
 
 var (
 	alarmJump = monitor.DeclareAlarm("time-jump", monitor.Warning,
-		"The replicated time jumped forward by an hour or more, because the cluster was stopped or its clocks were set forward. Deletion by age ignores the jump until the cluster has run for `retention.grace`. Chat is not affected.",
+		"The cluster's shared clock (replicated time) jumped forward by an hour or more, because the cluster was stopped or its clocks were set forward. So that no data expires early, retention ignores the jump until the cluster has run for `retention.grace`. Chat is not affected.",
 		"Check the time with `muster time status`. If it is correct, wait or run `muster time confirm`. Otherwise correct the clocks before the grace period ends, and run `muster time repair`.")
 	alarmAhead = monitor.DeclareAlarm("time-ahead", monitor.Critical,
-		"The replicated time is more than two minutes ahead of this node's clock. New messages are dated in the future, and SAML logins can fail.",
+		"The cluster's shared clock (replicated time) is more than two minutes ahead of this node's clock. New messages are dated in the future, and SAML logins can fail.",
 		"If this node's clock is behind, correct it. Otherwise a clock was ahead earlier: run `muster time repair`.")
 
-	textJump  = phrase.New("alarm.time-jump.reason", "the replicated time jumped forward by %s: the cluster was stopped, or its clocks were set forward. Deletion ignores the jump until %s. If the time is correct, wait or run muster time confirm; otherwise correct the clocks and run muster time repair")
+	textJump  = phrase.New("alarm.time-jump.reason", "the replicated time jumped forward by %s: the cluster was stopped, or its clocks were set forward. So that no data expires early, retention ignores the jump until %s. If the time is correct, wait or run muster time confirm; otherwise correct the clocks and run muster time repair")
 	textAhead = phrase.New("alarm.time-ahead.reason", "the replicated time is %s ahead of this node's clock. If this clock is correct, new messages are misdated and SAML logins can fail: run muster time repair. Otherwise correct this clock")
 )
 

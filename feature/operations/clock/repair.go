@@ -25,14 +25,14 @@ var (
 	textRepaired   = phrase.New("time.repaired", "The replicated time is set back by %s, to this node's clock.")
 	textNoJump     = phrase.New("time.no-jump", "the replicated time is %s ahead of this node's clock, but it has no record of such a jump, so this clock may be behind. A repair would then backdate messages, and retention would delete them early. If this clock is correct, add --force")
 	textNotAhead   = phrase.New("time.not-ahead", "The replicated time is not ahead. Nothing was changed.")
-	textUnfinished = phrase.New("time.unfinished", "more messages are dated in the future than one call can re-date; run muster time repair again to continue")
+	textUnfinished = phrase.New("time.unfinished", "some messages are still dated in the future, because one run corrects only a limited number; run muster time repair again to continue")
 	textAheadAgain = phrase.New("time.ahead-again", "the replicated time is still %s ahead; correct the clocks of all nodes, and run muster time repair again")
 	textPurging    = phrase.New("time.purging", "the messages of a deleted user whose JID was reused are still being purged; run muster time repair again in a few minutes")
 )
 
 // RepairInput is the input of time.repair.
 type RepairInput struct {
-	Force bool `json:"force" help:"Repair although no recorded jump explains why the replicated time is ahead. First check this node's clock."`
+	Force bool `json:"force" help:"Set the cluster's time back even if no forward clock jump was recorded. First check this node's clock."`
 }
 
 // checker is the control log's machine.

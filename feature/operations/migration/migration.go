@@ -81,7 +81,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Sensitive("user.export", operation.Administrator, "Export one user's data as XML (XEP-0227), in parts if it is large. To export all users to a file, use the CLI.", f.export),
-		operation.New("user.export-check", operation.Administrator, "Wait for this node to catch up with both logs, and report whether an export from it may be out of date.", f.checkExport),
+		operation.New("user.export-check", operation.Administrator, "Wait for replication to this node to catch up, and report whether an export from it may be out of date.", f.checkExport),
 		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", writing(f.take)),
 		operation.New("user.import-check", operation.Administrator, "Report what importing XEP-0227 data into an account would do, without writing.", dryRun(f.take)),
 		operation.Change("room.migrate", operation.Administrator, "Import a MUC room from another server, with its affiliations and history.", writing(f.takeRoom)),
@@ -103,7 +103,7 @@ func dryRun[In any](take func(context.Context, *In, bool) (*Taken, error)) func(
 type Place struct {
 	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
 	After  string `json:"after" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
-	NoWait bool   `json:"no_wait,omitempty" help:"Do not wait for replication or report stale data. Use it after user.export-check."`
+	NoWait bool   `json:"no_wait,omitempty" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
 }
 
 // Part is a part of an account.
@@ -132,7 +132,7 @@ type Piece struct {
 	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
 	XML      string `json:"xml" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
 	Recreate bool   `json:"recreate" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`
-	AsOf     string `json:"as_of" help:"The as-of attribute of the exported <account> element, by which contacts are followed through later renames and deletions."`
+	AsOf     string `json:"as_of" help:"Value of the as-of attribute in the exported <account> element. It lets the import recognize contacts that were renamed or deleted since the export."`
 }
 
 // Taken says what became of a piece.

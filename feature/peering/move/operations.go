@@ -59,7 +59,7 @@ func (f *Feature) Operations() []operation.Operation {
 type Request struct {
 	Users []string `json:"users" arg:"" account:"short" help:"JIDs of the users, at most 1000."`
 	To    string   `json:"to" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
-	Force bool     `json:"force" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that it lists the wall."`
+	Force bool     `json:"force" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
 }
 
 // AuditSubject implements operation.Described.

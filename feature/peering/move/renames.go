@@ -70,7 +70,7 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 			return position, false, err
 		case position <= start:
 			return position, false, fault.New(fault.Unavailable, methodRenames, peerID,
-				"the peer has postponed a rename or deletion, so its rosters still list the old JID; check muster job list and muster move status there")
+				"the peer cluster has not applied a user's rename or deletion yet, so its rosters still list the old JID; check muster job list and muster move status there")
 		case position < renames[len(renames)-1].Position:
 			return position, true, nil
 		}

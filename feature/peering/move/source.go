@@ -124,7 +124,7 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 	}
 	u, ok := user.Get(r, m.User)
 	if !ok || !u.Locked {
-		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked for the move; see muster move status")
+		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked for its move to the peer cluster, so the move cannot continue; see muster move status")
 	}
 	roster, unchanged := f.rosters.Snapshot(r, who)
 	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), migration.Portable(u), roster, peers.Identity(r, m.User)}, nil); err != nil {

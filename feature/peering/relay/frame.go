@@ -86,7 +86,7 @@ func parseHeader(body []byte) (h header, xml []byte, ok bool) {
 	return h, r.B, !r.Bad
 }
 
-var errMalformed = fault.New(fault.BadRequest, "relay.read", "", "the peer sent a malformed frame")
+var errMalformed = fault.New(fault.BadRequest, "relay.read", "", "the peer sent a malformed frame on the intercluster link; check that both clusters run supported releases")
 
 // stream carries frames over a connection. Writing never blocks: what gathers during one write goes out with the next.
 type stream struct {

@@ -193,7 +193,7 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	case routed:
 		f.linkTo(peer).send(f.outward(p), id, f.r.ServiceMessageNumber(p), done)
 	case f.ownService(p.To.Domain) != "":
-		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "this alias is for users of peer clusters; use "+f.ownService(p.To.Domain)))
+		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "this room domain is an alias for users of peer clusters; use "+f.ownService(p.To.Domain)))
 	case id.Time != 0 && time.Since(time.Unix(0, id.Time)) < remote.RouteGrace:
 		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "no peer cluster has reported "+p.To.Bare().String()+" yet"))
 	default:

@@ -7,7 +7,7 @@ var (
 	textCalendarFailed         = phrase.New("alarm.calendar-failed", "calendars cannot be read, so no user is shown as in a meeting: %s. Diagnose with muster calendar test")
 	textCalendarFailedCached   = phrase.New("alarm.calendar-failed.cached", "calendars cannot be read: %s. Cached meetings still apply; diagnose with muster calendar test")
 	textCalendarLag            = phrase.New("alarm.calendar-lag", "%d calendars were not read within calendar.interval (%s), so changes appear up to %s late; check the server's response time and rate limits, or raise the interval")
-	textCalendarBehind         = phrase.New("calendar.behind", "Calendar polling cannot keep its interval.")
+	textCalendarBehind         = phrase.New("calendar.behind", "Reading all calendars takes longer than calendar.interval.")
 	textCalendarTestFailed     = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
 	textCalendarTestPassed     = phrase.New("calendar.test-passed", "All checks passed.")
 	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster calendar test.")

@@ -145,8 +145,8 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 
 // Filter selects sessions or subscriptions.
 type Filter struct {
-	Application string `json:"application" help:"List only those of this application user."`
-	User        string `json:"user" help:"List only those of users whose JID starts with this text."`
+	Application string `json:"application" help:"Limit the list to this application user."`
+	User        string `json:"user" help:"Limit the list to users whose JID starts with this text."`
 }
 
 func (in *Filter) matches(application, user string) bool {

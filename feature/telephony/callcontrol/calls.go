@@ -170,7 +170,7 @@ var errNoBackend = fault.New(fault.NotAllowed, "callcontrol", "", "this node has
 func (f *Feature) RouteCall(called string) (csta.Route, error) {
 	u, line, ok := f.plan().Route(called)
 	if !ok {
-		return csta.Route{}, fault.New(fault.NotFound, "callcontrol.route", called, "the line is not assigned to exactly one user")
+		return csta.Route{}, fault.New(fault.NotFound, "callcontrol.route", called, "the line is not assigned to exactly one user; remote call control needs a directory number with a single owner")
 	}
 	route := csta.Route{User: u, Line: line, CallID: newID()}
 	if _, err := f.authorize(u); err == nil && slices.Contains(f.lines(u), line) {

@@ -67,7 +67,7 @@ func (f *Feature) runAt(ctx context.Context, node uint32, c csta.Command) error 
 		}
 		return csta.Error(r.Code, r.Reason, r.Text)
 	case <-ctx.Done():
-		return fault.New(fault.Timeout, "callcontrol", c.Call, "the node that has the call did not respond; check the phone")
+		return fault.New(fault.Timeout, "callcontrol", c.Call, "the cluster node that controls the call did not respond; check the phone")
 	}
 }
 

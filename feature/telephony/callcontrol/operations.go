@@ -25,7 +25,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("callcontrol.test", operation.HelpDesk, "Check the call control configuration and send OPTIONS to each trunk. No call is placed.", f.test),
 		operation.Sensitive("callcontrol.show", operation.HelpDesk, "Show a user's lines with their forwarding, do-not-disturb state and controlled calls.", f.show),
 		operation.Change("callcontrol.dial", operation.HelpDesk, "Ring a user's desk phone and connect it to a number.", f.dialFor),
-		operation.Change("callcontrol.hangup", operation.HelpDesk, "End a user's controlled call.", f.hangUp),
+		operation.Change("callcontrol.hangup", operation.HelpDesk, "End a desk phone call that is under remote call control.", f.hangUp),
 		operation.Change("callcontrol.reset", operation.HelpDesk, "Turn off forwarding and do-not-disturb on all lines of a user.", f.reset),
 	}
 }

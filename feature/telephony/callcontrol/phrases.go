@@ -15,7 +15,7 @@ var (
 	textOn           = phrase.New("callcontrol.on", "Remote call control is on.")
 	textOff          = phrase.New("callcontrol.off", "Remote call control is off.")
 	textTestPassed   = phrase.New("callcontrol.test-passed", "Remote call control is ready.")
-	textNoCalls      = phrase.New("callcontrol.no-calls", "The user has no controlled call.")
+	textNoCalls      = phrase.New("callcontrol.no-calls", "The user has no call under remote call control.")
 	textTestDegraded = phrase.New("callcontrol.test-degraded", "Remote call control can place calls, but at least one trunk does not respond.")
 	textTestFailed   = phrase.New("callcontrol.test-failed", "Remote call control cannot place calls.")
 )

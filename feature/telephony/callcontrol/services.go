@@ -126,7 +126,7 @@ func (s *session) transferCall(ctx context.Context, r *csta.Request) ([]*xmltree
 		return nil, err
 	}
 	if held.ID == active.ID || held.Line != active.Line || held.node != active.node {
-		return nil, fault.New(fault.NotAllowed, "callcontrol", held.ID, "a transfer requires two calls of one line on one node")
+		return nil, fault.New(fault.NotAllowed, "callcontrol", held.ID, "a call transfer requires two calls on the same line, controlled by the same cluster node")
 	}
 	err = s.f.runAt(ctx, held.node, csta.Command{Service: csta.TransferCall, User: s.user, Line: held.Line, Call: held.ID, Other: active.ID})
 	if err == nil {

@@ -85,7 +85,7 @@ func (s *supervisor) confirmEnded(ctx context.Context, ended []*state.Call) (con
 func (f *Feature) serveEnded(ctx context.Context, peerID string, req []byte) ([]byte, error) {
 	var report []endedCall
 	if json.Unmarshal(req, &report) != nil || len(report) > maxReported {
-		return nil, fault.New(fault.BadRequest, methodEnded, "", "invalid list of ended calls")
+		return nil, fault.New(fault.BadRequest, methodEnded, "", "internal error: another node sent an invalid list of ended calls")
 	}
 	if !f.tracking() {
 		return nil, nil

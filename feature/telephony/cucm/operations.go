@@ -290,7 +290,7 @@ func (f *Feature) now(ctx context.Context, _ *Nothing) (*Done, error) {
 	}
 	for end := time.Now().Add(beginTime); !f.wakeWorker(ctx, true); {
 		if ctx.Err() != nil || time.Now().After(end) {
-			return nil, fault.New(fault.Unavailable, "sync.now", "", "no node is synchronizing: try again when the cluster has a leader (muster status)")
+			return nil, fault.New(fault.Unavailable, "sync.now", "", "no node is synchronizing with CUCM: try again when the cluster has a leader (muster status)")
 		}
 		time.Sleep(lookStep / 5)
 	}

@@ -100,7 +100,7 @@ type Resolution struct {
 func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 	keep, address := in.Decision == "keep", ""
 	if in.All == (in.User != "") || !keep && (in.All || in.Decision != "replace") {
-		return nil, fault.New(fault.BadRequest, "sync.resolve", in.User, "specify keep JID, keep --all or replace JID")
+		return nil, fault.New(fault.BadRequest, "sync.resolve", in.User, "specify keep JID, keep --all or replace JID, to decide what happens to the old account of a re-created CUCM user")
 	}
 	if !in.All {
 		j, err := jid.Parse(in.User)
@@ -134,7 +134,7 @@ func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 		}
 	}
 	if resolved == 0 {
-		return nil, fault.New(fault.Conflict, "sync.resolve", address, "no such decision is pending about a reused CUCM user ID; see muster cucm status")
+		return nil, fault.New(fault.Conflict, "sync.resolve", address, "this user was not re-created in CUCM, so no such decision is pending; see muster cucm status")
 	}
 	f.wakeWorker(ctx, false) // otherwise it notices at its next interval
 	return &Done{"Resolved " + plural.Count(resolved, "account", "accounts") + ". The synchronization applies the decision now."}, nil

@@ -175,7 +175,7 @@ const independentSites = 3
 
 var (
 	ruleEqual = health.Declare(health.Rule{Name: "replicas-equal", Group: health.Data, Severity: health.Critical, Page: "nodes",
-		Passed: "All nodes have the same %s log", Failed: "Nodes disagree about the %s log",
+		Passed: "All nodes have the same %s log", Failed: "The replicated data of the %s log differs between nodes",
 		Problem: "A node applied a log entry differently, or its data files were modified.", Fix: "Open the inconsistent node's page for resynchronization instructions."})
 	ruleBackupNode = health.Declare(health.Rule{Name: "backup-node", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Passed: "Group %s has a backup node", Failed: "Group %s has no backup node", Problem: "Its users cannot fail over.",
@@ -184,7 +184,7 @@ var (
 		Failed: "A single-node installation has no failover"})
 	ruleTwoNodes = health.Declare(health.Rule{Name: "two-nodes", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Failed: "The cluster has two nodes and no third voter", Problem: "The failure of either node stops the service, so there are about twice as many outages as with a single node.",
-		Cause: "The quorum of two voters needs both.", Fix: "Add a third node, or a witness with muster setup --witness."})
+		Cause: "With only two voting nodes, both are required for a quorum.", Fix: "Add a third node, or a witness with muster setup --witness."})
 	rulePrimarySite = health.Declare(health.Rule{Name: "primary-site", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Failed: "The primary site has too few nodes to keep quorum on its own"})
 	ruleSite = health.Declare(health.Rule{Name: "site", Group: health.Data, Severity: health.Warning, Page: "nodes",

@@ -19,7 +19,7 @@ import (
 const snapshotTimeout = 4 * time.Second
 
 var ruleWitness = health.Declare(health.Rule{Name: "witness", Group: health.Integrations, Severity: health.Skipped,
-	Failed: "A witness does not check features and outside systems; run muster check on another node"})
+	Failed: "This node is a witness, which only votes, so it does not check features and integrations; run muster check on another node"})
 
 // Checklist is the feature that owns the installation checklist.
 type Checklist interface {

@@ -6,7 +6,7 @@ import "muster/internal/phrase"
 var (
 	textCertificateForce      = phrase.New("certificate.force", "%s (to install it regardless, use --anyway or confirm in the console)")
 	textUserSuspendedOverride = phrase.New("user.suspended-override", "the account %s is suspended by LDAP; only an administrator may override that with a local password")
-	textTablesDiffer          = phrase.New("replication.tables-differ", "its tables differ from those of the other nodes")
+	textTablesDiffer          = phrase.New("replication.tables-differ", "its replicated database tables differ from those of the other nodes")
 	textNoLeader              = phrase.New("replication.no-leader", "no contact with a leader")
 	textNotInRaft             = phrase.New("replication.not-in-raft", "not yet a member of the Raft configuration")
 	textAwaitsSnapshot        = phrase.New("replication.awaits-snapshot", "waiting for a snapshot")

@@ -29,7 +29,7 @@ func Stage(ctx context.Context, entries []*log.Entry) (bool, error) {
 	}
 	for _, e := range entries {
 		if !fsm.CanWrap(e.Kind, log.NewestVersion) {
-			return true, fault.New(fault.NotSupported, "admin.transaction", e.Kind.String(), e.Kind.String()+" cannot be part of a transaction")
+			return true, fault.New(fault.NotSupported, "admin.transaction", e.Kind.String(), e.Kind.String()+" cannot be part of a transaction; make this change with its own command instead of muster config apply")
 		}
 	}
 	if err := s.trial.Apply(entries...); err != nil {

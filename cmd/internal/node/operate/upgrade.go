@@ -15,7 +15,7 @@ func (o *Operator) Drain(ctx context.Context, node string, on bool) (adminapi.Do
 		return adminapi.Done{}, err
 	}
 	if _, reports := o.p.Topology().Reports[id]; !reports {
-		return adminapi.Done{}, fault.New(fault.Unavailable, "node.drain", node, node+" is not reachable, or runs a release that cannot drain")
+		return adminapi.Done{}, fault.New(fault.Unavailable, "node.drain", node, node+" is not reachable, or runs a release that cannot drain its clients; check it with muster node list")
 	}
 	return adminapi.Done{}, o.p.Drain(ctx, id, on)
 }
