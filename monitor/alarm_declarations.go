@@ -7,7 +7,7 @@ var (
 		"Follow progress with `muster node wait`. `muster services` shows what each service is waiting for.")
 	AlarmTimeout = DeclareAlarm("publisher-timeout", Warning,
 		"The publisher started its services when `monitor.publisher_timeout` expired, before replication or the first CUCM synchronization had finished. Its data may be stale.",
-		"Check `muster replication runtimestate` and `muster cucm status`.")
+		"Check `muster replication runtimestate` and `muster status cucm`.")
 	AlarmHalted = DeclareAlarm("log-halted", Critical,
 		"Replication has stopped on this node because it cannot apply a Raft log entry, usually one written by a newer Muster release.",
 		"Upgrade this node.")

@@ -46,7 +46,7 @@ fi
 
 cat <<TEXT
 PostgreSQL starts on 127.0.0.1:$port. To use it:
-  echo muster | muster postgresql password
+  echo muster | muster secret set postgresql
   muster settings set postgresql.authorities -- "\$(cat $dir/server.crt)"
   muster settings set postgresql.servers 127.0.0.1:$port
   psql postgresql://muster:muster@127.0.0.1:$port/muster

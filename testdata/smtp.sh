@@ -92,7 +92,7 @@ CONF
 
 cat <<TEXT
 Exim starts on 127.0.0.1:$port and stores emails in $dir/mail/new. To use it:
-  echo muster | muster journal password
+  echo muster | muster secret set journal
   muster settings set journal.user muster
   muster settings set journal.authorities -- "\$(cat $dir/server.crt)"
   muster settings set journal.to journal@archive.test

@@ -26,7 +26,7 @@ func (c *backupListCmd) Run(a *app) error {
 	}
 	var incomplete error
 	if kept.Text != "" {
-		incomplete = fault.New(fault.Unavailable, "backup.list", "", "the list is incomplete: "+kept.Text+". Diagnose with muster backup test")
+		incomplete = fault.New(fault.Unavailable, "backup.list", "", "the list is incomplete: "+kept.Text+". Diagnose with muster test backup")
 	}
 	if c.JSON {
 		return cmp.Or(printJSON(a.out, kept), incomplete)

@@ -168,7 +168,7 @@ func showAccess(out io.Writer, u adminapi.User) {
 	fmt.Fprintln(out, "  log-in    "+access(u))
 	switch {
 	case u.Directory:
-		fmt.Fprintln(out, "  password  LDAP; test it with muster ldap test "+u.JID)
+		fmt.Fprintln(out, "  password  LDAP; test it with muster test ldap "+u.JID)
 	case u.Password:
 		fmt.Fprintln(out, "  password  local")
 	}

@@ -319,7 +319,7 @@ func exitCodesPage(t *testing.T, p *page) {
 	}
 	p.row(fmt.Sprint(differStatus), "", "", "A comparison found differences, or a node did not respond to it.")
 	p.row(fmt.Sprint(partStatus), "", "", "Partial result: an import rejected some rows, an export may be out of date, or a fallback is still running.")
-	p.row(fmt.Sprint(failedStatus), "", "", "A test, such as `muster ldap test`, failed, or `muster status --check` found the node not ready.")
+	p.row(fmt.Sprint(failedStatus), "", "", "A test, such as `muster test ldap`, failed, or `muster status --check` found the node not ready.")
 	p.paragraph("## muster check")
 	p.paragraph("`muster check` follows the Nagios plugin convention instead.")
 	p.table("Exit code", "Status", "Meaning")

@@ -29,7 +29,7 @@ func (q *questions) offerTURN(node string) error {
 	if err := set("turn.enabled", "true"); err != nil {
 		return err
 	}
-	q.say("The STUN and TURN server is enabled. muster turn status shows the ports to open in the firewall.")
+	q.say("The STUN and TURN server is enabled. muster status turn shows the ports to open in the firewall.")
 	return nil
 }
 

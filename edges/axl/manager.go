@@ -22,7 +22,7 @@ type Account struct {
 type Manager struct {
 	account func() Account
 	secret  func() (string, error)
-	hint    string // after "muster cucm password"
+	hint    string // after "muster secret set cucm"
 
 	hub         *outside.Hub
 	system      *outside.System
@@ -38,7 +38,7 @@ func newManager(account func() Account, secret func() (string, error), hint stri
 // current must return the saved configuration even after m has been replaced.
 func (m *Manager) Track(hub *outside.Hub, name string, current func() outside.Config) *Manager {
 	m.hub = hub
-	m.system = hub.System(outside.Spec{Name: strings.TrimSuffix("cucm-"+name, "-"), Test: "muster cucm test", Config: current,
+	m.system = hub.System(outside.Spec{Name: strings.TrimSuffix("cucm-"+name, "-"), Test: "muster test cucm", Config: current,
 		Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second}, OwnAlarm: true})
 	return m
 }
@@ -100,7 +100,7 @@ func (m *Manager) login() (user, password string, err error) {
 		return "", "", errors.New("no AXL user is configured: set callmanager.user")
 	}
 	if password, err = m.secret(); err == nil && password == "" {
-		err = errors.New("the CUCM application user " + user + " has no password: set it with muster cucm password" + m.hint)
+		err = errors.New("the CUCM application user " + user + " has no password: set it with muster secret set cucm" + m.hint)
 	}
 	return user, password, err
 }

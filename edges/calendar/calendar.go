@@ -101,7 +101,7 @@ type teller interface {
 // New returns the client. secret is the password of calendar.user; "" if none is set.
 func New(live *config.Live, hub *outside.Hub, secret func() (string, error)) *Client {
 	c := &Client{live: live, hub: hub, secret: secret}
-	c.system = hub.System(outside.Spec{Name: "calendar", Test: "muster calendar test", OwnAlarm: true, Config: c.config,
+	c.system = hub.System(outside.Spec{Name: "calendar", Test: "muster test calendar", OwnAlarm: true, Config: c.config,
 		Backoff: outside.Backoff{First: 5 * time.Second, Max: 2 * time.Minute}})
 	return c
 }

@@ -64,7 +64,7 @@ func newExchange(a account) (way, error) {
 	case a.missing != nil:
 		return nil, a.missing
 	case a.password == "":
-		return nil, incomplete("the account " + a.user + " has no password: set it with muster calendar password")
+		return nil, incomplete("the account " + a.user + " has no password: set it with muster secret set calendar")
 	}
 	e := &exchange{account: a, subscriptions: map[string]subscription{}}
 	for _, u := range servers {
@@ -197,7 +197,7 @@ func (e *exchange) problem(s *exchangeServer, status int) error {
 	case http.StatusOK, http.StatusInternalServerError:
 		return nil
 	case http.StatusUnauthorized:
-		return outside.Rejected.Mark(refuse(fault.Unauthorized, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password"))
+		return outside.Rejected.Mark(refuse(fault.Unauthorized, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster secret set calendar"))
 	case http.StatusForbidden:
 		return refuse(fault.Forbidden, "the account "+e.user+" may not use Exchange Web Services at "+host)
 	case http.StatusNotFound:

@@ -79,7 +79,7 @@ func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer,
 	case res.status == http.StatusForbidden:
 		a.Err = freebusy.ErrRefused
 	case res.status == http.StatusUnauthorized:
-		return a, outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password"))
+		return a, outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster secret set calendar"))
 	case res.status >= http.StatusInternalServerError:
 		a.Err = fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
 		return a, a.Err

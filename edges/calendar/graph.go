@@ -62,7 +62,7 @@ func newGraph(a account) (way, error) {
 	case a.missing != nil:
 		return nil, a.missing
 	case a.password == "":
-		return nil, incomplete("the application has no secret: set it with muster calendar password")
+		return nil, incomplete("the application has no secret: set it with muster secret set calendar")
 	}
 	g := &graph{account: a, server: &url.URL{Scheme: "https", Host: graphServer}, login: logins[0],
 		borrowers: make(chan struct{}, graphBorrowers), failed: map[string]int{}}
@@ -112,7 +112,7 @@ func (g *graph) bearer(ctx context.Context, rejected string) (string, error) {
 		return g.token, nil
 	case err == nil && body.Error != "" && body.Error != "temporarily_unavailable" && (res.status == http.StatusBadRequest || res.status == http.StatusUnauthorized):
 		why, _, _ := strings.Cut(body.Description, "\r\n")
-		return "", outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster calendar password", host, why, body.Error)))
+		return "", outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster secret set calendar", host, why, body.Error)))
 	}
 	return "", fault.New(fault.Unavailable, "calendar.login", host, host+" answers with HTTP status "+strconv.Itoa(res.status)+" instead of a token")
 }

@@ -24,7 +24,7 @@ var (
 	setServers = config.String("calendar.servers", "", checkServers, config.Cluster,
 		"Exchange servers in order of preference, such as mail.example.com or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365: the Graph host (empty: graph.microsoft.com).").List(config.Commas)
 	setUser = config.String("calendar.user", "", nil, config.Cluster,
-		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster calendar password.")
+		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster secret set calendar.")
 	setCertificate = config.Certificates("calendar.certificate",
 		"Calendar server certificate or its CA certificate (PEM), for verifying the server. Empty: use tls.trusted_cas and the system's CAs.")
 	setTenant = config.String("calendar.tenant", "", checkTenant, config.Cluster,

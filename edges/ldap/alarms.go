@@ -6,5 +6,5 @@ import "muster/monitor"
 var (
 	Alarm = monitor.DeclareAlarm("directory-away", monitor.Varies,
 		"One or more LDAP servers are unavailable. If no LDAP server is available, LDAP users cannot log in.",
-		"Diagnose with `muster ldap test`.")
+		"Diagnose with `muster test ldap`.")
 )

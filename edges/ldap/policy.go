@@ -21,7 +21,7 @@ const (
 
 // spec declares the directory to the failure policy. The watch ends a backoff early.
 func (d *Directory) spec() outside.Spec {
-	return outside.Spec{Name: "ldap", Test: "muster ldap test", OwnAlarm: true, PerNode: true,
+	return outside.Spec{Name: "ldap", Test: "muster test ldap", OwnAlarm: true, PerNode: true,
 		Backoff: outside.Backoff{First: 10 * time.Second, Max: time.Minute},
 		Config: func() outside.Config {
 			p, c := d.plan(), outside.Config{MaxAge: 4 * watchPause}
@@ -69,13 +69,13 @@ func (d *Directory) bind(p *plan, l *link) error {
 		return err
 	}
 	if secret == "" {
-		return errors.New("the LDAP search account has no password: set it with muster ldap password")
+		return errors.New("the LDAP search account has no password: set it with muster secret set ldap")
 	}
 	switch err = l.Bind(p.account, secret); {
 	case err == nil:
 		return nil
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultConstraintViolation): // the latter: locked out at 389 Directory Server
-		return outside.Rejected.Mark(fmt.Errorf("the LDAP server rejected directory.bind_dn or its password: set the password with muster ldap password (%v)", err))
+		return outside.Rejected.Mark(fmt.Errorf("the LDAP server rejected directory.bind_dn or its password: set the password with muster secret set ldap (%v)", err))
 	}
 	return fmt.Errorf("binding as directory.bind_dn: %v", withoutCode(err)) // not wrapped: the result code is not about an item
 }

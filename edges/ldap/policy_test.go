@@ -99,7 +99,7 @@ func TestRejectedAccountIsTriedOnce(t *testing.T) {
 		w.watch(t.Context())
 		w.Examine(outside.AsRoutine(t.Context()), jid.JID{}, "")
 		expect("a burst of logins, the watch and the Troubleshooter", 1)
-		if a := w.alarms.Active(); len(a) != 1 || !strings.Contains(a[0].Reason, "muster ldap password") {
+		if a := w.alarms.Active(); len(a) != 1 || !strings.Contains(a[0].Reason, "muster secret set ldap") {
 			t.Errorf("alarms: %+v", a)
 		}
 		w.Examine(t.Context(), jid.JID{}, "")

@@ -158,7 +158,7 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 	}
 	found, err := p.searchUsers(l, p.search(who))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
-		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster ldap password ("+err.Error()+")")
+		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster secret set ldap ("+err.Error()+")")
 	}
 	name, _, err := p.choose(who, found, err)
 	return name, err

@@ -24,7 +24,7 @@ var (
 	setUserDN = config.String("directory.user_dn", "", checkPattern, config.Cluster,
 		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
 	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
-		"Bind DN of the LDAP search account. Set its password with muster ldap password. Empty: search anonymously.")
+		"Bind DN of the LDAP search account. Set its password with muster secret set ldap. Empty: search anonymously.")
 	setAuthorities = config.Certificates("directory.authorities",
 		"CA certificates (PEM) for verifying LDAP servers: the text from BEGIN CERTIFICATE to END CERTIFICATE, not a path. Load a file with muster settings set ldap.authorities --file ca.pem. Empty: use tls.trusted_cas and the system's CAs.")
 	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,

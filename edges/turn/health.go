@@ -22,7 +22,7 @@ const probeTimeout = 9 * time.Second
 
 var ruleRelay = health.Declare(health.Rule{Name: "turn-relay", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
 	Passed: "The TURN server of %s relays packets", Failed: "The TURN server of %s failed the relay test",
-	Problem: "Calls that need this relay may fail.", Fix: "Run muster turn status, and allow the TURN ports and the relay port range between the nodes."})
+	Problem: "Calls that need this relay may fail.", Fix: "Run muster status turn, and allow the TURN ports and the relay port range between the nodes."})
 
 // Checks implements health.Checker.
 func (s *service) Checks() (all []health.Check) {

@@ -9,5 +9,5 @@ var (
 		"Make the email addresses unique.")
 	alarmPartner = monitor.DeclareAlarm("federation-partner/DOMAIN", monitor.Warning,
 		"A partner domain is unreachable, and messages to it are queued.",
-		"Diagnose with `muster federation test DOMAIN`.")
+		"Diagnose with `muster test federation DOMAIN`.")
 )

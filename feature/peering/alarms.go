@@ -17,7 +17,7 @@ const alarmDelay = 30 * time.Second
 var (
 	alarmUnreachable = monitor.DeclareAlarm("peer-unreachable/PEER", monitor.Critical,
 		"This node has reached no node of a peer cluster for 30 seconds. The peer's users appear unavailable, and messages to them are queued.",
-		"Run `muster peer test PEER` to see whether DNS, TCP or TLS fails.")
+		"Run `muster test peer PEER` to see whether DNS, TCP or TLS fails.")
 	alarmCertificate = monitor.DeclareAlarm("peer-certificate/PEER", monitor.Critical,
 		"TLS authentication with a peer cluster failed because a peering certificate is expired, not yet valid or issued by an unexpected CA.",
 		"Check the system clocks of both clusters. If the peer cluster was reinstalled, remove the peer and add it again.")

@@ -110,7 +110,7 @@ func (f *Feature) learn(ctx context.Context, id string, c *peeringpb.Cluster) er
 	old := state.Peer(f.router.State(), id)
 	switch {
 	case old == nil || !bytes.Equal(old.Ca, c.Ca):
-		return fault.New(fault.Forbidden, "peer.update", c.Name, "the peer identified itself as a different cluster, so its update was ignored; check muster peer status")
+		return fault.New(fault.Forbidden, "peer.update", c.Name, "the peer identified itself as a different cluster, so its update was ignored; check muster status peer")
 	case proto.Equal(old, c):
 		return nil
 	case !peerlink.Chain(c.CaChain).Verify(peerlink.Fingerprint(c.Ca)):

@@ -160,7 +160,7 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 		reply, changed := f.differences(from.ID, &req)
 		if len(reply.Buckets) > 0 && state.DeletionsUnconfirmed(f.router.State(), from.ID) {
 			if !time.Now().Before(deadline) || !pause(ctx, confirmPoll, nil) {
-				return nil, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not finished notifying its peers of deleted users; check muster peer status there")
+				return nil, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not finished notifying its peers of deleted users; check muster status peer there")
 			}
 			continue
 		}

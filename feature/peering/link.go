@@ -157,7 +157,7 @@ func (l *link) track(c *conn, e *endpoint) error {
 	return nil
 }
 
-var errNoPeer = fault.New(fault.NotFound, "peer", "", "no such peer; list the peers with muster peer status")
+var errNoPeer = fault.New(fault.NotFound, "peer", "", "no such peer; list the peers with muster status peer")
 
 // connect opens a tracked connection to one node.
 func (l *link) connect(ctx context.Context, e *endpoint, tag byte, payload []byte) (*conn, stage, error) {

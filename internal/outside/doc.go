@@ -8,10 +8,10 @@
 // The fourth class, no recent success, follows from Config.MaxAge.
 //
 // A feature receives the node's Hub in router.Env, an edge through edges.Node. It registers each
-// system once, which also gives it a row in `muster integration status`, alarms, metrics and a
+// system once, which also gives it a row in `muster status integration`, alarms, metrics and a
 // Troubleshooter check:
 //
-//	sys := hub.System(outside.Spec{Name: "calendar", Test: "muster calendar test", Config: func() outside.Config {
+//	sys := hub.System(outside.Spec{Name: "calendar", Test: "muster test calendar", Config: func() outside.Config {
 //		return outside.Config{Servers: servers(), Credentials: user() + "\x00" + password(), Timeout: time.Minute, MaxAge: time.Hour}
 //	}})
 //	client := http.Client{Transport: hub.Transport(tlsConfig)} // obeys outbound.proxy

@@ -16,7 +16,7 @@ import (
 // Spec declares an outside system.
 type Spec struct {
 	Name    string        // stable, in alarm names and metric labels: "ldap", "cucm", "cucm-emea"
-	Test    string        // the command that diagnoses it: "muster ldap test"
+	Test    string        // the command that diagnoses it: "muster test ldap"
 	Config  func() Config // called for every exchange and status, so that settings apply live; it must not block
 	Backoff Backoff       // of each server
 

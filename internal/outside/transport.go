@@ -58,7 +58,7 @@ func (r *proxyRefusal) rejected() bool {
 
 func (r *proxyRefusal) Error() string {
 	if r.rejected() {
-		return fmt.Sprintf("authentication failed (HTTP status %d): check outbound.proxy_user, and set the password with muster integration proxy-password", r.status)
+		return fmt.Sprintf("authentication failed (HTTP status %d): check outbound.proxy_user, and set the password with muster secret set proxy", r.status)
 	}
 	return fmt.Sprintf("HTTP status %d for CONNECT %s: allow it at the proxy, or add it to outbound.proxy_bypass", r.status, r.destination)
 }

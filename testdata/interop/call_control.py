@@ -312,7 +312,7 @@ async def main(cluster: Cluster) -> int:
         for name, value in {"trunks": pbx + "/udp", "allowed_numbers": "710X", "line_prefix": PREFIX, "dialog_events": "false", "inbound": "true", "enabled": "true"}.items():
             stack.callback(muster, "settings", "reset", "callcontrol." + name)
             must("settings", "set", "callcontrol." + name, value)
-        await until(lambda: muster("callcontrol", "test").returncode == 0, LIMIT, "muster callcontrol test reaches Kamailio")
+        await until(lambda: muster("callcontrol", "test").returncode == 0, LIMIT, "muster test callcontrol reaches Kamailio")
         for p in phones:
             await p.connect()
             stack.callback(p.writer.close)

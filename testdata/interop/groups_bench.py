@@ -144,7 +144,7 @@ async def measure(node: Node, slapd: Slapd, size: Size) -> None:
     meter = Meter(node)
     expect(time.monotonic() < due, "the machine is too busy to measure the scheduled synchronization from its start")
     row("(b) unchanged, scheduled", await node.groups_synchronized(due - 1) - due, meter.usage())
-    row("(c) unchanged, full reread (muster ldap sync)", *reread)
+    row("(c) unchanged, full reread (muster ldap sync-groups)", *reread)
 
     meter = Meter(node)
     for _ in range(8):

@@ -258,7 +258,7 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 		}},
 		{"nobody listens", "secret", "TCP", "refused", func(_ *callmanager.Server, w *world) { w.set("callmanager.servers", refusing(t)) }},
 		{"unknown certificate", "secret", "TLS", "not trusted", func(_ *callmanager.Server, w *world) { w.set("callmanager.certificate", "") }},
-		{"no password", "", "credentials", "muster cucm password", nil},
+		{"no password", "", "credentials", "muster secret set cucm", nil},
 		{"wrong password", "wrong", "credentials", "rejected the user name or the password", nil},
 		{"no role", "secret", "role", "Standard AXL API Access", func(s *callmanager.Server, _ *world) { s.Set("role", true) }},
 		{"old release", "secret", "HTTP", "none of the AXL versions", func(s *callmanager.Server, w *world) {

@@ -150,7 +150,7 @@ func TestExamine(t *testing.T) {
 		{"exchange", "", "", "", "ada@example.test", "TCP TLS HTTP credentials mailbox", "busy until"},
 		{"exchange", "", "", "", "eve@example.test", "TCP TLS HTTP credentials mailbox!", "no such mailbox"},
 		{"exchange", "rights", "", "", "ada@example.test", "TCP TLS HTTP credentials mailbox!", "may not read"},
-		{"exchange", "password", "", "", "", "TCP TLS HTTP credentials!", "muster calendar password"},
+		{"exchange", "password", "", "", "", "TCP TLS HTTP credentials!", "muster secret set calendar"},
 		{"exchange", "broken", "", "", "", "TCP TLS HTTP!", "502"},
 		{"exchange", "busy", "", "", "", "TCP TLS HTTP!", "busy"},
 		{"exchange", "", "certificate", "", "", "TCP TLS!", "calendar.certificate"},

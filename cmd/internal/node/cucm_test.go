@@ -215,7 +215,7 @@ func testSeveralCallManagers(t *testing.T) {
 	p.do("sync.connect", &cucm.Further{Name: "berlin", Servers: berlin.Address, User: "muster", Certificate: string(berlin.Certificate)})
 	p.await("it does not say that there is no password", func() bool {
 		s := p.status()
-		return len(s.CallManagers) == 2 && s.CallManagers[0].State == cucm.StateGood && strings.Contains(s.CallManagers[1].Text, "muster cucm password --callmanager berlin")
+		return len(s.CallManagers) == 2 && s.CallManagers[0].State == cucm.StateGood && strings.Contains(s.CallManagers[1].Text, "muster secret set cucm --callmanager berlin")
 	})
 	p.do("sync.password", &cucm.Secret{Password: "another", CallManager: "berlin"})
 	p.await("the second one's people do not come", func() bool { return p.enabled() == 5 && p.status().State == cucm.StateGood })

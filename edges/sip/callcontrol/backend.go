@@ -43,12 +43,12 @@ var (
 var (
 	alarmCallTrunk = monitor.DeclareAlarm("callcontrol-trunk/HOST", monitor.Warning,
 		"The SIP trunk did not respond to the last call placed by remote call control, or rejected the call with 503. Calls use the next trunk, if there is one.",
-		"Check `callcontrol.trunks` and the PBX's SIP trunk to this node, then run `muster callcontrol test`.")
+		"Check `callcontrol.trunks` and the PBX's SIP trunk to this node, then run `muster test callcontrol`.")
 	alarmCallEvents = monitor.DeclareAlarm("callcontrol-dialog-events", monitor.Warning,
 		"The PBX rejects subscriptions to dialog events. CSTA clients see only calls that pass through this cluster.",
 		"Allow the `dialog` event package on the PBX's SIP trunk, or turn `callcontrol.dialog_events` off.")
 
-	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "SIP trunk %s does not accept calls placed by remote call control; diagnose with muster callcontrol test")
+	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "SIP trunk %s does not accept calls placed by remote call control; diagnose with muster test callcontrol")
 	textCallEvents = phrase.New("alarm.callcontrol-dialog-events", "the PBX rejects dialog event subscriptions with %d, so CSTA clients miss calls that were dialed on the phone; allow them or turn callcontrol.dialog_events off")
 )
 

@@ -25,7 +25,7 @@ import (
 var (
 	alarmFederationPeer = monitor.DeclareAlarm("sipfederation-peer/DOMAIN", monitor.Warning,
 		"This node has been unable to connect to a SIP federated domain for a minute. Its contacts appear offline and messages to them are queued.",
-		"Run `muster sipfederation test DOMAIN`, and check the route and the TLS certificates of this node and the remote server.")
+		"Run `muster test sipfederation DOMAIN`, and check the route and the TLS certificates of this node and the remote server.")
 	alarmFederationListener = monitor.DeclareAlarm("sipfederation-listener", monitor.Warning,
 		"SIP federation is configured for a remote domain, but this node has no listening port for it. SIP requests from that domain cannot reach the node.",
 		"Set `sip_federation.listen`, or `sip_federation.tcp_listen` for a TCP route, in `musterd.yaml`.")

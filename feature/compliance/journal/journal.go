@@ -78,7 +78,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 }
 
 func (f *Feature) register() {
-	f.system = f.hub.System(outside.Spec{Name: "journal", Test: "muster journal test", OwnAlarm: true,
+	f.system = f.hub.System(outside.Spec{Name: "journal", Test: "muster test journal", OwnAlarm: true,
 		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Minute},
 		Config: func() outside.Config {
 			if !f.configured() {

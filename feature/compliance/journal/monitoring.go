@@ -13,13 +13,13 @@ import (
 var (
 	alarmFailed = monitor.DeclareAlarm("journal-failed", monitor.Warning,
 		"Journal emails cannot be sent to the email archiving service. The compliance records stay on the nodes and are sent later.",
-		"Diagnose with `muster journal test`.")
+		"Diagnose with `muster test journal`.")
 	alarmLag = monitor.DeclareAlarm("journal-lag", monitor.Warning,
 		"A day's conversations have still not been sent to the email archiving service, although the day ended more than `journal.max_lag` ago. Unsent compliance records do not expire, so the nodes' disks can fill up.",
-		"Follow the progress with `muster journal status`, and raise `journal.connections` if sending is too slow. The alarm is expected while the initial backlog is sent.")
+		"Follow the progress with `muster status journal`, and raise `journal.connections` if sending is too slow. The alarm is expected while the initial backlog is sent.")
 	alarmRefused = monitor.DeclareAlarm("journal-refused", monitor.Warning,
 		"The email archiving service rejected a conversation's journal email, or an attachment is unreadable. Until the conversation is sent or skipped, its compliance records and all later ones do not expire.",
-		"See the reasons with `muster journal status`. Fix the cause and run `muster journal send`, or skip the rejected conversations permanently with `muster journal skip`.")
+		"See the reasons with `muster status journal`. Fix the cause and run `muster journal send`, or skip the rejected conversations permanently with `muster journal skip`.")
 )
 
 const (

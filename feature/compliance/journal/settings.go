@@ -21,7 +21,7 @@ var (
 	setFrom = config.String("journal.from", "", checkAddress, config.Cluster,
 		"Envelope sender of journal emails, who receives bounces. Empty: the address in journal.to.")
 	setUser = config.String("journal.user", "", checkUser, config.Cluster,
-		"SMTP user name for journal.server. Set its password with muster journal password. Empty: no authentication.")
+		"SMTP user name for journal.server. Set its password with muster secret set journal. Empty: no authentication.")
 	setAuthorities = config.Certificates("journal.authorities",
 		"CA certificates (PEM) for verifying journal.server. Empty: use tls.trusted_cas and the system's CAs.")
 	setMaxSize = config.Int("journal.max_size", 20<<20, 2<<20, 150<<20, config.Cluster,

@@ -15,16 +15,16 @@ import (
 var (
 	alarmFailed = monitor.DeclareAlarm("postgresql-failed", monitor.Warning,
 		"The export of messages to the PostgreSQL archive is failing. Messages stay on the nodes and are exported later.",
-		"Diagnose with `muster postgresql test`.")
+		"Diagnose with `muster test postgresql`.")
 	alarmLag = monitor.DeclareAlarm("postgresql-lag", monitor.Warning,
 		"The export of messages to PostgreSQL is behind by more than `postgresql.max_lag`. Unexported messages do not expire, so the nodes' disks can fill up.",
-		"Follow the progress with `muster postgresql status`. The alarm is expected during a backfill.")
+		"Follow the progress with `muster status postgresql`. The alarm is expected during a backfill.")
 	alarmLoss = monitor.DeclareAlarm("postgresql-data-missing", monitor.Critical,
 		"The PostgreSQL database was restored, emptied or replaced, and now lacks archived messages that the nodes no longer store. The export, searches and queries for old history are stopped.",
 		"Restore a newer backup of the database. If there is none, run `muster postgresql accept-loss`.")
 	alarmBlocking = monitor.DeclareAlarm("postgresql-blocking", monitor.Critical,
 		"This node rejects messages because it cannot write them to PostgreSQL, and `postgresql.blocking` requires archiving before delivery.",
-		"Diagnose with `muster postgresql test`. To deliver messages meanwhile, set `postgresql.blocking` to false.")
+		"Diagnose with `muster test postgresql`. To deliver messages meanwhile, set `postgresql.blocking` to false.")
 )
 
 const (

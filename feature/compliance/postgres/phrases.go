@@ -18,13 +18,13 @@ var (
 	textNoPrivilege   = phrase.New("postgresql.no-privilege", "the role cannot create the schema muster; make it the owner of the database")
 	textLoss          = phrase.New("postgresql.loss", "PostgreSQL lacks messages that the nodes no longer store, so the export is stopped. Restore a newer backup of the database, or run muster postgresql accept-loss")
 
-	textSearchFailed  = phrase.New("postgresql.search-failed", "PostgreSQL could not be searched: %s. Try again, or diagnose with muster postgresql test")
+	textSearchFailed  = phrase.New("postgresql.search-failed", "PostgreSQL could not be searched: %s. Try again, or diagnose with muster test postgresql")
 	textArchiveFailed = phrase.New("postgresql.archive-failed", "older messages are temporarily unavailable; try again later")
 	textBlocked       = phrase.New("postgresql.blocked", "the message was not sent because it could not be archived; try again later")
 
-	reasonFailed   = phrase.New("alarm.postgresql-failed.reason", "the export to PostgreSQL fails: %s. Messages stay on the nodes; diagnose with muster postgresql test")
-	reasonLag      = phrase.New("alarm.postgresql-lag.reason", "the export to PostgreSQL is more than %s behind, and unexported messages do not expire; see muster postgresql status")
-	reasonBlocking = phrase.New("alarm.postgresql-blocking.reason", "messages are rejected because PostgreSQL does not commit them: %s. Diagnose with muster postgresql test, or turn postgresql.blocking off")
+	reasonFailed   = phrase.New("alarm.postgresql-failed.reason", "the export to PostgreSQL fails: %s. Messages stay on the nodes; diagnose with muster test postgresql")
+	reasonLag      = phrase.New("alarm.postgresql-lag.reason", "the export to PostgreSQL is more than %s behind, and unexported messages do not expire; see muster status postgresql")
+	reasonBlocking = phrase.New("alarm.postgresql-blocking.reason", "messages are rejected because PostgreSQL does not commit them: %s. Diagnose with muster test postgresql, or turn postgresql.blocking off")
 	reasonNoServer = phrase.New("alarm.postgresql-failed.no-server", "postgresql.blocking is on, but postgresql.servers is empty, so messages are delivered without being archived in PostgreSQL; set postgresql.servers, or turn postgresql.blocking off")
 
 	textOff          = phrase.New("postgresql.off", "No external database is configured. Set postgresql.servers.")

@@ -27,7 +27,7 @@ var (
 	setDatabase = config.String("postgresql.database", "muster", checkName, config.Cluster,
 		"Name of the PostgreSQL database. It must use the UTF8 encoding and belong to this cluster alone.")
 	setUser = config.String("postgresql.user", "muster", checkName, config.Cluster,
-		"PostgreSQL role that owns the database. Set its password with muster postgresql password.")
+		"PostgreSQL role that owns the database. Set its password with muster secret set postgresql.")
 	setTLS = config.Enum("postgresql.tls", tlsVerify, []string{tlsVerify, tlsOff}, config.Cluster,
 		"TLS mode for PostgreSQL. verify-full: encrypt, and verify the certificate and host name. disable: send messages unencrypted.")
 	setAuthorities = config.Certificates("postgresql.authorities",

@@ -98,7 +98,7 @@ func (*Feature) Name() string { return "policy" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	f.system = reg.Env().Outside.System(outside.Spec{Name: "compliance-server", Test: "muster policy test", OwnAlarm: true,
+	f.system = reg.Env().Outside.System(outside.Spec{Name: "compliance-server", Test: "muster test policy", OwnAlarm: true,
 		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Second},
 		Config: func() outside.Config {
 			return outside.Config{Servers: serversOf(f.r.Live()), Timeout: f.r.Live().Duration(setTimeout)}

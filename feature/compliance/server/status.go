@@ -18,11 +18,11 @@ import (
 var (
 	alarmServer = monitor.DeclareAlarm("policy-server", monitor.Warning,
 		"A compliance server in `policy.servers` is disconnected or does not answer. If no compliance server answers, the alarm is critical and `policy.on_failure` determines whether traffic is rejected or allowed.",
-		"Diagnose with `muster policy test`, and restart or reconnect the compliance server.")
+		"Diagnose with `muster test policy`, and restart or reconnect the compliance server.")
 
-	textSome   = phrase.New("alarm.policy-server", "compliance server unavailable: %s. The other compliance servers inspect its share of the traffic; diagnose with muster policy test")
-	textClosed = phrase.New("alarm.policy-server.closed", "no compliance server answers: %s. Traffic that needs its approval (policy.decide) is rejected; diagnose with muster policy test")
-	textOpen   = phrase.New("alarm.policy-server.open", "no compliance server answers: %s. Traffic is delivered without inspection; diagnose with muster policy test")
+	textSome   = phrase.New("alarm.policy-server", "compliance server unavailable: %s. The other compliance servers inspect its share of the traffic; diagnose with muster test policy")
+	textClosed = phrase.New("alarm.policy-server.closed", "no compliance server answers: %s. Traffic that needs its approval (policy.decide) is rejected; diagnose with muster test policy")
+	textOpen   = phrase.New("alarm.policy-server.open", "no compliance server answers: %s. Traffic is delivered without inspection; diagnose with muster test policy")
 	textTested = phrase.New("policy.tested", "Compliance servers that answer: %d of %d.")
 )
 

@@ -42,7 +42,7 @@ var (
 	bucketRegion = config.String("files.bucket_region", "", checkWord, config.Cluster,
 		"Region of the S3 bucket in files.bucket, such as eu-central-1. Empty: detected automatically.")
 	bucketKey = config.String("files.bucket_key", "", checkWord, config.Cluster,
-		"Access key ID for the S3 bucket in files.bucket. Set the secret access key with muster file secret bucket.")
+		"Access key ID for the S3 bucket in files.bucket. Set the secret access key with muster secret set bucket.")
 	bucketAuthorities = config.Certificates("files.bucket_authorities",
 		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use tls.trusted_cas and the system's CAs.")
 )
@@ -93,7 +93,7 @@ type bucketState struct {
 }
 
 func (f *Feature) bucketSpec() outside.Spec {
-	return outside.Spec{Name: "files-s3", Test: "muster file test bucket", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
+	return outside.Spec{Name: "files-s3", Test: "muster test file bucket", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
 		Config: func() outside.Config {
 			if f.r.Live().String(bucketAt) == "" && !f.inBucket() {
 				return outside.Config{}

@@ -85,14 +85,14 @@ var (
 	checkAlarm = monitor.DeclareAlarm("files-check", monitor.Warning,
 		"The content scanner did not answer within files.check_time. Unscanned files are quarantined unless files.check_required is false.", "Check the scanner and the URL in files.check.")
 	bucketAlarm = monitor.DeclareAlarm("files-bucket", monitor.Warning,
-		"A node cannot access the S3 bucket for uploaded files. Uploads to the bucket and downloads from it fail.", "Run muster file test bucket on that node.")
+		"A node cannot access the S3 bucket for uploaded files. Uploads to the bucket and downloads from it fail.", "Run muster test file bucket on that node.")
 	copiesAlarm = monitor.DeclareAlarm("files-copies", monitor.Warning,
-		"Uploaded files cannot be copied to the SFTP server in files.copies. The files are queued and do not expire until they are copied.", "Run muster file test copies.")
+		"Uploaded files cannot be copied to the SFTP server in files.copies. The files are queued and do not expire until they are copied.", "Run muster test file copies.")
 	missingAlarm = monitor.DeclareAlarm("files-missing", monitor.Warning,
-		"Replicas of uploaded files are missing or damaged on a node. The node restores them automatically from other nodes.", "If the alarm persists, start the nodes that are down and check muster file status.")
+		"Replicas of uploaded files are missing or damaged on a node. The node restores them automatically from other nodes.", "If the alarm persists, start the nodes that are down and check muster status file.")
 	aloneAlarm = monitor.DeclareAlarm("files-alone", monitor.Warning,
 		"Some uploaded files exist on only one running node or in only one site, so one more failure makes them unavailable. After a node failure, the alarm is delayed by 15 minutes.",
-		"Start or remove the nodes that are down, and check the disk space of the others. muster file status shows the progress of re-replication.")
+		"Start or remove the nodes that are down, and check the disk space of the others. muster status file shows the progress of re-replication.")
 	unavailableAlarm = monitor.DeclareAlarm("files-unavailable", monitor.Critical,
 		"Some uploaded files have no intact replica on a running node or in the S3 bucket, and cannot be downloaded.",
 		"List them with muster file problems. Start the nodes that hold them, restore them from a backup, or delete them.")
@@ -100,7 +100,7 @@ var (
 		"A node's replica of an uploaded file failed checksum verification in the last 24 hours. The replica is repaired automatically from another node.", "Check the node's disk, and run muster file verify.")
 	peerAlarm = monitor.DeclareAlarm("files-peer", monitor.Warning,
 		"Expired or deleted uploads cannot be purged until each peer cluster confirms that its compliance records do not need them. A peer's confirmation has been missing for 15 minutes. The files cannot be downloaded, but still use disk space.",
-		"Check muster peer status. Reconnect the peer, upgrade it if it runs an earlier release, or remove it.")
+		"Check muster status peer. Reconnect the peer, upgrade it if it runs an earlier release, or remove it.")
 	siteAlarm = monitor.DeclareAlarm("files-site", monitor.Warning,
 		"A node rejected file uploads in the last 10 minutes because it could not replicate the files to another site, although that site is up.", "Check the disk space of that site's nodes and the link between the sites.")
 )
@@ -110,13 +110,13 @@ var (
 	diskLowText     = phrase.New("alarm.files-disk.low", "only %d MB of disk space is available for files, less than files.max_size; free space, shorten files.expiry, or delete files (muster file list)")
 	spaceText       = phrase.New("alarm.files-space", "uploaded files use %d of the %d MB allowed by files.space; raise it, shorten files.expiry, or delete files (muster file list)")
 	checkText       = phrase.New("alarm.files-check", "the content scanner did not answer in time, so files were not scanned; check the scanner and the URL in files.check")
-	bucketText      = phrase.New("alarm.files-bucket", "this node cannot use the S3 bucket: %s. Uploads and downloads fail; diagnose with muster file test bucket")
-	copiesText      = phrase.New("alarm.files-copies", "files cannot be copied to the SFTP server: %s. They are queued; diagnose with muster file test copies")
-	missingText     = phrase.New("alarm.files-missing", "missing or damaged file replicas on this node: %d. They are repaired from other nodes; if this persists, see muster file status")
-	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster file status")
+	bucketText      = phrase.New("alarm.files-bucket", "this node cannot use the S3 bucket: %s. Uploads and downloads fail; diagnose with muster test file bucket")
+	copiesText      = phrase.New("alarm.files-copies", "files cannot be copied to the SFTP server: %s. They are queued; diagnose with muster test file copies")
+	missingText     = phrase.New("alarm.files-missing", "missing or damaged file replicas on this node: %d. They are repaired from other nodes; if this persists, see muster status file")
+	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster status file")
 	unavailableText = phrase.New("alarm.files-unavailable", "files that cannot be downloaded because no intact replica is reachable: %d. Start the nodes that are down, or restore the files from a backup; muster file problems lists them")
 	damagedText     = phrase.New("alarm.files-damaged", "file replicas that failed their checksum on this node: %d. They are repaired from other nodes; check this node's disk and run muster file verify")
-	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that stay on disk until every peer cluster confirms that its compliance records do not need them: %d. Check muster peer status, and upgrade peers that run an earlier release")
+	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that stay on disk until every peer cluster confirms that its compliance records do not need them: %d. Check muster status peer, and upgrade peers that run an earlier release")
 	siteText        = phrase.New("alarm.files-site", "uploads were refused because no node in another site stored a replica; check disk space there and the link between the sites")
 )
 

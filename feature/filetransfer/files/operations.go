@@ -199,7 +199,7 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 		text += " " + plural.Count(doomed.retained, "file", "files") + " withdrawn from download and retained for compliance exports until the linking records expire."
 	}
 	if doomed.unconfirmed > 0 {
-		text += " " + plural.Count(doomed.unconfirmed, "file", "files") + " withdrawn from download and retained until every peer cluster has answered; see muster peer status."
+		text += " " + plural.Count(doomed.unconfirmed, "file", "files") + " withdrawn from download and retained until every peer cluster has answered; see muster status peer."
 	}
 	return &Deleted{text}, nil
 }
@@ -213,6 +213,6 @@ func mustStay(id string, reason compliance.Reason, where string) error {
 var remedies = map[compliance.Reason]string{
 	compliance.OnHold:       "a compliance officer must release the hold first",
 	compliance.HoldSecuring: "retry when muster compliance holds shows it as secured",
-	compliance.Adopting:     "see muster postgresql status",
+	compliance.Adopting:     "see muster status postgresql",
 	compliance.Attached:     "from cluster version 6, its download link can be revoked",
 }

@@ -28,7 +28,7 @@ import (
 // files still wait for theirs is in the control log, so that none is passed over when a node dies or the server is down.
 
 var copiesHostKey = config.String("files.copies_host_key", "", checkHostKeys, config.Cluster,
-	"SSH host keys of the SFTP server in files.copies, one per line in ssh-keyscan format. Empty: connections are refused, and muster file test copies shows the server's key.").Items("\n")
+	"SSH host keys of the SFTP server in files.copies, one per line in ssh-keyscan format. Empty: connections are refused, and muster test file copies shows the server's key.").Items("\n")
 
 func checkHostKeys(text string) error {
 	_, err := fileserver.ParseKeys(text)
@@ -53,7 +53,7 @@ type outsideState struct {
 }
 
 func (f *Feature) copiesSpec() outside.Spec {
-	return outside.Spec{Name: "files-sftp", Test: "muster file test copies", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: time.Minute},
+	return outside.Spec{Name: "files-sftp", Test: "muster test file copies", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: time.Minute},
 		Config: func() outside.Config {
 			if f.r.Live().String(state.CopyTo) == "" || f.means.Secrets == nil {
 				return outside.Config{}

@@ -6,13 +6,13 @@ import "muster/monitor"
 var (
 	alarmGroups = monitor.DeclareAlarm("directory-groups", monitor.Warning,
 		"LDAP groups cannot be synchronized, or the removal of unusually many group members awaits confirmation. The previous members stay. It is also raised for a group that is too large for rosters.",
-		"Check the synchronization status with `muster ldap groups`. Confirm an intended removal with `muster ldap sync --agree`.")
+		"Check the synchronization status with `muster ldap groups`. Confirm an intended removal with `muster ldap sync-groups --agree`.")
 	alarmAccounts = monitor.DeclareAlarm("directory-accounts", monitor.Warning,
 		"Polling LDAP for disabled and deleted accounts failed, or unusually many users are missing from LDAP. The affected users are not suspended and stay logged in.",
-		"Diagnose with `muster ldap test`. If the users were removed from LDAP on purpose, suspend them with `muster ldap poll --confirm`.")
+		"Diagnose with `muster test ldap`. If the users were removed from LDAP on purpose, suspend them with `muster ldap poll --confirm`.")
 	alarmUsers = monitor.DeclareAlarm("directory-users", monitor.Warning,
 		"LDAP user synchronization failed. New and renamed LDAP users cannot log in.",
-		"See `muster ldap users`, and diagnose with `muster ldap test`.")
+		"See `muster ldap users`, and diagnose with `muster test ldap`.")
 	alarmReplaced = monitor.DeclareAlarm("directory-replaced", monitor.Warning,
 		"A user's LDAP entry was re-created with a new ID. The account is suspended.",
 		"If the new entry belongs to the same person, reactivate the account with `muster ldap accept`. Otherwise delete the account with `muster user delete`.")

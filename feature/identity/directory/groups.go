@@ -187,7 +187,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	}
 	plan := groups.Compare(f.router.State(), state.LDAP, reported, agreed)
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
-	err := plan.Write(ctx, f.router, "muster ldap sync --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
+	err := plan.Write(ctx, f.router, "muster ldap sync-groups --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ var connectionCheck = health.DeclareConnection(health.Connection{Name: "ldap", T
 var ruleRevocation = health.Declare(health.Rule{Name: "ldap-revocation", Group: health.Integrations, Severity: health.Warning,
 	Failed:  "LDAP directory: disabled accounts cannot be detected",
 	Problem: "Users who are disabled or deleted in LDAP keep their sessions, push registrations, API tokens and SIP passwords.",
-	Fix:     "Set directory.base and a search account (directory.bind_dn, `muster ldap password`). Until then, disable such users in Muster too."})
+	Fix:     "Set directory.base and a search account (directory.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
 
 // bindOnly reports whether a domain's users authenticate against LDAP although their entries cannot be read.
 func (f *Feature) bindOnly(domain string) bool {

@@ -4,7 +4,7 @@ import "muster/internal/phrase"
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
-	textDirectoryAccountsFailed     = phrase.New("alarm.directory-accounts.failed", "LDAP account polling failed: %s. Users disabled in LDAP keep their sessions; diagnose with muster ldap test")
+	textDirectoryAccountsFailed     = phrase.New("alarm.directory-accounts.failed", "LDAP account polling failed: %s. Users disabled in LDAP keep their sessions; diagnose with muster test ldap")
 	textDirectoryAccountsMissing    = phrase.New("alarm.directory-accounts.missing", "%d users are missing from LDAP and keep their sessions; check directory.base and directory.filter, or run muster ldap poll --confirm")
 	textDirectoryGroups             = phrase.New("alarm.directory-groups", "LDAP groups may be out of date: %s")
 	textDirectoryGroupsNoNode       = phrase.New("directory.groups-no-node", "No node is synchronizing LDAP groups. Try again in a moment.")
@@ -19,7 +19,7 @@ var (
 	textDirectoryGroupsStarted      = phrase.New("directory.groups-started", "Group synchronization has started. Follow it with muster ldap groups.")
 	textDirectoryGroupsTooLarge     = phrase.New("directory.groups-too-large", "too large for a roster (limit: %d members), so rosters show no new members of: %s. Move them from directory.groups to directory.policy_groups")
 	textDirectoryGroupsWriting      = phrase.New("directory.groups-writing", "Updating groups: %d of %d changes.")
-	textDirectoryPasswordSet        = phrase.New("directory.password-set", "The password is set. Verify it with muster ldap test.")
+	textDirectoryPasswordSet        = phrase.New("directory.password-set", "The password is set. Verify it with muster test ldap.")
 )
 
 // Messages of user synchronization.

@@ -53,7 +53,7 @@ func (f *Feature) registerProvider() {
 	f.keys.load = func(ctx context.Context, issuer string) (published, error) {
 		return f.fetchKeys(ctx, issuer, f.router.Live().String(setAuthorities))
 	}
-	f.keys.system = f.hub.System(outside.Spec{Name: "sso-oidc", Test: "muster sso test", Eager: true, Config: func() outside.Config {
+	f.keys.system = f.hub.System(outside.Spec{Name: "sso-oidc", Test: "muster test sso", Eager: true, Config: func() outside.Config {
 		c := outside.Config{Timeout: fetchTimeout, MaxAge: keysAlarmAge}
 		if issuer := f.router.Live().String(setIssuer); issuer != "" {
 			c.Servers = []string{issuer}

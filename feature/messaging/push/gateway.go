@@ -17,7 +17,7 @@ import (
 
 var alarmFailed = monitor.DeclareAlarm("push-failed", monitor.Warning,
 	"A push gateway's domain is not allowed by `push.gateways` or the federation policy, or the gateway has accepted no notification for 10 minutes. Clients that use the gateway get no push notifications, but stay registered.",
-	"Add the gateway's domain to `push.gateways`, and diagnose with `muster federation test DOMAIN`.")
+	"Add the gateway's domain to `push.gateways`, and diagnose with `muster test federation DOMAIN`.")
 
 const (
 	maxGateways = 100              // that a node tracks: any user can register any domain
@@ -73,7 +73,7 @@ func (gs *gateways) use(domain string, blocked bool) *outside.System {
 			return nil
 		}
 		g = &gateway{}
-		g.system = gs.hub.System(outside.Spec{Name: "push-" + domain, Test: "muster federation test " + domain, Backoff: backoff, OwnAlarm: true, Config: func() outside.Config {
+		g.system = gs.hub.System(outside.Spec{Name: "push-" + domain, Test: "muster test federation " + domain, Backoff: backoff, OwnAlarm: true, Config: func() outside.Config {
 			gs.mu.Lock()
 			defer gs.mu.Unlock()
 			if time.Since(g.used) > unusedAfter {

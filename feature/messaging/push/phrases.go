@@ -9,5 +9,5 @@ var (
 	textPushBlocked    = phrase.New("push.blocked", "Some clients receive no push notifications because their push service is not allowed.")
 	textPushNotPartner = phrase.New("push.not-partner", "this domain is not allowed; add it to push.gateways")
 	textPushNotHost    = phrase.New("push.not-host", "this host is not allowed; add it to push.web_hosts")
-	textPushFailed     = phrase.New("alarm.push-failed", "push notifications cannot be delivered to %s, so mobile clients miss new messages. See muster push status")
+	textPushFailed     = phrase.New("alarm.push-failed", "push notifications cannot be delivered to %s, so mobile clients miss new messages. See muster status push")
 )

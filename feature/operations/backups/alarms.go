@@ -9,13 +9,13 @@ import (
 var (
 	alarmFailed = monitor.DeclareAlarm("backup-failed", monitor.Warning,
 		"Writing a backup to the backup directory or remote destination failed, or deleting old backups there failed. A failed scheduled backup is retried after 2 minutes, then at growing intervals of up to an hour.",
-		"Find the cause with `muster backup test` and fix it. Then create a backup with `muster backup write`.")
+		"Find the cause with `muster test backup` and fix it. Then create a backup with `muster backup write`.")
 	alarmIncomplete = monitor.DeclareAlarm("backup-incomplete", monitor.Warning,
 		"Some uploaded files are missing from the latest backup because no node could supply them. The rest of the backup can be restored.",
 		"Start the nodes that are down, or delete files that are lost, and back up again.")
 	alarmLogBehind = monitor.DeclareAlarm("backup-log-behind", monitor.Warning,
 		"Continuous backup (log archiving) is behind by more than twice `backup.log_interval`, or this node cannot read the archived log. Service continues, but recent changes may not be restorable from backup.",
-		"Diagnose with `muster backup test` on the node that reports the alarm. Archiving resumes automatically.")
+		"Diagnose with `muster test backup` on the node that reports the alarm. Archiving resumes automatically.")
 	alarmLogGap = monitor.DeclareAlarm("backup-log-gap", monitor.Warning,
 		"Continuous backup (log archiving) missed some changes, so point-in-time restore is not possible for that period. A new full backup starts automatically. The alarm clears after 24 hours, provided that the new backup is complete.",
 		"Run `muster backup list` to see which periods can be restored.")
@@ -38,10 +38,10 @@ var (
 
 // Their reasons.
 var (
-	reasonFailed      = phrase.New("alarm.backup-failed", "the backup to %s failed: %s. Diagnose with muster backup test, then run muster backup write")
+	reasonFailed      = phrase.New("alarm.backup-failed", "the backup to %s failed: %s. Diagnose with muster test backup, then run muster backup write")
 	reasonNotPruned   = phrase.New("alarm.backup-failed.retention", "old backups in %s cannot be deleted: %s. Fix the cause, then run muster backup expire")
 	reasonIncomplete  = phrase.New("alarm.backup-incomplete", "the latest backup lacks uploaded files that no node could supply (%d); start the nodes that are down and back up again")
-	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster backup test")
+	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster test backup")
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
 	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so a restore to an earlier time may be impossible. Copy them back, or accept each loss with muster backup delete")

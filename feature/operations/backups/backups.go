@@ -139,7 +139,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.host = router.Part[Host](reg.Env())
 	f.r = reg.Router()
 	f.loadDamage(reg.Env())
-	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster backup test", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
+	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster test backup", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
 	reg.OnCallNode(askActivity, f.answerActivity)
 	reg.OnCallNode(askList, f.answerList)
 	reg.OnCallNode(askCheck, f.answerCheck)

@@ -21,13 +21,13 @@ var (
 	setDestination = config.String("backup.destination", "", checkDestination, config.Cluster,
 		"Remote location for stored backups: https://HOST/BUCKET/PREFIX for S3, or sftp://USER@HOST/DIRECTORY. One node writes the daily backup there. Empty: each node uses backup.folder.")
 	setS3Key = config.String("backup.s3_key", "", checkWord, config.Cluster,
-		"Access key ID for an S3 backup destination. Set its secret with muster backup secret.")
+		"Access key ID for an S3 backup destination. Set its secret with muster secret set backup.")
 	setS3Region = config.String("backup.s3_region", "", checkWord, config.Cluster,
 		"Region of an S3 backup destination, such as eu-central-1. Empty: detected automatically.")
 	setS3CA = config.Certificates("backup.s3_authorities",
 		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use tls.trusted_cas and the system's CAs.")
 	setHostKey = config.String("backup.sftp_host_key", "", checkHostKeys, config.Cluster,
-		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster backup test shows the server's key.").Items("\n")
+		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster test backup shows the server's key.").Items("\n")
 )
 
 // destinationSecret is the name of the S3 secret access key or SFTP password among the cluster's secrets.
@@ -42,7 +42,7 @@ func checkDestination(text string) error {
 	case text == "":
 		return nil
 	case hasUser && strings.Contains(user, ":"), strings.Contains(dir, "@"):
-		return errors.New("must not contain a password; set it with muster backup secret")
+		return errors.New("must not contain a password; set it with muster secret set backup")
 	case strings.Trim(dir, "/.~") == "", strings.ContainsAny(text, "?#%\\"), strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }):
 	case scheme == "sftp" && user != "" && host != "", (scheme == "https" || scheme == "http") && !hasUser && authority != "":
 		return nil
@@ -142,7 +142,7 @@ func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, 
 	defer f.listing.invalidate()
 	defer f.wakeSchedule.Send()
 	defer f.system.Resume() // the same password, for an account that was unlocked
-	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.StoreSecret(ctx, destinationSecret, in.Secret)
+	return &Done{"The secret is stored. Check it with muster test backup."}, f.r.StoreSecret(ctx, destinationSecret, in.Secret)
 }
 
 func (f *Feature) forgetSecret(ctx context.Context, _ *Nothing) (*Done, error) {

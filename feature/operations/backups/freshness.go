@@ -130,7 +130,7 @@ func (f *Feature) freshnessMetrics() []metric.Sample {
 
 var ruleRestorable = health.Declare(health.Rule{Name: "backup-log", Group: health.Data, Severity: health.Warning, Page: "backups",
 	Passed: "The backups in %s are current", Failed: "The backups in %s are not current",
-	Problem: "Recent changes would be lost with the cluster.", Fix: "Run muster backup test, and check muster backup list for a complete full backup."})
+	Problem: "Recent changes would be lost with the cluster.", Fix: "Run muster test backup, and check muster backup list for a complete full backup."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

@@ -25,7 +25,7 @@ var (
 	setProxy = config.String("outbound.proxy", "", outside.CheckProxyURL, config.Node,
 		"HTTP proxy for requests to CUCM (AXL), calendar servers, S3 and webhooks: http://proxy.example.com:3128. Empty: connect directly.")
 	setProxyUser = config.String("outbound.proxy_user", "", nil, config.Cluster,
-		"User name for Basic authentication at outbound.proxy. Set its password with muster integration proxy-password. Empty: no authentication.")
+		"User name for Basic authentication at outbound.proxy. Set its password with muster secret set proxy. Empty: no authentication.")
 	setBypass = config.String("outbound.proxy_bypass", "", outside.CheckBypass, config.Node,
 		"Destinations that are reached without outbound.proxy: domains (with their subdomains), IP addresses and CIDR ranges, such as corp.example.com,10.0.0.0/8. Empty: none.").List(config.Commas)
 	setPause = config.Duration("outbound.credentials_pause", outside.DefaultPause, time.Minute, 24*time.Hour, config.Cluster,

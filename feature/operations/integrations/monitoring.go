@@ -16,7 +16,7 @@ var (
 		"Set the correct credentials. If you fixed the account in the outside system instead, run `muster integration resume SYSTEM`.")
 	alarmStale = monitor.DeclareAlarm("no-recent-success/SYSTEM", monitor.Warning,
 		"Requests to the named outside system have not succeeded for longer than expected. Muster keeps the data it already has and retries.",
-		"See the last error with `muster integration status SYSTEM`.")
+		"See the last error with `muster status integration SYSTEM`.")
 
 	textRejected = phrase.New("alarm.credentials-rejected.reason", "%s rejected the credentials: %s. To avoid an account lockout, they are not retried for now. Set the correct credentials, or fix the account and run muster integration resume %s")
 	textStale    = phrase.New("alarm.no-recent-success.reason", "no exchange with %s has succeeded since %s UTC: %s. Retrying; diagnose with %s")
@@ -31,7 +31,7 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 				Reason: textRejected.Text(s.Name, s.LastError, s.Name)})
 		case s.State == outside.Stale && !s.OwnAlarm:
 			all = append(all, monitor.Alarm{Name: alarmStale + s.Name, Severity: monitor.Warning, Since: s.Since,
-				Reason: textStale.Text(s.Name, s.Since.UTC().Format(time.DateTime), cmp.Or(s.LastError, noResponse), cmp.Or(s.Test, "muster integration status "+s.Name))})
+				Reason: textStale.Text(s.Name, s.Since.UTC().Format(time.DateTime), cmp.Or(s.LastError, noResponse), cmp.Or(s.Test, "muster status integration "+s.Name))})
 		}
 	}
 	return all

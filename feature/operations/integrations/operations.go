@@ -33,7 +33,7 @@ type Done struct {
 
 // Resumption names the system to resume.
 type Resumption struct {
-	System string `json:"system" arg:"" help:"Name of the system, as in muster integration status."`
+	System string `json:"system" arg:"" help:"Name of the system, as in muster status integration."`
 }
 
 // resume asks every node, because a suspension that could not be replicated exists only on the node that saw the rejection.
@@ -50,7 +50,7 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	case known:
 		return &Done{textNotSuspended.Text(in.System)}, nil
 	}
-	return nil, fault.New(fault.NotFound, "integration.resume", in.System, "there is no such system: list them with muster integration status")
+	return nil, fault.New(fault.NotFound, "integration.resume", in.System, "there is no such system: list them with muster status integration")
 }
 
 func (f *Feature) answerResume(name []byte) []byte {

@@ -6,5 +6,5 @@ import "muster/monitor"
 var (
 	alarmFailed = monitor.DeclareAlarm("notify-failed/CHANNEL", monitor.Warning,
 		"Alarm delivery to this destination failed and is being retried, or the destination refused a message or a recipient.",
-		"Diagnose with `muster alarm test CHANNEL`.")
+		"Diagnose with `muster test alarm CHANNEL`.")
 )

@@ -23,7 +23,7 @@ type mailer struct {
 
 func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 	if s.password == "" && s.user != "" {
-		return t.did("log in as "+s.user, errors.New("no password is set; set it with muster alarm secret mail"))
+		return t.did("log in as "+s.user, errors.New("no password is set; set it with muster secret set mail"))
 	}
 	secure := trust(s.server.host, s.trusts)
 	first := secure

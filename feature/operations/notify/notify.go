@@ -82,7 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.host = router.Part[Host](reg.Env())
 	f.r = reg.Router()
 	for _, l := range f.lines {
-		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster alarm test " + l.channel, OwnAlarm: true,
+		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster test alarm " + l.channel, OwnAlarm: true,
 			Backoff: outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
 	}
 	if f.host != nil {

@@ -98,7 +98,7 @@ func TestWebhook(t *testing.T) {
 			t.Errorf("%d: %v; %v, last asked for %s", answer, err, tr.steps, got.URL.Path)
 		}
 	}
-	if _, err := send(s.URL+"/{secret}", ""); err == nil || !strings.Contains(err.Error(), "muster alarm secret webhook") {
+	if _, err := send(s.URL+"/{secret}", ""); err == nil || !strings.Contains(err.Error(), "muster secret set webhook") {
 		t.Errorf("without a secret: %v", err)
 	}
 	tr := &trail{channel: webhook}

@@ -19,7 +19,7 @@ var (
 		"CA certificates (PEM) for verifying alarm destinations. Empty: use tls.trusted_cas and the system's CAs.")
 
 	setWebhook = config.String("notify.webhook", "", checkWebhook, config.Cluster,
-		"Webhook URL to which alarms are posted as JSON. The secret from muster alarm secret webhook replaces {secret} in the URL, or else is sent as a bearer token. Empty: off.")
+		"Webhook URL to which alarms are posted as JSON. The secret from muster secret set webhook replaces {secret} in the URL, or else is sent as a bearer token. Empty: off.")
 
 	setMailServer = config.String("notify.mail_server", "", checkMailServer, config.Cluster,
 		"SMTP server for alarm email: smtp://mail.example.com:587 (STARTTLS required), smtps://mail.example.com, or smtp+plain://relay.example.com (unencrypted). Empty: off.")
@@ -28,7 +28,7 @@ var (
 	setMailFrom = config.String("notify.mail_from", "", checkSender, config.Cluster,
 		"Sender address of alarm email. Empty: the first address in notify.mail_to.")
 	setMailUser = config.String("notify.mail_user", "", checkWord, config.Cluster,
-		"SMTP user name for notify.mail_server. Set its password with muster alarm secret mail. Empty: no authentication.")
+		"SMTP user name for notify.mail_server. Set its password with muster secret set mail. Empty: no authentication.")
 
 	setSyslog = config.String("notify.syslog", "", checkSyslog, config.Cluster,
 		"Syslog server for alarms (RFC 5424): tls://HOST, tcp://HOST or udp://HOST, with default ports 6514, 601 and 514. Empty: off.")
@@ -36,13 +36,13 @@ var (
 	setSNMP = config.String("notify.snmp", "", checkSNMP, config.Cluster,
 		"SNMP manager that receives alarms as traps: HOST or HOST:PORT (default port 162). Empty: off.")
 	setSNMPVersion = config.Enum("notify.snmp_version", "3", []string{"2c", "3"}, config.Cluster,
-		"SNMP version for traps. muster alarm secret snmp sets the community (2c) or the password of notify.snmp_user (3).")
+		"SNMP version for traps. muster secret set snmp sets the community (2c) or the password of notify.snmp_user (3).")
 	setSNMPUser = config.String("notify.snmp_user", "muster", checkWord, config.Cluster,
 		"SNMPv3 user name for traps.")
 	setSNMPAuth = config.Enum("notify.snmp_auth", "sha-256", []string{"none", "sha", "sha-256", "sha-512"}, config.Cluster,
 		"SNMPv3 authentication protocol for traps.")
 	setSNMPPrivacy = config.Enum("notify.snmp_privacy", "aes", []string{"none", "aes", "aes-256"}, config.Cluster,
-		"SNMPv3 privacy (encryption) protocol for traps. Set its password with muster alarm secret snmp-privacy; the default is the authentication password.")
+		"SNMPv3 privacy (encryption) protocol for traps. Set its password with muster secret set snmp-privacy; the default is the authentication password.")
 )
 
 const maxReceivers = 20 // of mails
@@ -65,7 +65,7 @@ func checkWebhook(text string) error {
 	host, _, _ := strings.Cut(rest, "/")
 	switch {
 	case strings.Contains(host, "@"):
-		return errors.New("must have no name and password: muster alarm secret webhook sets what is secret")
+		return errors.New("must have no name and password: muster secret set webhook sets what is secret")
 	case !ok || host == "" || strings.ContainsAny(host, "?#{}") || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }):
 		return errors.New("must be an address such as https://hooks.example.com/muster")
 	}

@@ -73,11 +73,11 @@ func (s trapper) open(ctx context.Context, t *trail) (*gosnmp.GoSNMP, error) {
 		}
 		what, missing = fmt.Sprintf("sign as %s with engine 0x%s", s.user, hex.EncodeToString([]byte(s.engine))), s.auth != "none" && len(s.secret) < minSNMPPassword
 		if missing && s.secret != "" {
-			return nil, t.did(what, fmt.Errorf("the password must have at least %d characters: set it with muster alarm secret snmp", minSNMPPassword))
+			return nil, t.did(what, fmt.Errorf("the password must have at least %d characters: set it with muster secret set snmp", minSNMPPassword))
 		}
 	}
 	if missing {
-		return nil, t.did(what, errors.New("no community is set; set it with muster alarm secret snmp"))
+		return nil, t.did(what, errors.New("no community is set; set it with muster secret set snmp"))
 	}
 	if err := t.did(what, nil); err != nil {
 		return nil, err

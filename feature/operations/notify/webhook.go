@@ -26,7 +26,7 @@ func newWebhook(hub *outside.Hub, address, secret, authorities string) sender {
 			return t.did("write JSON", err)
 		}
 		if strings.Contains(address, secretMark) && secret == "" {
-			return t.did("fill in {secret}", errors.New("no secret is set; set it with muster alarm secret webhook"))
+			return t.did("fill in {secret}", errors.New("no secret is set; set it with muster secret set webhook"))
 		}
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.ReplaceAll(address, secretMark, secret), bytes.NewReader(body))
 		if err != nil {

@@ -186,7 +186,7 @@ func (f *Feature) propose(ctx context.Context, entries ...*log.Entry) error {
 // call runs a method on a peer. out may be nil.
 func (f *Feature) call(ctx context.Context, peerID, method string, in, out any) error {
 	if peer, ok := f.mesh.PeerByID(peerID); !ok || !f.mesh.Reachable(peerID) {
-		return fault.New(fault.Unavailable, method, peer.Name, "the peer "+peer.Name+" is not reachable; see muster peer status")
+		return fault.New(fault.Unavailable, method, peer.Name, "the peer "+peer.Name+" is not reachable; see muster status peer")
 	}
 	body, err := json.Marshal(in)
 	if err != nil {

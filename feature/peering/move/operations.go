@@ -100,7 +100,7 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 	}
 	peer, ok := f.mesh.PeerByName(strings.ToLower(strings.TrimSpace(in.To)))
 	if !ok {
-		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster peer status shows the peers")
+		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster status peer shows the peers")
 	}
 	r := f.r.State()
 	guard, walls := compliance.NewGuard(r, f.r.Messages(), time.Now()), f.r.Walls()
@@ -123,7 +123,7 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 		case !user.MessagesSettled(r, name):
 			return refuse(fault.Unavailable, "the messages of "+name+" are still being renamed or purged")
 		case kept == compliance.Adopting:
-			return refuse(fault.Unavailable, string(kept)+" (muster postgresql status)")
+			return refuse(fault.Unavailable, string(kept)+" (muster status postgresql)")
 		case kept == compliance.OnHold && !in.Force:
 			return refuse(fault.NotAllowed, name+" is under a legal hold, which does not apply on "+peer.Name+"; place the hold there, then use --force")
 		case walls != nil && walls.Covers(jid.MustParse(name)) && !in.Force:

@@ -166,5 +166,5 @@ func (f *Feature) checkJournalApplied(peerID string, position uint64) error {
 		return nil
 	}
 	f.renamed.Send()
-	return fault.New(fault.Unavailable, methodCompare, peerID, "subscriptions cannot be compared until the cluster "+f.mesh.Self().Name+" has delivered its renames and deletions of users; check muster peer status there")
+	return fault.New(fault.Unavailable, methodCompare, peerID, "subscriptions cannot be compared until the cluster "+f.mesh.Self().Name+" has delivered its renames and deletions of users; check muster status peer there")
 }

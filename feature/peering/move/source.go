@@ -67,7 +67,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
 	if m.Phase == state.Queued {
 		if peers.Confirmable(f.r.State(), m.Peer, math.MaxUint64) { // the target would take a renamed user for a duplicate of the moved account
-			return fault.New(fault.Unavailable, "move.copy", m.User, "the cluster "+m.PeerName+" has not confirmed all renames and deletions yet; see muster peer status")
+			return fault.New(fault.Unavailable, "move.copy", m.User, "the cluster "+m.PeerName+" has not confirmed all renames and deletions yet; see muster status peer")
 		}
 		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil {
 			return err
@@ -173,7 +173,7 @@ func (f *Feature) awaitRoutes(ctx context.Context, m *state.Move) error {
 	others.Wait()
 	for !f.mesh.Lists(m.Peer, jid.MustParse(m.User)) {
 		if pause.For(ctx, routePoll) != nil {
-			return fault.New(fault.Unavailable, "move.copy", m.User, "the directory of "+m.PeerName+" is not synchronized; see muster peer status")
+			return fault.New(fault.Unavailable, "move.copy", m.User, "the directory of "+m.PeerName+" is not synchronized; see muster status peer")
 		}
 	}
 	return nil

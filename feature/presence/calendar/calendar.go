@@ -110,7 +110,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // UseCalendars gives the feature the server that knows calendars, before the router starts.
 func (f *Feature) UseCalendars(s freebusy.Server) { f.server = s }
 
-// CalendarPassword returns what muster calendar password set; "" for nothing.
+// CalendarPassword returns what muster secret set calendar set; "" for nothing.
 func (f *Feature) CalendarPassword() (string, error) {
 	return f.vault.Open(SecretName)
 }

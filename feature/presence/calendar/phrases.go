@@ -4,17 +4,17 @@ import "muster/internal/phrase"
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
-	textCalendarFailed         = phrase.New("alarm.calendar-failed", "calendars cannot be read, so no user is shown as in a meeting: %s. Diagnose with muster calendar test")
-	textCalendarFailedCached   = phrase.New("alarm.calendar-failed.cached", "calendars cannot be read: %s. Cached meetings still apply; diagnose with muster calendar test")
+	textCalendarFailed         = phrase.New("alarm.calendar-failed", "calendars cannot be read, so no user is shown as in a meeting: %s. Diagnose with muster test calendar")
+	textCalendarFailedCached   = phrase.New("alarm.calendar-failed.cached", "calendars cannot be read: %s. Cached meetings still apply; diagnose with muster test calendar")
 	textCalendarLag            = phrase.New("alarm.calendar-lag", "%d calendars were not read within calendar.interval (%s), so changes appear up to %s late; check the server's response time and rate limits, or raise the interval")
 	textCalendarBehind         = phrase.New("calendar.behind", "Reading all calendars takes longer than calendar.interval.")
 	textCalendarTestFailed     = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
 	textCalendarTestPassed     = phrase.New("calendar.test-passed", "All checks passed.")
-	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster calendar test.")
-	textCalendarStale          = phrase.New("calendar.stale", "Calendars cannot be read. The last success was %s ago. Diagnose with muster calendar test.")
+	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster test calendar.")
+	textCalendarStale          = phrase.New("calendar.stale", "Calendars cannot be read. The last success was %s ago. Diagnose with muster test calendar.")
 	textCalendarNoNode         = phrase.New("calendar.no-node", "No node is reading calendars. Try again in a moment.")
 	textCalendarOff            = phrase.New("calendar.off", "The calendar integration is off. Set calendar.kind and calendar.servers to turn it on.")
-	textCalendarPasswordSet    = phrase.New("calendar.password-set", "The password is set. Verify it with muster calendar test.")
+	textCalendarPasswordSet    = phrase.New("calendar.password-set", "The password is set. Verify it with muster test calendar.")
 	textCalendarStarting       = phrase.New("calendar.starting", "Calendars are being read for the first time.")
 	textCalendarTestIncomplete = phrase.New("calendar.test-incomplete", "The test cannot run because a setting is missing.")
 	textCalendarWorking        = phrase.New("calendar.working", "Calendars are up to date. %d of %d users are in a meeting.")

@@ -45,10 +45,10 @@ func checkNetworks(text string) error {
 
 var alarmCallback = monitor.DeclareAlarm("pws-callback-failed", monitor.Warning,
 	"Presence Web Service callbacks to an application's endpoint keep failing, so the application misses presence changes. The callbacks are retried.",
-	"Run `muster pws status` for the error. Check the endpoint and `pws.callback_networks`.")
+	"Run `muster status pws` for the error. Check the endpoint and `pws.callback_networks`.")
 
 var textCallback = phrase.New("alarm.pws-callback-failed",
-	"callbacks to endpoint %d of the application %s fail, so it misses presence changes: %s. Retrying; see muster pws status")
+	"callbacks to endpoint %d of the application %s fail, so it misses presence changes: %s. Retrying; see muster status pws")
 
 const (
 	askFailures     = "pws.failures"

@@ -6,17 +6,17 @@ import "muster/monitor"
 var (
 	alarmFailed = monitor.DeclareAlarm("sync-failed", monitor.Warning,
 		"CUCM user synchronization is failing. Existing users are unchanged. For an additional CUCM cluster, its name is appended to the alarm's name.",
-		"Diagnose with `muster cucm test`.")
+		"Diagnose with `muster test cucm`.")
 	alarmDND = monitor.DeclareAlarm("sync-dnd", monitor.Warning,
 		"Users' do-not-disturb (DND) status cannot be written to CUCM, so phones keep their previous state. Presence is not affected.",
 		"Check that `callmanager.user` has AXL write access, or turn `callmanager.write_dnd` off.")
 	alarmLosses = monitor.DeclareAlarm("sync-losses", monitor.Warning,
 		"Unusually many users were deprovisioned in CUCM. Their Muster accounts stay enabled until you confirm that they should be disabled.",
-		"Review them with `muster cucm status`, then run `muster cucm confirm`.")
+		"Review them with `muster status cucm`, then run `muster cucm confirm`.")
 	alarmDuplicates = monitor.DeclareAlarm("sync-duplicates", monitor.Warning,
 		"Several CUCM user IDs map to the same JID. Only one of them has an account.",
-		"Change one of the user IDs in CUCM. `muster cucm status` lists them.")
+		"Change one of the user IDs in CUCM. `muster status cucm` lists them.")
 	alarmRefusals = monitor.DeclareAlarm("sync-refusals", monitor.Warning,
 		"Some CUCM users cannot be imported.",
-		"See `muster cucm status` for the reasons.")
+		"See `muster status cucm` for the reasons.")
 )

@@ -87,7 +87,7 @@ func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []cla
 			return claims, nil
 		}
 	}
-	return nil, fault.New(fault.Unavailable, "sync.resolve", address, "no node has read the CUCM users yet; see muster cucm status")
+	return nil, fault.New(fault.Unavailable, "sync.resolve", address, "no node has read the CUCM users yet; see muster status cucm")
 }
 
 // Resolution is the input of sync.resolve.
@@ -134,7 +134,7 @@ func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 		}
 	}
 	if resolved == 0 {
-		return nil, fault.New(fault.Conflict, "sync.resolve", address, "this user was not re-created in CUCM, so no such decision is pending; see muster cucm status")
+		return nil, fault.New(fault.Conflict, "sync.resolve", address, "this user was not re-created in CUCM, so no such decision is pending; see muster status cucm")
 	}
 	f.wakeWorker(ctx, false) // otherwise it notices at its next interval
 	return &Done{"Resolved " + plural.Count(resolved, "account", "accounts") + ". The synchronization applies the decision now."}, nil

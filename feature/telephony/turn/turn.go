@@ -27,7 +27,7 @@ import (
 
 var (
 	servers = config.String("calls.servers", "", checkServers, config.Cluster,
-		"External STUN and TURN servers advertised to clients, such as stun:HOST[:PORT], turn:HOST[:PORT] or turns:HOST[:PORT], with ?transport=tcp if not UDP. For TURN, set the shared secret with muster calls secret. Empty: none.").List(config.Spaces)
+		"External STUN and TURN servers advertised to clients, such as stun:HOST[:PORT], turn:HOST[:PORT] or turns:HOST[:PORT], with ?transport=tcp if not UDP. For TURN, set the shared secret with muster secret set turn. Empty: none.").List(config.Spaces)
 	lasting = config.Duration("calls.credentials", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
 		"Lifetime of the TURN credentials issued to clients. Those for the built-in server last at most one hour.")
 )

@@ -53,7 +53,7 @@ func (ss *services) get(host string) *service {
 	defer ss.mu.Unlock()
 	if ss.all[host] == nil {
 		v := &service{host: host, slots: make(chan struct{}, maxRequests)}
-		v.system = ss.hub.System(outside.Spec{Name: "push-web-" + host, Test: "muster integration status", Backoff: backoff, Config: func() outside.Config {
+		v.system = ss.hub.System(outside.Spec{Name: "push-web-" + host, Test: "muster status integration", Backoff: backoff, Config: func() outside.Config {
 			if !ss.live().Bool(setEnabled) || time.Since(time.Unix(v.used.Load(), 0)) > unusedAfter {
 				return outside.Config{}
 			}
