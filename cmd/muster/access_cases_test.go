@@ -312,7 +312,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"file.drains":   {{shows: "No files are being moved"}},
 		"file.problems": {{shows: "under-replicated"}},
 		"file.status":   {{shows: "n1"}},
-		"file.verify":   {{shows: "Scrub started", noop: true}},
+		"file.verify":   {{shows: "verification of all files has started", noop: true}},
 
 		"file.test-bucket": {{web: "POST integrations/files?test=1", fails: "no bucket to test"}},
 

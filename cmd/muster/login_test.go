@@ -70,7 +70,7 @@ func testWhyCanSheNotLogIn(t *testing.T) {
 		}
 	}
 	s.fails(fault.NotFound, "no user", "login", "unlock", "nobody")
-	s.fails(fault.BadRequest, "by its IP address", "login", "unlock", "application:crm")
+	s.fails(fault.BadRequest, "give its IP address", "login", "unlock", "application:crm")
 	s.must("user", "disable", "alice")
 	contains(t, s.must("user", "show", "alice"), "not possible: the account is disabled; enable it with muster user enable alice@example.test")
 }

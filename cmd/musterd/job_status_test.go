@@ -94,7 +94,7 @@ func TestRenamesJobReportsEachPeer(t *testing.T) {
 		answer(func(context.Context) ([]byte, error) { return []byte("0"), nil }) // applies nothing
 		mustContain(t, "the error", awaitJobState(t, h, "peer-renames", "failing"), "peer b: ")
 		time.Sleep(10 * time.Second)
-		mustContain(t, "the error", awaitJobState(t, h, "peer-renames", "failing"), "peer b: the peer has postponed")
+		mustContain(t, "the error", awaitJobState(t, h, "peer-renames", "failing"), "peer b: the peer cluster has not applied")
 		if got := jobAlarmsOf(h); got != "" {
 			t.Errorf("after ten seconds of failures: %s", got)
 		}

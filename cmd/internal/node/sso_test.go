@@ -270,7 +270,7 @@ func testBearerTokens(t *testing.T, p *labIdP) {
 		{"wrong issuer", p.token(key, map[string]any{"iss": p.server.URL + "/other"})},
 		{"wrong audience", p.token(key, map[string]any{"aud": "other"})},
 		{"has expired", p.token(key, map[string]any{"exp": fresh - 60})},
-		{"predates the account", p.token(key, map[string]any{"iat": fresh - 3600})},
+		{"after this single sign-on", p.token(key, map[string]any{"iat": fresh - 3600})},
 		{"no claim", p.token(key, map[string]any{"preferred_username": nil})},
 		{"there is no user", p.token(key, map[string]any{"preferred_username": "nobody"})},
 		{"signature is invalid", p.token(impostor, nil)},

@@ -128,12 +128,12 @@ func TestComplianceServer(t *testing.T) {
 		}
 		in.silence("a.example.com", "b.example.com")
 		say("closed", alice, "resource-constraint")
-		alarm("are rejected")
+		alarm("is rejected")
 		in.silence()
 		say("no backoff after recovery", bob, "recovery")
 		in.silence("a.example.com", "b.example.com")
 		set("policy.on_failure", "open")
 		say("a secret", bob, "a secret")
-		alarm("pass unchecked")
+		alarm("delivered without inspection")
 	})
 }
