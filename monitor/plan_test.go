@@ -113,15 +113,15 @@ func TestPlan(t *testing.T) {
 		{"publisher just before its timeout: waits", facts(publisher, syncing, after(5*time.Minute-1)),
 			"hold clients STARTING: " + waitsSync + "\nraise services-waiting: clients: " + waitsSync + " [100/100 0s]\n"},
 		{"publisher after its timeout: starts without sync", facts(publisher, syncing, after(5*time.Minute)),
-			"start clients STARTING: started after monitor.publisher_timeout, although it still " + waitsSync +
-				"\nraise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsSync + " [100/100 0s]\n"},
+			"start clients STARTING: the publisher's services started after monitor.publisher_timeout, although it still " + waitsSync +
+				"\nraise publisher-timeout: the publisher's services started after monitor.publisher_timeout, although it still " + waitsSync + " [100/100 0s]\n"},
 		{"publisher after its timeout: starts without its log", facts(publisher, behind, after(6*time.Minute)),
-			"start clients STARTING: started after monitor.publisher_timeout, although it still " + waitsLog +
-				"\nraise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
+			"start clients STARTING: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog +
+				"\nraise publisher-timeout: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
 		{"publisher recovers after its timeout: alarm cleared", facts(publisher, after(6*time.Minute), in(Started), active(AlarmTimeout)),
 			"clear publisher-timeout\n"},
 		{"timeout set shorter takes effect at once", facts(publisher, behind, after(2*time.Second), in(Started), func(f *Facts) { f.Cluster.PublisherTimeout = time.Second }),
-			"raise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
+			"raise publisher-timeout: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
 
 		{"recovery clears the alarm", facts(after(time.Minute), active(AlarmWaiting)), "start clients STARTING\nclear services-waiting\n"},
 		{"gate closing again leaves a running service alone", facts(behind, in(Started)), ""},

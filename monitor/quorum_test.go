@@ -36,7 +36,7 @@ func TestQuorumAlarms(t *testing.T) {
 		{"two of three", logs(three("n3"), three("n3")), "one more node failure stops changes and messages: the quorum needs n1 and n2", "majority-at-risk warning one more node failure stops changes and messages: the quorum needs n1 and n2; unreachable: n3. Start musterd there"},
 		{"two of three for a moment", logs(late, late), "one more node failure stops changes and messages", ""},
 		{"a pair by design", logs(Quorum{Reached: []string{"n1", "n2"}}, Quorum{Reached: []string{"n1", "n2"}}), "one more node failure stops changes and messages: the quorum needs n1 and n2", ""},
-		{"alone by design", logs(Quorum{Reached: []string{"n1"}}, Quorum{Reached: []string{"n1"}}), "only one voter: changes and messages stop with n1", ""},
+		{"alone by design", logs(Quorum{Reached: []string{"n1"}}, Quorum{Reached: []string{"n1"}}), "only one voter: changes and messages stop if n1 fails", ""},
 		{"four of five, the message log has three", logs(five, three("n3")), "one more node failure stops messages: the quorum needs n1 and n2", "majority-at-risk warning one more node failure stops messages"},
 		{"an election", logs(withoutLeader(three(), 4*time.Second), withoutLeader(three(), 4*time.Second)), "", ""},
 		{"one of three", logs(withoutLeader(three("n2", "n3"), 9*time.Second), withoutLeader(three("n2", "n3"), 9*time.Second)), "no quorum: changes and messages are rejected",

@@ -115,7 +115,7 @@ func TestUsage(t *testing.T) {
 		want   string
 	}{
 		{"help", []string{"--help"}, 0, "cluster"},
-		{"no command", nil, usageStatus, "--help"},
+		{"no command", nil, usageStatus, "muster help COMMAND"},
 		{"unknown command", []string{"fly"}, usageStatus, "fly"},
 		{"unknown flag", []string{"status", "--loud"}, usageStatus, "--loud"},
 		{"missing argument", []string{"user", "create"}, usageStatus, "user"},

@@ -217,7 +217,7 @@ var restoredSecrets = map[string]string{
 	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password", "journal.password": "journal.password",
 	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
-	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", pki.SecretFakeSalt: "",
+	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", "notify.snmp.tested": "", pki.SecretFakeSalt: "",
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret.
@@ -230,7 +230,7 @@ var keyUsers = strings.Fields(`
 	feature/compliance/journal/operations.go feature/compliance/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation/request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/ldap.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/operate/certificate_request.go cmd/internal/node/secrets.go
-	cmd/internal/node/env.go feature/operations/integrations/operations.go internal/outside/suspension.go
+	cmd/internal/node/env.go feature/operations/notify/checklist.go feature/operations/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/s2s/component.go edges/s2s/dialback.go edges/sip/auth.go edges/xmpp/sasl2.go edges/xmpp/tokens.go
 	feature/operations/backups/destination.go feature/operations/backups/operations.go feature/presence/calendar/operations.go feature/telephony/turn/turn.go feature/identity/directory/directory.go
 	feature/filetransfer/files/storage_operations.go feature/filetransfer/files/slot.go feature/operations/notify/notify.go feature/identity/sso/operations.go feature/identity/sso/sp.go feature/telephony/cucm/operations.go`)

@@ -7,11 +7,11 @@ import (
 
 func TestExplainNamesFieldsInsteadOfCommands(t *testing.T) {
 	for text, want := range map[string]string{
-		"check callmanager.user, and set the password with muster cucm password": `check "AXL username", and set the password with the "AXL password" field`,
-		"Diagnose with muster ldap test and retry.":                              `Diagnose with "Test connection" on the LDAP page and retry.`,
+		"check callmanager.user, and set the password with muster secret set cucm": `check "AXL username", and set the password with the "AXL password" field`,
+		"Diagnose with muster test ldap and retry.":                                `Diagnose with "Test connection" on the LDAP page and retry.`,
 		"Set ldap.servers.":                                        `Set "LDAP servers".`,
 		"Set directory.servers.":                                   `Set "LDAP servers".`,
-		"run muster cucm password --callmanager berlin":            "run muster cucm password --callmanager berlin",
+		"run muster secret set cucm --callmanager berlin":          "run muster secret set cucm --callmanager berlin",
 		"ldap://directory.base and files.log.example.com are down": "ldap://directory.base and files.log.example.com are down",
 	} {
 		if got := languages["en"].explain(text); got != want {

@@ -22,7 +22,7 @@ func TestBaseURL(t *testing.T) {
 		"no listener":      {7, "", "", ""},
 	} {
 		r := fsmtest.New(t, config.Module(), cluster.Module())
-		r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "test", Node: cluster.Member{
+		r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "test", Version: c.created, Node: cluster.Member{
 			Name: "im1", ClusterAddr: "im1.example.com:7400", Addrs: map[string]string{"https": c.https}, NewestVersion: c.created}}))
 		r.Must(config.SetEntry("files.address", c.address, 0))
 		if got, err := baseURL(r.M, 1, "example.com"); got != c.want || (err != nil) != (c.want == "") {
