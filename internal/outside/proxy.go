@@ -32,7 +32,7 @@ func CheckProxyURL(text string) error {
 // proxyAddress returns HOST:PORT. It validates a replicated setting, so it avoids net/url, whose rules vary between Go releases.
 func proxyAddress(text string) (string, error) {
 	if strings.Contains(text, "@") {
-		return "", errors.New("must not contain credentials: set outbound.proxy_user, and the password with muster secret set proxy")
+		return "", errors.New("must not contain credentials: set outbound.proxy_user, and the password with muster integration proxy-password")
 	}
 	address, isHTTP := strings.CutPrefix(strings.TrimSuffix(text, "/"), "http://")
 	host, port, err := net.SplitHostPort(address)

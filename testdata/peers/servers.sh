@@ -147,7 +147,7 @@ serve_muster_postgres() {
 	mkdir "$dir/muster"
 	serve_muster "$dir/muster" 1
 	DATA=$dir/muster/run/node1/data
-	echo muster | "$BIN/muster" --data "$DATA" postgresql password >"$dir/setup.log" 2>&1 || fail "muster secret set postgresql: $(cat "$dir/setup.log")"
+	echo muster | "$BIN/muster" --data "$DATA" postgresql password >"$dir/setup.log" 2>&1 || fail "muster postgresql password: $(cat "$dir/setup.log")"
 	for setting in "compliance.enabled=$2" postgresql.tls=disable postgresql.servers=127.0.0.1:15227; do
 		"$BIN/muster" --data "$DATA" settings set "${setting%%=*}" "${setting#*=}" >"$dir/setup.log" 2>&1 || fail "muster settings set: $(cat "$dir/setup.log")"
 	done

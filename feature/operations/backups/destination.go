@@ -42,7 +42,7 @@ func checkDestination(text string) error {
 	case text == "":
 		return nil
 	case hasUser && strings.Contains(user, ":"), strings.Contains(dir, "@"):
-		return errors.New("must not contain a password; set it with muster secret set backup")
+		return errors.New("must not contain a password; set it with muster backup secret")
 	case strings.Trim(dir, "/.~") == "", strings.ContainsAny(text, "?#%\\"), strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }):
 	case scheme == "sftp" && user != "" && host != "", (scheme == "https" || scheme == "http") && !hasUser && authority != "":
 		return nil

@@ -65,7 +65,7 @@ func checkWebhook(text string) error {
 	host, _, _ := strings.Cut(rest, "/")
 	switch {
 	case strings.Contains(host, "@"):
-		return errors.New("must have no name and password: muster secret set webhook sets what is secret")
+		return errors.New("must have no name and password: muster alarm secret webhook sets what is secret")
 	case !ok || host == "" || strings.ContainsAny(host, "?#{}") || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }):
 		return errors.New("must be an address such as https://hooks.example.com/muster")
 	}

@@ -63,7 +63,7 @@ func Parse(address string) (user, host, dir string, err error) {
 		return "", "", "", errors.New("must be as sftp://muster@files.example.com/srv/muster")
 	}
 	if _, has := u.User.Password(); has {
-		return "", "", "", errors.New("must have no password: muster secret set copies sets it")
+		return "", "", "", errors.New("must have no password: muster file secret copies sets it")
 	}
 	port := u.Port()
 	if port == "" {
