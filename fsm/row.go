@@ -3,6 +3,7 @@ package fsm
 import (
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -20,6 +21,37 @@ func Load(r Reader, t *Table, key []byte, m proto.Message) bool {
 // row.
 func Decode(t *Table, value []byte, m proto.Message) {
 	must(proto.Unmarshal(value, m), "fsm.decode", t.name)
+}
+
+// Field is one field of an encoded row.
+type Field struct {
+	Number     protowire.Number
+	Varint     uint64 // the value of an integer or boolean
+	Start, End int    // the offsets of a string in the row
+}
+
+// EachField calls fn for each field of a raw row of table t. Use it where a profile shows that Decode costs too much.
+// It panics on a corrupt row.
+func EachField(t *Table, row []byte, fn func(Field)) {
+	for at := 0; at < len(row); {
+		number, kind, tag := protowire.ConsumeTag(row[at:])
+		must(protowire.ParseError(tag), "fsm.decode", t.name)
+		at += tag
+		f, n := Field{Number: number}, 0
+		switch kind {
+		case protowire.VarintType:
+			f.Varint, n = protowire.ConsumeVarint(row[at:])
+		case protowire.BytesType:
+			var value []byte
+			value, n = protowire.ConsumeBytes(row[at:])
+			f.Start, f.End = at+n-len(value), at+n
+		default:
+			n = protowire.ConsumeFieldValue(number, kind, row[at:])
+		}
+		must(protowire.ParseError(n), "fsm.decode", t.name)
+		at += n
+		fn(f)
+	}
 }
 
 // Save encodes m as the row of t at key.

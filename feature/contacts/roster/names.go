@@ -55,12 +55,12 @@ func parseVersion(s string) (v version, ok bool) {
 }
 
 // entryOf returns a contact's entry in the directory if its name is to be shown.
-func entryOf(r fsm.Reader, item state.Item) (user.User, bool) {
+func entryOf(r fsm.Reader, item state.Item) (user.Summary, bool) {
 	if item.Name != "" || !item.Known() {
-		return user.User{}, false
+		return user.Summary{}, false
 	}
 	name := item.Contact.String()
-	u, ok := user.Get(r, name)
+	u, ok := user.Summarize(r, name)
 	if !ok { // it may be a peer cluster's
 		u.DisplayName, u.Revision = peering.DisplayName(r, name)
 	}
@@ -75,11 +75,12 @@ func named(r fsm.Reader, item state.Item) state.Item {
 	return item
 }
 
-// namesOf returns how far the directory's names are known to a client that gets these items now.
-func namesOf(r fsm.Reader, items []state.Item) uint64 {
+// fillNames is named for a whole roster. It returns the version of the names.
+func fillNames(r fsm.Reader, items []state.Item) uint64 {
 	latest, some := uint64(0), false
-	for _, i := range items {
-		if u, ok := entryOf(r, i); ok {
+	for i := range items {
+		if u, ok := entryOf(r, items[i]); ok {
+			items[i].Name = u.DisplayName
 			latest, some = max(latest, u.Revision), some || u.DisplayName != ""
 		}
 	}

@@ -109,7 +109,7 @@ func hideFormerContacts(c *router.Ctx, deltas []state.Delta) {
 		return
 	}
 	for _, d := range deltas {
-		if !d.Item.Sub.HasTo() {
+		if now, _ := state.Get(c.State(), c.User(), d.Item.Contact); !now.Sub.HasTo() {
 			c.ShowPresence(c.Session, stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", d.Item.Contact, c.User(), nil), 0)
 		}
 	}

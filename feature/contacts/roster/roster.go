@@ -98,7 +98,7 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 		}
 	}
 	items := state.Items(c.State(), c.User())
-	now.names = namesOf(c.State(), items)
+	now.names = fillNames(c.State(), items)
 	if !interested(c, iq, now) {
 		return
 	}
@@ -107,7 +107,7 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 		b.Attr("ver", told(c.State(), now))
 	}
 	for _, item := range items {
-		appendItem(b, named(c.State(), item))
+		appendItem(b, item)
 	}
 	c.Reply(iq.Result(b.Bytes()))
 }

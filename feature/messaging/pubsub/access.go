@@ -25,7 +25,7 @@ func contact(r fsm.Reader, owner, who jid.JID) (rosterstate.Item, bool) {
 }
 
 func showsPresence(r fsm.Reader, owner jid.JID) bool {
-	u, ok := user.Get(r, owner.String())
+	u, ok := user.Summarize(r, owner.String())
 	return ok && u.Presence
 }
 

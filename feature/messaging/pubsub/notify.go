@@ -366,11 +366,14 @@ func greetFrom(c *router.Ctx, at *router.Attached, contacts []jid.JID, nodes []s
 // sendLast sends a client the last items of some nodes of one user, if it may have them.
 func sendLast(c *router.Ctx, at *router.Attached, owner jid.JID, nodes []string, since time.Time) {
 	r := c.State()
-	if owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner)) {
+	wanted := slices.DeleteFunc(state.List(r, owner), func(n state.Node) bool {
+		return !slices.Contains(nodes, n.Name) || n.Config.Get(state.SendLast) != "on_sub_and_presence"
+	})
+	if len(wanted) == 0 || owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner)) {
 		return
 	}
-	for _, n := range state.List(r, owner) {
-		if !slices.Contains(nodes, n.Name) || n.Config.Get(state.SendLast) != "on_sub_and_presence" || refusalFor(r, owner, n, c.User()) != nil {
+	for _, n := range wanted {
+		if refusalFor(r, owner, n, c.User()) != nil {
 			continue
 		}
 		if last, ok := lastFor(c, owner, n, c.User()); ok && last.Time.After(since) {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	company "muster/feature/identity/groups/state"
@@ -36,33 +35,38 @@ func with(i Item, groups []string) Item {
 	return i
 }
 
-// Items returns the contacts of a user by address, without the hidden ones.
+// Items returns the contacts of a user by JID, without the hidden ones. Callers must not modify an item's Groups.
 func Items(r fsm.Reader, user jid.JID) []Item {
-	groups := company.RostersOf(r, user)
+	return ItemsWith(r, user, func(jid.JID) bool { return true })
+}
+
+// ItemsWith is Items, but includes a contact who comes only from a shared group only if wanted returns true.
+func ItemsWith(r fsm.Reader, user jid.JID, wanted func(colleague jid.JID) bool) []Item {
+	groups := company.GroupsInRoster(r, user)
 	if len(groups) == 0 {
 		return OwnItems(r, user)
 	}
-	names, own := map[string][]string{}, user.Bare().String()
-	for _, g := range groups {
-		for _, who := range g.Members {
-			if who != own {
-				names[who] = append(names[who], g.Name)
-			}
+	own := collect(r, user, func(*Item) bool { return true })
+	keys := make([]string, len(own))
+	for i := range own {
+		keys[i] = own[i].Contact.String()
+	}
+	all, self, next := make([]Item, 0, len(own)), user.Bare().String(), 0
+	groups.Each(func(member string, names []string) {
+		for ; next < len(own) && keys[next] < member; next++ {
+			all = append(all, own[next])
 		}
-	}
-	all := collect(r, user, func(i *Item) bool { return !i.Hidden || names[i.Contact.String()] != nil })
-	for i := range all {
-		who := all[i].Contact.String()
-		if shared := names[who]; shared != nil {
-			all[i] = with(all[i], shared)
-			delete(names, who)
+		if member == self {
+			return
 		}
-	}
-	for who, shared := range names { // order: sorted below
-		all = append(all, with(Item{Contact: mustParse(who)}, shared))
-	}
-	slices.SortFunc(all, func(a, b Item) int { return cmp.Compare(a.Contact.String(), b.Contact.String()) })
-	return all
+		if next < len(own) && keys[next] == member {
+			all = append(all, with(own[next], names))
+			next++
+		} else if colleague := mustParse(member); wanted(colleague) {
+			all = append(all, Item{Contact: colleague, Sub: Both, Groups: names})
+		}
+	})
+	return slices.DeleteFunc(append(all, own[next:]...), func(i Item) bool { return i.Hidden })
 }
 
 // Gained tells what a change of a group means for whether one of its people sees another one's presence: gained, lost, or

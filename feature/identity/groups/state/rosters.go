@@ -107,8 +107,8 @@ func Revision(r fsm.Reader, who jid.JID) uint64 {
 	row := load(r, who.Bare().String())
 	last := row.Revision
 	for _, m := range row.Groups {
-		if g, ok := RosterOf(r, m.Id); ok {
-			last = max(last, g.Revision)
+		if group, ok := r.Get(Rosters, []byte(m.Id)); ok {
+			last = max(last, revisionOf(group))
 		}
 	}
 	return last
