@@ -133,12 +133,14 @@ func (a *Actor) attachmentOf(id uint64) *Attached {
 func (a *Actor) add(req *attachRequest, resource string) *Attached {
 	copies := session.ParseCopies(req.Attrs[session.CopiesAttr], req.Generation)
 	delete(req.Attrs, session.CopiesAttr)
+	view := session.ParseView(req.Attrs[session.ViewAttr])
+	delete(req.Attrs, session.ViewAttr)
 	at := &Attached{
 		JID: a.user.WithResource(resource), Node: req.node, ID: req.Session, Transport: req.Transport, Remote: req.Remote,
 		actor: a, session: req.session, generation: req.Generation, legacy: req.Legacy, incarnation: req.Incarnation,
 		reattached: req.Reattached, tracksView: req.TracksView, claims: req.Claims, done: req.Done, credited: req.Done, sent: req.Sent,
 		Presence: req.Presence, published: req.Published, row: req.Row, offered: req.Offered, attrs: session.NewAttrs(req.Attrs),
-		began: time.Now().Add(-req.Age), copies: copies,
+		began: time.Now().Add(-req.Age), copies: copies, view: view,
 	}
 	at.bounces.Set(req.Bounces)
 	if at.Presence != nil {
@@ -182,8 +184,8 @@ func (a *Actor) resynchronize(at *Attached) {
 	for _, fn := range a.r.reg.onBind {
 		fn(&at.ctx)
 	}
-	if at.syncing = false; at.reattached && at.Available() {
-		a.update(at, frame.Item{Op: frame.OpSynced})
+	if at.syncing, at.view = false, nil; at.reattached && at.Available() {
+		a.update(at, frame.Item{Op: frame.OpSynced, N: uint64(at.kept)})
 	}
 	if at.reattached && at.eligible() {
 		a.catchUp(at)

@@ -72,6 +72,9 @@ type Attached struct {
 
 	copies         *Copies // the carbon copies that the client had received when the session attached; nil if unknown
 	copiesReplayed bool
+
+	view *frame.Digest // the presence that the client had when the session attached; nil if unknown, and after the snapshot
+	kept frame.Buckets // the part of it that the snapshot omitted
 }
 
 // Available reports whether the session has published presence.

@@ -215,6 +215,7 @@ func (r *Router) Start() error {
 	r.wg.Go(r.dispatchMessages)
 	r.wg.Go(r.sweep)
 	r.wg.Go(r.expireSoft)
+	r.wg.Go(r.reportViews)
 	r.feed.put(feedItem{call: func() { r.nodesChanged(r.homes.Nodes()) }})
 	return nil
 }
@@ -227,6 +228,7 @@ func (r *Router) Depart() { r.sessions.Depart() }
 // this node is about to stop (see Depart) or is isolated from the cluster. If the message log has no quorum,
 // SuspendSessions waits for it for at most two seconds.
 func (r *Router) SuspendSessions(ctx context.Context) {
+	r.sendViews(true)
 	r.sessions.SuspendAll(ctx)
 	if r.isolated.Load() {
 		r.sessions.Evacuate(ctx, !r.leaderless.Load(), r.detachEvacuated)

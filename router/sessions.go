@@ -26,6 +26,7 @@ type (
 	Freezer       = session.Freezer
 	Unacked       = session.Unacked
 	Disconnecter  = session.Disconnecter
+	Numberer      = session.Numberer
 	Sleeper       = session.Sleeper
 	Returner      = session.Returner
 	ResumeRequest = session.ResumeRequest

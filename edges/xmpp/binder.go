@@ -21,6 +21,7 @@ var (
 	_ Sink    = (*session)(nil)
 
 	_ router.Counter      = (*session)(nil)
+	_ router.Numberer     = (*session)(nil)
 	_ router.Freezer      = (*session)(nil)
 	_ router.Disconnecter = (*session)(nil)
 	_ router.Returner     = (*session)(nil)

@@ -186,6 +186,8 @@ func (s *fakeSession) Record(rec router.Record) {
 
 func (s *fakeSession) Confirm(uint64) {}
 
+func (s *fakeSession) RepeatPresence() {}
+
 func (s *fakeSession) Supersede() {
 	s.moved = true
 	s.Terminate(stanza.StreamConflict, "")

@@ -58,6 +58,7 @@ type Session interface {
 	Confirm(input uint64)
 	Suspend() bool
 	Supersede()
+	RepeatPresence()
 	Moved() bool
 	End(clean bool, undelivered []*stanza.Packet)
 }

@@ -398,11 +398,15 @@ func (st *stream) resumeHere(s *session, h uint32, say func(*session, []byte) []
 		return true
 	}
 	s.confirming.Lock()
+	roamed := s.mayHaveRoamed(h)
 	old, sent, taken, outcome := s.takeOver(st, h, say)
 	if len(taken) > 0 {
 		s.bound.Acknowledged(taken)
 	}
 	s.confirming.Unlock()
+	if roamed && outcome == resumed {
+		s.bound.RepeatPresence()
+	}
 	switch {
 	case outcome == resumeTooHigh:
 		st.end(stanza.StreamUndefinedCondition, "you acknowledged more than was sent: the stream management (XEP-0198) count h is too high", countTooHigh(h, sent))

@@ -6,6 +6,23 @@ import (
 	"muster/router"
 )
 
+// Numbered implements router.Numberer.
+func (s *session) Numbered() (count uint32, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over || !s.resumable() || s.sm.unseen || len(s.held) > 0 {
+		return 0, false
+	}
+	return s.sm.sent(), true
+}
+
+// mayHaveRoamed reports whether a client with that count may have received stanzas at another node since the session came here.
+func (s *session) mayHaveRoamed(h uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sm.unseen && h != s.sm.acked
+}
+
 // Freeze implements router.Freezer. The connection stays open, detached from the session, until Suspend.
 func (s *session) Freeze() (router.Unacked, bool) {
 	s.confirming.Lock()

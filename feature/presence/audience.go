@@ -36,7 +36,7 @@ func (c *circle) bytes() int {
 			entries += 2 * len(l.Items)
 		}
 	}
-	return overhead + c.watchers.bytes() + perBlocked*entries
+	return overhead + c.watchers.own.bytes() + perBlocked*entries
 }
 
 // audience knows the watchers of the subjects whose presence changed lately.
@@ -52,8 +52,9 @@ type audience struct {
 
 	mu      sync.Mutex
 	cached  map[jid.JID]*circle
-	total   int // bytes
-	limit   int // bytes
+	shared  map[string]*colleagues // of the cached circles
+	total   int                    // bytes
+	limit   int                    // bytes
 	parted  map[jid.JID][]parting
 	cleaned time.Time
 }
@@ -69,7 +70,7 @@ type parting struct {
 const memory = 5 * time.Second
 
 func newAudience(from func() source) *audience {
-	return &audience{source: from, limit: defaultCacheBytes, cached: map[jid.JID]*circle{}, parted: map[jid.JID][]parting{}}
+	return &audience{source: from, limit: defaultCacheBytes, cached: map[jid.JID]*circle{}, shared: map[string]*colleagues{}, parted: map[jid.JID][]parting{}}
 }
 
 // part notes that a circle is told of a resource's end.
@@ -131,13 +132,12 @@ func (a *audience) of(subject jid.JID) *circle {
 	if c != nil {
 		return c
 	}
-	c = load(a.source(), subject)
+	c = a.load(subject)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.cached[subject] == nil {
 		a.makeRoom(c.bytes())
-		a.cached[subject] = c
-		a.total += c.bytes()
+		a.retain(subject, c)
 	}
 	return c
 }
@@ -148,8 +148,7 @@ func (a *audience) makeRoom(n int) {
 		if a.total+n <= a.limit {
 			return
 		}
-		delete(a.cached, subject)
-		a.total -= c.bytes()
+		a.release(subject, c)
 	}
 }
 
@@ -160,8 +159,7 @@ func (a *audience) forget(subject jid.JID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c := a.cached[subject]; c != nil {
-		delete(a.cached, subject)
-		a.total -= c.bytes()
+		a.release(subject, c)
 	}
 }
 
@@ -172,6 +170,7 @@ func (a *audience) forgetAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.cached)
+	clear(a.shared)
 	a.total = 0
 }
 
@@ -186,7 +185,7 @@ func (f *Feature) SetCacheBytes(bytes int64) {
 
 // privacy returns the subject's rules, and whether the subject has presence at all.
 func privacy(r fsm.Reader, subject jid.JID) (rules reach.Rules, enabled bool) {
-	if u, ok := user.Get(r, subject.String()); !ok || !u.Presence {
+	if u, ok := user.Summarize(r, subject.String()); !ok || !u.Presence {
 		return reach.Rules{Owner: subject}, false
 	}
 	return reach.Load(r, subject), true
@@ -197,19 +196,29 @@ func authorized(item *rosterstate.Item, blocked []jid.JID) bool {
 	return item.Sub.HasFrom() && !state.Blocked(blocked, item.Contact)
 }
 
-func load(r fsm.Reader, subject jid.JID) *circle {
+func (a *audience) load(subject jid.JID) *circle {
+	r := a.source()
 	rules, enabled := privacy(r, subject)
 	if !enabled {
 		return &circle{rules: rules}
 	}
-	items := rosterstate.Items(r, subject)
+	c, roster := &circle{rules: rules}, rosterstate.OwnItems
+	if g := a.colleaguesOf(r, subject); g != nil {
+		if self, member := g.index(subject); member && len(rules.Blocked) == 0 {
+			c.watchers.colleagues, c.watchers.self = g, self
+		} else {
+			roster = rosterstate.Items
+		}
+	}
+	items := roster(r, subject)
 	watchers := make([]jid.JID, 0, len(items))
 	for i := range items {
-		if authorized(&items[i], rules.Blocked) {
+		if authorized(&items[i], rules.Blocked) && !c.watchers.contains(items[i].Contact) {
 			watchers = append(watchers, items[i].Contact)
 		}
 	}
-	return &circle{watchers: newWatcherSet(subject.Domain, watchers), rules: rules}
+	c.watchers.own = newJIDSet(subject.Domain, watchers)
+	return c
 }
 
 // shows reports whether the watcher may see the subject's presence, and returns the subject's rules. A login or

@@ -68,7 +68,7 @@ func (f *Feature) rowChanged(ch presencestore.Change) {
 		show := func(c *router.Ctx) { f.show(c, n) }
 		for watcher := range circle.watchers.all() {
 			if r.IsRemote(watcher) {
-				notifyRemote(r, watcher, n)
+				f.notifyRemote(r, watcher, n)
 				continue
 			}
 			r.ActiveBackground(watcher, show)

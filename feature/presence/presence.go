@@ -45,13 +45,15 @@ type Feature struct {
 	reg       *router.Registry
 	audience  *audience
 	concealed concealments
+	approvals approvals
 }
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
 func New(complete ...Completer) *Feature {
-	return &Feature{complete: complete, concealed: concealments{began: time.Now(), all: map[jid.JID]map[string]*concealment{}}}
+	return &Feature{complete: complete, approvals: approvals{open: map[subscription]*approval{}},
+		concealed: concealments{began: time.Now(), all: map[jid.JID]map[string]*concealment{}}}
 }
 
 // Name implements router.Feature.

@@ -9,6 +9,7 @@ import (
 
 	blockstate "muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -96,7 +97,7 @@ func TestMeter(t *testing.T) {
 
 // directory is a machine with three users.
 func directory(t testing.TB) *fsmtest.Rig {
-	rig := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(), rosterstate.Module(), blockstate.Module())
+	rig := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(), rosterstate.Module(), blockstate.Module(), company.Module())
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
 	rig.Must(config.AddDomainEntry("example.com"))
 	for _, j := range []jid.JID{alice, bob, carol} {

@@ -144,11 +144,11 @@ func (f *Feature) concealRow(circle *circle, rows []presencestore.Row, row *pres
 	available, unavailable := newNotice(row.User, row.Resource, row, nil), newNotice(row.User, row.Resource, nil, nil)
 	available.rules, unavailable.rules = &circle.rules, &circle.rules
 	now, r := &concealment{watchers: &circle.watchers}, f.reg.Router()
-	for i := range circle.watchers.ends {
+	for i := range circle.watchers.len() {
 		watcher := circle.watchers.at(i)
 		hide := circle.rules.Hides(r, rows, row, watcher)
 		if hide && now.hidden == nil {
-			now.hidden = make([]bool, len(circle.watchers.ends))
+			now.hidden = make([]bool, circle.watchers.len())
 		}
 		if hide {
 			now.hidden[i] = true
@@ -199,7 +199,7 @@ func unavailable(from, to jid.JID) *stanza.Packet {
 // notify sends a notice to one watcher, if that is active on this node.
 func (f *Feature) notify(watcher jid.JID, n *notice) {
 	if r := f.reg.Router(); r.IsRemote(watcher) {
-		notifyRemote(r, watcher, n)
+		f.notifyRemote(r, watcher, n)
 	} else {
 		r.ActiveBackground(watcher, func(c *router.Ctx) { f.show(c, n) })
 	}

@@ -14,9 +14,15 @@ import (
 // Contacts on other servers. Each has a place in the cluster, on one node: that node tells them how people here are. How
 // they are their own servers say, when they change and when they are asked.
 
+// sendsTo reports whether this node sends the stanzas for a remote JID.
+func sendsTo(r *router.Router, remote jid.JID) bool {
+	node, ok := r.ServiceHome(remote)
+	return ok && node == r.Node()
+}
+
 // notifyRemote sends a change of a resource's presence to a watcher abroad, from the node that has the watcher's place.
-func notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
-	if node, ok := r.ServiceHome(watcher); !ok || node != r.Node() || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) {
+func (f *Feature) notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
+	if !sendsTo(r, watcher) || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) || n.version != 0 && f.approvals.withholds(n.from.Bare(), watcher) {
 		return
 	}
 	p := n.stanza.Clone()
@@ -27,7 +33,7 @@ func notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
 // introduceRemote tells a watcher abroad how a user is whom it may see from now on, or hides the user from it.
 func (f *Feature) introduceRemote(subject, watcher jid.JID, has bool) {
 	r := f.reg.Router()
-	if node, ok := r.ServiceHome(watcher); !ok || node != r.Node() {
+	if !sendsTo(r, watcher) {
 		return
 	}
 	rows, _ := reach.Visible(r, subject, watcher)

@@ -6,6 +6,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/presencestore"
 	"muster/router/stanza"
 )
 
@@ -102,17 +103,18 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 	c.Publish(c.Session, p)
 	scheduleExpiry(c)
 	if first {
-		f.greet(c, rosterstate.Items(c.State(), c.User()))
+		f.greet(c, rosterstate.ItemsWith(c.State(), c.User(), c.Router().PresenceStore().Online))
 	}
 }
 
 // greet gives a client that became available the presence of the user's other
 // clients and of its contacts, and the requests that wait for an answer
-// (RFC 6121 sections 4.2.2 and 3.1.3). It returns the subscribed local contacts of whom it showed nothing.
+// (RFC 6121 sections 4.2.2 and 3.1.3). roster may lack offline colleagues.
+// It returns the subscribed local contacts of whom it showed nothing.
 func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.JID) {
-	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return roster }))
-	f.showOwn(c)
-	unseen = f.showContacts(c, roster)
+	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return rosterstate.Items(c.State(), c.User()) }))
+	rows, unseen := f.gather(c, roster)
+	showMissing(c, rows)
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
 		if !c.Router().Separated(c.User(), item.Contact) {
 			c.Deliver(c.Session, request(item, c.User()))
@@ -121,21 +123,17 @@ func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.
 	return unseen
 }
 
-// showOwn goes by the rows, as all that comes after it does: another client of
-// the user may still be attached to an earlier home.
-func (f *Feature) showOwn(c *router.Ctx) {
-	rows := c.Router().PresenceStore().Rows(c.User())
-	for i := range rows {
-		if rows[i].Resource == c.Session.JID.Resource {
-			continue
+// gather returns the rows that a session may see, and probes its remote contacts. The user's other clients come from
+// the rows too, because they may still be attached to an earlier home.
+func (f *Feature) gather(c *router.Ctx, roster []rosterstate.Item) (all []*presencestore.Row, unseen []jid.JID) {
+	add := func(rows []presencestore.Row) {
+		for i := range rows {
+			if from := rows[i].User.WithResource(rows[i].Resource); from != c.Session.JID && accepts(c, c.Session, from) {
+				all = append(all, &rows[i])
+			}
 		}
-		p := newNotice(rows[i].User, rows[i].Resource, &rows[i], nil).stanza
-		p.To = c.Session.JID
-		c.ShowPresence(c.Session, p, version(&rows[i]))
 	}
-}
-
-func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.JID) {
+	add(c.Router().PresenceStore().Rows(c.User()))
 	for _, item := range roster {
 		if c.Router().IsRemote(item.Contact) {
 			probeRemote(c, item)
@@ -148,11 +146,11 @@ func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) (unseen
 			continue
 		}
 		rows := f.visibleRows(item.Contact, c.Session.JID)
-		if showRows(c, c.Session, rows); len(rows) == 0 {
+		if add(rows); len(rows) == 0 {
 			unseen = append(unseen, item.Contact)
 		}
 	}
-	return unseen
+	return all, unseen
 }
 
 // leave makes the session unavailable; p, the client's own word for it, may be nil.

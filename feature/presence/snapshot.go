@@ -9,7 +9,9 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/frame"
 	"muster/router/presencestore"
+	"muster/router/session"
 )
 
 // version identifies the presence of a row on every node. It is never 0.
@@ -33,6 +35,26 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 	scheduleExpiry(c)
 	f.takeHeld(c)
+}
+
+// showMissing takes all rows that a session may see, and sends those that its client may lack.
+func showMissing(c *router.Ctx, rows []*presencestore.Row) {
+	var visible frame.Digest
+	for _, row := range rows {
+		visible.Add(version(row))
+	}
+	kept := c.Session.KeepPresence(&visible)
+	for _, row := range rows {
+		switch v := version(row); {
+		case kept.Has(v):
+		case row.User == c.User():
+			p := newNotice(row.User, row.Resource, row, nil).stanza
+			p.To = c.Session.JID
+			c.ShowPresence(c.Session, p, v)
+		default:
+			c.ShowPresence(c.Session, current(row, c.Session.JID), v)
+		}
+	}
 }
 
 // hideWithheld repeats the unavailable presence of a block or an ethical wall, which a resumed client may have missed. It
@@ -66,12 +88,15 @@ func (f *Feature) ended(user jid.JID, roster []rosterstate.Item, blocked []jid.J
 }
 
 // Candidates implements session.Presence.
-func (f *Feature) Candidates(user jid.JID) []jid.JID {
+func (f *Feature) Candidates(user jid.JID) []session.Candidate {
 	r := f.reg.Router()
 	roster, blocked := rosterstate.Items(r.State(), user), reach.Load(r.State(), user).Blocked
-	resources := f.ended(user, roster, blocked)
-	for _, row := range r.PresenceStore().Heads(user) {
-		resources = append(resources, user.WithResource(row.Resource))
+	resources := make([]session.Candidate, 0, len(roster)+1)
+	for _, resource := range f.ended(user, roster, blocked) {
+		resources = append(resources, session.Candidate{Resource: resource})
+	}
+	for _, row := range r.PresenceStore().Rows(user) {
+		resources = append(resources, session.Candidate{Resource: user.WithResource(row.Resource), Version: version(&row)})
 	}
 	for _, item := range roster {
 		if !item.Sub.HasTo() {
@@ -79,7 +104,7 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 		}
 		for _, row := range f.visibleRows(item.Contact, user) {
 			if resource := item.Contact.WithResource(row.Resource); !state.Blocked(blocked, resource) {
-				resources = append(resources, resource)
+				resources = append(resources, session.Candidate{Resource: resource, Version: version(&row)})
 			}
 		}
 	}

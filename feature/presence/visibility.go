@@ -32,11 +32,20 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 		return
 	}
 	f.audience.forget(subject)
-	if f.reg.Router().IsRemote(watcher) {
-		f.introduceRemote(subject, watcher, has)
+	requested := before != nil && (before.PendingIn || before.Approved)
+	asked := requested || f.reg.Router().Live().Bool(reach.AutoApprove)
+	if s := (subscription{subject, watcher}); f.reg.Router().IsRemote(watcher) {
+		switch {
+		case has && requested:
+			f.approveRemote(s, granted, approvalWait)
+		case has: // an automatic approval, or an import
+			f.approveRemote(s, granted, grantWait)
+		default:
+			f.approvals.cancel(s)
+			f.introduceRemote(subject, watcher, false)
+		}
 		return
 	}
-	asked := before != nil && (before.PendingIn || before.Approved) || f.reg.Router().Live().Bool(reach.AutoApprove)
 	f.reg.Router().Active(watcher, func(c *router.Ctx) {
 		if has && asked {
 			f.grant(c, subject, granted)

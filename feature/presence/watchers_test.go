@@ -58,3 +58,7 @@ func TestShowsDoesNotScanTheContactsRoster(t *testing.T) {
 	a.forgetAll()
 	check("dropped", 1, true)
 }
+
+func newWatcherSet(domain string, watchers []jid.JID) watcherSet {
+	return watcherSet{own: newJIDSet(domain, watchers)}
+}

@@ -46,6 +46,7 @@ const (
 	KindUpdate    // stanzas and state changes from a home node for one session (payload: Update)
 	KindBounced   // tells the home node that an OpBounce has reached its session (payload: Input)
 	KindReplyPart // a part of an RPC response; KindReply carries the last one (payload: Reply)
+	KindViews     // digests of the presence that the sending node's clients have (payload: a list of View)
 )
 
 // reader decodes a payload.

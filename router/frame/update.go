@@ -30,7 +30,7 @@ const (
 	OpBounce                 // Packet is the error reply to the client's message with sequence number N. M is 1 if the home node waits for KindBounced.
 	OpPresence               // Packet is the new presence of a contact's resource, and N its version
 	OpSnapshot               // like OpPresence, but part of the full presence snapshot sent after an attach
-	OpSynced                 // marks the end of the presence snapshot
+	OpSynced                 // ends the presence snapshot. N: the Buckets that it omitted because the session's digest matched.
 	OpCredit                 // reports progress with the client's stanzas, as sequence numbers. N: last stanza processed. M: last message persisted.
 	OpPublish                // tells the session to store Packet as its presence (nil: unavailable); N numbers the presence change
 	OpAttr                   // sets the session attribute Key to Value; an empty Value deletes it

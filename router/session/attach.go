@@ -118,13 +118,16 @@ func (s *Session) attach() {
 	}
 }
 
-// requestAttrs returns the attributes for an attach request: the session's own, plus PositionsAttr and CopiesAttr,
-// which describe the messages that the client has received. The caller must hold the s.mu mutex.
+// requestAttrs returns the attributes for an attach request: the session's own, plus PositionsAttr, CopiesAttr
+// and ViewAttr, which describe what the client has received. The caller must hold the s.mu mutex.
 func (s *Session) requestAttrs() map[string]string {
-	attrs := make(map[string]string, len(s.attrs.m)+2)
+	attrs := make(map[string]string, len(s.attrs.m)+3)
 	maps.Copy(attrs, s.attrs.m)
-	if len(s.attrs.m)+2 > MaxAttrs || s.attrs.bytes+2*maxRecordBytes > MaxAttrBytes {
+	if len(s.attrs.m)+3 > MaxAttrs || s.attrs.bytes+2*maxRecordBytes > MaxAttrBytes {
 		return attrs // The session's own attributes are near the size limit. Leave out the MUC and carbon copy state, so that they all fit.
+	}
+	if d := s.view.digest(); d != (frame.Digest{}) && s.t.node.ClusterVersion() >= sinceDigests {
+		attrs[ViewAttr] = encodeAttr(d.AppendTo(nil))
 	}
 	if len(s.positions) > 0 {
 		attrs[PositionsAttr] = s.positions.encode(maxRecordBytes)

@@ -67,6 +67,9 @@ func (s *Session) write(p *stanza.Packet, batch Batch) bool {
 	if s.closed {
 		return false
 	}
+	if p.Kind == stanza.KindPresence && p.From.IsBare() && (p.Type == stanza.TypeUnavailable || p.IsError()) { // clients apply it to all resources
+		s.view.doubt(func(resource jid.JID) bool { return resource.Bare() == p.From })
+	}
 	var err error
 	if batch == nil {
 		err = s.sink.Deliver(p)

@@ -35,28 +35,30 @@ type handovers struct {
 //  1. The stanzas that the client received at its previous node are marked as acknowledged. This must happen while that
 //     node still owns the session record.
 //  2. This node reads from the record which MUC messages and carbon copies the client already has.
-func (s *Session) completeHandover(ctx context.Context, q ResumeRequest) error {
+//
+// It returns the record if that is known to reflect every claim before the client's request, and otherwise nil.
+func (s *Session) completeHandover(ctx context.Context, q ResumeRequest) (*Recorded, error) {
 	t := s.t
 	if t.Recorder == nil {
-		return nil
+		return nil, nil
 	}
 	if rec, ok := t.Recorder.Lookup(q.ID); ok {
 		t.requestHandover(ctx, rec.Node, q)
 	}
 	if t.node.IsIsolated() {
-		return nil // the resumption fails at its next step
+		return nil, nil // the resumption fails at its next step
 	}
-	_ = t.flush(ctx, settleTimeout) // the claim may succeed although this timed out, so a known ledger must still be settled
+	current := t.flush(ctx, settleTimeout) == nil // the claim may succeed although this timed out, so a known ledger must still be settled
 	rec, ok := t.Recorder.Lookup(q.ID)
 	if !ok || rec.User != s.user || subtle.ConstantTimeCompare(rec.Key, q.Key) != 1 {
-		return nil // unknown session, or wrong user or key: the home node will reject the resumption
+		return nil, nil // unknown session, or wrong user or key: the home node will reject the resumption
 	}
 	var rooms positions
 	rooms.merge(rec.Attrs[PositionsAttr])
 	l, ok := parseLedger(rec.Attrs[ledgerAttr])
 	if ok && l.count > 0 && l.claims == rec.Claims {
 		if err := t.settleLedger(ctx, rec, l, &rooms, q.Handled); err != nil {
-			return fault.Wrap(err, fault.Unavailable, "session.resume", s.user.String())
+			return nil, fault.Wrap(err, fault.Unavailable, "session.resume", s.user.String())
 		}
 	}
 	s.mu.Lock()
@@ -65,7 +67,10 @@ func (s *Session) completeHandover(ctx context.Context, q ResumeRequest) error {
 	if ok && l.count == 0 && l.acked == q.Handled { // Reuse the saved list of carbon copies: the client has received nothing since it was saved.
 		s.copies = l.copies
 	}
-	return nil
+	if !current {
+		return nil, nil
+	}
+	return &rec, nil
 }
 
 // settleLedger marks the messages that a resuming client has already received as acknowledged, and waits for the

@@ -14,7 +14,26 @@ import (
 )
 
 // A session remembers which contact resources its client sees as available. Whenever the session attaches to the user's
-// home node, that node sends a full presence snapshot, and the client receives only the differences.
+// home node, it presents a digest of them. That node sends a snapshot of the buckets that differ, and the client receives
+// only the differences.
+
+// ViewAttr is the attribute of an attach request that holds the digest of the session's view.
+const ViewAttr = "view"
+
+// ParseView decodes a ViewAttr value. It returns nil if the value is empty or malformed.
+func ParseView(attr string) *frame.Digest {
+	r := decodeAttr(attr)
+	if d := frame.ReadDigest(r); !r.Bad {
+		return &d
+	}
+	return nil
+}
+
+// Candidate is a resource that a client might show as available.
+type Candidate struct {
+	Resource jid.JID
+	Version  uint32 // of its present presence; 0 if it has gone offline
+}
 
 // Presence looks up contacts in this node's presence store, outside any actor.
 type Presence interface {
@@ -22,7 +41,7 @@ type Presence interface {
 	Visible(client, resource jid.JID) bool
 	// Candidates returns the contact resources that the user's client might currently show as online. They include
 	// resources that have just gone offline, because the client may have missed that change.
-	Candidates(user jid.JID) []jid.JID
+	Candidates(user jid.JID) []Candidate
 }
 
 // resourceKey is an interned full JID: the sessions that see a resource share one copy.
@@ -45,8 +64,10 @@ func (t *Table) keyOf(it *frame.Item) resourceKey {
 
 // view is the set of resources that a client sees as available. It is guarded by Session.out.
 type view struct {
-	seen    map[resourceKey]seen
-	partial atomic.Bool // the client has just resumed here, so the set is a guess until the home node sends its presence snapshot
+	seen     map[resourceKey]seen
+	sums     [frame.DigestBuckets]atomic.Uint32 // the digest of seen, which attach requests read without the lock
+	reported uint32                             // the count in the last report to the other nodes
+	partial  atomic.Bool                        // the client has just resumed here, so the set is a guess until the home node sends its presence snapshot
 }
 
 type seen struct {
@@ -64,7 +85,7 @@ func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
 		s.t.watched.remove(key, s)
 	}
 	if p.Type == stanza.TypeUnavailable {
-		delete(s.view.seen, key)
+		s.view.remove(key)
 		if known || it.Op == frame.OpSnapshot || p.From == s.full { // a client gets its own presence back (RFC 6121 section 4.5.2)
 			s.write(p, batch)
 		}
@@ -73,7 +94,11 @@ func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
 	if s.closed {
 		return
 	}
-	s.view.set(key, seen{uint32(it.N), generation})
+	e := seen{uint32(it.N), generation}
+	if p.From == s.full { // snapshots omit the session's own presence, so the digest must too
+		e.version = 0
+	}
+	s.view.set(key, e)
 	if it.Op != frame.OpSnapshot || old.version == 0 || old.version != uint32(it.N) {
 		s.write(p, batch)
 	}
@@ -83,22 +108,76 @@ func (v *view) set(key resourceKey, e seen) {
 	if v.seen == nil {
 		v.seen = map[resourceKey]seen{}
 	}
+	v.subtract(v.seen[key])
 	v.seen[key] = e
+	bucket, amount := frame.Term(e.certain())
+	v.sums[bucket].Add(amount)
+}
+
+func (v *view) remove(key resourceKey) {
+	v.subtract(v.seen[key])
+	delete(v.seen, key)
+}
+
+func (v *view) subtract(e seen) {
+	bucket, amount := frame.Term(e.certain())
+	v.sums[bucket].Add(-amount)
+}
+
+// certain returns the version that counts in the digest. It is 0 for a resource that this node may withdraw by itself.
+func (e seen) certain() uint32 {
+	if e.generation == 0 {
+		return 0
+	}
+	return e.version
+}
+
+func (v *view) digest() (d frame.Digest) {
+	for i := range d {
+		d[i] = v.sums[i].Load()
+	}
+	return d
+}
+
+// doubt forgets which presence the client has for some resources, so that the next snapshot repeats it.
+func (v *view) doubt(affected func(resource jid.JID) bool) {
+	for key, e := range v.seen {
+		if affected(key.Value()) {
+			v.set(key, seen{generation: e.generation})
+		}
+	}
+}
+
+// RepeatPresence sends the client all presence again. Call it if the client may have received stanzas from another node
+// since the session was resumed here.
+func (s *Session) RepeatPresence() {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	s.out.Lock()
+	s.view.doubt(func(jid.JID) bool { return true })
+	s.view.partial.Store(true)
+	s.out.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.presence != nil && s.state != waiting {
+		s.attach()
+	}
 }
 
 // sweepView runs when the home node has finished sending its snapshot of the contacts' presence. It finds the resources
-// that the client shows as online but that the snapshot omitted, and sends unavailable presence for them.
+// that the client shows as online but that the snapshot omitted, outside the kept buckets, and sends unavailable
+// presence for them.
 //
 // A resource that is still in this node's presence store is an exception, because a home node that has just started may
 // not know it yet. Such a resource stays online. Until the home node reports it, this node notifies the client if it
 // goes offline (RowRemoved).
-func (s *Session) sweepView(generation uint32, batch Batch) {
+func (s *Session) sweepView(generation uint32, kept frame.Buckets, batch Batch) {
 	var missing []jid.JID
 	s.out.Lock()
 	s.view.partial.Store(false)
 	for key, e := range s.view.seen {
-		if e.generation != generation {
-			s.view.seen[key] = seen{version: e.version}
+		if e.generation != generation && !kept.Has(e.certain()) {
+			s.view.set(key, seen{version: e.version})
 			s.t.watched.add(key, s)
 			missing = append(missing, key.Value())
 		}
@@ -121,26 +200,45 @@ func (s *Session) hideIfGone(resource jid.JID, batch Batch) {
 	s.out.Lock()
 	defer s.out.Unlock()
 	if e, known := s.view.seen[key]; known && e.generation == 0 {
-		delete(s.view.seen, key)
+		s.view.remove(key)
 		s.t.watched.remove(key, s)
 		s.write(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", resource, s.user, nil), batch)
 	}
 }
 
-// assumeView guesses which contact resources a resuming client shows as online. Only the client's previous node knew
-// the exact set. The guess is later compared with the presence snapshot from the user's home node. If this node is the
-// home node, no guess is needed: both would come from the same presence store.
-func (s *Session) assumeView() {
-	s.view.partial.Store(true)
-	if home, _, _ := s.t.node.Locate(s.user); home.Node == s.t.self || s.t.Presence == nil {
+// restoreView rebuilds the view of a resuming client from this node's presence store. The buckets that match the
+// previous node's report for the client's count are exact. The rest is a guess, which is later compared with the home
+// node's snapshot. The home node itself needs no guess: both would come from the same store. rec may be nil.
+func (s *Session) restoreView(rec *Recorded, handled uint32) {
+	var reported *frame.Digest
+	if rec != nil {
+		reported = s.t.reports.find(s.id, rec.Claims, handled)
+	}
+	home, _, _ := s.t.node.Locate(s.user)
+	guess := home.Node != s.t.self
+	if s.t.Presence == nil || reported == nil && !guess {
 		return
 	}
 	candidates := s.t.Presence.Candidates(s.user)
-	generation := s.t.newGeneration() // Label the guesses with an unused attach request number. sweepView then rechecks each one that the home node does not confirm.
+	var exact frame.Buckets
+	if reported != nil {
+		candidates = slices.DeleteFunc(candidates, func(c Candidate) bool { return c.Resource == s.user.WithResource(rec.Resource) })
+		var present frame.Digest
+		for _, c := range candidates {
+			present.Add(c.Version)
+		}
+		exact = present.Match(reported)
+	}
+	generation := s.t.newGeneration() // unused by any attach request, so sweepView checks each resource that the home node does not confirm
 	s.out.Lock()
 	defer s.out.Unlock()
-	for _, resource := range candidates {
-		s.view.set(unique.Make(resource), seen{generation: generation})
+	s.view.seen = make(map[resourceKey]seen, len(candidates))
+	for _, c := range candidates {
+		if exact.Has(c.Version) {
+			s.view.set(unique.Make(c.Resource), seen{c.Version, generation})
+		} else if guess {
+			s.view.set(unique.Make(c.Resource), seen{generation: generation})
+		}
 	}
 }
 
@@ -153,6 +251,7 @@ func (s *Session) clearView() {
 		if e.generation == 0 {
 			s.t.watched.remove(key, s)
 		}
+		s.view.subtract(e)
 	}
 	s.view.seen = nil
 	s.view.partial.Store(false)

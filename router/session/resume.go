@@ -55,7 +55,7 @@ func (l Lapsed) Unwrap() error { return l.Err }
 func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
 	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
 	s.resuming, s.preparing = &q, true
-	s.assumeView()
+	s.view.partial.Store(true)
 	bound := s.bound
 	if existing := t.add(s); existing != nil {
 		if existing.hasEnded() && !existing.Moved() && !existing.isResuming() { // a cancelled resumption may have left the record untouched
@@ -63,10 +63,12 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 		}
 		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the session is being transferred between nodes")
 	}
-	if err := s.completeHandover(ctx, q); err != nil {
+	current, err := s.completeHandover(ctx, q)
+	if err != nil {
 		t.remove(s)
 		return nil, Resumed{}, err
 	}
+	s.restoreView(current, q.Handled)
 	if err := s.attachFirst(ctx, bound, "session.resume"); err != nil {
 		l, known := errors.AsType[Lapsed](err)
 		return nil, Resumed{Handled: l.Handled, Known: known}, err

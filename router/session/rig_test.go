@@ -63,7 +63,7 @@ func (g *rig) Bounce(*stanza.Packet, stanza.Condition) {}
 func (g *rig) Acknowledged(Acknowledged)               {}
 func (g *rig) Background(fn func())                    { go fn() }
 func (g *rig) Guard(_ string, fn func())               { fn() }
-func (g *rig) Candidates(jid.JID) []jid.JID            { return []jid.JID{addr("ann/x")} }
+func (g *rig) Candidates(jid.JID) []Candidate          { return []Candidate{{Resource: addr("ann/x")}} }
 
 func (g *rig) Visible(_, resource jid.JID) bool {
 	g.mu.Lock()

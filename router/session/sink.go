@@ -45,6 +45,13 @@ type Unacked struct {
 	Ambiguous bool             // the list may not match the client's count: the client has acknowledged nothing since resuming here, and may have moved on to another node
 }
 
+// Numberer is a Sink whose client counts the stanzas that it receives (XEP-0198) and can resume.
+type Numberer interface {
+	// Numbered returns the count at which the client has every stanza delivered so far, and no other. It returns false
+	// if some stanza has no final number yet, or if the client's count may refer to another connection.
+	Numbered() (count uint32, ok bool)
+}
+
 // Disconnecter is a Sink whose connection the router can break.
 type Disconnecter interface {
 	// Disconnect breaks the connection as a network failure would: a resumable session continues. It never blocks.

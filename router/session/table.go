@@ -95,6 +95,7 @@ type Table struct {
 	handovers   handovers
 	checkpoints checkpoints
 	suspended   sync.Map // IDs of the sessions that this node suspended so that they can resume at other nodes
+	reports     viewReports
 	watched     watched
 	lastKey     atomic.Pointer[resourceKey]
 }
@@ -192,6 +193,8 @@ func (t *Table) Frame(peer uint32, kind byte, payload []byte) (ok bool, err erro
 		return true, t.handleUpdate(payload)
 	case frame.IsLegacyUpdate(kind):
 		return true, t.handleLegacyUpdate(peer, kind, payload)
+	case kind == frame.KindViews:
+		return true, t.reports.receive(payload)
 	case kind == frame.KindHandover:
 		return true, t.handleHandover(peer, payload)
 	case kind == frame.KindHandedOff:

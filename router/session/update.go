@@ -140,7 +140,7 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 	case frame.OpPresence, frame.OpSnapshot:
 		s.show(it, generation, batch)
 	case frame.OpSynced:
-		s.sweepView(generation, batch)
+		s.sweepView(generation, frame.Buckets(it.N), batch)
 	case frame.OpAttr:
 		s.setAttr(it.Key, it.Value)
 	case frame.OpPublish:

@@ -112,6 +112,7 @@ func Features(release string) []router.Feature {
 	nodes.UseComponents(federated)
 	rules, availability := blocking.New(), presence.New(pictures)
 	availability.UseRecorder(records.Recorder())
+	queue.OnSent(availability.Sent)
 	rules.OnRules(availability.ApplyRules)
 	adHoc := temporary.New(presences, nodes)
 	rules.OnRules(adHoc.ApplyRules)

@@ -82,9 +82,9 @@ func TestSameDomainRemoteUser(t *testing.T) {
 		w.fromPeer("<presence type='subscribe'" + fromRemy + "/>")
 		wantReceived(t, alice, `type="subscribe"`)
 		alice.send("<presence to='remy@example.com' type='subscribed'/>")
-		if got := slices.Sorted(slices.Values(peer.take())); !slices.Equal(got, []string{"presence alice", "presence alice subscribed"}) {
-			t.Errorf("the approval arrives as %q", got)
-		}
+		wantSaid(t, peer, "presence alice subscribed", "presence alice")
+		w.fromPeer("<presence type='subscribe'" + fromRemy + "/>")
+		wantSaid(t, peer, "presence alice subscribed", "presence alice")
 		alice.send("<presence><show>away</show></presence>")
 		wantSaid(t, peer, "presence alice")
 		alice.send("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>")

@@ -352,9 +352,6 @@ func (f *Feature) subscription(c *router.Ctx, at arrival, typ rosterstate.Type, 
 					out = stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil)
 				}
 				c.RouteSubscription(out, res.Index)
-				if s.Auto && s.Type == rosterstate.Subscribed { // the roster may not have changed, but the requester is owed the current presence
-					c.RouteChange(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", s.To, s.From, nil), res.Index)
-				}
 			}
 			res.Err = err
 		}

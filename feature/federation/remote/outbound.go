@@ -185,6 +185,9 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 		f.windows.release(destination, len(m.XML))
 		f.resumeNext(destination)
 	})
+	if f.onSent != nil {
+		f.onSent(p)
+	}
 }
 
 func (f *Feature) delivered(p *stanza.Packet, m *message.Message) {

@@ -43,6 +43,7 @@ type Feature struct {
 	keeps      []Keep
 	observers  []func(c *router.Ctx, p *stanza.Packet) bool
 	onBounce   func(p *stanza.Packet, reason string)
+	onSent     func(p *stanza.Packet)
 	transports []router.Transport
 	windows    windows
 	told       told
@@ -73,6 +74,9 @@ func (f *Feature) OnBounce(fn func(p *stanza.Packet, reason string)) *Feature {
 	f.onBounce = fn
 	return f
 }
+
+// OnSent has fn called for each queued stanza that was passed to its transport. Stanzas that fn routes follow it.
+func (f *Feature) OnSent(fn func(p *stanza.Packet)) { f.onSent = fn }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "remote" }
