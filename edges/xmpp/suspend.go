@@ -10,7 +10,7 @@ import (
 func (s *session) Numbered() (count uint32, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over || !s.resumable() || s.sm.unseen || len(s.held) > 0 {
+	if s.over || s.bound == nil || !s.resumable() || s.sm.unseen || s.held.count > 0 {
 		return 0, false
 	}
 	return s.sm.sent(), true

@@ -27,7 +27,7 @@ type approvals struct {
 	open map[subscription]*approval
 }
 
-// withholds reports whether a watcher is yet to be sent the approval.
+// withholds reports whether a watcher is yet to be sent the approval. It waits for an introduction in progress.
 func (as *approvals) withholds(subject, watcher jid.JID) bool {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -47,6 +47,22 @@ func (f *Feature) Sent(p *stanza.Packet) {
 	if p.Kind == stanza.KindPresence && p.Type == stanza.TypeSubscribed && f.reg.Router().IsLocal(p.From) {
 		f.approveRemote(subscription{p.From.Bare(), p.To.Bare()}, heard, approvalWait)
 	}
+}
+
+// remoteChanged follows the start or end of a remote watcher's subscription. Without a pending request, it is an
+// automatic approval or an import.
+func (f *Feature) remoteChanged(s subscription, subscribed, requested bool) {
+	if !subscribed {
+		f.audience.forget(s.subject)
+		f.approvals.cancel(s)
+		f.introduceRemote(s.subject, s.watcher, false)
+		return
+	}
+	wait := grantWait
+	if requested {
+		wait = approvalWait
+	}
+	f.audience.forgetAnd(s.subject, func() { f.approveRemote(s, granted, wait) })
 }
 
 // approveRemote notes one half of an approval. The subject is introduced once the stanza is sent and the roster permits

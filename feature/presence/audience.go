@@ -153,9 +153,13 @@ func (a *audience) makeRoom(n int) {
 }
 
 // forget drops the subject's circle, after those who are being told have been told.
-func (a *audience) forget(subject jid.JID) {
+func (a *audience) forget(subject jid.JID) { a.forgetAnd(subject, func() {}) }
+
+// forgetAnd is forget, and calls then before the new circle receives any change.
+func (a *audience) forgetAnd(subject jid.JID, then func()) {
 	a.hold.Lock()
 	defer a.hold.Unlock()
+	defer then()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c := a.cached[subject]; c != nil {

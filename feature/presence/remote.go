@@ -22,7 +22,7 @@ func sendsTo(r *router.Router, remote jid.JID) bool {
 
 // notifyRemote sends a change of a resource's presence to a watcher abroad, from the node that has the watcher's place.
 func (f *Feature) notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
-	if !sendsTo(r, watcher) || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) || n.version != 0 && f.approvals.withholds(n.from.Bare(), watcher) {
+	if !sendsTo(r, watcher) || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) || f.approvals.withholds(n.from.Bare(), watcher) {
 		return
 	}
 	p := n.stanza.Clone()
@@ -33,7 +33,7 @@ func (f *Feature) notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
 // introduceRemote tells a watcher abroad how a user is whom it may see from now on, or hides the user from it.
 func (f *Feature) introduceRemote(subject, watcher jid.JID, has bool) {
 	r := f.reg.Router()
-	if !sendsTo(r, watcher) {
+	if !sendsTo(r, watcher) || f.approvals.withholds(subject, watcher) {
 		return
 	}
 	rows, _ := reach.Visible(r, subject, watcher)

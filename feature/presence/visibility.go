@@ -31,21 +31,13 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 	if had == has || company.Shared(f.reg.Router().State(), subject, watcher) != nil { // colleagues see each other in any case
 		return
 	}
-	f.audience.forget(subject)
 	requested := before != nil && (before.PendingIn || before.Approved)
 	asked := requested || f.reg.Router().Live().Bool(reach.AutoApprove)
 	if s := (subscription{subject, watcher}); f.reg.Router().IsRemote(watcher) {
-		switch {
-		case has && requested:
-			f.approveRemote(s, granted, approvalWait)
-		case has: // an automatic approval, or an import
-			f.approveRemote(s, granted, grantWait)
-		default:
-			f.approvals.cancel(s)
-			f.introduceRemote(subject, watcher, false)
-		}
+		f.remoteChanged(s, has, requested)
 		return
 	}
+	f.audience.forget(subject)
 	f.reg.Router().Active(watcher, func(c *router.Ctx) {
 		if has && asked {
 			f.grant(c, subject, granted)

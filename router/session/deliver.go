@@ -45,6 +45,9 @@ func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 	if p.IsBounce() && s.lingers() { // Remember the error reply, even if the session is moving to another node. The client may never resend the failed message, so it must get the error.
 		s.bounces.Add(p)
 	}
+	if p.Kind == stanza.KindPresence && s.t.node.IsLocal(p.From) {
+		s.view.bypassedBy(p)
+	}
 	if s.write(p, batch) {
 		if p.Number > s.offered.Load() {
 			s.offered.Store(p.Number)
@@ -66,9 +69,6 @@ func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 func (s *Session) write(p *stanza.Packet, batch Batch) bool {
 	if s.closed {
 		return false
-	}
-	if p.Kind == stanza.KindPresence && p.From.IsBare() && (p.Type == stanza.TypeUnavailable || p.IsError()) { // clients apply it to all resources
-		s.view.doubt(func(resource jid.JID) bool { return resource.Bare() == p.From })
 	}
 	var err error
 	if batch == nil {

@@ -148,6 +148,18 @@ func (v *view) doubt(affected func(resource jid.JID) bool) {
 	}
 }
 
+// bypassedBy accounts for a presence stanza that the client gets outside the view, such as directed presence.
+func (v *view) bypassedBy(p *stanza.Packet) {
+	if !p.From.IsBare() {
+		key := unique.Make(p.From)
+		if e, known := v.seen[key]; known {
+			v.set(key, seen{generation: e.generation})
+		}
+	} else if p.Type == stanza.TypeUnavailable || p.IsError() { // clients apply it to all resources
+		v.doubt(func(resource jid.JID) bool { return resource.Bare() == p.From })
+	}
+}
+
 // RepeatPresence sends the client all presence again. Call it if the client may have received stanzas from another node
 // since the session was resumed here.
 func (s *Session) RepeatPresence() {

@@ -107,19 +107,19 @@ func TestAttachPresentsTheDigest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
 		s, c, at := g.login()
-		g.update(at, shown(frame.OpPresence, "kept/x", 9), shown(frame.OpPresence, "kept/x", 1), shown(frame.OpPresence, "gone/x", 3),
+		g.update(at, shown(frame.OpPresence, "kept/x", 9), shown(frame.OpPresence, "kept/x", 11), shown(frame.OpPresence, "gone/x", 3),
 			shown(frame.OpPresence, "walled/x", 5), shown(frame.OpPresence, "bob/b", 7))
 		s.Deliver(presence("walled", "unavailable"), nil)
 		c.take()
 		g.visible[addr("bob/b")] = true
 		at = g.accept(g.move(s, 3))
 		var want, visible frame.Digest
-		want.Add(1)
+		want.Add(11) // in a bucket of its own
 		want.Add(3)
 		if got := ParseView(at.Attrs[ViewAttr]); got == nil || *got != want {
 			t.Fatalf("the digest is %v, want %v", got, want)
 		}
-		visible.Add(1)
+		visible.Add(11)
 		visible.Add(5)
 		g.update(at, shown(frame.OpSnapshot, "walled/x", 5), frame.Item{Op: frame.OpSynced, N: uint64(want.Match(&visible))})
 		c.want(t, "presence walled", "presence unavailable gone")

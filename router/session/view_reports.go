@@ -88,7 +88,9 @@ func (r *viewReports) receive(payload []byte) error {
 		r.byID = map[uint64]viewReport{}
 	}
 	for i := range views {
-		r.byID[views[i].Session] = viewReport{views[i], r.round}
+		if v := &views[i]; v.Claims >= r.byID[v.Session].Claims {
+			r.byID[v.Session] = viewReport{*v, r.round}
+		}
 	}
 	return nil
 }

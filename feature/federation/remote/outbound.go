@@ -68,6 +68,7 @@ func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
 			f.bounce(p, res.Err)
 		} else if res.Err != nil {
 			c.Route(p)
+			f.onSent(p)
 		}
 	}, f.subscriptionEntry(p))
 }
@@ -185,7 +186,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 		f.windows.release(destination, len(m.XML))
 		f.resumeNext(destination)
 	})
-	if f.onSent != nil {
+	if !q.stalled.Load() {
 		f.onSent(p)
 	}
 }

@@ -58,7 +58,7 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(keeps ...Keep) *Feature { return &Feature{keeps: keeps} }
+func New(keeps ...Keep) *Feature { return &Feature{keeps: keeps, onSent: func(*stanza.Packet) {}} }
 
 // Register adds a transport, before the router starts. The first transport that serves a domain gets it.
 func (f *Feature) Register(t router.Transport) { f.transports = append(f.transports, t) }
