@@ -1,7 +1,6 @@
 package presence
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"sort"
@@ -20,29 +19,33 @@ type jidSet struct {
 
 // newJIDSet packs watchers, which it sorts in place.
 func newJIDSet(domain string, watchers []jid.JID) jidSet {
-	slices.SortFunc(watchers, compareBare)
+	s := jidSet{domain: domain, ends: make([]uint32, len(watchers))}
+	slices.SortFunc(watchers, func(a, b jid.JID) int { return strings.Compare(s.nameOf(a), s.nameOf(b)) })
 	var names []byte
-	ends := make([]uint32, len(watchers))
 	for i, w := range watchers {
-		names = append(names, w.Local...)
-		if w.Domain != domain {
-			names = append(append(names, '@'), w.Domain...)
-		}
-		ends[i] = uint32(len(names))
+		names = append(names, s.nameOf(w)...)
+		s.ends[i] = uint32(len(names))
 	}
-	return jidSet{domain, string(names), ends}
+	s.names = string(names)
+	return s
 }
 
-func compareBare(a, b jid.JID) int {
-	return cmp.Or(strings.Compare(a.Local, b.Local), strings.Compare(a.Domain, b.Domain))
+func (s *jidSet) nameOf(j jid.JID) string {
+	if j.Domain == s.domain {
+		return j.Local
+	}
+	return j.Local + "@" + j.Domain
+}
+
+func (s *jidSet) name(i int) string {
+	if i == 0 {
+		return s.names[:s.ends[0]]
+	}
+	return s.names[s.ends[i-1]:s.ends[i]]
 }
 
 func (s *jidSet) at(i int) jid.JID {
-	var begin uint32
-	if i > 0 {
-		begin = s.ends[i-1]
-	}
-	local, domain, qualified := strings.Cut(s.names[begin:s.ends[i]], "@")
+	local, domain, qualified := strings.Cut(s.name(i), "@")
 	if !qualified {
 		domain = s.domain
 	}
@@ -50,7 +53,8 @@ func (s *jidSet) at(i int) jid.JID {
 }
 
 func (s *jidSet) index(watcher jid.JID) (int, bool) {
-	return sort.Find(len(s.ends), func(i int) int { return compareBare(watcher, s.at(i)) })
+	name := s.nameOf(watcher)
+	return sort.Find(len(s.ends), func(i int) int { return strings.Compare(name, s.name(i)) })
 }
 
 // bytes returns the memory that the set refers to.

@@ -55,6 +55,7 @@ func notificationWith(e state.Event, late bool, text string) *stanza.Packet {
 
 // changed tells the watchers whose home is this node of a change of a node. Every node of the cluster does the same.
 func (f *Feature) changed(ch fsm.Change) {
+	f.lastItems.changed(ch)
 	r := f.reg.Router()
 	e, ok := state.DecodeChange(r.State(), ch)
 	if !ok {
@@ -341,8 +342,9 @@ func (f *Feature) greet(c *router.Ctx, at *router.Attached, nodes []string, sinc
 		}
 	}
 	var contacts []jid.JID
-	for _, item := range rosterstate.Items(c.State(), c.User()) {
-		if item.Sub.HasTo() {
+	publishes := func(contact jid.JID) bool { return f.lastItems.hasAny(c.State(), contact, nodes) }
+	for _, item := range rosterstate.ItemsWith(c.State(), c.User(), publishes) {
+		if item.Sub.HasTo() && publishes(item.Contact) {
 			contacts = append(contacts, item.Contact)
 		}
 	}
@@ -367,7 +369,7 @@ func greetFrom(c *router.Ctx, at *router.Attached, contacts []jid.JID, nodes []s
 func sendLast(c *router.Ctx, at *router.Attached, owner jid.JID, nodes []string, since time.Time) {
 	r := c.State()
 	wanted := slices.DeleteFunc(state.List(r, owner), func(n state.Node) bool {
-		return !slices.Contains(nodes, n.Name) || n.Config.Get(state.SendLast) != "on_sub_and_presence"
+		return !slices.Contains(nodes, n.Name) || !sendsLastOnPresence(n)
 	})
 	if len(wanted) == 0 || owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner)) {
 		return

@@ -30,11 +30,12 @@ import (
 
 // Feature is publish-subscribe on accounts.
 type Feature struct {
-	reg   *router.Registry
-	caps  capabilities
-	views []View
-	told  state.Event // the last change whose view was told of
-	late  recent
+	reg       *router.Registry
+	caps      capabilities
+	views     []View
+	told      state.Event // the last change whose view was told of
+	lastItems lastItemNodes
+	late      recent
 
 	completer Completer // nil: nobody
 	recorder  *capture.Recorder
@@ -90,6 +91,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterOut(f.answered)
 	reg.FilterOut(f.directedAnswered)
 	reg.OnMessageSend(f.decided)
+	reg.OnReload(f.lastItems.clear)
 	reg.OnBind(f.bound)
 	reg.OnRow(f.rowChanged)
 	reg.OnRow(f.gone)

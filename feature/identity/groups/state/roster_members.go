@@ -1,10 +1,8 @@
 package state
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"muster/fsm"
 	"muster/internal/jid"
@@ -55,31 +53,40 @@ func (gs RosterGroups) Key() string {
 
 // Each calls fn once for each member, in order, with the names of its groups. fn may keep the names, but not change them.
 func (gs RosterGroups) Each(fn func(member string, names []string)) {
-	type membership struct {
-		member string
-		group  int
-	}
-	all, names := make([]membership, 0, MaxRosterMembers), make([]string, len(gs))
+	members, names := make([][]string, len(gs)), make([]string, len(gs))
 	for i, g := range gs {
-		names[i] = g.name
-		text := string(g.row)
-		fsm.EachField(Rosters, g.row, func(f fsm.Field) {
-			if f.Number == membersField {
-				all = append(all, membership{text[f.Start:f.End], i})
-			}
-		})
+		members[i], names[i] = g.members(), g.name
 	}
-	if len(gs) > 1 {
-		slices.SortFunc(all, func(a, b membership) int { return cmp.Or(strings.Compare(a.member, b.member), a.group-b.group) })
-	}
-	for len(all) > 0 {
-		first := all[0]
-		shared := slices.Clip(names[first.group : first.group+1])
-		for all = all[1:]; len(all) > 0 && all[0].member == first.member; all = all[1:] {
-			if name := names[all[0].group]; !slices.Contains(shared, name) {
-				shared = append(shared, name)
+	for {
+		first := -1
+		for i, rest := range members {
+			if len(rest) > 0 && (first < 0 || rest[0] < members[first][0]) {
+				first = i
 			}
 		}
-		fn(first.member, shared)
+		if first < 0 {
+			return
+		}
+		member, shared := members[first][0], slices.Clip(names[first:first+1])
+		for i := first; i < len(gs); i++ {
+			if len(members[i]) == 0 || members[i][0] != member {
+				continue
+			}
+			if members[i] = members[i][1:]; !slices.Contains(shared, names[i]) {
+				shared = append(shared, names[i])
+			}
+		}
+		fn(member, shared)
 	}
+}
+
+func (g encodedGroup) members() []string {
+	const shortJID = 20 // bytes
+	text, all := string(g.row), make([]string, 0, len(g.row)/shortJID)
+	fsm.EachField(Rosters, g.row, func(f fsm.Field) {
+		if f.Number == membersField {
+			all = append(all, text[f.Start:f.End])
+		}
+	})
+	return all
 }
