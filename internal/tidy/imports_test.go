@@ -147,6 +147,7 @@ feature/compliance -> feature/messaging/message/state: a legal hold copies histo
 feature/compliance -> feature/identity/groups/state: retention by group
 feature/messaging/rooms -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients
 feature/contacts/search -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients
+feature/contacts/search -> feature/peering/state: users of peer clusters have display names
 feature/messaging/pubsub -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients
 feature/compliance -> feature/identity/roles/state: a token acts for its owner
 feature/compliance -> feature/messaging/rooms/state: a hold on an unknown room may be a typing error

@@ -47,28 +47,22 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 }
 
 // local looks among the accounts.
-func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) (all []found) {
-	r, named := f.r.State(), map[string][]jid.JID{}
-	for field, text := range t { // order: independent
-		if field == "email" && !strings.Contains(text, "@") {
-			continue
+func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) []found {
+	r := f.r.State()
+	var conditions []condition
+	for field, text := range t { // order: all must match
+		c := condition{email: field == "email", text: fold(text)}
+		if !c.email || strings.Contains(text, "@") {
+			c.named = names.Resolver{State: r, Index: f.aliases}.Local(names.Query{Name: text, Kind: names.UserID, Domain: domain})
 		}
-		named[field] = names.Resolver{State: r, Index: f.aliases}.Local(names.Query{Name: text, Kind: names.UserID, Domain: domain})
+		conditions = append(conditions, c)
 	}
-	t = t.folded()
-	user.Scan(r, "", "", func(u user.User) bool {
-		j, err := jid.Parse(u.Name)
-		if err == nil && u.Live() && j.Domain == domain && t.match(j, &u, named) && !hidden(j) {
-			all = append(all, account(&u))
-		}
-		return len(all) < maxFound
-	})
-	return all
+	return f.index.find(r, domain, conditions, hidden)
 }
 
-func account(u *user.User) found {
-	first, last := split(u.DisplayName)
-	return found{u.Name, map[person.Field]string{person.Name: u.DisplayName, person.First: first, person.Last: last, person.Email: u.Email}}
+func account(address, name, email string) found {
+	first, last := split(name)
+	return found{address, map[person.Field]string{person.Name: name, person.First: first, person.Last: last, person.Email: email}}
 }
 
 // merge adds people of the directory. Of who has an account, too, the directory knows best how the name is written, and more.
@@ -88,7 +82,7 @@ func merge(r fsm.Reader, all []found, cards []person.Card) []found {
 			i, at[address] = len(all), len(all)
 			all = append(all, found{address, map[person.Field]string{}})
 			if known {
-				all[i] = account(&u)
+				all[i] = account(address, u.DisplayName, u.Email)
 			}
 		}
 		for field, text := range card.Text { // order: each field once

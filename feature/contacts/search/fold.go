@@ -23,11 +23,3 @@ func fold(text string) string {
 		return unicode.ToLower(r)
 	}, norm.NFKD.String(text)))
 }
-
-func (t terms) folded() terms {
-	out := make(terms, len(t))
-	for field, text := range t { // order: independent
-		out[field] = fold(text)
-	}
-	return out
-}

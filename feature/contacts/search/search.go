@@ -1,5 +1,5 @@
-// Package search implements user search (XEP-0055) at search.example.com, over accounts and the LDAP directory. Package
-// node provides the LDAP client.
+// Package search implements user search (XEP-0055) at search.example.com, over accounts and the LDAP directory. It also
+// looks up display names by JID. Package node provides the LDAP client.
 //
 // Invariants: only cluster users permitted by the setting may search; disabled users are not returned; no query returns
 // the whole directory at once; results have no duplicates; an unresponsive LDAP server delays a search by seconds, and
@@ -10,7 +10,6 @@ package search
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -42,6 +41,8 @@ const (
 type Directory interface {
 	// Find returns people who can be written to, at most most. Each term is a part of a name, or with the key "email" of an address.
 	Find(ctx context.Context, domain string, terms map[string]string, most int) ([]person.Card, error)
+	// Card returns the entry of one user, if there is one.
+	Card(ctx context.Context, who jid.JID) (person.Card, bool)
 }
 
 // Feature serves the search.
@@ -51,12 +52,14 @@ type Feature struct {
 	peers     Peers
 
 	aliases names.Index
+	index index
+	limiter limiter
 }
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New() *Feature { return &Feature{limiter: limiter{full: map[jid.JID]time.Time{}}} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "search" }
@@ -74,7 +77,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	scope := reg.Serve(router.ServiceDomain{Name: "search", Serves: serves, Domains: domains})
 	reg.Identity(scope, "directory", "user", "User directory")
 	reg.HandleIQ(scope, stanza.NSSearch, "query", f.handle)
+	reg.HandleIQ(scope, nsNames, "names", f.handleNames)
 	reg.Advertise(scope, stanza.NSSearch)
+	reg.OnReload(f.index.invalidate)
 	return nil
 }
 
@@ -90,12 +95,24 @@ func (f *Feature) MayFind(asker jid.JID) bool {
 	return false
 }
 
+// admit reports whether a request is permitted and within the rate limit. If not, it replies with an error.
+func (f *Feature) admit(c *router.Ctx, iq *stanza.Packet) bool {
+	switch {
+	case !f.MayFind(iq.From) || !f.r.IsLocal(iq.From):
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you are not allowed to search for users")))
+	case !f.limiter.allow(iq.From.Bare(), f.r.Live().Int(searchRate), time.Now()):
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "too many user searches (search.rate); try again in a few seconds")))
+	default:
+		return true
+	}
+	return false
+}
+
 func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	payload, _ := iq.Payload()
 	query := iq.Element(payload)
 	switch {
-	case !f.MayFind(iq.From) || !f.r.IsLocal(iq.From):
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you are not allowed to search for users")))
+	case !f.admit(c, iq):
 		return
 	case iq.Type == stanza.TypeGet:
 		c.Reply(iq.Result(form()))
@@ -111,11 +128,17 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(refusal))
 		return
 	}
-	r := c.Router()
-	c.Async(func(ctx context.Context) error { // there may be many thousands
+	f.answer(c, iq, func(ctx context.Context) []byte {
 		all := f.find(ctx, iq.From, wanted)
 		shown, index := part.of(all)
-		r.RoutePacket(iq.Result(render(shown, asForm, part.set(shown, index, len(all))))) // also if the search has another home by now
+		return render(shown, asForm, part.set(shown, index, len(all)))
+	})
+}
+
+// answer computes a result outside the actor, because it may wait for LDAP or peer clusters.
+func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, result func(context.Context) []byte) {
+	c.Async(func(ctx context.Context) error {
+		f.r.RoutePacket(iq.Result(result(ctx))) // also if the search has another home by now
 		return nil
 	}, func(c *router.Ctx, err error) {
 		if err != nil {
@@ -155,21 +178,6 @@ func read(query *stanza.Element) (t terms, asForm bool) {
 		}
 	}
 	return t, x != nil
-}
-
-// match reports whether a user fits all terms, which are folded. named lists, by field, the accounts that the term is a name of.
-func (t terms) match(j jid.JID, u *user.User, named map[string][]jid.JID) bool {
-	name := fold(u.DisplayName + " " + j.Local)
-	for field, text := range t { // order: all must match
-		in := name
-		if field == "email" {
-			in = fold(u.Email)
-		}
-		if !strings.Contains(in, text) && !slices.Contains(named[field], j) {
-			return false
-		}
-	}
-	return true
 }
 
 const instructions = "Enter part of a name or an email address."

@@ -34,7 +34,7 @@ export class Server {
     const nothing = () => {};
     this.session = {
       me, place: 0, store: new Map(), settings: {}, changed: nothing, watching: () => true, name: (jid) => jid,
-      people: { learn: nothing },
+      people: { lookup: { request: nothing } },
       on: { message: nothing, composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, nick: () => 'me',

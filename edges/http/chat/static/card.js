@@ -66,6 +66,7 @@ function room(s, jid, name) {
   const shape = (p) => (p.jid && s.people.state(p.jid)) || { dnd: states.dnd, away: states.away, xa: states.away }[p.show] || states.free;
   const people = [...r.people.values()].sort((a, b) => compareNames(a.nick, b.nick));
   const absent = s.rooms.absent(jid).map((p) => ({ ...p, name: s.name(p.jid) })).sort((a, b) => compareNames(a.name, b.name));
+  for (const p of absent.slice(0, 100)) s.people.lookup.request(p.jid); // the member list lacks names that only LDAP has
   const occupant = (p) => h('li', { 'data-key': p.nick }, p.jid && p.jid !== s.me
     ? person(link(p.jid), named(p.nick), shape(p)) : h('a', null, icon(shape(p).icon, `mark ${shape(p).look}`), h('b.clip', null, named(p.nick)), p.nick === r.nick && h('span', null, tr`You`)));
   const occupants = visible.part('ul.roster', 'occupants', people, occupant, (p) => [p.nick, p.jid, named(p.nick), shape(p)]);

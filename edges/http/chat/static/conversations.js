@@ -56,7 +56,7 @@ export class Conversations {
     talk.seen = this.markers.stored.get(jid) ?? '';
     talk.summary = this.sync.summary(jid, room);
     this.all.set(jid, talk);
-    if (!room) this.session.people.learn(jid);
+    if (!room) this.session.people.lookup.request(jid);
     return talk;
   }
 

@@ -1,6 +1,7 @@
 // People: who is in the contact list, how they can be reached, what their card says.
 
 import { bare, local, resource } from './message.js';
+import { NameLookup } from './name-lookup.js';
 import { compareNames, isAlias, isExternal, isExternalRoom, markExternal } from './names.js';
 import { idleNamespace } from './status.js';
 import { TemporaryPresence } from './temporary-presence.js';
@@ -28,6 +29,7 @@ export class People {
     this.asking = new Map(); // who wants to see me → what they say
     this.awaited = new Set(); // of whom one wants to hear when they are free
     this.freed = new Set(); // and who is by now
+    this.lookup = new NameLookup(session);
     this.temporary = new TemporaryPresence(session);
     this.outsiders = new Map(); // room and occupant ID or nickname → real JID of an external occupant; '' if the room hides it
   }
@@ -161,27 +163,12 @@ export class People {
 
   #plainName(jid) { return this.roster.get(jid)?.name || this.cards.get(jid)?.name || this.names.get(jid) || local(jid) || jid; }
 
-  /** Looks up how somebody is called who is no contact: strangers' cards are closed, the search is not. */
-  async learn(jid) {
-    if (!this.session.stream?.online || this.names.has(jid) || isAlias(jid) || this.roster.get(jid)?.name || !jid.endsWith(`@${this.session.domain}`)) return;
-    this.names.set(jid, '');
-    for (const word of local(jid).split(/[^\p{L}\p{N}]+/u).filter((w) => w.length > 1).reverse()) {
-      const found = (await this.#search(xml`<nick>${word}*</nick>`)).find((p) => p.jid === jid) ?? (await this.#search(xml`<last>${word}</last>`)).find((p) => p.jid === jid);
-      if (found?.name) { this.names.set(jid, found.name); this.changed(); return; }
-    }
-  }
-
   /** Looks up the name again, because the JID may now be another user's. */
   relearn(jid) {
     this.names.delete(jid);
     this.cards.delete(jid);
     this.portrayed(jid);
-    this.learn(jid);
-  }
-
-  #search(fields) {
-    return this.session.stream.set(xml`<query xmlns='${ns.search}'>${fields}</query>`, `search.${this.session.domain}`)
-      .then((answer) => children(child(answer, 'query'), 'item').map((i) => ({ jid: i.getAttribute('jid'), name: textOf(i, 'nick') || [textOf(i, 'first'), textOf(i, 'last')].join(' ').trim() })), () => []);
+    this.lookup.request(jid);
   }
 
   /** The address of somebody's picture, which is loaded when it is first wanted; undefined while there is none. */

@@ -151,7 +151,9 @@ export class Rooms {
     const items = lists.flatMap((answer) => children(child(answer, 'query'), 'item'));
     room.members = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('affiliation')]));
     room.memberNames = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('nick') || textOf(i, 'nick')]));
-    for (const jid of [...room.members.keys()].slice(0, 20)) this.session.people.learn(jid);
+    if (this.clusterServices().includes(room.jid.split('@')[1])) { // another server cannot name this cluster's users
+      for (const i of items) if (textOf(i, 'nick')) this.session.people.names.set(i.getAttribute('jid'), textOf(i, 'nick'));
+    }
     this.session.changed();
   }
 
@@ -282,7 +284,7 @@ export class Rooms {
     if (!invitation.room || (this.all.has(invitation.room) && !this.all.get(invitation.room).problem)) return;
     if (!live && this.invitations.has(invitation.room)) return;
     this.invitations.set(invitation.room, invitation);
-    this.session.people.learn(invitation.by);
+    this.session.people.lookup.request(invitation.by);
     if (live) this.session.on.asked(invitation);
     this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room).then((answer) => { // hidden ones do not say
       invitation.name = child(child(answer, 'query'), 'identity')?.getAttribute('name');

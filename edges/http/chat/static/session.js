@@ -106,7 +106,7 @@ export class Session {
     this.away = this.next = undefined;
     this.changed();
     if (!fresh) stream.look(document.visibilityState === 'visible');
-    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); talks.resume(); return; } // else the setup below was interrupted
+    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); talks.resume(); people.lookup.flush(); return; } // else the setup below was interrupted
     this.me = bare(stream.jid) || this.me;
     if (fresh) talks.outbox.restart();
     rooms.disconnected();
@@ -114,13 +114,14 @@ export class Session {
     people.reset();
     this.caps ??= await capabilities();
     this.status.announce();
+    people.lookup.request(this.me); // the default nickname in rooms
     const settled = await Promise.allSettled([
       this.#items(statusNode).then(([item]) => this.status.take(item)),
       people.load(),
       this.blocking.load(),
       this.inbox.loadFormerJIDs(),
       this.#items(ns.displayed).then((items) => { for (const i of items) this.#mark(i); }),
-      people.learn(this.me), // rooms are told
+      people.lookup.flush(),
       this.#services(),
     ]);
     if (settled.some((s) => s.status === 'rejected') && !stream.online) return; // it was lost again
@@ -130,7 +131,7 @@ export class Session {
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     this.ready = true;
     if (!stream.online) return;
-    for (const talk of talks.all.values()) if (!talk.room) people.learn(talk.jid); // those that were opened before there was a connection
+    people.lookup.flush();
     talks.ready = true;
     talks.outbox.flush();
     this.calls.ringWaiting();

@@ -1,0 +1,223 @@
+package search
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+var domains = []string{"example.com", "example.org"}
+
+// accounts is a control log with an index that follows it.
+type accounts struct {
+	*fsmtest.Rig
+	*rand.Rand
+	index index
+	snapshot bool // changes arrive without notification
+	users []user.User // as created, and under later JIDs
+}
+
+func newAccounts(tb testing.TB, seed uint64) *accounts {
+	a := &accounts{Rig: fsmtest.New(tb, cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(user.HooksOf())), Rand: rand.New(rand.NewPCG(seed, 1))}
+	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
+	a.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Version: log.NewestVersion, Node: node}), config.AddDomainEntry(domains[0]), config.AddDomainEntry(domains[1]))
+	a.M.OnApply(func(_ uint64, changes []fsm.Change) {
+		if !a.snapshot {
+			a.index.mark(changes)
+		}
+	})
+	return a
+}
+
+var syllables = strings.Fields("an ber chi da el fo gus ha in jo ka lee mül na os pe qui ré sa to ul vi wa xi yo zß Ła 王 李 mar son ton ri ck ne")
+
+func (a *accounts) word() (w string) {
+	for range 2 + a.IntN(2) {
+		w += syllables[a.IntN(len(syllables))]
+	}
+	return w
+}
+
+func (a *accounts) newUser() user.User {
+	first, last := a.word(), a.word()
+	u := user.User{Name: fmt.Sprintf("%s%d@%s", fold(last), len(a.users), domains[a.IntN(10)/9]), IM: true,
+		DisplayName: first + " " + strings.ToUpper(last), Email: fold(first+"."+last) + "@example.com"}
+	a.users = append(a.users, u)
+	return u
+}
+
+func (a *accounts) create(n int) {
+	for entries := range slices.Chunk(make([]*log.Entry, n), 64) {
+		for i := range entries {
+			entries[i] = user.CreateEntry(a.newUser())
+		}
+		a.Must(entries...)
+	}
+}
+
+func (a *accounts) pick() user.User { return a.users[a.IntN(len(a.users))] }
+
+// change alters or recreates an account, and returns it as it was created.
+func (a *accounts) change() user.User {
+	u := a.pick()
+	if !user.Exists(a.M, u.Name) {
+		a.Apply(user.CreateEntry(u)) // refused while the JID is reserved
+		return u
+	}
+	switch a.IntN(4) {
+	case 0:
+		a.Must(user.UpdateEntry(u.Name, user.Update{DisplayName: new(a.word()), Email: new("")}))
+	case 1:
+		a.Must(user.UpdateEntry(u.Name, user.Update{IM: new(a.IntN(2) == 0)}))
+	case 2:
+		a.Must(user.EraseEntry(u.Name))
+	default:
+		a.Must(user.RenameEntry(u.Name, a.newUser().Name))
+		for _, pending := range user.PendingRenames(a.M) {
+			a.Must(user.RenamedEntry(pending))
+		}
+	}
+	return u
+}
+
+func (a *accounts) conditionsFor(u user.User) (all []condition) {
+	for range 1 + a.IntN(2) {
+		c, text := condition{email: a.IntN(3) == 0}, []rune(u.DisplayName+" "+jid.MustParse(u.Name).Local)
+		if c.email {
+			text = []rune(u.Email)
+		}
+		text = text[a.IntN(len(text)):]
+		c.text = fold(string(text[:a.IntN(len(text)+1)]))
+		if a.IntN(4) == 0 {
+			c.named = []jid.JID{jid.MustParse(a.pick().Name), jid.MustParse(u.Name)}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// scan is the specification of index.find.
+func scan(r fsm.Reader, domain string, conditions []condition, hidden func(jid.JID) bool) []found {
+	all := []found{}
+	user.Scan(r, "", "", func(u user.User) bool {
+		j := jid.MustParse(u.Name)
+		fails := func(c condition) bool {
+			in := u.DisplayName + " " + j.Local
+			if c.email {
+				in = u.Email
+			}
+			return !strings.Contains(fold(in), c.text) && !slices.Contains(c.named, j)
+		}
+		if u.Live() && j.Domain == domain && !hidden(j) && !slices.ContainsFunc(conditions, fails) {
+			all = append(all, account(u.Name, u.DisplayName, u.Email))
+		}
+		return len(all) < maxFound
+	})
+	return all
+}
+
+func TestIndexEqualsScan(t *testing.T) {
+	for name, size := range map[string]int{"few accounts": 10, "more than a search returns": 1500} {
+		t.Run(name, func(t *testing.T) {
+			a, truncated := newAccounts(t, uint64(size)), false
+			a.create(size)
+			for step := range 240 {
+				if step%80 == 40 { // the second time exceeds maxAppended
+					a.create(size / 2)
+				}
+				a.snapshot = step > 200 && step%10 == 0
+				u := a.change()
+				if a.snapshot {
+					a.index.invalidate()
+				}
+				if current, ok := user.Get(a.M, u.Name); ok && step%2 == 0 {
+					u.DisplayName = current.DisplayName
+				}
+				wall := a.IntN(10)
+				hidden := func(j jid.JID) bool { return len(j.Local)%7 == wall }
+				domain, conditions := jid.MustParse(u.Name).Domain, a.conditionsFor(u)
+				got, want := a.index.find(a.M, domain, conditions, hidden), scan(a.M, domain, conditions, hidden)
+				if !reflect.DeepEqual(got, want) {
+					t.Fatalf("step %d, %+v: the index finds %d users, the scan %d", step, conditions, len(got), len(want))
+				}
+				truncated = truncated || len(got) == maxFound
+			}
+			if truncated != (size > maxFound) {
+				t.Errorf("a search reached the limit: %t", truncated)
+			}
+		})
+	}
+}
+
+func TestRateLimit(t *testing.T) {
+	l, alice, bob := &New().limiter, jid.MustParse("alice@example.com"), jid.MustParse("bob@example.com")
+	for _, step := range []struct {
+		user               jid.JID
+		second, rate, want int64
+	}{{alice, 0, 10, 600}, {bob, 0, 10, 600}, {alice, 2, 10, 20}, {alice, 2, 0, 1000}, {alice, 500, 10, 600}} {
+		var got int64
+		for got < 1000 && l.allow(step.user, step.rate, time.Unix(step.second, 0)) {
+			got++
+		}
+		if got != step.want {
+			t.Errorf("%+v: %d requests allowed", step, got)
+		}
+	}
+	if len(l.full) != 1 {
+		t.Errorf("%d buckets remain", len(l.full))
+	}
+}
+
+func heapBytes() float64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc)
+}
+
+// BenchmarkSearch measures searches among the accounts, including the response's first page.
+func BenchmarkSearch(b *testing.B) {
+	a := newAccounts(b, 1)
+	for _, size := range []int{12_500, 75_000} {
+		a.create(size - len(a.users))
+		b.Run(fmt.Sprintf("%d/build", size), func(b *testing.B) {
+			a.index = index{}
+			before := heapBytes()
+			for b.Loop() {
+				a.index.invalidate()
+				a.index.refresh(a.M)
+			}
+			b.ReportMetric((heapBytes()-before)/1e6, "index-MB")
+		})
+		run := func(name string, term func() condition) {
+			b.Run(fmt.Sprintf("%d/%s", size, name), func(b *testing.B) {
+				b.ReportAllocs()
+				a.index.refresh(a.M)
+				results := 0
+				for b.Loop() {
+					all := a.index.find(a.M, domains[0], []condition{term()}, func(jid.JID) bool { return false })
+					render(all[:min(len(all), maxPage)], true, nil)
+					results += len(all)
+				}
+				b.ReportMetric(float64(results)/float64(b.N), "results/op")
+			})
+		}
+		run("name", func() condition { return condition{text: fold(a.pick().DisplayName)} })
+		run("email", func() condition { return condition{email: true, text: a.pick().Email} })
+		run("two-letters", func() condition { return condition{text: "an"} })
+		run("no-match", func() condition { return condition{text: "qq"} })
+	}
+}
