@@ -55,6 +55,8 @@ type Options struct {
 
 	// Dial replaces TCP in tests, except for the additional connections of BOSH; nil: TCP from Source.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+
+	atBind, resume string // inline requests of WebLogin
 }
 
 // Conn is a connection that is being logged in, or has been.
@@ -65,6 +67,7 @@ type Conn struct {
 	scanner *wire.Scanner
 	buffer  []byte
 	queue   [][]byte
+	success []byte // the SASL2 outcome, until WebLogin has read it
 }
 
 // TLSConfig returns what every connection of a run uses. An empty ca file means
@@ -260,6 +263,19 @@ func (c *Conn) Bind(resource string) error {
 func (c *Conn) Send(stanza []byte) error {
 	_, err := c.Write(stanza)
 	return fault.Wrap(err, fault.Unavailable, "client.send", c.JID)
+}
+
+// SendAll writes several elements together or, over WebSocket, as one message each.
+func (c *Conn) SendAll(elements ...[]byte) error {
+	if _, framed := c.Conn.(*webConn); !framed && len(elements) > 1 {
+		return c.Send(bytes.Join(elements, nil))
+	}
+	for _, e := range elements {
+		if err := c.Send(e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Expect reads until a frame of the given name and returns a copy of it. A

@@ -142,14 +142,14 @@ func (c *Conn) begin(user target.User, o Options, mechanism, initial, more strin
 	if o.Resource != "" {
 		tag = `<tag>` + o.Resource + `</tag>`
 	}
-	return c.authenticateWith(user, mechanism, initial, `<bind xmlns='urn:xmpp:bind:0'>`+tag+`</bind>`+more)
+	return c.authenticateWith(user, mechanism, initial, o.resume+`<bind xmlns='urn:xmpp:bind:0'>`+tag+o.atBind+`</bind>`+more)
 }
 
 // authenticateWith sends the stream header and the login, with what else is asked for.
 func (c *Conn) authenticateWith(user target.User, mechanism, initial, more string) error {
-	return c.Send([]byte(streamHeader(user.Domain, user.JID()) +
-		`<authenticate xmlns='urn:xmpp:sasl:2' mechanism='` + mechanism + `'><initial-response>` + encode(initial) + `</initial-response>` +
-		`<user-agent id='` + userAgent(user) + `'><software>musterbench</software></user-agent>` + more + `</authenticate>`))
+	return c.SendAll([]byte(streamHeader(user.Domain, user.JID())), []byte(
+		`<authenticate xmlns='urn:xmpp:sasl:2' mechanism='`+mechanism+`'><initial-response>`+encode(initial)+`</initial-response>`+
+			`<user-agent id='`+userAgent(user)+`'><software>musterbench</software></user-agent>`+more+`</authenticate>`))
 }
 
 // inlineSuccess reads the outcome, and returns the mechanism's last data.
@@ -159,10 +159,13 @@ func (c *Conn) inlineSuccess(user target.User, o Options) ([]byte, error) {
 		return nil, err
 	}
 	jid := wire.Text(success, "authorization-identifier")
-	if !strings.Contains(string(success), "<bound ") || jid == nil {
+	if wire.Tag(success, "bound") == nil && wire.Tag(success, "resumed") == nil || jid == nil {
 		return nil, refused("client.bind", success)
 	}
 	c.JID = string(jid)
+	if o.atBind != "" {
+		c.success = success
+	}
 	if o.Wallet != nil {
 		o.Wallet.keep(user, success)
 	}

@@ -27,6 +27,7 @@ const (
 // node is one cluster member, across restarts.
 type node struct {
 	name, dir, address string
+	https              string
 	admin              *adminapi.Client
 	process            *process
 	earlierCPU         time.Duration // of its previous processes
@@ -78,7 +79,7 @@ func openCluster(dir string) (*cluster, error) {
 	c := &cluster{down: noNode}
 	for _, n := range t.Nodes {
 		home := filepath.Join(dir, n.Name)
-		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, admin: adminapi.NewClient(filepath.Join(home, "data"))})
+		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, https: n.HTTPS, admin: adminapi.NewClient(filepath.Join(home, "data"))})
 	}
 	return c, nil
 }

@@ -24,6 +24,7 @@ type Messages struct {
 	Missing          int      `json:"missing"`    // acknowledged, but neither delivered nor bounced
 	Unanswered       int      `json:"unanswered"` // not acknowledged, delivered or bounced
 	Duplicates       int      `json:"duplicates"` // deliveries after the first
+	Median           float64  `json:"median_ms"`
 	P99              float64  `json:"p99_ms"`
 	Slowest          float64  `json:"slowest_ms"`
 	SlowestConnected float64  `json:"slowest_connected_ms"` // among messages whose sender and recipient stayed connected
@@ -150,7 +151,7 @@ func (l *ledger) summarize(first, end int) Messages {
 	sum.Examples = slices.Concat(lost[:min(len(lost), maxExamples)], bounced[:min(len(bounced), 1)])
 	if n := len(latencies); n > 0 {
 		slices.Sort(latencies)
-		sum.P99, sum.Slowest = latencies[(n*99+99)/100-1], latencies[n-1]
+		sum.Median, sum.P99, sum.Slowest = latencies[(n-1)/2], latencies[(n*99+99)/100-1], latencies[n-1]
 	}
 	return sum
 }

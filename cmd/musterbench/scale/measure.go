@@ -23,7 +23,7 @@ func (r *run) read(ctx context.Context) (reading, error) {
 	if termErr != nil {
 		r.logf("cannot read the Raft terms; changes may be counted late or not at all: %v", termErr)
 	}
-	err := r.poll(request{Reset: true})
+	err := r.poll(request{Reset: true, Attendance: true})
 	now := reading{time: time.Now(), messages: r.chatters.ledger.count(), clients: r.clients,
 		controlTerm: r.cluster.controlTerm, messageTerm: r.cluster.messageTerm}
 	for _, n := range r.cluster.nodes {
@@ -37,6 +37,7 @@ func (r *run) read(ctx context.Context) (reading, error) {
 func (r *run) measure(ctx context.Context, name string, hold time.Duration, steps ...func(context.Context) error) (err error) {
 	r.logf("== %s", name)
 	before := r.last
+	r.unprofiled = name
 	steps = append(steps,
 		func(ctx context.Context) error { return r.observe(ctx, hold) },
 		func(ctx context.Context) error { return r.drain(ctx, before.messages) },
@@ -57,6 +58,10 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	if p.FailedAttempts > 0 {
 		r.logf("%d connection attempts failed, for example: %s", p.FailedAttempts, after.clients.LastError)
 	}
+	if r.Profile > 0 && readErr == nil { // the next phase begins when the profile has ended
+		r.profiles.Wait()
+		r.last, readErr = r.read(ctx)
+	}
 	if err = cmp.Or(err, readErr); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -66,15 +71,18 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 func between(name string, before, after reading) Phase {
 	p := Phase{
 		Name: name, Start: before.time, Seconds: after.time.Sub(before.time).Seconds(), firstMessage: before.messages,
-		ControlTerms:   after.controlTerm - before.controlTerm,
-		MessageTerms:   after.messageTerm - before.messageTerm,
-		ClientsBack:    max(0, after.clients.LastOnline.Sub(before.time).Seconds()),
-		LongestOffline: after.clients.LongestOffline.Seconds(),
-		Resumed:        after.clients.Resumed - before.clients.Resumed,
-		Logins:         after.clients.Logins - before.clients.Logins,
-		FailedAttempts: after.clients.Failed - before.clients.Failed,
-		GeneratorCPU:   (after.clients.CPU - before.clients.CPU).Seconds(),
-		GeneratorRSS:   after.clients.RSS / mebibyte,
+		ControlTerms:     after.controlTerm - before.controlTerm,
+		MessageTerms:     after.messageTerm - before.messageTerm,
+		ClientsBack:      max(0, after.clients.LastOnline.Sub(before.time).Seconds()),
+		LongestOffline:   after.clients.LongestOffline.Seconds(),
+		Resumed:          after.clients.Resumed - before.clients.Resumed,
+		Logins:           after.clients.Logins - before.clients.Logins,
+		Joins:            after.clients.Attendance.Attendees - before.clients.Attendance.Attendees,
+		RoomPresence:     after.clients.Attendance.PresenceBytes - before.clients.Attendance.PresenceBytes,
+		measuredMessages: after.messages - before.messages,
+		FailedAttempts:   after.clients.Failed - before.clients.Failed,
+		GeneratorCPU:     (after.clients.CPU - before.clients.CPU).Seconds(),
+		GeneratorRSS:     after.clients.RSS / mebibyte,
 	}
 	for i, n := range after.nodes {
 		n.CPU, n.Clients = n.CPU-before.nodes[i].CPU, after.clients.ByNode[i]

@@ -35,10 +35,18 @@ type Dataset struct {
 // Options configures a run. The fields are the flags of `musterbench scale`.
 type Options struct {
 	Dataset
+	Teams
+	Login         string            `help:"Log in with a roster request and presence over direct TLS (minimal), or as the web chat does (webchat)." enum:"minimal,webchat" default:"minimal"`
+	AllHands      int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
+	LargeGroup    int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`
+	PauseChat     bool              `help:"Send no messages during logins, failover, fallback and rolling, to measure their own costs."`
+	Profile       time.Duration     `help:"Save each node's CPU profile of this much of each phase, at most 1m, in DATA/run. 0: none."`
+	PrepareOnly   bool              `help:"Prepare the data and exit."`
+	RaiseVersion  bool              `help:"Raise the cluster version first, for data that an older release prepared."`
 	Data          string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
 	Bin           string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
 	Ports         int               `help:"Add this offset to all ports when preparing the data."`
-	Phases        []string          `help:"Select phases; logins always runs." enum:"baseline,logins,steady,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
+	Phases        []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
 	Set           map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
 	Chatters      int               `help:"Let this many users chat." default:"400"`
 	Rate          float64           `help:"Send this many messages per second in total." default:"200"`
@@ -55,6 +63,8 @@ type Options struct {
 
 func (o Options) selected(phase string) bool { return slices.Contains(o.Phases, phase) }
 
+func (o Options) web() bool { return o.Login == "webchat" }
+
 func (o Options) check() error {
 	switch {
 	case o.Nodes < 3 || o.Nodes > 6:
@@ -65,6 +75,18 @@ func (o Options) check() error {
 		return fmt.Errorf("--chatters must be 2 to %d", min(o.Users, clientsPerWorker))
 	case o.Rate <= 0 || o.Logins < 1 || o.PresenceRate < 0 || o.Reconnects < 0:
 		return errors.New("--rate and --logins must be positive; --presence-rate and --reconnects must not be negative")
+	case o.Rooms < 0 || o.GroupSize < 0 || o.Rooms > 0 && o.RoomSize < 1:
+		return errors.New("--rooms and --group-size must not be negative; --room-size must be positive")
+	case o.Rooms > 0 && !o.web():
+		return errors.New("--rooms requires --login webchat: the minimal login joins no rooms")
+	case o.selected("all-hands") && (o.AllHands < 2 || o.AllHands > o.Users-o.Chatters):
+		return errors.New("--all-hands must be at least 2, and at most --users minus --chatters")
+	case o.selected("large-group") && (o.LargeGroup < 10 || o.largeGroupUsers() > o.Users-o.Chatters):
+		return errors.New("--large-group must be at least 10, and a tenth more must not exceed --users minus --chatters")
+	case o.Profile < 0 || o.Profile > time.Minute:
+		return errors.New("--profile must be 0 to 1m")
+	case (o.Profile > 0 || o.PrepareOnly) && o.Data == "":
+		return errors.New("--profile and --prepare-only require --data: a temporary directory is deleted after the run")
 	case o.selected("fallback") && !o.selected("failover"):
 		return errors.New("--phases: fallback requires failover")
 	case o.selected("failover") && o.selected("rolling") && !o.selected("fallback"):

@@ -16,25 +16,37 @@ func (r *run) phases(ctx context.Context) error {
 	if err == nil && r.selected("baseline") {
 		err = r.measure(ctx, "baseline", r.Steady)
 	}
+	if err == nil && r.selected("large-group") {
+		err = r.largeGroup(ctx)
+	}
 	if err == nil {
-		err = r.measure(ctx, "logins", r.Settle, r.logins)
+		err = r.measureConnections(ctx, "logins", r.logins)
 	}
 	if err == nil && r.selected("steady") {
 		err = r.measure(ctx, "steady", r.Steady)
 	}
+	if err == nil && r.selected("all-hands") {
+		err = r.allHands(ctx)
+	}
 	if err == nil && r.selected("failover") {
-		err = r.measure(ctx, "failover", r.Settle, r.killLeader)
+		err = r.measureConnections(ctx, "failover", r.killLeader)
 	}
 	killed := r.cluster.down
 	if err == nil && r.selected("fallback") {
-		err = r.measure(ctx, "fallback", r.Settle, r.restartNode)
+		err = r.measureConnections(ctx, "fallback", r.restartNode)
 	}
 	for turn := 1; err == nil && r.selected("rolling") && turn <= r.Nodes; turn++ {
 		i := (killed + turn) % r.Nodes
 		stop := func(ctx context.Context) error { return r.stopNode(ctx, i, syscall.SIGTERM) }
-		err = r.measure(ctx, "rolling "+r.cluster.nodes[i].name, r.Settle, stop, r.restartNode)
+		err = r.measureConnections(ctx, "rolling "+r.cluster.nodes[i].name, stop, r.restartNode)
 	}
 	return err
+}
+
+// measureConnections measures a phase in which clients log in or resume.
+func (r *run) measureConnections(ctx context.Context, name string, steps ...func(context.Context) error) error {
+	defer r.chatters.pauseChat(r.PauseChat)()
+	return r.measure(ctx, name, r.Settle, steps...)
 }
 
 // startChatters logs in the chatting clients and starts their traffic. The first phase begins with the traffic.
@@ -53,14 +65,20 @@ func (r *run) startChatters(ctx context.Context) (err error) {
 	return err
 }
 
-// logins starts the idle clients.
+// logins starts the remaining idle clients.
 func (r *run) logins(ctx context.Context) error {
-	r.started = r.Users
+	n := r.Users - r.started
 	// At least two workers, so that small runs exercise the same code as large ones.
-	workers := max(2, divideUp(len(r.idle), clientsPerWorker))
+	return r.loginIdle(ctx, n, max(2, divideUp(n, clientsPerWorker)))
+}
+
+// loginIdle starts the next n idle clients in new workers.
+func (r *run) loginIdle(ctx context.Context, n, workers int) error {
+	users := r.idle[r.started-r.Chatters:]
+	r.started += n
 	for i := range workers {
 		config := r.chatters.config
-		config.Members = r.idle[i*len(r.idle)/workers : (i+1)*len(r.idle)/workers]
+		config.Members = users[i*n/workers : (i+1)*n/workers]
 		config.Logins, config.Reconnects = divideUp(r.Logins, workers), divideUp(r.Reconnects, workers)
 		w, err := startWorker(config)
 		if err != nil {
@@ -68,7 +86,7 @@ func (r *run) logins(ctx context.Context) error {
 		}
 		r.workers = append(r.workers, w)
 	}
-	return r.awaitOnline(ctx, r.Users)
+	return r.awaitOnline(ctx, r.started)
 }
 
 func divideUp(a, b int) int { return (a + b - 1) / b }

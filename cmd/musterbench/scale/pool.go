@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"maps"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,9 +25,18 @@ const (
 // poolConfig describes the clients of one process.
 type poolConfig struct {
 	Dataset
+	Teams
+	Web                bool     // log in as the web chat does
 	Members            []int    // user numbers
 	Addresses          []string // by node
 	Logins, Reconnects int      // concurrency limits; 0: none
+}
+
+func (c poolConfig) transport() client.Transport {
+	if c.Web {
+		return client.WebSocket
+	}
+	return client.Direct
 }
 
 // request polls a pool.
@@ -34,6 +45,9 @@ type request struct {
 	Ping   bool         // send the final ping from every client
 	Verify *expectation // check every client
 	Reset  bool         // begin a new period for LongestOffline
+
+	Attendance bool  // account for the all-hands room
+	Join       []int // with Attendance: users who join it now, sorted
 }
 
 // poolStatus is the state of one pool, or the sum of several. Counters are cumulative.
@@ -47,6 +61,8 @@ type poolStatus struct {
 	CPU                     time.Duration
 	RSS                     int64
 	Verification            Verification
+	Attendance              Attendance
+	Refused                 map[string]int // login requests, by namespace
 }
 
 func (s *poolStatus) add(o poolStatus) {
@@ -65,6 +81,10 @@ func (s *poolStatus) add(o poolStatus) {
 	}
 	s.LastError, s.Violation = cmp.Or(o.LastError, s.LastError), cmp.Or(s.Violation, o.Violation)
 	s.Verification.add(o.Verification)
+	s.Attendance.add(o.Attendance)
+	for namespace, n := range o.Refused {
+		s.Refused[namespace] += n
+	}
 }
 
 // limiter bounds concurrency; with capacity 0 there is no limit.
@@ -86,6 +106,9 @@ type pool struct {
 	ledger     *ledger
 	sessions   []*session
 	reconnects limiter
+	teams      teams
+	wallet     client.Wallet
+	chatPaused atomic.Bool
 
 	mu       sync.Mutex // acquired after a session's
 	down     int
@@ -96,18 +119,18 @@ type pool struct {
 
 func newPool(c poolConfig) (p *pool, err error) {
 	p = &pool{config: c, ledger: newLedger(), reconnects: make(limiter, c.Reconnects), down: noNode,
-		reserved: make([]int, c.Nodes), online: make([]int, c.Nodes)}
+		reserved: make([]int, c.Nodes), online: make([]int, c.Nodes), teams: c.assign(c.Users), status: poolStatus{Refused: map[string]int{}}}
 	if p.rosters, err = target.NewRosters(c.Rosters, c.Users, c.Contacts); err != nil {
 		return nil, err
 	}
 	for _, user := range c.Members {
-		s := &session{pool: p, user: user}
+		s := &session{pool: p, user: user, rooms: map[string]*occupant{}}
 		if user%max(1, c.Users/sampleSize) == 0 {
 			s.view = map[string]string{}
 		}
 		p.sessions = append(p.sessions, s)
 	}
-	p.tls, err = client.TLSConfig("", domain, client.Direct, false)
+	p.tls, err = client.TLSConfig("", domain, c.transport(), false)
 	return p, err
 }
 
@@ -120,8 +143,12 @@ func (p *pool) login(ctx context.Context) {
 }
 
 func (p *pool) options(user, node int) client.Options {
-	return client.Options{Address: p.config.Addresses[node], Transport: client.Direct, TLS: p.tls, Mechanism: "SCRAM-SHA-1",
+	o := client.Options{Address: p.config.Addresses[node], Transport: p.config.transport(), TLS: p.tls, Mechanism: "SCRAM-SHA-1",
 		Flow: client.Unbound, Timeout: loginTimeout, Source: net.IPv4(127, 0, 20, byte(1+user%sourceIPs))}
+	if p.config.Web {
+		o.Mechanism, o.Resource, o.Wallet = "SCRAM-SHA-256", resource, &p.wallet
+	}
+	return o
 }
 
 // reserve picks the least loaded node. Attempts count too, so no node ever exceeds its share with one node down.
@@ -174,11 +201,17 @@ func (p *pool) violation(text string) {
 	p.status.Violation = cmp.Or(p.status.Violation, text)
 }
 
+func (p *pool) refused(namespace string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.status.Refused[namespace]++
+}
+
 func (p *pool) poll(q request) poolStatus {
 	p.mu.Lock()
 	p.down = q.Down
 	status := p.status
-	status.ByNode = slices.Clone(p.online)
+	status.ByNode, status.Refused = slices.Clone(p.online), maps.Clone(status.Refused)
 	if q.Reset {
 		p.status.LongestOffline = 0
 	}
@@ -194,6 +227,12 @@ func (p *pool) poll(q request) poolStatus {
 				s.pinging = true
 				s.send([]byte(ping))
 			})
+		}
+	}
+	if q.Attendance {
+		for _, s := range p.sessions {
+			_, join := slices.BinarySearch(q.Join, s.user)
+			status.Attendance.add(s.attend(join))
 		}
 	}
 	if q.Verify != nil {

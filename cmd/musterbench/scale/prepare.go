@@ -89,6 +89,11 @@ func (r *run) copyPrepared(ctx context.Context, dir string) error {
 	return command(ctx, "cp", "-a", prepared, dir)
 }
 
+// muster runs the CLI against the running cluster.
+func (r *run) muster(ctx context.Context, args ...string) error {
+	return command(ctx, filepath.Join(r.Bin, "muster"), append([]string{"--data", filepath.Join(r.cluster.survivor().dir, "data")}, args...)...)
+}
+
 func command(ctx context.Context, name string, args ...string) error {
 	if out, err := exec.CommandContext(ctx, name, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", name, err, out[max(0, len(out)-1000):])
@@ -169,7 +174,7 @@ func createUsers(ctx context.Context, n *node, users []target.User) error {
 	for chunk := range slices.Chunk(users, adminapi.MaxBatch) {
 		var batch []adminapi.NewUser
 		for _, u := range chunk {
-			batch = append(batch, adminapi.NewUser{JID: u.JID(), SHA256: convert(sha256), SHA1: convert(sha1)})
+			batch = append(batch, adminapi.NewUser{JID: u.JID(), DisplayName: "User " + u.Local, SHA256: convert(sha256), SHA1: convert(sha1)})
 		}
 		var outcomes []adminapi.Outcome
 		if err := n.admin.Call(ctx, http.MethodPost, "/users", batch, &outcomes); err != nil {

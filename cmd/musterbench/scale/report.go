@@ -1,9 +1,12 @@
 package scale
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"text/tabwriter"
 	"time"
 )
@@ -11,13 +14,18 @@ import (
 // Report is the result of a run.
 type Report struct {
 	Dataset
-	Rate         float64      `json:"messages_per_second"`
-	PresenceRate float64      `json:"presence_updates_per_second"`
-	Killed       string       `json:"killed,omitempty"`
-	Startup      []NodeUsage  `json:"startup"` // before the first login
-	Phases       []Phase      `json:"phases"`
-	Clients      Verification `json:"clients"`
-	Failures     []string     `json:"failures,omitempty"`
+	Teams
+	Login        string         `json:"login"`
+	ChatPaused   bool           `json:"chat_paused"`
+	Rate         float64        `json:"messages_per_second"`
+	PresenceRate float64        `json:"presence_updates_per_second"`
+	Killed       string         `json:"killed,omitempty"`
+	Startup      []NodeUsage    `json:"startup"` // before the first login
+	Phases       []Phase        `json:"phases"`
+	Clients      Verification   `json:"clients"`
+	AllHands     *Attendance    `json:"all_hands,omitempty"`
+	Refused      map[string]int `json:"refused_login_requests,omitempty"` // by namespace
+	Failures     []string       `json:"failures,omitempty"`
 }
 
 // Phase holds the measurements of one phase.
@@ -38,7 +46,13 @@ type Phase struct {
 	GeneratorCPU   float64     `json:"generator_cpu_seconds"`
 	GeneratorRSS   int64       `json:"generator_rss_mib"` // at the end
 
-	firstMessage int
+	Joins           int     `json:"all_hands_joins"`
+	RoomPresence    int     `json:"all_hands_presence_bytes"`
+	Cost            float64 `json:"cpu_ms_per_client,omitempty"`              // per login, resumption or all-hands join
+	CostWithoutChat float64 `json:"cpu_ms_per_client_without_chat,omitempty"` // 0: unknown
+
+	firstMessage     int
+	measuredMessages int // sent while CPU was measured
 }
 
 // NodeUsage is a node's resource usage in one phase.
@@ -70,10 +84,46 @@ func (r *Report) finish(l *ledger, maxLatency time.Duration) {
 		require(m.Unanswered == 0, "%s: %d messages neither acknowledged nor delivered", p.Name, m.Unanswered)
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}
-	require(delivered > 0, "no message was delivered")
+	r.computeCosts()
+	require(delivered > 0 || r.ChatPaused, "no message was delivered")
+	if a := r.AllHands; a != nil {
+		require(a.Joined == a.Attendees, "all-hands: %d of %d attendees are in the room", a.Joined, a.Attendees)
+		require(a.ExtraAnswers == 0, "all-hands: %d extra answers to joins", a.ExtraAnswers)
+		require(a.Missing+a.Duplicates == 0, "all-hands: %d room messages missing, %d duplicated", a.Missing, a.Duplicates)
+	}
 	require(r.Clients.Stuck == 0, "%d clients stuck", r.Clients.Stuck)
 	require(r.Clients.Wrong == 0, "%d of %d sampled clients have wrong presence", r.Clients.Wrong, r.Clients.Sampled)
 }
+
+// computeCosts divides each phase's CPU time among its logins, resumptions and joins. For the cost without the chat, it
+// deducts the phase's messages at their cost in the baseline. That is a lower bound, because a busy cluster batches more.
+func (r *Report) computeCosts() {
+	var perMessage float64
+	for i := range r.Phases {
+		p := &r.Phases[i]
+		if p.Name == "baseline" {
+			perMessage = p.cpuPerMessage()
+		}
+		clients := float64(p.Logins + p.Resumed + p.Joins)
+		if clients == 0 {
+			continue
+		}
+		p.Cost = 1000 * p.CPU / clients
+		if perMessage > 0 || p.measuredMessages == 0 {
+			p.CostWithoutChat = max(0, p.Cost-perMessage*float64(p.measuredMessages)/clients)
+		}
+	}
+}
+
+// cpuPerMessage is in milliseconds, and 0 without messages.
+func (p Phase) cpuPerMessage() float64 {
+	if p.measuredMessages == 0 {
+		return 0
+	}
+	return 1000 * p.CPU / float64(p.measuredMessages)
+}
+
+func orDash(ms float64) string { return cmp.Or(unless(ms == 0, "%.2f", ms), "-") }
 
 // WriteJSON writes the report as JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
@@ -85,7 +135,8 @@ func (r *Report) WriteJSON(w io.Writer) error {
 // WriteTable writes the report with one column per phase.
 func (r *Report) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "\n%d nodes, %d users, %d contacts each (%s), %g messages per second\n\n", r.Nodes, r.Users, r.Contacts, r.Rosters, r.Rate)
+	fmt.Fprintf(t, "\n%d nodes, %d users, %d contacts each (%s), %g messages per second\n", r.Nodes, r.Users, r.Contacts, r.Rosters, r.Rate)
+	fmt.Fprintf(t, "%s login, %d rooms of %d members each, shared groups of %d\n\n", r.Login, r.Rooms, r.RoomSize, r.GroupSize)
 	row := func(label, format string, value func(Phase) any) {
 		fmt.Fprint(t, label)
 		for _, p := range r.Phases {
@@ -101,6 +152,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("bounced", "%d", func(p Phase) any { return p.Messages.Bounced })
 	row("missing", "%d", func(p Phase) any { return p.Messages.Missing })
 	row("duplicates", "%d", func(p Phase) any { return p.Messages.Duplicates })
+	row("median (ms)", "%.1f", func(p Phase) any { return p.Messages.Median })
 	row("p99 (ms)", "%.0f", func(p Phase) any { return p.Messages.P99 })
 	row("slowest (ms)", "%.0f", func(p Phase) any { return p.Messages.Slowest })
 	row("slowest, connected (ms)", "%.0f", func(p Phase) any { return p.Messages.SlowestConnected })
@@ -112,7 +164,12 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("new logins", "%d", func(p Phase) any { return p.Logins })
 	row("failed attempts", "%d", func(p Phase) any { return p.FailedAttempts })
 	row("CPU, all nodes (s)", "%.1f", func(p Phase) any { return p.CPU })
-	row("CPU per message (ms)", "%.2f", func(p Phase) any { return 1000 * p.CPU / float64(max(1, p.Messages.Sent)) })
+	row("CPU per message (ms)", "%s", func(p Phase) any { return orDash(p.cpuPerMessage()) })
+	row("CPU per login, resumption or join (ms)", "%s", func(p Phase) any { return orDash(p.Cost) })
+	row("the same without the chat (ms)", "%s", func(p Phase) any { return orDash(p.CostWithoutChat) })
+	if a := r.AllHands; a != nil {
+		row("room presence per attendee (kB)", "%.1f", func(p Phase) any { return float64(p.RoomPresence) / 1000 / float64(max(1, a.Attendees)) })
+	}
 	for i, n := range r.Startup {
 		row("CPU, "+n.Name+" (s)", "%.1f", func(p Phase) any { return p.Nodes[i].CPU })
 	}
@@ -125,6 +182,13 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("generator CPU (s)", "%.1f", func(p Phase) any { return p.GeneratorCPU })
 	row("generator RSS (MiB)", "%d", func(p Phase) any { return p.GeneratorRSS })
 	fmt.Fprintf(t, "\n%d clients stuck; %d of %d sampled clients have wrong presence\n", r.Clients.Stuck, r.Clients.Wrong, r.Clients.Sampled)
+	if a := r.AllHands; a != nil {
+		fmt.Fprintf(t, "all-hands: %d of %d in the room; %d joins unanswered, %d refused, %d extra answers; %d messages delivered, %d missing, %d duplicated\n",
+			a.Joined, a.Attendees, a.Unanswered, a.Refusals, a.ExtraAnswers, a.Delivered, a.Missing, a.Duplicates)
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(r.Refused)) {
+		fmt.Fprintf(t, "%d login requests in %s were answered with an error\n", r.Refused[namespace], namespace)
+	}
 	for _, example := range r.Clients.Examples {
 		fmt.Fprintln(t, example)
 	}

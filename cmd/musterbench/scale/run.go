@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
@@ -30,6 +32,10 @@ type run struct {
 	stopTraffic func()
 	last        reading // at the end of the previous phase
 	report      Report
+	dir         string // of this run
+	posts       int    // to the all-hands room
+	unprofiled  string // the current phase, until its profile has begun
+	profiles    sync.WaitGroup
 }
 
 // Run runs the test. It returns a report once the cluster has started, and an error unless the test passed.
@@ -62,16 +68,16 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, er
 		return nil, err
 	}
 	defer lock.Close()
-	r := &run{Options: o, progress: progress, stopTraffic: func() {},
-		report: Report{Dataset: o.Dataset, Rate: o.Rate, PresenceRate: o.PresenceRate}}
-	return r.execute(ctx, filepath.Join(o.Data, "run"))
+	r := &run{Options: o, progress: progress, dir: filepath.Join(o.Data, "run"), stopTraffic: func() {},
+		report: Report{Dataset: o.Dataset, Teams: o.Teams, Login: o.Login, ChatPaused: o.PauseChat, Rate: o.Rate, PresenceRate: o.PresenceRate}}
+	return r.execute(ctx)
 }
 
-func (r *run) execute(ctx context.Context, dir string) (_ *Report, err error) {
-	if err := r.copyPrepared(ctx, dir); err != nil {
+func (r *run) execute(ctx context.Context) (_ *Report, err error) {
+	if err := r.copyPrepared(ctx, r.dir); err != nil || r.PrepareOnly {
 		return nil, err
 	}
-	if r.cluster, err = openCluster(dir); err != nil {
+	if r.cluster, err = openCluster(r.dir); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -93,13 +99,14 @@ func (r *run) execute(ctx context.Context, dir string) (_ *Report, err error) {
 	if err != nil {
 		r.report.Failures = append(r.report.Failures, "run incomplete: "+err.Error())
 	}
+	r.report.Refused = r.clients.Refused
 	r.report.finish(r.chatters.ledger, r.MaxLatency)
 	var text bytes.Buffer
 	if err = r.report.WriteJSON(&text); err == nil {
-		err = os.WriteFile(filepath.Join(dir, "report.json"), text.Bytes(), 0o600)
+		err = os.WriteFile(filepath.Join(r.dir, "report.json"), text.Bytes(), 0o600)
 	}
 	if len(r.report.Failures) > 0 {
-		err = errors.Join(err, fmt.Errorf("%s (logs and data: %s)", strings.Join(r.report.Failures, "; "), dir))
+		err = errors.Join(err, fmt.Errorf("%s (logs and data: %s)", strings.Join(r.report.Failures, "; "), r.dir))
 	}
 	return &r.report, err
 }
@@ -108,10 +115,14 @@ func (r *run) execute(ctx context.Context, dir string) (_ *Report, err error) {
 func (r *run) start(ctx context.Context) (err error) {
 	// A shuffle makes the choice independent of home nodes and rosters.
 	users := rand.New(rand.NewPCG(3, 4)).Perm(r.Users)
-	config := poolConfig{Dataset: r.Dataset, Members: users[:r.Chatters], Logins: r.Logins}
+	config := poolConfig{Dataset: r.Dataset, Teams: r.Teams, Web: r.web(), Members: users[:r.Chatters], Logins: r.Logins}
 	r.idle = users[r.Chatters:]
 	for _, n := range r.cluster.nodes {
-		config.Addresses = append(config.Addresses, n.address)
+		address := n.address
+		if r.web() {
+			address = n.https
+		}
+		config.Addresses = append(config.Addresses, address)
 		if err := r.startNode(n); err != nil {
 			return err
 		}
@@ -119,7 +130,34 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.chatters, err = newPool(config); err != nil {
 		return err
 	}
+	for _, step := range []func(context.Context) error{r.raiseVersion, r.configure, r.awaitHealthy, r.createRooms, r.createGroups} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	r.last, err = r.read(ctx)
+	r.report.Startup = r.last.nodes
+	return err
+}
+
+func (r *run) raiseVersion(ctx context.Context) error {
+	if !r.RaiseVersion {
+		return nil
+	}
+	if err := r.awaitHealthy(ctx); err != nil {
+		return err
+	}
+	return r.muster(ctx, "cluster", "version", "raise")
+}
+
+func (r *run) configure(ctx context.Context) error {
 	settings := map[string]string{"c2s.unlimited_networks": "127.0.0.0/8", "ha.fallback_delay": r.FallbackDelay.String()}
+	if r.Rooms > 0 {
+		settings["rooms.max_persistent"] = strconv.Itoa(r.Rooms*divideUp(r.Users, r.RoomSize) + 1)
+	}
+	if r.selected("all-hands") {
+		settings["rooms.max_occupants"] = strconv.Itoa(max(r.AllHands, r.RoomSize))
+	}
 	maps.Copy(settings, r.Set)
 	for name, value := range settings {
 		err := r.await(ctx, r.Timeout, func() (string, error) {
@@ -133,12 +171,7 @@ func (r *run) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := r.awaitHealthy(ctx); err != nil {
-		return err
-	}
-	r.last, err = r.read(ctx)
-	r.report.Startup = r.last.nodes
-	return err
+	return nil
 }
 
 func (r *run) startNode(n *node) error {

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/cmd/musterbench/webchat"
+	"muster/cmd/musterbench/wire"
 )
 
 func TestAccounting(t *testing.T) {
@@ -31,7 +34,7 @@ func TestAccounting(t *testing.T) {
 	}
 	got := l.summarize(0, 5)
 	want := Messages{Sent: 5, Acknowledged: 4, Delivered: 2, Bounced: 1, Missing: 1, Unanswered: 1, Duplicates: 1,
-		P99: 3000, Slowest: 3000, SlowestConnected: 1000, Examples: got.Examples}
+		Median: 1000, P99: 3000, Slowest: 3000, SlowestConnected: 1000, Examples: got.Examples}
 	if !reflect.DeepEqual(got, want) || l.outstanding(0, 5) != 2 || !strings.HasPrefix(got.Examples[0], "scale-3 from u1@") {
 		t.Errorf("got %+v", got)
 	}
@@ -133,5 +136,70 @@ func TestDataDirectory(t *testing.T) {
 	d.Rosters = "scattered"
 	if _, err := d.preparedIn(dir); err == nil {
 		t.Error("reused with other parameters")
+	}
+}
+
+func TestWebLoginWaitsForEachRound(t *testing.T) {
+	p := testPool(t)
+	p.config.Web, p.teams = true, Teams{Rooms: 2, RoomSize: 3}.assign(5)
+	s, rounds := p.sessions[0], 0
+	for s.reset(); !s.advanceLogin(); rounds++ {
+		sent := s.unacked
+		s.unacked = nil
+		for _, stanza := range sent {
+			if s.advanceLogin() || len(s.unacked) > 0 {
+				t.Fatalf("the login continued without an answer to %s", stanza)
+			}
+			switch id := string(wire.Attr(stanza, "id")); {
+			case id == "":
+				s.handle([]byte("<presence from='" + string(wire.Attr(stanza, "to")) + "'><status code='110'/></presence>"))
+			case wire.Tag(stanza, "names") != nil:
+				s.handle([]byte("<iq type='error' id='" + id + "'/>"))
+			default:
+				s.handle([]byte("<iq type='result' id='" + id + "'/>"))
+			}
+		}
+	}
+	if rounds != webchat.Rounds() || len(s.rooms) != 2 || !reflect.DeepEqual(p.status.Refused, map[string]int{"urn:muster:names:0": 2}) {
+		t.Errorf("%d rounds, %d rooms, refused: %v", rounds, len(s.rooms), p.status.Refused)
+	}
+}
+
+func TestAttendance(t *testing.T) {
+	const from = " from='" + allHandsRoom + "/u1'"
+	const self, refusal = "<presence" + from + "><status code='110'/></presence>", "<presence type='error'" + from + "/>"
+	const post = "<message type='groupchat' id='post-0'" + from + "/>"
+	for name, c := range map[string]struct {
+		frames  []string
+		failure string
+	}{
+		"right":                {[]string{"<presence" + from + "/>", self, post}, ""},
+		"unanswered":           {[]string{post}, "all-hands: 0 of 1 attendees are in the room"},
+		"refused, but in":      {[]string{refusal, self, post}, "all-hands: 1 extra answers to joins"},
+		"error after the join": {[]string{self, refusal, post}, "all-hands: 1 extra answers to joins"},
+		"lost":                 {[]string{self}, "all-hands: 1 room messages missing, 0 duplicated"},
+		"duplicated":           {[]string{self, post, post}, "all-hands: 0 room messages missing, 1 duplicated"},
+	} {
+		p := testPool(t)
+		p.poll(request{Join: []int{1}, Attendance: true})
+		for _, frame := range c.frames {
+			p.sessions[0].handle([]byte(frame))
+		}
+		r := run{posts: 1, clients: p.poll(request{Attendance: true})}
+		report := Report{AllHands: r.attendance(), ChatPaused: true}
+		if report.finish(p.ledger, 0); strings.Join(report.Failures, "; ") != c.failure {
+			t.Errorf("%s: %q", name, report.Failures)
+		}
+	}
+}
+
+func TestCostsWithoutChat(t *testing.T) {
+	r := Report{Phases: []Phase{{Name: "baseline", CPU: 2, measuredMessages: 1000},
+		{CPU: 10, Logins: 100, Resumed: 900, measuredMessages: 2000}, {CPU: 1, Joins: 500}}}
+	r.computeCosts()
+	for i, want := range [][2]float64{{0, 0}, {10, 6}, {2, 2}} {
+		if p := r.Phases[i]; [2]float64{p.Cost, p.CostWithoutChat} != want {
+			t.Errorf("phase %d: %v and %v ms", i, p.Cost, p.CostWithoutChat)
+		}
 	}
 }

@@ -1,14 +1,19 @@
 package scale
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/target"
+	"muster/cmd/musterbench/webchat"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
@@ -33,16 +38,18 @@ type session struct {
 
 	mu        sync.Mutex
 	conn      *client.Conn // nil while disconnected
-	online    bool         // connected, and initial presence is acknowledged
+	online    bool         // connected, and the login is complete
 	lost      time.Time    // when it was last online
 	loggedOut bool
-	id        string            // for resumption
-	handled   uint32            // inbound stanzas
-	acked     uint32            // outbound stanzas
-	unacked   [][]byte          // sent after those
-	status    string            // of its own presence
-	pinging   bool              // the final ping is unanswered
-	view      map[string]string // status by full JID of available contacts; nil outside the sample
+	id        string               // for resumption
+	handled   uint32               // inbound stanzas
+	acked     uint32               // outbound stanzas
+	unacked   [][]byte             // sent after those
+	status    string               // of its own presence
+	pinging   bool                 // the final ping is unanswered
+	view      map[string]string    // status by full JID of available contacts; nil outside the sample
+	login     *webLogin            // nil unless one is in progress
+	rooms     map[string]*occupant // by JID
 }
 
 // run keeps the session connected. It calls started when the first attempt has succeeded or failed.
@@ -82,7 +89,10 @@ func (s *session) attempt(ctx context.Context, release func()) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.handle(frame)
-		if !s.online && s.acked >= loginStanzas {
+		if !s.online && s.advanceLogin() {
+			if s.rooms[allHandsRoom] != nil {
+				s.join(allHandsRoom) // a new session is in no room
+			}
 			s.online = true
 			_ = conn.SetReadDeadline(time.Time{})
 			s.pool.connected(node, resumed, s.lost)
@@ -105,54 +115,81 @@ func (s *session) attempt(ctx context.Context, release func()) bool {
 
 // connect resumes the session or, if the server no longer has it, binds a new one. It retransmits unacknowledged stanzas.
 func (s *session) connect(ctx context.Context, node int) (*client.Conn, bool, error) {
-	conn, err := client.Login(ctx, s.pool.options(s.user, node), account(s.user))
+	login := minimalLogin
+	if s.pool.config.Web {
+		login = client.WebLogin
+	}
+	conn, m, err := login(ctx, s.pool.options(s.user, node), account(s.user), s.id, s.handled)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.acknowledge(m.Answer); wire.Named(m.Answer, "failed") {
+		s.id = ""
+	}
 	if err != nil {
 		return nil, false, err
 	}
 	_ = conn.SetDeadline(time.Now().Add(loginTimeout))
-	var answer []byte
-	if s.id != "" {
-		if answer, err = conn.Resume(s.id, s.handled); fault.Is(err, fault.NotFound) {
-			s.id = ""
-		}
-	}
-	resumed := s.id != ""
-	if !resumed {
-		if err = conn.Bind(resource); err == nil {
-			s.id, err = conn.Enable()
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.acknowledge(answer)
-	if err != nil {
-		_ = conn.Close()
-		return nil, false, err
-	}
-	if !resumed {
+	if m.Resumed {
+		s.login.repeatRound()
+	} else {
 		s.reset()
 	}
-	s.conn = conn
+	s.conn, s.id = conn, m.ID
 	s.pool.ledger.connect(s.user, time.Now())
 	if len(s.unacked) > 0 {
-		s.write(append(slices.Concat(s.unacked...), ackRequest...))
+		s.write(append(slices.Clip(s.unacked), []byte(ackRequest))...)
 	}
-	return conn, resumed, nil
+	return conn, m.Resumed, nil
+}
+
+// minimalLogin is client.WebLogin with the separate steps of RFC 6120 and XEP-0198.
+func minimalLogin(ctx context.Context, o client.Options, user target.User, id string, handled uint32) (conn *client.Conn, m client.Managed, err error) {
+	if conn, err = client.Login(ctx, o, user); err != nil {
+		return nil, m, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(loginTimeout))
+	if id != "" {
+		m.Answer, err = conn.Resume(id, handled)
+		m.ID, m.Resumed = id, err == nil
+	}
+	if id == "" || fault.Is(err, fault.NotFound) {
+		if err = conn.Bind(resource); err == nil {
+			m.ID, err = conn.Enable()
+		}
+	}
+	if err != nil {
+		_ = conn.Close()
+	}
+	return conn, m, err
 }
 
 // reset begins a new session, carrying over unacknowledged messages. s.mu is held.
 func (s *session) reset() {
-	messages := slices.DeleteFunc(s.unacked, func(stanza []byte) bool { return !wire.Named(stanza, "message") })
-	s.unacked = append([][]byte{[]byte(rosterGet), s.presence()}, messages...)
+	s.unacked = slices.DeleteFunc(s.unacked, func(stanza []byte) bool { return !wire.Named(stanza, "message") })
+	if s.pool.config.Web {
+		s.login = &webLogin{requests: map[string]string{}}
+	} else {
+		s.unacked = append([][]byte{[]byte(rosterGet), s.presence()}, s.unacked...)
+	}
 	s.acked, s.handled, s.pinging = 0, 0, false
 	clear(s.view)
+	for _, o := range s.rooms {
+		o.pending, o.joined = false, false
+	}
 }
 
 func (s *session) presence() []byte {
-	if s.status == "" {
+	var inner string
+	if s.status != "" {
+		inner = `<status>` + s.status + `</status>`
+	}
+	if s.pool.config.Web {
+		inner += webchat.Caps()
+	}
+	if inner == "" {
 		return []byte(`<presence/>`)
 	}
-	return []byte(`<presence><status>` + s.status + `</status></presence>`)
+	return []byte(`<presence>` + inner + `</presence>`)
 }
 
 // acknowledge applies the h attribute of <a/>, <resumed/> or <failed/>. s.mu is held.
@@ -177,7 +214,7 @@ func (s *session) handle(frame []byte) {
 	switch {
 	case wire.Named(frame, "presence"):
 		s.handled++
-		if s.view == nil {
+		if s.fromRoom(frame) || s.view == nil {
 			return
 		}
 		switch from := string(wire.Attr(frame, "from")); string(wire.Attr(frame, "type")) {
@@ -185,7 +222,7 @@ func (s *session) handle(frame []byte) {
 			s.view[from] = string(wire.Text(frame, "status"))
 		case "unavailable":
 			delete(s.view, from)
-			delete(s.view, from+"/"+resource) // a bare JID stands for all resources
+			maps.DeleteFunc(s.view, func(full, _ string) bool { return strings.HasPrefix(full, from+"/") }) // a bare JID stands for all resources
 		}
 	case wire.Named(frame, "r"):
 		s.write(fmt.Appendf(nil, `<a xmlns='urn:xmpp:sm:3' h='%d'/>`, s.handled))
@@ -193,6 +230,9 @@ func (s *session) handle(frame []byte) {
 		s.acknowledge(frame)
 	case wire.Named(frame, "message"):
 		s.handled++
+		if s.fromRoom(frame) {
+			return
+		}
 		if id := wire.Attr(frame, "id"); string(wire.Attr(frame, "type")) == "error" {
 			s.pool.ledger.bounce(id, s.user, string(frame))
 		} else {
@@ -202,31 +242,44 @@ func (s *session) handle(frame []byte) {
 		s.handled++
 		switch id := wire.Attr(frame, "id"); string(wire.Attr(frame, "type")) {
 		case "get", "set":
-			s.send(fmt.Appendf(nil, `<iq type='result' id='%s' to='%s'/>`, id, domain))
+			var payload string
+			if s.pool.config.Web && bytes.Contains(frame, []byte("disco#info")) {
+				payload = webchat.DiscoInfo()
+			}
+			s.send(fmt.Appendf(nil, `<iq type='result' id='%s' to='%s'>%s</iq>`, id, domain, payload))
 		case "result":
 			s.pinging = s.pinging && string(id) != pingID
+			s.loginAnswered(frame)
+		case "error":
+			s.loginAnswered(frame)
 		}
 	case wire.Named(frame, "/stream:stream"):
 		_ = s.conn.Close()
 	}
 }
 
-// send transmits a stanza and retains it until it is acknowledged. s.mu is held.
+// send queues a stanza and, unless it is an IQ, requests an acknowledgement. s.mu is held.
 func (s *session) send(stanza []byte) {
-	s.unacked = append(s.unacked, stanza)
-	if !wire.Named(stanza, "iq") {
-		stanza = append(stanza, ackRequest...)
+	if wire.Named(stanza, "iq") {
+		s.queue(stanza)
+	} else {
+		s.queue(stanza, []byte(ackRequest))
 	}
-	s.write(stanza)
+}
+
+// queue transmits a stanza and the elements after it, and retains the stanza until it is acknowledged. s.mu is held.
+func (s *session) queue(elements ...[]byte) {
+	s.unacked = append(s.unacked, elements[0])
+	s.write(elements...)
 }
 
 // write closes the connection on failure, which makes the reader reconnect. s.mu is held.
-func (s *session) write(data []byte) {
+func (s *session) write(elements ...[]byte) {
 	if s.conn == nil {
 		return
 	}
 	_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-	if s.conn.Send(data) != nil {
+	if s.conn.SendAll(elements...) != nil {
 		_ = s.conn.Close()
 	}
 }

@@ -19,6 +19,9 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 	senders.Go(func() {
 		body := strings.Repeat("x", 100)
 		p.pace(ctx, messages, func(s *session) {
+			if p.chatPaused.Load() {
+				return
+			}
 			to := s.user
 			for to == s.user {
 				to = p.sessions[rand.N(len(p.sessions))].user
@@ -39,6 +42,12 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 		cancel()
 		senders.Wait()
 	}
+}
+
+// pauseChat sets whether messages are skipped, until resume is called. Presence updates continue.
+func (p *pool) pauseChat(paused bool) (resume func()) {
+	p.chatPaused.Store(paused)
+	return func() { p.chatPaused.Store(false) }
 }
 
 // pace lets the online clients act in turn. The loop is open: a slow server does not lower the rate.

@@ -3,11 +3,14 @@ package scale
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 )
 
 // Verification is the final state of the clients.
 type Verification struct {
-	Stuck    int      `json:"stuck"` // offline, or the final ping is unanswered
+	Stuck    int      `json:"stuck"` // offline, missing from a room, or the final ping is unanswered
 	Sampled  int      `json:"presence_sampled"`
 	Wrong    int      `json:"presence_wrong"` // sampled clients with a wrong view of a contact
 	Examples []string `json:"examples,omitempty"`
@@ -34,13 +37,21 @@ func (s *session) verify(want *expectation) Verification {
 		return Verification{}
 	case !s.online || s.pinging:
 		return Verification{Stuck: 1, Examples: []string{fmt.Sprintf("%s is stuck (online: %t)", account(s.user).JID(), s.online)}}
+	case slices.ContainsFunc(slices.Collect(maps.Values(s.rooms)), func(o *occupant) bool { return !o.joined }):
+		return Verification{Stuck: 1, Examples: []string{account(s.user).JID() + " is not in all of its rooms"}}
 	case s.view == nil:
 		return Verification{}
 	}
-	for _, contact := range s.pool.rosters(s.user) {
+	statuses := map[string][]string{} // by bare JID, because Bind 2 extends the resource
+	for full, status := range s.view {
+		if bare, _, ok := strings.Cut(full, "/"+resource); ok {
+			statuses[bare] = append(statuses[bare], status)
+		}
+	}
+	for _, contact := range append(s.pool.teams.colleagues(s.user), s.pool.rosters(s.user)...) {
 		jid := account(contact).JID()
-		got, ok := s.view[jid+"/"+resource]
-		if !ok {
+		got := strings.Join(statuses[jid], " and ")
+		if statuses[jid] == nil {
 			got = unavailable
 		}
 		if got != want.Status[contact] {
@@ -58,6 +69,13 @@ func (r *run) verify(ctx context.Context) error {
 	if err := r.drain(ctx, 0); err != nil {
 		return err
 	}
+	if r.posts > 0 { // the room must still reach everyone after the later phases
+		if err := ignoreTimeout(r.talk(ctx)); err != nil {
+			return err
+		}
+		a, end := r.report.AllHands, r.attendance()
+		a.Joined, a.Delivered, a.Missing, a.Duplicates = end.Joined, end.Delivered, end.Missing, end.Duplicates
+	}
 	if err := r.poll(request{Ping: true}); err != nil {
 		return err
 	}
@@ -66,7 +84,7 @@ func (r *run) verify(ctx context.Context) error {
 		if i%10 == 0 {
 			s.ifOnline(func(s *session) {
 				s.loggedOut, s.status = true, unavailable
-				s.write(fmt.Appendf(nil, `<a xmlns='urn:xmpp:sm:3' h='%d'/></stream:stream>`, s.handled))
+				s.write(fmt.Appendf(nil, `<a xmlns='urn:xmpp:sm:3' h='%d'/>`, s.handled), []byte(`</stream:stream>`))
 			})
 		}
 		want.Status[s.user] = s.status

@@ -37,6 +37,7 @@ func (r *run) logf(format string, args ...any) {
 
 // await polls until pending returns no reason to wait, and shows that reason as progress. Long waits poll less often.
 func (r *run) await(ctx context.Context, limit time.Duration, pending func() (string, error)) error {
+	r.startProfile(ctx)
 	start := time.Now()
 	for shown := start; ; {
 		reason, err := pending()
@@ -79,6 +80,7 @@ func (r *run) drain(ctx context.Context, first int) error {
 
 // observe lets time pass, and ends early if a node has crashed or a client has received an invalid acknowledgement.
 func (r *run) observe(ctx context.Context, d time.Duration) error {
+	r.startProfile(ctx)
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		if err := pause.For(ctx, min(time.Until(end), progressEvery)); err != nil {
 			return err

@@ -188,3 +188,12 @@ func Text(frame []byte, name string) []byte {
 	}
 	return rest[:end]
 }
+
+// Tag returns the start tag of the first element of that name that has attributes, or nil.
+func Tag(frame []byte, name string) []byte {
+	i := bytes.Index(frame, []byte("<"+name+" "))
+	if i < 0 {
+		return nil
+	}
+	return frame[i : i+tagSize(frame[i:])]
+}

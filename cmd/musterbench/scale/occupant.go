@@ -1,0 +1,96 @@
+package scale
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"time"
+
+	"muster/cmd/musterbench/wire"
+)
+
+// rejoinDelay is the web chat's pause after a temporary refusal.
+const rejoinDelay = 3 * time.Second
+
+// occupant is a session's state in one MUC room.
+type occupant struct {
+	pending, joined bool
+	refusals        int    // joins that were answered with an error
+	extraAnswers    int    // self-presences and errors while no join was pending
+	bytes           int    // of the room's presence
+	posts           uint64 // set of the numbered messages received
+	duplicates      int
+}
+
+// join joins a room unless the session is in it or awaits the answer. s.mu is held.
+func (s *session) join(room string) {
+	if s.rooms[room] == nil {
+		s.rooms[room] = &occupant{}
+	}
+	if o := s.rooms[room]; !o.pending && !o.joined {
+		o.pending = true
+		s.queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
+	}
+}
+
+func (s *session) joining() bool {
+	for _, o := range s.rooms {
+		if o.pending {
+			return true
+		}
+	}
+	return false
+}
+
+// fromRoom handles a presence or message if it is from one of the session's rooms. s.mu is held.
+func (s *session) fromRoom(frame []byte) bool {
+	if len(s.rooms) == 0 {
+		return false
+	}
+	from, _, _ := bytes.Cut(wire.Attr(frame, "from"), []byte("/"))
+	o := s.rooms[string(from)]
+	switch {
+	case o == nil:
+		return false
+	case wire.Named(frame, "message"):
+		o.takeMessage(frame)
+	case o.takePresence(frame):
+		room := string(from)
+		time.AfterFunc(rejoinDelay, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.join(room)
+		})
+	}
+	return true
+}
+
+func (o *occupant) takeMessage(frame []byte) {
+	digits, ours := bytes.CutPrefix(wire.Attr(frame, "id"), []byte(postPrefix))
+	if n, err := strconv.ParseUint(string(digits), 10, 6); ours && err == nil && string(wire.Attr(frame, "type")) == "groupchat" {
+		o.duplicates += int(o.posts >> n & 1)
+		o.posts |= 1 << n
+	}
+}
+
+// takePresence reports whether the client should join again.
+func (o *occupant) takePresence(frame []byte) (rejoin bool) {
+	o.bytes += len(frame)
+	own := bytes.Contains(frame, []byte(`code="110"`)) || bytes.Contains(frame, []byte(`code='110'`))
+	switch kind := string(wire.Attr(frame, "type")); {
+	case !own && kind != "error":
+	case kind == "unavailable":
+		o.joined = false
+		return true
+	case !o.pending:
+		o.extraAnswers++
+		o.joined = o.joined || kind == ""
+	case kind == "error":
+		o.pending = false
+		o.refusals++
+		return string(wire.Attr(wire.Tag(frame, "error"), "type")) == "wait"
+	default:
+		o.pending, o.joined = false, true
+	}
+	return false
+}
