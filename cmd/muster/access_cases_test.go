@@ -130,6 +130,13 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	withHook := both(noHooks, write(func() *log.Entry {
 		return bots.GrantEntry(&bots.Credential{Id: "hook", Hash: make([]byte, 32), Name: "CI", Account: bot, Target: bob})
 	}))
+	notice, noticeID := object{"body": "Restart", "expires": "1h"}, object{"id": 1}
+	noNotices := func(*accessCase) {
+		for _, a := range r.must("announcement.list", nil)["announcements"].([]any) {
+			r.must("announcement.withdraw", object{"id": a.(object)["id"]})
+		}
+	}
+	withNotice := both(noNotices, func(*accessCase) { noticeID["id"] = r.must("announcement.send", notice)["id"] })
 	queuedForBob := func() int { return len(messages.Inbox(r.node.MessageState(), bob)) }
 	saveReport := func() string { return r.must("report.make", object{"kind": "overview", "keep": true})["id"].(string) }
 	canCheck := both(first("backup.passphrase", passphrase), func(*accessCase) {
@@ -332,6 +339,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"message.trace": {{in: object{"body": ofAlice}, cli: "message trace " + alice, shows: bob}},
 		"message.send": {{in: object{"bot": bot, "to": bob, "text": "built"}, prepare: both(withBot, func(*accessCase) { botMessages = queuedForBob() }),
 			effect: func() bool { return queuedForBob() > botMessages }}},
+
+		"announcement.send":     {{in: notice, prepare: noNotices}},
+		"announcement.list":     {{prepare: withNotice, shows: "Restart"}},
+		"announcement.withdraw": {{in: noticeID, prepare: withNotice}},
 
 		"bot.create":     {{in: object{"bot": "new-bot@x.test"}, prepare: first("user.delete", object{"user": "new-bot@x.test"})}},
 		"bot.list":       {{prepare: withBot, shows: bot}},

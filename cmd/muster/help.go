@@ -42,7 +42,7 @@ var topics = []topic{
 	{"Back up", "backup restore"},
 	{"Users", "user usergroup roster sessions login scheme"},
 	{"Access", "role token totp sso ldap audit"},
-	{"Messaging", "message room bot webhook file pubsub"},
+	{"Messaging", "message announcement room bot webhook file pubsub"},
 	{"Presence", "presence calendar endpoint pws application"},
 	{"Telephony", "cucm jabber profile phone callcontrol"},
 	{"Federation", "federation sipfederation component peer move"},

@@ -85,6 +85,7 @@ var groupHelp = map[string]string{
 	"bot":         "Manage bot accounts and their tokens.",
 	"webhook":     "Manage incoming webhooks.",
 
+	"announcement":  "Send, list and withdraw announcements to all users.",
 	"sipfederation": "Manage the Skype for Business and Lync users of partitioned intradomain federation.",
 }
 

@@ -191,6 +191,7 @@ feature/messaging/authorship -> feature/messaging/archive/state: it lists the re
 feature/messaging/authorship -> feature/messaging/message/state: a previous holder's queued messages get a tag
 feature/messaging/authorship -> feature/messaging/revision: it reads and writes holder tags
 feature/messaging/authorship -> feature/peering/state: a holder tag derives from the account's identity
+feature/messaging/announcements -> feature/compliance/state: expiry has the units and the clock of retention periods
 feature/messaging/rooms -> feature/messaging/archive/state: a reused JID gets a new occupant ID
 feature/messaging/archive -> feature/messaging/revision: retractions and corrections apply on reading
 feature/messaging/inbox -> feature/messaging/revision: retractions and corrections apply on reading

@@ -34,6 +34,7 @@ import (
 	"muster/feature/identity/roles"
 	"muster/feature/identity/scheme"
 	"muster/feature/identity/sso"
+	"muster/feature/messaging/announcements"
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/bots"
 	"muster/feature/messaging/carbons"
@@ -176,6 +177,7 @@ func Features(release string) []router.Feature {
 		history,
 		inbox.New(groups),
 		webhooks,
+		announcements.New(),
 		records,
 		waiting,
 		audit.New(),

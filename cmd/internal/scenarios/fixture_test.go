@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/cmd/internal/modules"
+	"muster/feature/contacts/search"
 	retention "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
@@ -161,6 +162,11 @@ func (w *world) newNode(id uint32, options []any) *node {
 	live := config.NewLive(n.machine, id)
 	n.machine.OnApply(func(index uint64, changes []fsm.Change) {
 		live.Update(changes)
+		for _, f := range n.features {
+			if index, ok := f.(*search.Feature); ok {
+				index.Changes(changes)
+			}
+		}
 		n.router.Changes(index, changes)
 	})
 	var err error

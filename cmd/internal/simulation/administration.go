@@ -28,6 +28,12 @@ var userTasks = map[string]func(o operator, user string) bool{
 			o.runRow("roster.import", input{"user": user, "contact": userJID(name)}) &&
 			o.run("scheme.bind", input{"user": userJID(name), "user_id": "id-" + name})
 	},
+	"announcement": func(o operator, _ string) bool {
+		var sent struct{ ID int }
+		return o.query("announcement.send", input{"body": "Maintenance tonight.", "expires": "1h"}, &sent) &&
+			o.run("announcement.send", input{"body": "Maintenance is postponed.", "expires": "1m"}) &&
+			o.run("announcement.withdraw", input{"id": sent.ID})
+	},
 	"bot": func(o operator, user string) bool {
 		name := o.w.unique("alerts")
 		bot := input{"bot": userJID(name + "-bot")}

@@ -2,7 +2,6 @@ package console
 
 import (
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"muster/internal/fault"
@@ -10,7 +9,7 @@ import (
 
 const (
 	opAnnounce      = "message.announce"
-	maxAnnouncement = 4000 // characters of subject and text, since every online user gets a copy
+	maxAnnouncement = 4000 // characters of subject and text, checked here too for a translated error
 )
 
 // listAnnouncements reads the audit log, which also has the announcements sent from XMPP clients.
@@ -19,24 +18,17 @@ func listAnnouncements(q *request) error { return q.page("announcements", q.audi
 func newAnnouncement(q *request) error { return q.page("newannouncement", nil) }
 
 func sendAnnouncement(q *request) error {
-	subject, body := plainText(q.PostFormValue("subject")), plainText(q.PostFormValue("body"))
+	subject, body := q.PostFormValue("subject"), strings.TrimSpace(strings.ReplaceAll(q.PostFormValue("body"), "\r\n", "\n"))
 	if body == "" || utf8.RuneCountInString(subject+body) > maxAnnouncement {
 		return q.again(newAnnouncement, fault.New(fault.BadRequest, opAnnounce, "", q.texts.say("announce.length", maxAnnouncement)))
 	}
-	var sent int
-	if err := q.call(opAnnounce, map[string]any{"Subject": subject, "Body": body}, &sent); err != nil {
+	var sent struct{ Online, ID int }
+	if err := q.call("announcement.send", map[string]any{"subject": subject, "body": body, "expires": q.PostFormValue("expires")}, &sent); err != nil {
 		return q.again(newAnnouncement, err)
 	}
-	q.remember(q.texts.count("announce.sent", sent))
+	q.remember(q.texts.count("announce.sent", sent.Online))
+	if sent.ID != 0 {
+		return q.leave(Root + "features/announcement")
+	}
 	return q.leave(Root + "announcements")
-}
-
-// plainText normalizes line breaks, and replaces the characters that XML cannot carry with spaces.
-func plainText(text string) string {
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' || r == 0xfffe || r == 0xffff {
-			return ' '
-		}
-		return r
-	}, strings.ReplaceAll(text, "\r\n", "\n")))
 }

@@ -66,9 +66,3 @@ func TestClockTimeNamesZone(t *testing.T) {
 		}
 	}
 }
-
-func TestAnnouncementIsValidXMLText(t *testing.T) {
-	if got := plainText(" a\r\nb\x00c\vd\uffffe\xff "); got != "a\nb c d e\ufffd" {
-		t.Errorf("got %q", got)
-	}
-}

@@ -42,7 +42,7 @@ var navigation = []navSection{
 	}},
 	{"messaging", "chat", []navEntry{
 		{"feature.room", "rooms", "room.list", []string{"features/room", "do/room."}},
-		{"announce.title", "announcements", opAnnounce, nil},
+		{"announce.title", "announcements", opAnnounce, []string{"features/announcement", "do/announcement."}},
 		{"feature.webhook", "features/webhook", "webhook.list", []string{"do/webhook."}},
 		{"feature.bot", "features/bot", "bot.list", []string{"do/bot.", "do/message.send", "features/message"}},
 		{"do.pubsub.service-list", "do/pubsub.service-list", "pubsub.service-list", []string{"do/pubsub.service-show", "do/pubsub.service-affiliation", "do/pubsub.service-delete"}},

@@ -60,6 +60,8 @@ var operationLists = []operationList{
 		actions: []rowAction{{"revoke", "webhook.revoke", "id"}}},
 	{name: "bots", path: "features/bot", operation: "bot.list", field: "bots", create: "bot.create", tools: []string{"message.send", "webhook.create"},
 		actions: []rowAction{{"newtoken", "bot.token", "bot"}, {"revoketoken", "bot.revoke", "bot"}}},
+	{name: "storedannouncements", path: "features/announcement", operation: "announcement.list", field: "announcements", create: "announcement.send",
+		actions: []rowAction{{"withdraw", "announcement.withdraw", "id"}}},
 	{name: "jobs", path: "do/job.list", operation: "job.list", field: "jobs"},
 }
 

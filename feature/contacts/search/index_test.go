@@ -25,9 +25,9 @@ var domains = []string{"example.com", "example.org"}
 type accounts struct {
 	*fsmtest.Rig
 	*rand.Rand
-	index index
-	snapshot bool // changes arrive without notification
-	users []user.User // as created, and under later JIDs
+	index    index
+	snapshot bool        // changes arrive without notification
+	users    []user.User // as created, and under later JIDs
 }
 
 func newAccounts(tb testing.TB, seed uint64) *accounts {

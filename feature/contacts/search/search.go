@@ -52,7 +52,7 @@ type Feature struct {
 	peers     Peers
 
 	aliases names.Index
-	index index
+	index   index
 	limiter limiter
 }
 

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
-	"muster/router/stanza"
 )
 
 // The operations that only XEP-0133 presents.
@@ -20,17 +18,14 @@ const (
 	opSelect   = "user.select"
 	opSummary  = "user.summary"
 	opStats    = "cluster.statistics"
-	opAnnounce = "message.announce"
+	opAnnounce = "message.announce" // of feature/messaging/announcements
 )
 
 func (f *Feature) operations() []operation.Operation {
-	broadcast := operation.Custom(opAnnounce, operation.Administrator, "Send an announcement to all online users.", f.broadcast)
-	broadcast.Changes = true
 	return []operation.Operation{
 		operation.Custom(opSelect, operation.HelpDesk, "Count and list registered, disabled, online, active or idle users.", f.selectUsers),
 		operation.Custom(opSummary, operation.HelpDesk, "Show a user's roster, online resources and last activity.", f.summarize),
 		operation.Custom(opStats, operation.Reader, "Count users, sessions and nodes.", f.count),
-		broadcast,
 	}
 }
 
@@ -86,32 +81,4 @@ type statistics struct{ Users, Sessions, Nodes int }
 
 func (f *Feature) count(context.Context, *struct{}) (*statistics, error) {
 	return &statistics{user.Count(f.router.State()), f.router.PresenceStore().Count(), len(cluster.Nodes(f.router.State()))}, nil
-}
-
-// announcement is sent from Domain or, if that is empty, from each recipient's own domain.
-type announcement struct{ Domain, Subject, Body string }
-
-// AuditSubject implements operation.Described.
-func (a *announcement) AuditSubject() string {
-	if a.Subject == "" {
-		return a.Body
-	}
-	return a.Subject + ": " + a.Body
-}
-
-// broadcast sends a headline to every online user and returns their number.
-func (f *Feature) broadcast(ctx context.Context, in *announcement) (*int, error) {
-	b := stanza.NewBuilder("")
-	if in.Subject != "" {
-		b.TextElement("subject", "", in.Subject)
-	}
-	inner, sent := b.TextElement("body", "", in.Body).Bytes(), 0
-	for _, to := range present(f.router) {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		f.router.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", jid.JID{Domain: cmp.Or(in.Domain, to.Domain)}, to, inner))
-		sent++
-	}
-	return &sent, nil
 }

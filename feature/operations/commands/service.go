@@ -90,6 +90,6 @@ func serverStats(ctx context.Context, r request) outcome {
 
 func announce(ctx context.Context, r request) outcome {
 	var sent int
-	err := r.call(ctx, announcement{r.user.Domain, r.one("subject"), strings.Join(r.values["announcement"], "\n")}, &sent)
+	err := r.call(ctx, map[string]string{"Domain": r.user.Domain, "Subject": r.one("subject"), "Body": strings.Join(r.values["announcement"], "\n")}, &sent)
 	return outcome{err: err, note: "Sent to " + strconv.Itoa(sent) + " users."}
 }

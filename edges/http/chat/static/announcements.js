@@ -18,7 +18,9 @@ export class Announcements {
     if (!document.documentElement.dataset.domains.split(' ').includes(el.getAttribute('from'))) return false;
     const { type, subject, text } = read(el);
     if (type === 'error' || !(text || subject)) return false;
-    const announcement = { id: crypto.randomUUID(), subject, text, time: stamp(el) ?? Date.now() };
+    const id = el.getAttribute('id')?.startsWith('announcement-') ? el.getAttribute('id') : crypto.randomUUID();
+    if (this.all.some((a) => a.id === id)) return true; // a failover can repeat a stored one
+    const announcement = { id, subject, text, time: stamp(el) ?? Date.now() };
     this.#store([announcement, ...this.all].slice(0, maxStored));
     this.session.on.announced(announcement);
     return true;

@@ -1,0 +1,184 @@
+// Package state stores the announcements that also reach offline users, and the last one that each user has received.
+//
+// Callers: the announcements feature proposes and reads. Invariants: an announcement is stored once; IDs only grow; a
+// user has at most one row, whose ID never decreases.
+package state
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	pb "muster/feature/messaging/announcements/state/announcementspb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// These limits let all announcements fit into a session's queue at login.
+const (
+	MaxActive = 20     // unexpired announcements
+	maxBytes  = 16_000 // of a subject and body together
+)
+
+// Table holds the announcements by ID.
+var Table = fsm.NewTable("announcements.items").Since(7)
+
+var (
+	received = fsm.NewTable("announcements.received").Since(7) // user → ID
+	counters = fsm.NewTable("announcements.counters").Since(7) // ID → number of recipients; lastID → ID
+	lastID   = []byte("last")
+)
+
+// Module returns the module of announcements.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:     "feature/messaging/announcements/state",
+		Tables:   []*fsm.Table{Table, received, counters},
+		Handlers: map[log.Kind]fsm.Handler{log.AnnouncementPut: put, log.AnnouncementRemove: remove, log.AnnouncementDelivered: delivered},
+		UserDeleted: func(tx *fsm.Tx, name string) error {
+			if Received(tx, name) != 0 {
+				tx.Delete(received, []byte(name))
+			}
+			return nil
+		},
+		UserRenamed: fsm.MoveRows(received),
+	}
+}
+
+// Announcement is a message to all users.
+type Announcement struct {
+	ID               uint64
+	Subject, Body    string
+	Created, Expires time.Time
+}
+
+// Recipient is an account, as distinct from other holders of its JID.
+type Recipient struct {
+	Name    string
+	Created int64 // Unix nanoseconds
+}
+
+// RecipientOf returns the account that has a JID now.
+func RecipientOf(r fsm.Reader, name string) (Recipient, bool) {
+	u, ok := user.Get(r, name)
+	return Recipient{name, u.Created.UnixNano()}, ok
+}
+
+// Receipt says that a user has all announcements up to an ID.
+type Receipt struct {
+	Recipient
+	ID uint64
+}
+
+// PutEntry stores an announcement under the next ID, which IDOf reads from the result.
+func PutEntry(a Announcement) *log.Entry {
+	return log.New(log.AnnouncementPut, &pb.Announcement{Subject: fsm.Text(a.Subject), Body: fsm.Text(a.Body), Created: a.Created.Unix(), Expires: a.Expires.Unix()})
+}
+
+// IDOf returns the ID in the result of an accepted PutEntry.
+func IDOf(res fsm.Result) uint64 { return binary.BigEndian.Uint64(res.Value) }
+
+// RemoveEntry deletes an announcement. Fault NotFound if there is none with the ID.
+func RemoveEntry(id uint64) *log.Entry { return log.New(log.AnnouncementRemove, &pb.Remove{Id: id}) }
+
+// DeliveredEntry records receipts. Repeated ones and those of deleted accounts have no effect.
+func DeliveredEntry(receipts ...Receipt) *log.Entry {
+	var body pb.Delivered
+	for _, r := range receipts {
+		body.Receipts = append(body.Receipts, &pb.Receipt{User: r.Name, Account: r.Created, Id: r.ID})
+	}
+	return log.New(log.AnnouncementDelivered, &body)
+}
+
+// All returns the stored announcements, oldest first, including expired ones.
+func All(r fsm.Reader) (all []Announcement) {
+	r.Scan(Table, nil, nil, func(key, value []byte) bool {
+		var row pb.Announcement
+		fsm.Decode(Table, value, &row)
+		all = append(all, Announcement{binary.BigEndian.Uint64(key), row.Subject, row.Body, time.Unix(row.Created, 0).UTC(), time.Unix(row.Expires, 0).UTC()})
+		return true
+	})
+	return all
+}
+
+// Active returns the announcements that have not expired, oldest first.
+func Active(r fsm.Reader, now time.Time) []Announcement {
+	return slices.DeleteFunc(All(r), func(a Announcement) bool { return !a.Expires.After(now) })
+}
+
+// Received returns the ID of the last announcement that a user has received, or 0.
+func Received(r fsm.Reader, name string) uint64 { return number(r, received, []byte(name)) }
+
+// Recipients returns how many users have received an announcement.
+func Recipients(r fsm.Reader, id uint64) uint64 { return number(r, counters, encode(id)) }
+
+func encode(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+func number(r fsm.Reader, t *fsm.Table, key []byte) uint64 {
+	if value, ok := r.Get(t, key); ok {
+		return binary.BigEndian.Uint64(value)
+	}
+	return 0
+}
+
+func put(tx *fsm.Tx, e *log.Entry) error {
+	var body pb.Announcement
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	switch {
+	case body.Body == "" || len(body.Subject)+len(body.Body) > maxBytes:
+		return fault.New(fault.BadRequest, "announcement.put", "", "the announcement is empty or too long")
+	case len(Active(tx, tx.Time())) >= MaxActive:
+		return fault.New(fault.Conflict, "announcement.put", "", fmt.Sprintf("the limit of %d unexpired announcements is reached; withdraw one first", MaxActive))
+	}
+	id := encode(number(tx, counters, lastID) + 1)
+	tx.Put(counters, lastID, id)
+	tx.Save(Table, id, &body)
+	tx.SetResult(id)
+	return nil
+}
+
+func remove(tx *fsm.Tx, e *log.Entry) error {
+	var body pb.Remove
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if _, ok := tx.Get(Table, encode(body.Id)); !ok {
+		return fault.New(fault.NotFound, "announcement.remove", strconv.FormatUint(body.Id, 10), "no stored announcement has this ID; it may have expired")
+	}
+	tx.Delete(Table, encode(body.Id))
+	tx.Delete(counters, encode(body.Id))
+	return nil
+}
+
+func delivered(tx *fsm.Tx, e *log.Entry) error {
+	var body pb.Delivered
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	all, last := All(tx), number(tx, counters, lastID)
+	gained := make([]uint64, len(all))
+	for _, r := range body.Receipts {
+		before := Received(tx, r.User)
+		if holder, ok := RecipientOf(tx, r.User); !ok || holder.Created != r.Account || r.Id <= before || r.Id > last {
+			continue
+		}
+		tx.Put(received, []byte(r.User), encode(r.Id))
+		for i, a := range all {
+			if before < a.ID && a.ID <= r.Id {
+				gained[i]++
+			}
+		}
+	}
+	for i, a := range all {
+		if gained[i] > 0 {
+			tx.Put(counters, encode(a.ID), encode(Recipients(tx, a.ID)+gained[i]))
+		}
+	}
+	return nil
+}
