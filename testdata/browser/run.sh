@@ -125,6 +125,7 @@ if [ "${SSO:-}" = only ]; then
 	exit
 fi
 node "$HERE/newcomer.mjs"
+node "$HERE/chat-login.mjs"
 node "$HERE/administration.mjs"
 node "$HERE/chat.mjs"
 packages profanity tmux # what somebody at a terminal talks with
