@@ -30,8 +30,8 @@ var userTasks = map[string]func(o operator, user string) bool{
 	},
 	"announcement": func(o operator, _ string) bool {
 		var sent struct{ ID int }
-		return o.query("announcement.send", input{"body": "Maintenance tonight.", "expires": "1h"}, &sent) &&
-			o.run("announcement.send", input{"body": "Maintenance is postponed.", "expires": "1m"}) &&
+		return o.query("announcement.send", input{"body": o.w.unique("Maintenance "), "expires": "1h"}, &sent) &&
+			o.run("announcement.send", input{"body": o.w.unique("Postponed "), "expires": "1m"}) &&
 			o.run("announcement.withdraw", input{"id": sent.ID})
 	},
 	"bot": func(o operator, user string) bool {

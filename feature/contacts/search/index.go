@@ -56,7 +56,7 @@ type index struct {
 	changes sync.Mutex      // separate from mu, so that building the index does not delay the state machine
 	dirty   map[string]bool // JIDs to index again; nil: all
 
-	mu            sync.Mutex
+	mu            sync.RWMutex
 	entries       []entry        // by slot: in JID order, then the appended ones
 	appended      map[string]int // slots by JID
 	names, emails *gramFilter
@@ -94,6 +94,14 @@ func (x *index) slotOf(address string) (int, bool) {
 }
 
 func (x *index) refresh(r fsm.Reader) {
+	x.changes.Lock()
+	current := x.dirty != nil && len(x.dirty) == 0 // or another search holds mu and is applying the changes
+	x.changes.Unlock()
+	if current {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	dirty := x.swapDirty(map[string]bool{})
 	if dirty == nil {
 		x.rebuild(r)
@@ -143,9 +151,9 @@ const maxFilterBytes = 32
 
 // find returns the first maxFound accounts of a domain, in JID order, that meet all conditions and are not hidden.
 func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden func(jid.JID) bool) []found {
-	x.mu.Lock()
-	defer x.mu.Unlock()
 	x.refresh(r)
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	var hits []*entry
 	check := func(slot int) {
 		if e := &x.entries[slot]; e.jid.Domain == domain && e.matches(conditions) && !hidden(e.jid) {

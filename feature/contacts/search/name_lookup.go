@@ -15,6 +15,9 @@ import (
 // nsNames is the lookup of display names by JID.
 const nsNames = "urn:muster:names:0"
 
+// maxLDAPLookups bounds the concurrent LDAP reads for names, so that searches still get connections.
+const maxLDAPLookups = 2
+
 // handleNames answers with the names of the listed users. It omits hidden users just as unknown ones and invalid JIDs.
 func (f *Feature) handleNames(c *router.Ctx, iq *stanza.Packet) {
 	if !f.admit(c, iq) {
@@ -35,7 +38,9 @@ func (f *Feature) handleNames(c *router.Ctx, iq *stanza.Packet) {
 			if err != nil || j.Local == "" || !j.IsBare() || j.Domain != iq.From.Domain || f.r.Separated(iq.From, j) {
 				continue
 			}
-			if name := f.displayName(ctx, j); name != "" {
+			if name, late := f.displayName(ctx, j); late {
+				b.Leaf("item", "", "jid", j.String(), "retry", "true")
+			} else if name != "" {
 				b.Leaf("item", "", "jid", j.String(), "name", name)
 			}
 		}
@@ -43,17 +48,26 @@ func (f *Feature) handleNames(c *router.Ctx, iq *stanza.Packet) {
 	})
 }
 
-// displayName queries LDAP only for a user who has no name here or on a peer cluster.
-func (f *Feature) displayName(ctx context.Context, j jid.JID) string {
+// displayName queries LDAP only for a user who has no name here or on a peer cluster. late means that LDAP timed out.
+func (f *Feature) displayName(ctx context.Context, j jid.JID) (name string, late bool) {
 	u, local := user.Get(f.r.State(), j.String())
 	if !local {
 		u.DisplayName, _ = peering.DisplayName(f.r.State(), j.String())
 	} else if !u.Live() {
-		return ""
+		return "", false
 	}
-	if u.DisplayName != "" || f.directory == nil || !f.r.Live().Bool(withDirectory) || ctx.Err() != nil {
-		return u.DisplayName
+	if u.DisplayName != "" || f.directory == nil || !f.r.Live().Bool(withDirectory) {
+		return u.DisplayName, false
 	}
-	card, _ := f.directory.Card(ctx, j)
-	return card.Text[person.Name]
+	if ctx.Err() != nil {
+		return "", true
+	}
+	select {
+	case f.ldapLookups <- struct{}{}:
+		defer func() { <-f.ldapLookups }()
+	case <-ctx.Done():
+		return "", true
+	}
+	card, ok := f.directory.Card(ctx, j)
+	return card.Text[person.Name], !ok && ctx.Err() != nil
 }

@@ -54,12 +54,16 @@ type Feature struct {
 	aliases names.Index
 	index   index
 	limiter limiter
+
+	ldapLookups chan struct{} // semaphore
 }
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New() *Feature { return &Feature{limiter: limiter{full: map[jid.JID]time.Time{}}} }
+func New() *Feature {
+	return &Feature{limiter: limiter{full: map[jid.JID]time.Time{}}, ldapLookups: make(chan struct{}, maxLDAPLookups)}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "search" }

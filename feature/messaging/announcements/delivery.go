@@ -52,8 +52,9 @@ func (f *Feature) load(added bool) {
 	}
 }
 
+// presenceChanged makes the offer when a session may have begun to accept headlines.
 func (f *Feature) presenceChanged(c presencestore.Change) {
-	if c.After != nil && len(*f.stored.Load()) > 0 {
+	if c.After != nil && (c.Before == nil || c.Before.Session != c.After.Session || c.Before.Priority < 0) && len(*f.stored.Load()) > 0 {
 		f.r.ActiveBackground(c.User, f.offer)
 	}
 }

@@ -19,14 +19,19 @@ export class Announcements {
     const { type, subject, text } = read(el);
     if (type === 'error' || !(text || subject)) return false;
     const id = el.getAttribute('id')?.startsWith('announcement-') ? el.getAttribute('id') : crypto.randomUUID();
-    if (this.all.some((a) => a.id === id)) return true; // a failover can repeat a stored one
+    const seen = this.session.store.get('announcements-seen') ?? [];
+    if (this.all.some((a) => a.id === id) || seen.includes(id)) return true; // a failover can repeat a stored one
     const announcement = { id, subject, text, time: stamp(el) ?? Date.now() };
     this.#store([announcement, ...this.all].slice(0, maxStored));
     this.session.on.announced(announcement);
     return true;
   }
 
-  dismiss(id) { this.#store(this.all.filter((a) => a.id !== id)); }
+  dismiss(id) {
+    const { store } = this.session;
+    store.set('announcements-seen', [id, ...store.get('announcements-seen') ?? []].slice(0, maxStored));
+    this.#store(this.all.filter((a) => a.id !== id));
+  }
 
   #store(all) {
     this.all = all;

@@ -1,14 +1,18 @@
 // Display names of users who are not contacts, looked up by JID in batches. Their vCards may be private.
 
 import { isAlias } from './names.js';
+import { UserSearch } from './user-search.js';
 import { child, children, xml } from './xml.js';
 
 const nsNames = 'urn:muster:names:0';
 const serverLimit = 100; // JIDs in one request
+const retryDelay = 30_000; // ms
 
 export class NameLookup {
   /** @type {Set<string>} */
   #queued = new Set();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -39,11 +43,29 @@ export class NameLookup {
     const { people, stream, domain } = this.session;
     try {
       const answer = await stream.get(xml`<names xmlns='${nsNames}'>${jids.map((jid) => xml`<item jid='${jid}'/>`)}</names>`, `search.${domain}`);
-      for (const item of children(child(answer, 'names'), 'item')) people.names.set(item.getAttribute('jid'), item.getAttribute('name'));
-      people.changed();
-    } catch (error) { // the next flush retries: the node may be down, or not yet upgraded
-      const refused = ['forbidden', 'remote-server-not-found'].includes(/** @type {any} */ (error).condition); // by search.who
-      if (!refused) for (const jid of jids) this.#queued.add(jid);
+      for (const item of children(child(answer, 'names'), 'item')) {
+        if (item.hasAttribute('retry')) this.#retry([item.getAttribute('jid') ?? '']);
+        else people.names.set(item.getAttribute('jid'), item.getAttribute('name'));
+      }
+    } catch (error) {
+      const { condition } = /** @type {any} */ (error);
+      if (!['forbidden', 'remote-server-not-found'].includes(condition)) this.#retry(jids); // those two come from search.who
+      if (['service-unavailable', 'feature-not-implemented'].includes(condition) && jids.includes(this.session.me)) await this.#searchOwnName();
     }
+    people.changed();
+  }
+
+  /** @param {string[]} jids */
+  #retry(jids) {
+    for (const jid of jids) this.#queued.add(jid);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.flush(), retryDelay);
+  }
+
+  /** In a rolling upgrade, an older node may host the service. The own name cannot wait, because it is the nickname in rooms. */
+  async #searchOwnName() {
+    const { me, people } = this.session, search = new UserSearch(this.session, me.split('@')[0]);
+    await search.more().catch(() => {});
+    people.names.set(me, search.users.find((user) => user.jid === me)?.name ?? '');
   }
 }

@@ -130,10 +130,13 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
+	active := Active(tx, tx.Time())
 	switch {
 	case body.Body == "" || len(body.Subject)+len(body.Body) > maxBytes:
 		return fault.New(fault.BadRequest, "announcement.put", "", "the announcement is empty or too long")
-	case len(Active(tx, tx.Time())) >= MaxActive:
+	case slices.ContainsFunc(active, func(a Announcement) bool { return a.Subject == body.Subject && a.Body == body.Body }):
+		return fault.New(fault.Conflict, "announcement.put", "", "the same announcement is already stored; withdraw it to send it again")
+	case len(active) >= MaxActive:
 		return fault.New(fault.Conflict, "announcement.put", "", fmt.Sprintf("the limit of %d unexpired announcements is reached; withdraw one first", MaxActive))
 	}
 	id := encode(number(tx, counters, lastID) + 1)

@@ -39,7 +39,8 @@ func TestGolden(t *testing.T) {
 
 func TestReceipts(t *testing.T) {
 	r, alice := withAlice(t)
-	r.Must(state.PutEntry(maintenance), state.PutEntry(maintenance))
+	r.Must(state.PutEntry(maintenance), state.PutEntry(state.Announcement{Body: "Second"}))
+	r.Refused(state.PutEntry(maintenance), fault.Conflict)
 	for _, step := range []struct {
 		name     string
 		from     state.Recipient
@@ -66,8 +67,8 @@ func TestLimits(t *testing.T) {
 	r.Refused(state.PutEntry(state.Announcement{Body: strings.Repeat("x", 16_001)}), fault.BadRequest)
 	r.Must(state.PutEntry(state.Announcement{Body: "expired"}))
 	var last uint64
-	for range state.MaxActive {
-		last = state.IDOf(r.Must(state.PutEntry(maintenance)))
+	for i := range state.MaxActive {
+		last = state.IDOf(r.Must(state.PutEntry(state.Announcement{Body: strings.Repeat("x", i+1), Expires: maintenance.Expires})))
 	}
 	r.Refused(state.PutEntry(maintenance), fault.Conflict)
 	r.Must(state.RemoveEntry(last))
