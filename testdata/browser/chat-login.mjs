@@ -22,7 +22,7 @@ const importRows = (kind, rows) => execFileSync(process.env.BIN + "/muster", ["-
 /** @type {(stanza: string) => string} A stanza's kind, type, addressee and payload, without IDs and values. */
 function signature(stanza) {
   const head = stanza.slice(0, stanza.indexOf(">"));
-  return [/<(\w+)/.exec(head), / type='(\w+)/.exec(head), / to='([^'/]+)/.exec(head), /<(\w+ xmlns='[^']+')/.exec(stanza), / (?:node|affiliation)='([^']+)/.exec(stanza)]
+  return [/<(\w+)/.exec(head), / type='(\w+)/.exec(head), / to='([^'/]+)/.exec(head), /<([\w-]+ xmlns='[^']+')/.exec(stanza), / (?:node|affiliation)='([^']+)/.exec(stanza)]
     .flatMap((match) => match?.[1] ?? []).join(" ");
 }
 
@@ -60,6 +60,7 @@ try {
   network.on("Network.webSocketFrameSent", ({ response: { payloadData } }) => {
     if (/^<(message|presence|iq(?! type='result'))/.test(payloadData)) sent.push(signature(payloadData));
   });
+  await browser.defaultBrowserContext().overridePermissions(`https://${nodes[0].addresses.https}`, ["notifications"]); // the page then asks about Web Push
   await page.goto(`https://${nodes[0].addresses.https}/chat/`);
   await page.locator("#name").fill(user.jid);
   await page.locator("#pass").fill(password);

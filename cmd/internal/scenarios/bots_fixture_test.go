@@ -99,10 +99,10 @@ func (b *botRig) asBot(status int, to, text string) string {
 }
 
 // runNodeJobs runs every node's own jobs until stop is called.
-func (b *botRig) runNodeJobs() (stop func()) {
-	ctx, cancel := context.WithCancel(b.t.Context())
+func (w *world) runNodeJobs() (stop func()) {
+	ctx, cancel := context.WithCancel(w.t.Context())
 	var running sync.WaitGroup
-	for _, n := range b.nodes {
+	for _, n := range w.nodes {
 		running.Go(func() { n.router.Jobs().Run(ctx, func(where jobs.Placement) bool { return where == jobs.EveryNode }) })
 	}
 	return func() {

@@ -51,6 +51,7 @@ import (
 //	phone alice desk on-the-phone
 //	                         a phone publishes an activity of its user; "hangs-up" ends the publication
 //	wait 10s                 time passes
+//	jobs                     each node runs its own jobs for five seconds
 //
 // A line that begins with a blank goes on the line before it; # begins a comment. In expected XML an
 // attribute or text "*" matches anything, an id that is not given is not compared, and a "..." as last
@@ -161,6 +162,10 @@ func (w *world) step(line string) {
 		w.client(args[0]).confirm()
 	case "close", "lose":
 		w.client(args[0]).session.End(word == "close", nil)
+	case "jobs":
+		stop := w.runNodeJobs()
+		time.Sleep(5 * time.Second)
+		stop()
 	case "wait":
 		d, err := time.ParseDuration(args[0])
 		if err != nil {

@@ -72,9 +72,12 @@ func (a *accounts) pick() user.User { return a.users[a.IntN(len(a.users))] }
 
 // change alters or recreates an account, and returns it as it was created.
 func (a *accounts) change() user.User {
+	for _, pending := range user.PendingRenames(a.M) {
+		a.Must(user.RenamedEntry(pending))
+	}
 	u := a.pick()
 	if !user.Exists(a.M, u.Name) {
-		a.Apply(user.CreateEntry(u)) // refused while the JID is reserved
+		a.Must(user.CreateEntry(u))
 		return u
 	}
 	switch a.IntN(4) {
@@ -86,9 +89,6 @@ func (a *accounts) change() user.User {
 		a.Must(user.EraseEntry(u.Name))
 	default:
 		a.Must(user.RenameEntry(u.Name, a.newUser().Name))
-		for _, pending := range user.PendingRenames(a.M) {
-			a.Must(user.RenamedEntry(pending))
-		}
 	}
 	return u
 }
