@@ -14,6 +14,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/fsm/goldentest"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
@@ -72,9 +73,7 @@ func (a *accounts) pick() user.User { return a.users[a.IntN(len(a.users))] }
 
 // change alters or recreates an account, and returns it as it was created.
 func (a *accounts) change() user.User {
-	for _, pending := range user.PendingRenames(a.M) {
-		a.Must(user.RenamedEntry(pending))
-	}
+	goldentest.Settle(a.Rig)
 	u := a.pick()
 	if !user.Exists(a.M, u.Name) {
 		a.Must(user.CreateEntry(u))
