@@ -26,6 +26,7 @@ type Attendance struct {
 	Delivered     int `json:"delivered"`
 	Missing       int `json:"missing"`
 	Duplicates    int `json:"duplicates"`
+	Repeated      int `json:"repeated_after_kill"` // permitted: a node's last acknowledgements die with it
 }
 
 func (a *Attendance) add(o Attendance) {

@@ -183,8 +183,8 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("generator RSS (MiB)", "%d", func(p Phase) any { return p.GeneratorRSS })
 	fmt.Fprintf(t, "\n%d clients stuck; %d of %d sampled clients have wrong presence\n", r.Clients.Stuck, r.Clients.Wrong, r.Clients.Sampled)
 	if a := r.AllHands; a != nil {
-		fmt.Fprintf(t, "all-hands: %d of %d in the room; %d joins unanswered, %d refused, %d extra answers; %d messages delivered, %d missing, %d duplicated\n",
-			a.Joined, a.Attendees, a.Unanswered, a.Refusals, a.ExtraAnswers, a.Delivered, a.Missing, a.Duplicates)
+		fmt.Fprintf(t, "all-hands: %d of %d in the room; %d joins unanswered, %d refused, %d extra answers; %d messages delivered, %d missing, %d duplicated, %d repeated after the kill\n",
+			a.Joined, a.Attendees, a.Unanswered, a.Refusals, a.ExtraAnswers, a.Delivered, a.Missing, a.Duplicates, a.Repeated)
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(r.Refused)) {
 		fmt.Fprintf(t, "%d login requests in %s were answered with an error\n", r.Refused[namespace], namespace)

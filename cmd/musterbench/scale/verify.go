@@ -74,7 +74,10 @@ func (r *run) verify(ctx context.Context) error {
 			return err
 		}
 		a, end := r.report.AllHands, r.attendance()
-		a.Joined, a.Delivered, a.Missing, a.Duplicates = end.Joined, end.Delivered, end.Missing, end.Duplicates
+		a.Joined, a.Delivered, a.Missing, a.Repeated = end.Joined, end.Delivered, end.Missing, end.Duplicates-a.Duplicates
+		if r.report.Killed == "" {
+			a.Duplicates, a.Repeated = end.Duplicates, 0
+		}
 	}
 	if err := r.poll(request{Ping: true}); err != nil {
 		return err
