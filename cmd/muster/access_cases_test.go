@@ -423,6 +423,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"roster.import-check": {{in: pair, cli: "roster import --dry-run " + pairsCSV, prepare: freshCarol}},
 		"roster.export":       {{cli: "roster export -", web: "POST rosters/export", shows: "bob"}},
 		"cisco.import":        {{in: object{"messages": ""}, cli: "cisco import " + ciscoCSV, noop: true}},
+		"cisco.import-file":   {{in: object{"source": "files1:/a/b", "owner": bob, "name": "a.txt", "size": 1 << 40}, fails: "files.max_size"}},
 		"cisco.import-check":  {{in: object{"messages": ""}, cli: "cisco import --dry-run " + ciscoCSV}},
 		"room.migrate":        {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import " + roomDump, prepare: first("room.destroy", team)}},
 		"room.migrate-check":  {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import --dry-run " + roomDump, prepare: first("room.destroy", team)}},

@@ -19,7 +19,7 @@ var renamed = map[string]string{
 }
 
 // unlisted are the operations that only other commands need.
-var unlisted = map[string]bool{"muster user export-check": true, "muster user import-check": true, "muster room migrate-check": true, "muster cisco import-check": true}
+var unlisted = map[string]bool{"muster user export-check": true, "muster user import-check": true, "muster room migrate-check": true, "muster cisco import-check": true, "muster cisco import-file": true}
 
 // nameCommands applies renamed and unlisted to the commands below a node.
 func nameCommands(node *kong.Node, declaredPath string) {

@@ -91,6 +91,10 @@ func printMigration(a *app, report migrate.Report, dryRun bool) {
 		t.row(k.Kind.Title(), fmt.Sprint(k.Read), fmt.Sprint(k.Imported), fmt.Sprint(k.Present), fmt.Sprint(k.Skipped))
 	}
 	_ = t.flush() // the summary follows on the same writer
+	printReasons(a, report)
+}
+
+func printReasons(a *app, report migrate.Report) {
 	printable := func(text string) string {
 		return strings.Map(func(r rune) rune {
 			if unicode.IsControl(r) {

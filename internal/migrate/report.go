@@ -28,6 +28,8 @@ const (
 	RoomMessages  Kind = "room_messages"
 	Bookmarks     Kind = "bookmarks"
 	NonPresence   Kind = "non_presence_contacts"
+	Files         Kind = "files"
+	Records       Kind = "compliance_records"
 	Other         Kind = "other"
 )
 
@@ -42,7 +44,7 @@ var kinds = []titled{
 	{Requests, "Subscription requests"}, {VCards, "vCards"}, {Private, "Private XML"}, {Blocked, "Blocked JIDs"}, {Nodes, "PEP nodes"},
 	{Items, "PEP items"}, {Offline, "Offline messages"}, {Archived, "Archived messages"}, {Preferences, "Archive preferences"},
 	{Rooms, "Rooms"}, {Affiliations, "Room affiliations"}, {RoomMessages, "Room messages"}, {Bookmarks, "Room bookmarks"},
-	{NonPresence, "Non-presence contacts"}, {Other, "Other data"},
+	{NonPresence, "Non-presence contacts"}, {Files, "Transferred files"}, {Records, "Compliance records"}, {Other, "Other data"},
 }
 
 func (k Kind) rank() int { return slices.IndexFunc(kinds, func(t titled) bool { return t.kind == k }) }
@@ -71,6 +73,8 @@ type Tally struct {
 	Skipped  int      `json:"skipped"`
 	Reasons  []Reason `json:"reasons,omitempty"`
 	Warnings []Reason `json:"warnings,omitempty"` // about items that were not skipped
+
+	findings []Finding
 }
 
 // Reason says why items were skipped or need attention.
@@ -107,15 +111,12 @@ func (r *Report) Have(k Kind) { r.Add(Tally{Kind: k, Present: 1}) }
 
 // Skip counts n skipped items.
 func (r *Report) Skip(k Kind, n int, example, reason string) {
-	if letters := []rune(example); len(letters) > maxExample {
-		example = string(letters[:maxExample]) + "…"
-	}
-	r.Add(Tally{Kind: k, Skipped: n, Reasons: []Reason{{reason, n, []string{example}}}})
+	r.Note(Finding{Kind: k, Result: Skipped, Item: example, Count: n, Reason: reason})
 }
 
 // Warn notes an item that needs the administrator's attention. It does not count the item.
 func (r *Report) Warn(k Kind, example, warning string) {
-	r.Add(Tally{Kind: k, Warnings: []Reason{{warning, 1, []string{example}}}})
+	r.Note(Finding{Kind: k, Result: Warning, Item: example, Count: 1, Reason: warning})
 }
 
 // HasWarnings reports whether any kind has a warning.

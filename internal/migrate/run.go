@@ -104,7 +104,7 @@ func (im *Import) pass(ctx context.Context, stage stage, read func(*stream) erro
 func (im *Import) skip(k Kind, n int, example, reason string) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.report.Skip(k, n, example, reason)
+	im.report.Count(Finding{Kind: k, Result: Skipped, Item: example, Count: n, Reason: reason})
 }
 
 // send imports a piece. Its error ends the import.
@@ -157,7 +157,7 @@ func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 	im.report.Add(out.Kinds...)
 	for k, n := range p.counts {
 		if refusal != "" && n > 0 {
-			im.report.Skip(k, n, p.owner, refusal)
+			im.report.Count(Finding{Kind: k, Result: Skipped, Item: p.owner, Count: n, Reason: refusal})
 		}
 	}
 	return nil

@@ -69,6 +69,7 @@ type Room struct {
 	NoArchive       bool          `json:"no_archive,omitempty"`
 	PrivateMessages string        `json:"private_messages,omitempty"` // anyone, participants, moderators or none
 	MaxOccupants    uint32        `json:"max_occupants,omitempty"`
+	History         *uint32       `json:"history,omitempty"` // messages sent on join; nil: the default
 	Subject         string        `json:"subject,omitempty"`
 	SubjectNick     string        `json:"subject_nick,omitempty"`
 	SubjectTime     time.Time     `json:"subject_time,omitzero"`
@@ -82,6 +83,8 @@ type Room struct {
 	RandomPassword bool `json:"random_password,omitempty"`
 	// Update replaces an existing room's configuration, subject and affiliations.
 	Update bool `json:"update,omitempty"`
+	// Misread is set if release 1.6 closed this room by mistake. It has the name, visibility and password that the room got.
+	Misread *Room `json:"misread,omitempty"`
 }
 
 // Affiliation is a user's or a domain's affiliation with a room.

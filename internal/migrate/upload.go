@@ -13,21 +13,30 @@ import (
 // MaxUpload is the size of the largest export that a node accepts, in bytes. The CLI reads larger ones in place.
 const MaxUpload = 1 << 30
 
-// Receive stores an uploaded export in a nameless file below dir, which disappears with Close or with the process.
+// NamelessFile creates a file below dir that disappears with Close or with the process.
+func NamelessFile(dir string) (*os.File, error) {
+	f, err := os.CreateTemp(dir, "import-")
+	if err == nil {
+		if err = os.Remove(f.Name()); err == nil {
+			return f, nil
+		}
+		_ = f.Close() // it is empty
+	}
+	return nil, fault.Wrap(err, fault.Internal, "user.import", dir)
+}
+
+// Receive stores an uploaded export in a NamelessFile.
 // Includes of an XEP-0227 file resolve only within a ZIP archive.
 func Receive(r io.Reader, dir, name string) (s *Source, err error) {
-	f, err := os.CreateTemp(dir, "import-")
+	f, err := NamelessFile(dir)
 	if err != nil {
-		return nil, fault.Wrap(err, fault.Internal, "user.import", name)
+		return nil, err
 	}
 	defer func() {
 		if err != nil {
 			_ = f.Close() // its content is not needed
 		}
 	}()
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, fault.Wrap(err, fault.Internal, "user.import", name)
-	}
 	size, err := io.Copy(f, io.LimitReader(r, MaxUpload+1))
 	if err != nil {
 		return nil, &fault.Error{Code: fault.BadRequest, Op: "user.import", Subject: name, Text: "the upload was interrupted, or the node's disk is full", Err: err}

@@ -118,7 +118,7 @@ func Features(release string) []router.Feature {
 	adHoc := temporary.New(presences, nodes)
 	rules.OnRules(adHoc.ApplyRules)
 	relayed := relay.New(peers, queue, groups, availability, presences)
-	accounts := migration.New(groups).UseExternal(database)
+	accounts := migration.New(groups, uploads).UseExternal(database)
 	presences.UsePeers(relayed)
 	jingleCalls.UsePeers(relayed)
 	federated.UsePeers(relayed)

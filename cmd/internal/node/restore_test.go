@@ -221,7 +221,7 @@ var restoredSecrets = map[string]string{
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret.
-var transientSecrets = strings.Fields("backup.check backup.write calendar.test cisco.import cisco.import-check directory.test peer.add room.configure room.create room.migrate room.migrate-check user.import user.import-check")
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test cisco.import cisco.import-check cisco.import-file directory.test peer.add room.configure room.create room.migrate room.migrate-check user.import user.import-check")
 
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.

@@ -89,29 +89,36 @@ func (im *Import) pass(ctx context.Context, check bool) error {
 	return context.Cause(ctx)
 }
 
-// sendBatch retries while the cluster is unavailable. Items that an unanswered attempt wrote then count as existing.
 func (im *Import) sendBatch(ctx context.Context, batch []item, check bool) error {
 	values := make([]any, len(batch))
 	for i, it := range batch {
 		values[i] = it.value
 	}
+	got, err := im.kind.sendRetrying(ctx, &im.o, values, check)
+	if err == nil {
+		im.count(batch, got, check)
+	}
+	return err
+}
+
+// sendRetrying retries while the cluster is unavailable. Items that an unanswered attempt wrote then count as existing.
+func (k *Kind) sendRetrying(ctx context.Context, o *Options, values []any, check bool) ([]adminapi.Outcome, error) {
 	for attempt := 1; ; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, batchTimeout)
-		got, err := im.kind.send(limited, &im.o, values, check)
+		got, err := k.send(limited, o, values, check)
 		cancel()
 		switch {
-		case err == nil && len(got) != len(batch):
-			return fault.New(fault.Internal, "import", "", fmt.Sprintf("the node returned results for %d of %d rows, so the import is incomplete; repeat it", len(got), len(batch)))
+		case err == nil && len(got) != len(values):
+			return nil, fault.New(fault.Internal, "import", "", fmt.Sprintf("the node returned results for %d of %d rows, so the import is incomplete; repeat it", len(got), len(values)))
 		case err == nil:
-			im.count(batch, got, check)
-			return nil
+			return got, nil
 		case attempt == batchAttempts || !fault.CodeOf(err).Retryable():
-			return err
+			return nil, err
 		}
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return err
+			return nil, err
 		}
 	}
 }

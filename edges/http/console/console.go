@@ -71,6 +71,7 @@ type Console struct {
 	watch      *watch
 	imports    *imports
 	migrations migrations
+	cisco      ciscoJob
 	handed     handedOver // certificates
 	cross      *nethttp.CrossOriginProtection
 	now        func() time.Time
@@ -107,7 +108,7 @@ func (c *Console) Routes() []edges.Route {
 	}
 	routes = append(routes, c.ssoRoutes()...)
 	for _, r := range all {
-		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup || r.pattern == uploadMigration || uploadsImport(r.pattern)})
+		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup || r.pattern == uploadMigration || r.pattern == uploadCisco || uploadsImport(r.pattern)})
 	}
 	return routes
 }

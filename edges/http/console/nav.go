@@ -36,6 +36,7 @@ var navigation = []navSection{
 		{"feature.scheme", "features/scheme", "scheme.status", []string{"do/scheme."}},
 		{"do.user.move", "do/user.move", "user.move", nil},
 		{"feature.move", "features/move", "move.status", []string{"do/move."}},
+		{"cisco.title", "cisco", "cisco.import", nil},
 		{"feature.user", "migration", "user.import", []string{"features/user", "do/user.", "features/cisco", "do/cisco."}},
 		{"feature.profile", "features/profile", "profile.list", []string{"do/profile."}},
 		{"feature.pubsub", "features/pubsub", "pubsub.list", []string{"do/pubsub."}},

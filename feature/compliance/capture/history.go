@@ -81,14 +81,18 @@ func (b *copies) add(m *message.Message) bool {
 	if !b.held[m.From] && !b.held[m.To] || m.Number != 0 && state.Has(messages, m.Number) {
 		return true
 	}
-	if r, ok := fromArchive(m); ok && !recordedAlone(messages, &r) {
-		identity := fmt.Appendf(nil, "archive %d", m.Number)
-		if m.Number == 0 { // imported
-			identity = fmt.Appendf(identity, " %d %s", m.Time.UnixNano(), m.XML)
-		}
-		b.entries, b.bytes = append(b.entries, state.RecordEntry(r, identity)), b.bytes+len(m.XML)
+	if r, ok := fromArchive(m); ok && !recordedAlone(messages, &r) && !HasImportedRecord(messages, m) {
+		b.entries, b.bytes = append(b.entries, state.RecordEntry(r, archiveIdentity(m))), b.bytes+len(m.XML)
 	}
 	return len(b.entries) < maxCopies && b.bytes < maxCopyBytes
+}
+
+func archiveIdentity(m *message.Message) []byte {
+	identity := fmt.Appendf(nil, "archive %d", m.Number)
+	if m.Number == 0 { // imported
+		identity = fmt.Appendf(identity, " %d %s", m.Time.UnixNano(), m.XML)
+	}
+	return identity
 }
 
 func (b *copies) write(ctx context.Context) error {

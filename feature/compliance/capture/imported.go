@@ -3,6 +3,9 @@ package capture
 import (
 	"context"
 	"maps"
+	"regexp"
+	"slices"
+	"time"
 
 	"muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
@@ -52,4 +55,28 @@ func OfflineEntry(held map[string]bool, put message.Put) *log.Entry {
 		}
 	}
 	return message.PutEntry(put)
+}
+
+// ImportedEntry returns the entry that records an imported message, as a legal hold would.
+func ImportedEntry(m *message.Message) (*log.Entry, bool) {
+	r, ok := fromArchive(m)
+	return state.RecordEntry(r, archiveIdentity(m)), ok
+}
+
+// contentID matches the archive IDs of the Cisco import, which contain a hash of the parties and the body.
+var contentID = regexp.MustCompile(`^[0-9a-z]+\.[\w-]{16}\d`)
+
+// HasImportedRecord reports whether the nodes have the record of a message from Cisco IM and Presence, even if a rename has rewritten it since.
+func HasImportedRecord(messages fsm.Reader, m *message.Message) bool {
+	if m.Number != 0 || !contentID.MatchString(m.ID(m.To)) {
+		return false
+	}
+	at := m.Time.Truncate(time.Microsecond)
+	return HasPreserved(messages, state.Query{Start: at, End: at.Add(time.Microsecond)}, func(r state.Record) bool { return r.RecipientID == m.ID(m.To) })
+}
+
+// HasPreserved reports whether a query of a few seconds finds a matching record that was copied from an archive.
+func HasPreserved(messages fsm.Reader, q state.Query, match func(state.Record) bool) bool {
+	q.Max = maxScanned
+	return slices.ContainsFunc(state.Search(messages, q, maxScanned).Records, func(r state.Record) bool { return r.Preserved && match(r) })
 }

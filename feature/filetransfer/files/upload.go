@@ -27,6 +27,15 @@ func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length
 	if err != nil {
 		return err
 	}
+	if length != s.Size {
+		return fault.New(fault.BadRequest, "file.put", id, "Content-Length differs from the size requested for the upload slot")
+	}
+	return f.receive(ctx, s, name, &revocableBody{body: body, f: f, slot: s})
+}
+
+// receive starts an authorized upload.
+func (f *Feature) receive(ctx context.Context, s slot, name string, body io.Reader) error {
+	id := s.ID
 	owner, err := jid.Parse(s.Owner)
 	if err != nil {
 		return err
@@ -34,15 +43,13 @@ func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length
 	shelf := f.shelf.Load()
 	isolated, _ := f.r.Isolated()
 	switch {
-	case length != s.Size:
-		return fault.New(fault.BadRequest, "file.put", id, "Content-Length differs from the size requested for the upload slot")
 	case shelf == nil || !f.running.Load():
 		return fault.New(fault.Unavailable, "file.put", id, "this server is starting; try again in a moment")
 	case isolated:
 		return fault.New(fault.NoQuorum, "file.put", id, "this node is partitioned from the cluster; try again later")
 	}
 	if have, ok := state.Get(f.r.State(), id); ok {
-		return again(have, length, body)
+		return again(have, s.Size, body)
 	}
 	f.giveUp(id) // the client begins anew
 	if err := f.expect(id, owner, s.Size); err != nil {
@@ -57,7 +64,7 @@ func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length
 		f.arrived(id, owner)
 		return err
 	}
-	return f.fillPart(ctx, p, &revocableBody{body: body, f: f, slot: s})
+	return f.fillPart(ctx, p, body)
 }
 
 // add writes a file that is here to the log.

@@ -2,17 +2,23 @@ package migration
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"muster/feature/operations/migration/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/migrate"
+	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // CiscoPiece is a part of a Cisco IM and Presence import: messages of many archives, or data of one account.
 // Its users come from CUCM or LDAP, so it never creates an account.
 type CiscoPiece struct {
-	Messages string `json:"messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza and body."`
+	Messages string `json:"messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza, body and, optionally, the source of a transferred file."`
+	Users    string `json:"users" help:"JIDs to check for an account, one per line. Nothing is imported."`
 	User     string `json:"user" account:"" help:"JID of the existing account that receives the XML data. Empty: import messages."`
 	XML      string `json:"xml" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
 }
@@ -31,6 +37,10 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 	if im.Version() < state.Since || f.r.MessageLog() == nil {
 		return nil, fault.New(fault.NotSupported, "cisco.import", "", "the import requires cluster version 5: upgrade all nodes and run `muster cluster version raise`")
 	}
+	if im.itemized = true; in.Users != "" {
+		im.countUsers(in.Users)
+		return im.write(ctx)
+	}
 	if in.User == "" {
 		return im.ciscoMessages(ctx, in.Messages)
 	}
@@ -43,6 +53,7 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 			return nil, err
 		}
 	}
+	im.recognizeBookmarks()
 	im.collect()
 	return im.write(ctx)
 }
@@ -58,4 +69,44 @@ func (im *imported) whyNoOwner(who jid.JID) string {
 		return whyNoAccount
 	}
 	return ""
+}
+
+// countUsers reports which JIDs have an account.
+func (im *imported) countUsers(list string) {
+	for name := range strings.FieldsSeq(list) {
+		who, err := jid.Parse(name)
+		if err != nil || who.Local == "" || !user.IsLocal(im.State, who) {
+			im.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Ignored, Item: name, Count: 1, Reason: "they belong to another domain or cluster"})
+			continue
+		}
+		if why := im.whyNoOwner(who); why == "" || im.presentJID(who) != who {
+			im.Report.Have(migrate.Accounts)
+		} else {
+			im.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Skipped, Item: name, Count: 1, Reason: why, Absent: []string{name}})
+		}
+	}
+}
+
+// recognizeBookmarks gives a bookmark the form in which an earlier import had it, so that one that the user has deleted stays deleted.
+// Release 1.6 imported bookmarks without a derived name, and misread which rooms have a password.
+func (im *imported) recognizeBookmarks() {
+	const pubsub, node = "http://jabber.org/protocol/pubsub", "urn:xmpp:bookmarks:1"
+	for _, item := range im.el.Find(pubsub, "pubsub").Find(pubsub, "items").Elements() {
+		conference := item.Find(node, "conference")
+		if conference == nil {
+			continue
+		}
+		for _, name := range []string{"", conference.Attr("name")} {
+			for _, autojoin := range []string{"true", "false"} {
+				b := stanza.NewBuilder("").Open("item", pubsub, "id", item.Attr("id")).Open("conference", node)
+				if name != "" {
+					b.Attr("name", name)
+				}
+				earlier, err := stanza.ParseElement(b.Attr("autojoin", autojoin).Bytes())
+				if err == nil && slices.Contains(im.Earlier, userdata.Fingerprint(migrate.Items, "item of "+node, earlier.Append(nil))) {
+					*item = *earlier
+				}
+			}
+		}
+	}
 }

@@ -73,32 +73,32 @@ type ciscoIDs struct {
 	claimed  map[[2]string]time.Time // by owner and ID
 }
 
-// claim returns the ID for a message in an archive; "" if the archive has the message.
-func (c ciscoIDs) claim(owner string, k ciscoKey) (id string) {
+// claim returns the ID of a message in an archive. known is true if the archive or this request already has the message.
+func (c ciscoIDs) claim(owner string, k ciscoKey) (id string, known bool) {
 	for slot := k.slot(-k.tolerance); slot <= k.slot(k.tolerance); slot++ {
-		if free := c.search(owner, k, slot); free == "" {
-			return ""
+		if found, known := c.search(owner, k, slot); known {
+			return found, true
 		} else if slot == k.slot(0) {
-			id = free
+			id = found
 		}
 	}
 	c.claimed[[2]string{owner, id}] = k.sent
-	return id
+	return id, false
 }
 
-// search returns the next free ID for the content in a slot; "" if the slot has the message.
-func (c ciscoIDs) search(owner string, k ciscoKey, slot int64) string {
+// search returns the ID of the message in a slot, or else the next free one for its content.
+func (c ciscoIDs) search(owner string, k ciscoKey, slot int64) (id string, known bool) {
 	for n := 0; ; n++ {
 		id := strconv.FormatInt(slot, 36) + "." + k.content + strconv.Itoa(n)
 		at, ok := c.claimed[[2]string{owner, id}]
 		if !ok {
 			m, stored := message.ByID(c.archives, owner, id)
 			if at = m.Time; !stored {
-				return id
+				return id, false
 			}
 		}
 		if at.Sub(k.sent).Abs() < k.tolerance {
-			return ""
+			return id, true
 		}
 	}
 }

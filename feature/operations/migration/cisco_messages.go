@@ -11,9 +11,6 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
-	rooms "muster/feature/messaging/rooms/state"
-	"muster/feature/operations/migration/state"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/migrate"
@@ -31,29 +28,49 @@ type ciscoBatch struct {
 	accounts    []*log.Entry        // record the accounts that get their first imported data
 	renaming    string              // a user whose archive is being moved, so that imported messages would not be recognized
 	oldest, now time.Time
+	recording   ciscoRecording
+	handled     map[[2]string]bool // messages of this request, by archive and ID
 }
 
 // ciscoRow is a row of CiscoPiece.Messages.
-type ciscoRow struct{ time, direction, from, to, nick, stanza, body string }
+type ciscoRow struct {
+	number                                              int
+	time, direction, from, to, nick, stanza, body, file string
+}
+
+// ciscoMessage is a valid row.
+type ciscoMessage struct {
+	ciscoArchives
+	row       *ciscoRow
+	packet    *stanza.Packet
+	whole     bool    // the row has its stanza
+	from, to  jid.JID // as in the source
+	key       ciscoKey
+	text, url string // of a file transfer
+
+	duplicate bool              // of an earlier row of this request
+	stored    []message.Message // by earlier imports, with supplements
+	added     []message.Past
+}
 
 func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, error) {
 	r := csv.NewReader(strings.NewReader(text))
-	r.FieldsPerRecord = 7
 	rows, err := r.ReadAll()
+	if err == nil && len(rows) > 0 && len(rows[0]) != 7 && len(rows[0]) != 8 {
+		err = csv.ErrFieldCount
+	}
 	if err != nil {
-		return nil, fault.New(fault.BadRequest, "cisco.import", "", "the messages are not valid CSV with seven columns: "+err.Error())
+		return nil, fault.New(fault.BadRequest, "cisco.import", "", "the messages are not valid CSV with seven or eight columns: "+err.Error())
 	}
 	b := &ciscoBatch{imported: im, ids: ciscoIDs{im.f.r.Messages(), map[[2]string]time.Time{}}, owners: map[jid.JID]string{}, present: map[jid.JID]jid.JID{}, now: time.Now()}
 	if cutoff, expires := compliance.NewGuard(im.State, nil, b.now).Cutoff(compliance.Archived); expires {
 		b.oldest = cutoff
 	}
-	for _, cells := range rows {
-		row, kind := ciscoRow{cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6]}, migrate.Archived
-		if row.nick != "" {
-			kind = migrate.RoomMessages
-		}
-		if why := b.add(kind, &row); why != "" {
-			im.Report.Skip(kind, 1, row.label(), why)
+	b.recording, b.handled = newCiscoRecording(im.State, b.ids.archives, b.now), map[[2]string]bool{}
+	for i, cells := range rows {
+		cells = append(cells, "")
+		if err := b.add(&ciscoRow{i, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6], cells[7]}); err != nil {
+			return nil, err
 		}
 	}
 	if b.renaming != "" {
@@ -75,60 +92,143 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 
 func (row *ciscoRow) label() string { return row.from + " to " + row.to + " at " + row.time }
 
-// add queues a row for the archives that lack it, or returns the reason to skip it.
-func (b *ciscoBatch) add(kind migrate.Kind, row *ciscoRow) (why string) {
+func (row *ciscoRow) kind() migrate.Kind {
+	if row.nick != "" {
+		return migrate.RoomMessages
+	}
+	return migrate.Archived
+}
+
+// add queues a row for the archives that lack it, skips it, or asks for its file.
+func (b *ciscoBatch) add(row *ciscoRow) (err error) {
+	m, why := b.read(row)
+	if why != "" {
+		b.Report.Skip(row.kind(), 1, row.label(), why)
+		return nil
+	}
+	hasFile := m.text != "" && row.file != "" && m.refusal == ""
+	if hasFile {
+		if m.url, err = b.f.files.ImportedURL(row.file); err != nil {
+			return err
+		}
+	}
+	b.place(m)
+	if hasFile && !m.duplicate {
+		if _, linked := storedTransfer(m.stored); linked || m.url != "" { // a file that was deleted since stays deleted
+			b.Report.Have(migrate.Files)
+		} else if b.out.WantedFiles = append(b.out.WantedFiles, migrate.WantedFile{Row: row.number, Owner: b.fileOwner(m.from, m.to)}); !b.DryRun {
+			return nil
+		}
+	}
+	b.queue(m)
+	return nil
+}
+
+// read validates a row, or returns the reason to skip it.
+func (b *ciscoBatch) read(row *ciscoRow) (_ *ciscoMessage, why string) {
 	at, err := time.Parse(time.RFC3339Nano, row.time)
 	from, fromErr := jid.Parse(row.from)
 	to, toErr := jid.Parse(row.to)
 	switch {
 	case cmp.Or(err, fromErr, toErr) != nil || at.Unix() <= 0:
-		return "the sender, recipient or time is invalid"
+		return nil, "the sender, recipient or time is invalid"
 	case at.After(b.now):
-		return "their time is in the future: check --time-zone and the clocks, and import again"
+		return nil, "their time is in the future: check --time-zone and the clocks, and import again"
 	}
 	p, whole := row.packet()
 	child, hasBody := p.Child(stanza.NSClient, "body")
 	switch {
 	case !hasBody && !whole:
-		return "the stanza is missing or not valid XML, and the body column is empty"
+		return nil, "the stanza is missing or not valid XML, and the body column is empty"
 	case !hasBody:
-		return "they have no body, like chat states, receipts and subject changes"
-	case p.IsError() || (p.Type == stanza.TypeGroupchat) != (kind == migrate.RoomMessages):
-		return "the stanza's type does not belong in this archive"
+		return nil, "they have no body, like chat states, receipts and subject changes"
+	case p.IsError() || (p.Type == stanza.TypeGroupchat) != (row.nick != ""):
+		return nil, "the stanza's type does not belong in this archive"
 	}
 	p.From, p.To = from, to
-	key := newCiscoKey(p, p.ChildBytes(child), at, row.direction == "O")
-	if key.sent.Before(b.oldest) {
-		return "they are older than archive.max_age"
+	m := &ciscoMessage{row: row, whole: whole, from: from, to: to, key: newCiscoKey(p, p.ChildBytes(child), at, row.direction == "O"), text: transferText(p)}
+	if m.key.sent.Before(b.oldest) {
+		return nil, "they are older than archive.max_age"
 	}
-	p = stanza.StripForged(p, func(string) bool { return true }).Without(isDelay)
-	var copies []message.Past
-	if kind == migrate.RoomMessages {
-		copies, why = b.roomCopy(p, row.nick)
+	if m.packet = stanza.StripForged(p, func(string) bool { return true }).Without(isDelay); row.nick != "" {
+		m.ciscoArchives = b.roomArchive(from, to.Bare(), row.nick)
 	} else {
-		copies, why = b.userCopies(p)
+		m.ciscoArchives = b.userArchives(from, to)
 	}
-	if len(copies) == 0 {
-		return why
+	return m, ""
+}
+
+// place finds what the archives have of a message, and what they lack.
+func (b *ciscoBatch) place(m *ciscoMessage) {
+	for _, past := range m.copies {
+		id, known := b.ids.claim(past.Owner, m.key)
+		if m.duplicate = b.handled[[2]string{past.Owner, id}]; m.duplicate {
+			continue
+		}
+		b.handled[[2]string{past.Owner, id}] = true
+		p, suffix := m.packet, ""
+		if past.Time = m.key.sent; known {
+			stored := b.storedCopies(past.Owner, id, m.text != "")
+			if m.stored = append(m.stored, stored...); m.text == "" || len(stored) == 0 {
+				continue
+			}
+			if p, suffix = supplement(p, stored, m.text, m.url); p == nil {
+				continue
+			}
+			past.Time = stored[0].Time
+		} else if m.text != "" {
+			p = withFile(p, m.text, m.url)
+		}
+		past.ID, past.XML = id+suffix, m.encode(p)
+		m.added = append(m.added, past)
 	}
-	if len(copies[0].XML) > message.MaxXML {
-		return "the message is too large"
+}
+
+func (b *ciscoBatch) storedCopies(owner, id string, supplements bool) (all []message.Message) {
+	ids := []string{id}
+	if supplements {
+		ids = append(ids, id+nameSuffix, id+linkSuffix)
 	}
-	if !whole {
-		b.Report.Warn(kind, row.label(), "the stanza is missing, truncated or not valid XML, so only the body column is used")
+	for _, id := range ids {
+		if m, ok := message.ByID(b.ids.archives, owner, id); ok {
+			all = append(all, m)
+		}
 	}
-	it := userdata.Item{Kind: kind, What: "a message"}
-	for _, past := range copies {
-		if past.Time, past.ID = key.sent, b.ids.claim(past.Owner, key); past.ID != "" {
+	return all
+}
+
+// queue adds the entries of a message to the request, and reports on it.
+func (b *ciscoBatch) queue(m *ciscoMessage) {
+	it := userdata.Item{Kind: m.row.kind(), What: m.row.label()}
+	switch {
+	case len(m.added) > 0 && len(m.added[0].XML) > message.MaxXML:
+		b.Report.Skip(it.Kind, 1, it.What, "the message is too large")
+		return
+	case m.refusal != "":
+		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Skipped, Item: it.What, Count: 1, Reason: m.refusal, Absent: m.absent})
+	case len(m.added) == 0:
+		b.Report.Have(it.Kind)
+	default:
+		for _, past := range m.added {
 			it.Entries = append(it.Entries, message.PastEntry(past))
 		}
 	}
+	if m.refusal == "" && len(m.absent) > 0 {
+		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Warning, Item: it.What, Count: 1, Absent: m.absent,
+			Reason: "stored only in the other user's archive, because " + m.whyAbsent})
+	}
+	if m.refusal == "" && !m.whole {
+		b.Report.Warn(it.Kind, it.What, "the stanza is missing, truncated or not valid XML, so only the body column is used")
+	}
+	records := b.records(m)
 	if len(it.Entries) == 0 {
-		b.Report.Have(kind)
-	} else {
+		it.Kind = migrate.Records
+	} else if len(records) > 0 {
+		b.Report.Import(migrate.Records)
+	}
+	if it.Entries = append(it.Entries, records...); len(it.Entries) > 0 {
 		b.history.items = append(b.history.items, it)
 	}
-	return ""
 }
 
 // packet returns the row's stanza, or else one with its body. IM&P stores stanzas in the namespace of the stream that carried them.
@@ -150,68 +250,4 @@ func (row *ciscoRow) packet() (p *stanza.Packet, whole bool) {
 		inner.TextElement("body", "", row.body)
 	}
 	return stanza.WithInner(stanza.KindMessage, kind, "", jid.JID{}, jid.JID{}, inner.Bytes()), false
-}
-
-func (b *ciscoBatch) roomCopy(p *stanza.Packet, nick string) (_ []message.Past, why string) {
-	room, author := p.To.Bare(), b.follow(p.From).Bare()
-	if _, exists := rooms.Get(b.State, room); !b.f.rooms.Serves(room) || !exists && !b.DryRun {
-		return nil, "there is no such room"
-	}
-	past := message.Past{Owner: room.String(), Other: author.String()}
-	if author == room || author == p.From.Bare() && b.isReassigned(author) {
-		author, past.Other = jid.JID{}, past.Owner
-	}
-	var err error
-	if p.From, err = jid.New(room.Local, room.Domain, nick); err != nil {
-		p.From = jid.JID{Local: room.Local, Domain: room.Domain, Resource: "occupant"}
-	}
-	past.XML = b.f.rooms.AsArchived(room, author, p).AppendTo(nil)
-	return []message.Past{past}, ""
-}
-
-// userCopies returns a copy for each party with an account; why explains that there is none.
-func (b *ciscoBatch) userCopies(p *stanza.Packet) (copies []message.Past, why string) {
-	sourceFrom, sourceTo := p.From.Bare(), p.To.Bare()
-	p.From, p.To = b.follow(p.From), b.follow(p.To)
-	from, to, xml := p.From.Bare(), p.To.Bare(), p.AppendTo(nil)
-	var missing jid.JID
-	for _, party := range slices.Compact([]struct{ source, owner, other jid.JID }{{sourceTo, to, from}, {sourceFrom, from, to}}) {
-		if refusal := b.owner(party.source); refusal == "" {
-			copies = append(copies, message.Past{Owner: party.owner.String(), Other: party.other.String(), Sent: party.owner != to, XML: xml})
-		} else if party.source.Local != "" && user.IsLocal(b.State, party.source) {
-			missing, why = party.source, refusal
-		}
-	}
-	if len(copies) > 0 && why != "" {
-		b.Report.Warn(migrate.Archived, missing.String(), "stored only in the other user's archive, because "+why)
-	}
-	return copies, cmp.Or(why, "neither the sender nor the recipient is a user of this cluster")
-}
-
-func (b *ciscoBatch) owner(who jid.JID) (refusal string) {
-	refusal, known := b.owners[who]
-	if known {
-		return refusal
-	}
-	if b.follow(who) == who && !b.importedAs(who) {
-		if refusal = b.whyNoOwner(who); refusal == "" && !b.DryRun {
-			b.accounts = append(b.accounts, state.RecordEntry(who, []uint64{accountFingerprint(who)}))
-		}
-	}
-	b.owners[who] = refusal
-	return refusal
-}
-
-// follow applies the renames since an earlier import to a JID of the source, retaining the resource.
-func (b *ciscoBatch) follow(source jid.JID) jid.JID {
-	now, known := b.present[source.Bare()]
-	if !known {
-		now = b.presentJID(source.Bare())
-		b.present[source.Bare()] = now
-		if _, pending := user.PendingRename(b.State, now.String()); pending {
-			b.renaming = now.String()
-		}
-	}
-	now.Resource = source.Resource
-	return now
 }

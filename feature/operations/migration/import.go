@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"muster/feature/compliance/capture"
 	message "muster/feature/messaging/message/state"
@@ -28,6 +29,7 @@ type imported struct {
 	out     Taken
 
 	unrecorded bool // a move: no fingerprints are stored
+	itemized   bool // the result lists every finding
 }
 
 func (f *Feature) newImport(who jid.JID, xml string, dryRun bool) (*imported, error) {
@@ -63,7 +65,17 @@ func (im *imported) write(ctx context.Context) (*Taken, error) {
 		}
 	}
 	im.out.Kinds, im.out.Left = im.Report, im.Left
+	if im.itemized {
+		im.out.Findings = im.Report.Findings()
+	}
 	return &im.out, nil
+}
+
+// noteMissing lists an item that a dry run would import.
+func (im *imported) noteMissing(kind migrate.Kind, item string) {
+	if im.itemized && im.DryRun {
+		im.Report.Note(migrate.Finding{Kind: kind, Result: migrate.Missing, Item: item, Count: 1, Reason: migrate.WhyMissing})
+	}
 }
 
 type proposer interface {
@@ -105,6 +117,7 @@ func (im *imported) count(it userdata.Item, results []fsm.Result) {
 		im.out.Changed += len(it.Entries)
 	}
 	im.Done(it)
+	im.noteMissing(it.Kind, strings.TrimSpace(im.User.String()+" "+it.What))
 }
 
 // collect queues what an account's piece has. Elements that others depend on go first.

@@ -29,8 +29,11 @@ type Feature struct {
 	r        *router.Router
 	kinds    []userdata.Kind
 	rooms    Rooms
+	files    Files
 	logs     Logs             // nil: the state is not replicated
 	external archive.External // nil: none
+
+	roomAudit roomAudit
 }
 
 var (
@@ -39,7 +42,7 @@ var (
 )
 
 // New returns the feature.
-func New(rooms Rooms) *Feature { return &Feature{rooms: rooms} }
+func New(rooms Rooms, files Files) *Feature { return &Feature{rooms: rooms, files: files} }
 
 // UseData collects the declarations of all features. Call it before Setup.
 func (f *Feature) UseData(features []router.Feature) {
@@ -86,8 +89,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("user.import-check", operation.Administrator, "Report what importing XEP-0227 data into an account would do, without writing.", dryRun(f.take)),
 		operation.Change("room.migrate", operation.Administrator, "Import a MUC room from another server, with its affiliations and history.", writing(f.takeRoom)),
 		operation.New("room.migrate-check", operation.Administrator, "Report what importing a MUC room from another server would do, without writing.", dryRun(f.takeRoom)),
-		operation.Change("cisco.import", operation.Administrator, "Import a batch of messages, or one user's data, from Cisco IM and Presence. To import a whole database, use the CLI.", writing(f.takeCisco)),
+		operation.Change("cisco.import", operation.Administrator, "Import a batch of messages, or one user's data, from Cisco IM and Presence. To import a whole database, use the CLI or the console's Cisco migration page.", writing(f.takeCisco)),
 		operation.New("cisco.import-check", operation.Administrator, "Report what importing a batch from Cisco IM and Presence would do, without writing.", dryRun(f.takeCisco)),
+		operation.Frequent("cisco.import-file", operation.Administrator, "Import a chunk of a file from the file server of Cisco IM and Presence. The transfer log lists each imported file.", f.takeFile),
 	}
 }
 
@@ -145,6 +149,10 @@ type Taken struct {
 	Left     []string `json:"left"`     // what could not be taken, and why
 
 	Kinds migrate.Report `json:"kinds"` // read, imported, present and skipped, by kind of data
+
+	// Only for Cisco IM and Presence.
+	Findings    []migrate.Finding    `json:"findings,omitempty"`
+	WantedFiles []migrate.WantedFile `json:"wanted_files,omitempty"`
 }
 
 func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, error) {

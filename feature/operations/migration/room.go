@@ -21,6 +21,9 @@ import (
 // roomHistorySince is the cluster version whose nodes delete imported messages together with their room.
 const roomHistorySince = 5
 
+// maxJoinHistory is the largest history limit that a room's configuration form accepts, in messages.
+const maxJoinHistory = 500
+
 // Rooms is what an import needs of the MUC service.
 type Rooms interface {
 	// Serves reports whether a JID names a room of this cluster.
@@ -66,7 +69,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 
 // room creates a room with all its affiliations in one entry. An existing room stays as it is, unless it is to be updated.
 func (im *imported) room(ctx context.Context, d *migrate.Room) error {
-	if d.Live {
+	if im.itemized = d.Live; d.Live {
 		if err := im.recordBanned(ctx, d); err != nil {
 			return err
 		}
@@ -76,6 +79,9 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 		Lang: d.Lang, Password: d.Password, Hidden: d.Hidden, MembersOnly: d.MembersOnly, Moderated: d.Moderated, Anonymous: d.Anonymous,
 		OpenSubject: d.OpenSubject, OpenInvites: d.OpenInvites, Unlogged: d.NoArchive, MaxOccupants: d.MaxOccupants,
 		PrivateMessages: uint32(max(0, slices.Index([]string{"anyone", "participants", "moderators", "none"}, d.PrivateMessages)))}}
+	if d.History != nil {
+		ch.Config.History = min(*d.History, maxJoinHistory) + 1
+	}
 	if d.Subject != "" {
 		if ch.Subject = (&rooms.Subject{Text: cut(d.Subject, rooms.MaxText), Nick: cut(d.SubjectNick, rooms.MaxName), Time: d.SubjectTime}); d.SubjectTime.IsZero() {
 			ch.Subject.Time = time.Now()
@@ -103,6 +109,7 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	}
 	im.out.Created = true
 	im.Report.Import(migrate.Rooms)
+	im.noteMissing(migrate.Rooms, im.User.String())
 	im.Report.Add(migrate.Tally{Kind: migrate.Affiliations, Imported: len(people)})
 	return nil
 }
@@ -126,14 +133,25 @@ func (im *imported) compareRoom(ctx context.Context, have rooms.Room, ch rooms.C
 	if d.Update {
 		return im.updateRoom(ctx, have, ch)
 	}
-	if d.Live && im.isMoreOpen(have, ch) {
+	config, err := im.repairRoom(ctx, have, ch, d.Misread)
+	if err != nil {
+		return err
+	}
+	repaired := config != have.Config
+	if have.Config = config; d.Live && im.isMoreOpen(have, ch, d.Misread) {
 		return fault.New(fault.Conflict, "room.migrate", im.User.String(), "the room exists and is more open than in the source, so it gets no history: import again with --update-rooms")
 	}
 	retained := "the room exists, and its affiliations are retained"
 	if d.Live {
 		retained += ": to replace them, import again with --update-rooms"
+		im.noteAccessDifference(have.Config, ch.Config)
 	}
-	im.Report.Have(migrate.Rooms)
+	if repaired {
+		im.Report.Import(migrate.Rooms)
+		im.noteMissing(migrate.Rooms, "the configuration of "+im.User.String())
+	} else {
+		im.Report.Have(migrate.Rooms)
+	}
 	for _, p := range people {
 		if same(p) {
 			im.Report.Have(migrate.Affiliations)
@@ -159,7 +177,13 @@ func (im *imported) affiliations(d *migrate.Room) (people []rooms.Person) {
 		if d.Live {
 			holders = im.affiliates(who.Bare(), is)
 		}
-		if len(holders) == 0 || !d.Live && is != rooms.Outcast && im.Absent(who.Bare()) {
+		if len(holders) == 0 {
+			im.Left = append(im.Left, a.JID+": "+userdata.NoAccount)
+			im.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Skipped, Item: im.User.String() + " (" + a.JID + ")", Count: 1,
+				Reason: userdata.NoAccount, Absent: []string{who.Bare().String()}})
+			continue
+		}
+		if !d.Live && is != rooms.Outcast && im.Absent(who.Bare()) {
 			im.Skip(it, userdata.NoAccount)
 			continue
 		}

@@ -1,8 +1,10 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,7 +17,8 @@ import (
 func (im *imported) differences(have rooms.Room, exported rooms.Change) (ch rooms.Change, sameAffiliations int) {
 	ch.Room = im.User
 	c, old := exported.Config, have.Config
-	c.History, c.Broadcast, c.MemberList, c.Hats, c.Pubsub = old.History, old.Broadcast, old.MemberList, old.Hats, old.Pubsub
+	c.Broadcast, c.MemberList, c.Hats, c.Pubsub = old.Broadcast, old.MemberList, old.Hats, old.Pubsub
+	c.History, c.MentionAll, c.Pin = cmp.Or(c.History, old.History), old.MentionAll, old.Pin
 	if !proto.Equal(c, old) {
 		ch.Config = c
 	}
@@ -44,9 +47,10 @@ func (im *imported) differences(have rooms.Room, exported rooms.Change) (ch room
 }
 
 // isMoreOpen reports whether an existing room shows its history, or its authors, to a user whom the exported room excludes.
-func (im *imported) isMoreOpen(have rooms.Room, exported rooms.Change) bool {
+func (im *imported) isMoreOpen(have rooms.Room, exported rooms.Change, misread *migrate.Room) bool {
 	c, old := exported.Config, have.Config
-	if c.MembersOnly && !old.MembersOnly || c.Password != "" && c.Password != old.Password || c.Anonymous && !old.Anonymous || c.Unlogged && !old.Unlogged {
+	replaced := misread != nil && misread.RandomPassword && old.Password != "" // release 1.6 told the owners to choose a password
+	if c.MembersOnly && !old.MembersOnly || c.Password != "" && c.Password != old.Password && !replaced || c.Anonymous && !old.Anonymous || c.Unlogged && !old.Unlogged {
 		return true
 	}
 	ch, _ := im.differences(have, exported)
@@ -65,6 +69,9 @@ func (im *imported) updateRoom(ctx context.Context, have rooms.Room, exported ro
 		return nil
 	}
 	im.Report.Import(migrate.Rooms)
+	if have.Config.MembersOnly && !exported.Config.MembersOnly {
+		im.Report.Warn(migrate.Rooms, im.User.String(), "the room is members-only here and public in the source, so --update-rooms opens it")
+	}
 	for _, p := range ch.People {
 		if p.Affiliation == rooms.None {
 			im.Report.Warn(migrate.Affiliations, im.User.String()+" ("+p.JID+")", "the affiliation is removed, because the source does not have it")
@@ -74,4 +81,19 @@ func (im *imported) updateRoom(ctx context.Context, have rooms.Room, exported ro
 		return nil
 	}
 	return im.f.r.Propose(ctx, rooms.SetEntry(ch))
+}
+
+// noteAccessDifference reports the access options of an existing room that differ from the source.
+func (im *imported) noteAccessDifference(have, source *rooms.Config) {
+	var names []string
+	for name, differs := range map[string]bool{"members-only": have.MembersOnly != source.MembersOnly, "public": have.Hidden != source.Hidden,
+		"password": have.Password != source.Password, "moderated": have.Moderated != source.Moderated} {
+		if differs {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		im.Report.Note(migrate.Finding{Kind: migrate.Rooms, Result: migrate.Different, Item: im.User.String() + " (" + strings.Join(names, ", ") + ")", Count: 1,
+			Reason: "these options differ from the source and are retained: change them with `muster room configure`, or for all rooms with --update-rooms"})
+	}
 }

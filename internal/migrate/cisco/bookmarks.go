@@ -28,11 +28,13 @@ func (im *Import) importBookmarks(ctx context.Context) error {
 	}
 	return each(ctx, byUser, func(ctx context.Context, user string, rooms []*room) error {
 		items := xmltree.New("items").Set("node", nsBookmarks)
+		var names []string
 		for _, r := range rooms {
+			names = append(names, r.target.String())
 			autojoin := strconv.FormatBool(r.Password == "" && !r.RandomPassword)
 			items.Add(xmltree.New("item", xmltree.New("conference").In(nsBookmarks).Set("name", r.Name).Set("autojoin", autojoin)).Set("id", r.target.String()))
 		}
 		xml := xmltree.New("pubsub", items).In(nsPubSub).AppendXML([]byte(bookmarksNode))
-		return im.sendUserData(ctx, user, string(xml), len(rooms), migrate.Bookmarks, migrate.Items)
+		return im.sendUserData(ctx, user, string(xml), names, migrate.Bookmarks, migrate.Items)
 	})
 }

@@ -2,6 +2,7 @@ package cisco
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/csv"
 	"fmt"
@@ -34,14 +35,24 @@ type contactLists map[string][]*xmltree.Element
 
 func (im *Import) importContacts(ctx context.Context) error {
 	lists := contactLists{}
-	for _, path := range im.Sources.contacts {
-		if err := im.Sources.read(path, func(in *bufio.Reader) error { return im.readContacts(path, in, lists) }); err != nil {
+	for _, f := range im.Sources.contacts {
+		if err := im.Sources.read(f, func(in *bufio.Reader) error { return im.readContacts(f.name, in, lists) }); err != nil {
 			return err
 		}
 	}
+	for user := range lists {
+		im.users.add(parseJID(user))
+	}
+	if err := im.checkUsers(ctx); err != nil {
+		return err
+	}
 	return each(ctx, lists, func(ctx context.Context, user string, contacts []*xmltree.Element) error {
 		xml := xmltree.New("non-presence-contacts", contacts...).In(migrate.NSAccount).AppendXML(nil)
-		return im.sendUserData(ctx, user, string(xml), len(contacts), migrate.NonPresence, migrate.NonPresence)
+		var names []string
+		for _, c := range contacts {
+			names = append(names, cmp.Or(c.Value("display-name"), c.Attr("id")))
+		}
+		return im.sendUserData(ctx, user, string(xml), names, migrate.NonPresence, migrate.NonPresence)
 	})
 }
 
@@ -68,7 +79,7 @@ func (im *Import) readContacts(path string, in io.Reader, lists contactLists) er
 				record.Reset()
 			}
 		case strings.Contains(line, "@") || strings.Contains(line, "BEGIN:VCARD"):
-			im.skip(migrate.NonPresence, 1, where, "the row has no user JID or no vCard")
+			im.skip(migrate.NonPresence, where, "the row has no user JID or no vCard")
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -90,7 +101,7 @@ func (im *Import) addContact(where, record string, lists contactLists) {
 	r.Comma, r.LazyQuotes, r.TrimLeadingSpace = rune(start[2][0]), true, start[2] != "\t"
 	cells, _ := r.Read() // too few after an error
 	if len(cells) < 5 || parseJID(strings.TrimSpace(cells[0])).Local == "" || strings.TrimSpace(cells[1]) == "" {
-		im.skip(migrate.NonPresence, 1, where, "expected the columns User JID, Contact JID, Group Name, Content Type, Version and Info")
+		im.skip(migrate.NonPresence, where, "expected the columns User JID, Contact JID, Group Name, Content Type, Version and Info")
 		return
 	}
 	user, id := parseJID(strings.TrimSpace(cells[0])).Bare().String(), strings.TrimSpace(cells[1])

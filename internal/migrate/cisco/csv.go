@@ -30,7 +30,7 @@ func columnName(cell string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimSpace(strings.Trim(cell, "\" \r\n\ufeff"))), " ", "_")
 }
 
-func findHeader(head string) (h header, err error) {
+func findHeader(head string, tables ...*table) (h header, err error) {
 	err = errUnknownFile
 	for line := range strings.Lines(head) {
 		if h.line, h.end = h.line+1, h.end+len(line); h.line > headerWithin {
@@ -57,9 +57,9 @@ func findHeader(head string) (h header, err error) {
 // toolOutput matches what SQL*Plus and sqlcmd print around a result.
 var toolOutput = regexp.MustCompile(`^(-*|\x1a|SQL>.*|\(?([\d,.]+|no) rows? (selected|affected)[.)]?)$`)
 
-func (s *Sources) csvScanner(path string, h header) scanner {
+func (s *Sources) csvScanner(f file, h header) scanner {
 	return func(ctx context.Context, sel selection, visit func(*row) error) error {
-		return s.read(path, func(in *bufio.Reader) error { return h.scan(ctx, path, in, sel.limit, visit) })
+		return s.read(f, func(in *bufio.Reader) error { return h.scan(ctx, f.name, in, sel.limit, visit) })
 	}
 }
 
@@ -70,7 +70,7 @@ func (h header) scan(ctx context.Context, path string, in *bufio.Reader, limit i
 	bounded := &io.LimitedReader{R: in}
 	records := csv.NewReader(bounded)
 	records.Comma, records.FieldsPerRecord, records.ReuseRecord, records.TrimLeadingSpace = h.separator, -1, true, h.separator != '\t'
-	r := &row{columns: h.columns, where: func() string {
+	r := &row{columns: h.columns, exported: true, where: func() string {
 		line, _ := records.FieldPos(0)
 		return fmt.Sprintf("%s, line %d", path, h.line+line)
 	}}
@@ -92,11 +92,9 @@ func (h header) scan(ctx context.Context, path string, in *bufio.Reader, limit i
 		case len(cells) != len(h.columns):
 			return invalid("%s has %d columns instead of %d: %s", r.where(), len(cells), len(h.columns), remedy)
 		}
-		for i, cell := range cells {
+		for _, cell := range cells {
 			if !utf8.ValidString(cell) {
 				return unknownEncoding(r.where())
-			} else if cell == "NULL" || cell == "(null)" { // a message with this text still has it in its stanza
-				cells[i] = ""
 			}
 		}
 		r.cells = cells

@@ -1,19 +1,23 @@
-// Package cisco imports the external database of Cisco IM and Presence (IM&P), from PostgreSQL or CSV exports, and its
-// non-presence contact export, through the operations of feature/operations/migration.
+// Package cisco imports the external database of Cisco IM and Presence (IM&P), from PostgreSQL or CSV exports, its
+// contact exports and its transferred files, through the operations of feature/operations/migration.
 //
-// Caller: muster cisco import. Invariants: sources are only read; memory grows with the rooms and contacts but not
-// with the messages; a room setting that is not understood gets its most restrictive value; no state is kept between
-// runs, because the cluster recognizes what it has.
+// Callers: muster cisco import and compare, and the console. Invariants: sources are only read; no file outside a given
+// root is read; memory grows with the users, rooms, contacts and files but not with the messages; no state is kept
+// between runs, because the cluster recognizes what it has.
 package cisco
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"sync"
+	"io"
+	"log/slog"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
 	"muster/internal/migrate"
+	"muster/internal/process/panics"
 )
 
 const (
@@ -25,36 +29,51 @@ const (
 type Import struct {
 	Sources     *Sources
 	Call        migrate.Caller
+	Rosters     RosterWriter
 	Conferences map[string]string // MUC domain here by conference domain of IM&P, normalized; the key "" matches all others
 	Zone        *time.Location    // of times without an offset
 	Since       time.Time         // earlier messages are not read
 	UpdateRooms bool
 	DryRun      bool
+	Compare     bool      // a dry run that lists whatever the cluster lacks as a problem
+	ReportFile  io.Writer // receives every finding as CSV; nil: none
 
-	rooms map[string]*room // by JID in IM&P
-
-	mu      sync.Mutex
-	report  migrate.Report
-	ignored int
+	rooms     map[string]*room // by JID in IM&P
+	users     users
+	transfers transferLog
+	results   results
 }
 
-// Progress returns a copy of the report so far, and how many of its skipped items should have been imported. It may be called during Run.
-func (im *Import) Progress() (r migrate.Report, missing int) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	r.Add(im.report...)
-	return r, r.Total().Skipped - im.ignored
+// response is a node's report on one request.
+type response struct {
+	Kinds       migrate.Report
+	Findings    []migrate.Finding
+	WantedFiles []migrate.WantedFile `json:"wanted_files"`
 }
 
-// Run imports the sources. After an error, Progress tells what was imported until then.
-func (im *Import) Run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{im.check, im.readRooms, im.createRooms, im.importBookmarks, im.importContacts, im.importMessages} {
-		if err := step(ctx); err != nil {
-			return err
+// Run imports the sources. After an error, Status tells what was imported until then.
+func (im *Import) Run(ctx context.Context) (err error) {
+	im.users = users{map[string]bool{}, map[string]bool{}, map[string]bool{}}
+	im.beginReport()
+	for _, step := range []struct {
+		stage string
+		run   func(context.Context) error
+	}{
+		{"sources", im.check}, {"sources", im.readTransfers}, {"sources", im.readRooms}, {"users", im.checkUsers},
+		{"contacts", im.importRosters}, {"contacts", im.importContacts}, {"rooms", im.createRooms}, {"rooms", im.importBookmarks},
+		{"messages", im.importMessages}, {"users", im.checkUsers},
+	} {
+		im.results.mu.Lock()
+		im.results.stage = step.stage
+		im.results.mu.Unlock()
+		if err = step.run(ctx); err != nil {
+			break
 		}
 	}
-	return nil
+	return cmp.Or(err, im.endReport())
 }
+
+func (im *Import) readOnly() bool { return im.DryRun || im.Compare }
 
 // check fails before anything is written if the sources or the cluster are unfit.
 func (im *Import) check(ctx context.Context) error {
@@ -62,64 +81,50 @@ func (im *Import) check(ctx context.Context) error {
 	if (has(tcRooms) || has(tcUsers) || has(tcArchive)) && (!has(tcRooms) || !has(tcUsers)) {
 		return invalid("rooms and their history require both tc_rooms and tc_users, which define who may read them: add the missing table")
 	}
+	if len(im.Sources.roots) > 0 && (!has(aftLog) || !has(jm) && !has(tcArchive)) {
+		return invalid("transferred files require aft_log, which locates them, and their messages in jm or tc_msgarchive: add the missing table, or check that it can be read")
+	}
 	if err := im.sampleMessages(ctx); err != nil {
 		return err
 	}
-	_, err := im.call(ctx, operation, nil)
+	_, err := im.call(ctx, operation, map[string]string{})
 	return err
 }
 
-func (im *Import) call(ctx context.Context, name string, in map[string]string) (migrate.Report, error) {
-	if im.DryRun {
+func (im *Import) call(ctx context.Context, name string, in map[string]string) (out response, err error) {
+	if im.readOnly() {
 		name += "-check"
 	}
-	if in == nil {
-		in = map[string]string{}
-	}
-	var out struct{ Kinds migrate.Report }
-	err := im.Call.Retry(ctx, name, in, &out)
-	return out.Kinds, err
+	err = im.Call.Retry(ctx, name, in, &out)
+	return out, err
 }
 
-// sendUserData imports n items into an account. The cluster counts them as the kind counted.
-func (im *Import) sendUserData(ctx context.Context, user, xml string, n int, kind, counted migrate.Kind) error {
-	report, err := im.call(ctx, operation, map[string]string{"user": user, "xml": xml})
+// sendUserData imports the named items into an account. The cluster counts them as the kind counted.
+func (im *Import) sendUserData(ctx context.Context, user, xml string, items []string, kind, counted migrate.Kind) error {
+	out, err := im.call(ctx, operation, map[string]string{"user": user, "xml": xml})
 	if err != nil && migrate.IsRefusal(err) {
-		im.skip(kind, n, user, fault.Public(err))
+		for _, item := range items {
+			if label := user + " (" + item + ")"; kind == migrate.Bookmarks && im.users.remote[user] {
+				im.ignore(kind, label, "the member is not in a domain of this cluster")
+			} else {
+				im.skip(kind, label, fault.Public(err), im.users.absentAmong(user)...)
+			}
+		}
 		return nil
 	}
-	tally := report.Of(counted)
+	tally := out.Kinds.Of(counted)
 	tally.Kind = kind
-	im.add(tally)
+	findings := slices.DeleteFunc(out.Findings, func(f migrate.Finding) bool { return f.Kind != counted })
+	for i := range findings {
+		findings[i].Kind = kind
+	}
+	im.add(response{Kinds: migrate.Report{tally}, Findings: findings})
 	return err
 }
 
-func (im *Import) add(tallies ...migrate.Tally) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	im.report.Add(tallies...)
-}
-
-func (im *Import) skip(k migrate.Kind, n int, example, reason string) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	if n > 0 {
-		im.report.Skip(k, n, example, reason)
-	}
-}
-
-// ignore counts a row of a sort that is never imported.
-func (im *Import) ignore(k migrate.Kind, example, reason string) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	im.report.Skip(k, 1, example, reason)
-	im.ignored++
-}
-
-func (im *Import) warn(k migrate.Kind, example, warning string) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	im.report.Warn(k, example, warning)
+// guarded keeps a goroutine's panic from stopping the node whose console runs the import.
+func guarded(work func() error) func() error {
+	return func() error { return panics.Call(slog.Default(), "import_panicked", work) }
 }
 
 func invalid(format string, args ...any) error {

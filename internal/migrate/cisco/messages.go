@@ -1,16 +1,13 @@
 package cisco
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sync/errgroup"
+	"unicode/utf8"
 
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -31,24 +28,46 @@ type message struct {
 	at                            time.Time
 	from, to                      jid.JID // zero if invalid
 	direction, nick, stanza, body string
+	file                          *transfer // nil: none
+}
+
+func (m *message) label() string {
+	return m.from.String() + " to " + m.to.String() + " at " + m.at.UTC().Format(time.RFC3339Nano)
 }
 
 // ciphertext matches base64 and hexadecimal of at least one AES block.
 var ciphertext = regexp.MustCompile(`^[\w+/=:\\\r\n-]{22,}$`)
 
+// minCiphertext is the length of one AES block, in bytes.
+const minCiphertext = 16
+
+// longValue returns a value that IM&P stores in NAME_string or, if it is long, in NAME_text. NAME_len tells it from any spelling of NULL.
+func (r *row) longValue(name string) string {
+	short, long := r.text(name+"_string"), r.text(name+"_text")
+	if n, err := strconv.Atoi(r.word(name + "_len")); err == nil && n > 0 {
+		fits := func(text string) bool { return len(text) == n || utf8.RuneCountInString(text) == n }
+		if raw := r.raw(name + "_string"); fits(raw) && (short != "" || long == "") {
+			return raw
+		}
+	}
+	if len(strings.TrimSpace(long)) < len(strings.TrimSpace(short)) || strings.TrimSpace(long) == "" {
+		return short
+	}
+	return long
+}
+
 // readMessage fails if the whole source is unusable.
 func (im *Import) readMessage(r *row) (m message, err error) {
-	m.stanza, m.body = cmp.Or(r.word("message_text"), r.word("message_string")), r.text("body_text")
-	if strings.TrimSpace(m.body) == "" {
-		m.body = r.text("body_string")
+	m.stanza, m.body = strings.TrimSpace(r.longValue("message")), r.longValue("body")
+	if m.stanza != "" && m.stanza[0] != '<' && len(m.stanza) < minCiphertext {
+		return m, invalid("%s: the stanza column has the text %q, which is not XML: export NULL as an empty cell", r.where(), m.stanza)
 	}
 	if m.stanza != "" && m.stanza[0] != '<' || m.stanza == "" && len(m.body)%4 == 0 && strings.HasSuffix(m.body, "=") && ciphertext.MatchString(m.body) {
 		return m, fault.New(fault.NotSupported, operation, r.where(), r.where()+": the message is not XML, so the archive appears to be encrypted (Message Archiver encryption). "+
 			"Encrypted archives cannot be imported: decrypt the table with the key from IM and Presence, or export only its unencrypted rows")
 	}
-	var ok bool
-	if m.at, ok = parseTime(r.word("sent_date"), im.Zone); !ok {
-		return m, invalid("%s: sent_date %.40q is ambiguous or incomplete: export it as YYYY-MM-DD HH:MM:SS.FFF", r.where(), r.word("sent_date"))
+	if m.at, err = im.timeOf(r, "sent_date"); err != nil {
+		return m, err
 	}
 	m.from, m.to, m.direction = parseJID(r.word("from_jid")), parseJID(r.word("to_jid")), strings.ToUpper(r.word("direction"))
 	return m, nil
@@ -68,13 +87,14 @@ func parseJID(text string) jid.JID {
 var timeLayouts = []string{time.DateTime, time.DateTime + "Z07", time.DateTime + "Z07:00", time.DateTime + " Z07:00", "2006-01-02T15:04:05", time.RFC3339,
 	"2006/1/2 15:04:05", "2-Jan-06 3.04.05 PM", "2-Jan-06 15.04.05", "2-Jan-2006 3.04.05 PM", "2-Jan-2006 15.04.05", "2-Jan-2006 15:04:05"}
 
-func parseTime(text string, zone *time.Location) (time.Time, bool) {
+func (im *Import) timeOf(r *row, column string) (time.Time, error) {
+	text := r.word(column)
 	for _, layout := range timeLayouts {
-		if at, err := time.ParseInLocation(layout, text, zone); err == nil {
-			return at, true
+		if at, err := time.ParseInLocation(layout, text, im.Zone); err == nil {
+			return at, nil
 		}
 	}
-	return time.Time{}, false
+	return time.Time{}, invalid("%s: %s %.40q is ambiguous or incomplete: export it as YYYY-MM-DD HH:MM:SS.FFF", r.where(), column, text)
 }
 
 func (im *Import) sampleMessages(ctx context.Context) error {
@@ -90,63 +110,6 @@ func (im *Import) sampleMessages(ctx context.Context) error {
 	return nil
 }
 
-// importMessages sends a conversation's rows through one lane, so that they keep their order and the cluster sees their duplicates.
-func (im *Import) importMessages(ctx context.Context) error {
-	senders, ctx := errgroup.WithContext(ctx)
-	var all [lanes]*lane
-	for i := range all {
-		l := &lane{batches: make(chan string)}
-		l.rows, all[i] = csv.NewWriter(&l.batch), l
-		senders.Go(func() error {
-			for batch := range l.batches {
-				report, err := im.call(ctx, operation, map[string]string{"messages": batch})
-				if err != nil {
-					return err
-				}
-				im.add(report...)
-			}
-			return nil
-		})
-	}
-	err := im.scanMessages(ctx, func(m *message) {
-		conversation := xxhash.Sum64String(m.to.Local)
-		if m.nick == "" {
-			conversation += xxhash.Sum64String(m.from.Local)
-		}
-		all[conversation%lanes].add(ctx, m)
-	})
-	for _, l := range all {
-		l.flush(ctx)
-		close(l.batches)
-	}
-	err = cmp.Or(context.Cause(ctx), err)
-	return cmp.Or(senders.Wait(), err)
-}
-
-type lane struct {
-	batch   bytes.Buffer
-	rows    *csv.Writer
-	batches chan string
-}
-
-func (l *lane) add(ctx context.Context, m *message) {
-	_ = l.rows.Write([]string{m.at.UTC().Format(time.RFC3339Nano), m.direction, m.from.String(), m.to.String(), m.nick, m.stanza, m.body}) // a Buffer never fails
-	if l.rows.Flush(); l.batch.Len() >= batchBytes {
-		l.flush(ctx)
-	}
-}
-
-func (l *lane) flush(ctx context.Context) {
-	if l.batch.Len() == 0 {
-		return
-	}
-	select {
-	case l.batches <- l.batch.String():
-	case <-ctx.Done():
-	}
-	l.batch.Reset()
-}
-
 func (im *Import) scanMessages(ctx context.Context, send func(*message)) error {
 	for _, source := range []struct {
 		table  *table
@@ -155,15 +118,16 @@ func (im *Import) scanMessages(ctx context.Context, send func(*message)) error {
 	}{{tcArchive, migrate.RoomMessages, im.acceptRoomMessage}, {jm, migrate.Archived, im.acceptChat}} {
 		err := im.Sources.scan(ctx, source.table, selection{since: im.Since}, func(r *row) error {
 			m, err := im.readMessage(r)
-			switch {
+			switch original := m; {
 			case err != nil || m.at.Before(im.Since):
 			case strings.TrimSpace(m.body) == "" && !strings.Contains(m.stanza, "</body>"):
-				im.ignore(source.kind, m.to.Bare().String(), "they have no body, like chat states, receipts and subject changes")
+				im.ignoreEmpty(source.kind, m.to.Bare().String(), "they have no body, like chat states, receipts and subject changes")
 			case m.from.IsZero() || m.to.IsZero():
-				im.skip(source.kind, 1, r.word("from_jid")+" to "+r.word("to_jid"), "the sender or the recipient is not a valid JID")
+				im.skip(source.kind, r.word("from_jid")+" to "+r.word("to_jid"), "the sender or the recipient is not a valid JID")
 			case len(m.stanza)+len(m.body) > maxMessage:
-				im.skip(source.kind, 1, m.from.String()+" at "+r.word("sent_date"), "the stanza and the body exceed 400 KiB")
+				im.skip(source.kind, m.label(), "the stanza and the body exceed 400 KiB")
 			case source.accept(r, &m):
+				m.file = im.locateFile(&original)
 				send(&m)
 			}
 			return err
@@ -178,10 +142,11 @@ func (im *Import) scanMessages(ctx context.Context, send func(*message)) error {
 func (im *Import) acceptChat(r *row, m *message) bool {
 	switch r.keyword("msg_type") {
 	case "g":
-		im.ignore(migrate.Archived, m.to.Bare().String(), "they are group chat messages; the history of persistent rooms comes from tc_msgarchive")
+		im.ignore(migrate.Archived, m.label(), "they are group chat messages; the history of persistent rooms comes from tc_msgarchive")
 	case "e":
-		im.ignore(migrate.Archived, m.to.Bare().String(), "they are error replies")
+		im.ignore(migrate.Archived, m.label(), "they are error replies")
 	default:
+		im.users.add(m.from, m.to)
 		return true
 	}
 	return false
@@ -192,15 +157,17 @@ func (im *Import) acceptRoomMessage(r *row, m *message) bool {
 	name := m.to.Bare().String()
 	switch room := im.rooms[name]; {
 	case r.keyword("msg_type") != "g" || !m.to.IsBare():
-		im.ignore(migrate.RoomMessages, name, "they were not sent to the whole room")
+		im.ignore(migrate.RoomMessages, m.label(), "they were not sent to the whole room")
 	case room == nil:
-		im.ignore(migrate.RoomMessages, name, "tc_rooms has no persistent room with this JID")
+		im.ignore(migrate.RoomMessages, m.label(), "tc_rooms has no persistent room with this JID")
 	case !room.accepted:
-		im.skip(migrate.RoomMessages, 1, name, "their room was skipped")
+		im.skip(migrate.RoomMessages, m.label(), "their room was skipped")
 	default:
 		_, m.nick, _ = strings.Cut(r.word("nick_jid"), "/")
 		if m.from.Bare() == m.to {
 			m.nick, m.from = cmp.Or(m.nick, m.from.Resource), room.target
+		} else {
+			im.users.add(m.from)
 		}
 		if m.nick == "" && !room.Anonymous {
 			m.nick = m.from.Local

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	neturl "net/url"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +35,25 @@ type database struct {
 	config *pgconn.Config
 }
 
+// AddRemoteDatabase is AddDatabase for a caller who must not use this machine's files, sockets or stored passwords.
+func (s *Sources) AddRemoteDatabase(ctx context.Context, url, password string) error {
+	u, err := neturl.Parse(url)
+	if err != nil || !IsDatabase(url) || u.Hostname() == "" || strings.ContainsAny(u.Host, "/,%") || u.User.Username() == "" {
+		return invalid("a database URL must have the form postgresql://USER@HOST:PORT/DATABASE; export the tables of Oracle or SQL Server as CSV files")
+	}
+	if _, has := u.User.Password(); has || password == "" {
+		return invalid("enter the database password in its own field, and not in the URL")
+	}
+	query := u.Query()
+	for name := range query {
+		if !slices.Contains([]string{"sslmode", "search_path", "lock_timeout"}, name) {
+			return invalid("the URL parameter %s requires `muster cisco import`; the console accepts sslmode, search_path and lock_timeout", name)
+		}
+	}
+	checked := neturl.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: u.Path, RawQuery: query.Encode()}
+	return s.AddDatabase(ctx, checked.String(), password)
+}
+
 // AddDatabase adds the tables of a PostgreSQL database. Without a password, the rules of libpq apply.
 func (s *Sources) AddDatabase(ctx context.Context, url, password string) error {
 	config, err := pgconn.ParseConfig(url)
@@ -48,6 +68,9 @@ func (s *Sources) AddDatabase(ctx context.Context, url, password string) error {
 		var refusal *pgconn.PgError
 		if errors.As(err, &refusal) && refusal.Code == undefinedTable {
 			continue
+		} else if t == aftLog && (refusal != nil || err == nil && len(t.missing(columns)) > 0) { // only transferred files require it
+			s.Found = append(s.Found, db.name+": aft_log is ignored, because it cannot be read or lacks columns")
+			continue
 		} else if err != nil {
 			return err
 		}
@@ -58,7 +81,7 @@ func (s *Sources) AddDatabase(ctx context.Context, url, password string) error {
 		s.add(db.name, t, db.scanner(t, wanted))
 	}
 	if len(s.Found) == before {
-		return invalid("%s has none of the tables tc_rooms, tc_users, tc_msgarchive and jm: check the database name, or add ?search_path=SCHEMA to the URL", db.name)
+		return invalid("%s has none of the tables tc_rooms, tc_users, tc_msgarchive, jm and aft_log: check the database name, or add ?search_path=SCHEMA to the URL", db.name)
 	}
 	return nil
 }
@@ -115,7 +138,7 @@ func (db database) query(parent context.Context, t *table, sql string, timeout t
 	for _, f := range result.FieldDescriptions() {
 		columns = append(columns, f.Name)
 	}
-	r := &row{columns, make([]string, len(columns)), func() string { return db.name + ", table " + t.name }}
+	r := &row{columns: columns, cells: make([]string, len(columns)), where: func() string { return db.name + ", table " + t.name }}
 	for result.NextRow() {
 		for i, value := range result.Values() {
 			r.cells[i] = string(value)

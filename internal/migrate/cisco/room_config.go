@@ -14,22 +14,93 @@ import (
 
 var packetLimits = xmltree.Options{MaxDepth: 20, MaxElements: 50_000, MaxAttrs: 50}
 
-// fieldPrefix matches the prefixes of XEP-0045, current and early. IM&P also has fields without one.
-var fieldPrefix = regexp.MustCompile(`^muc#(roomconfig_|owner_)?|[-_]`)
+// roomField is an option of tc_rooms.config. IM&P has names of its own; later Jabber releases add those of XEP-0045.
+type roomField struct {
+	cisco    string
+	standard string                        // without prefix; separated by spaces
+	apply    func(c *roomConfig, v values) // nil: the option has no effect here
+}
 
-// Names of unknown fields that may restrict access.
-var (
-	likePassword = regexp.MustCompile(`pass|secret`)
-	likeAccess   = regexp.MustCompile(`access|restrict|only|private|label|clearance|acl`)
+// roomFields is applied in order, to the fields that a form has.
+var roomFields = []roomField{
+	{"members-only", "membersonly inviteonly", func(c *roomConfig, v values) {
+		c.MembersOnly = c.restricts("members-only", v, no, yes)
+		c.Hidden, c.readable = c.MembersOnly, true
+	}},
+	{"", "publicroom public", func(c *roomConfig, v values) {
+		c.Hidden = c.restricts("hidden", v, yes, no)
+		c.misread.Hidden = c.Hidden
+	}},
+	{"moderated-room", "moderated", func(c *roomConfig, v values) { c.Moderated = c.restricts("moderated", v, no, yes) }},
+	{"anonymous", "whois", func(c *roomConfig, v values) {
+		c.Anonymous = c.restricts("anonymous", v, no+" anyone", yes+" moderators admins none")
+	}},
+	{"secret", "roomsecret", func(c *roomConfig, v values) { c.Password = cmp.Or(v...) }},
+	{"password", "passwordprotectedroom", func(c *roomConfig, v values) {
+		if v.are(no) {
+			c.Password = ""
+		} else if c.RandomPassword = c.Password == "" && v.word() != ""; c.RandomPassword {
+			c.warnings = append(c.warnings, "the room's password is unknown, so it gets a random one: have an owner change it")
+		}
+	}},
+	{"subject-acl", "changesubject", func(c *roomConfig, v values) { c.OpenSubject = v.are(yes + " participant visitor") }},
+	{"invite-role", "allowinvites", func(c *roomConfig, v values) { c.OpenInvites = v.are(yes + " participant visitor") }},
+	{"max-persistent-history", "", func(c *roomConfig, v values) { c.History = v.number() }},
+	{"", "maxhistoryfetch", func(c *roomConfig, v values) { c.NoArchive = v.are("0") }},
+	{"", "roomname", func(c *roomConfig, v values) { c.Name = cmp.Or(v...) }},
+	{"", "roomdesc", func(c *roomConfig, v values) { c.Description = strings.Join(v, "\n") }},
+	{"", "lang", func(c *roomConfig, v values) { c.Lang = cmp.Or(v...) }},
+	{"", "maxusers", func(c *roomConfig, v values) { c.MaxOccupants = *cmp.Or(v.number(), new(uint32)) }},
+	{"", "allowpm", func(c *roomConfig, v values) {
+		if v.are("participants") || v.are("moderators") {
+			c.PrivateMessages = v.word()
+		} else if !v.are(yes + " anyone") {
+			c.PrivateMessages = "none"
+		}
+	}},
+	{"persistent", "persistentroom", nil}, // tc_rooms.type decides
+	{"open-membership", "", nil},          // the opposite of members-only
+	{"show-unavailable", "", nil},
+	{"allow-gc", "", nil},
+	{"strip-xhtml", "", nil},
+	{"", "FORM_TYPE roomowners roomadmins", nil}, // tc_users has the affiliations
+}
+
+const (
+	yes = "1 true"
+	no  = "0 false"
 )
 
-// form has the values of a configuration form by field name, without prefix and punctuation. Reading a field removes it.
-type form map[string][]string
+// values are those of one field.
+type values []string
+
+// are reports whether every value is one of the words.
+func (v values) are(words string) bool {
+	return !slices.ContainsFunc(v, func(one string) bool { return !slices.Contains(strings.Fields(words), values{one}.word()) })
+}
+
+func (v values) word() string { return strings.ToLower(strings.TrimSpace(cmp.Or(v...))) }
+
+func (v values) number() *uint32 {
+	n, err := strconv.ParseUint(v.word(), 10, 32)
+	if err != nil {
+		return nil
+	}
+	return new(uint32(n))
+}
+
+// form has the values of a configuration form by fieldKey.
+type form map[string]values
+
+// fieldDecoration matches punctuation and the prefixes of XEP-0045, current and early.
+var fieldDecoration = regexp.MustCompile(`^muc#(roomconfig_|owner_)?|[-_]`)
+
+func fieldKey(name string) string { return fieldDecoration.ReplaceAllString(strings.ToLower(name), "") }
 
 func (f form) collect(e *xmltree.Element) {
-	if name := fieldPrefix.ReplaceAllString(strings.ToLower(e.Attr("var")), ""); e.Name == "field" && name != "" {
+	if key := fieldKey(e.Attr("var")); e.Name == "field" && key != "" {
 		for _, v := range e.All("value") {
-			f[name] = append(f[name], v.Text)
+			f[key] = append(f[key], v.Text)
 		}
 	}
 	for _, child := range e.Children {
@@ -37,81 +108,61 @@ func (f form) collect(e *xmltree.Element) {
 	}
 }
 
-func (f form) take(names ...string) (values []string) {
-	for _, name := range names {
-		values = append(values, f[name]...)
-		delete(f, name)
+// take removes a field under all its names.
+func (f form) take(field roomField) (v values) {
+	for name := range strings.FieldsSeq(field.cisco + " " + field.standard) {
+		v = append(v, f[fieldKey(name)]...)
+		delete(f, fieldKey(name))
 	}
-	return values
+	return v
 }
 
-var (
-	yes = []string{"1", "true"}
-	no  = []string{"0", "false"}
-	off = []string{"0", "false", ""}
-)
-
-// only reports whether there are values and all are among the words.
-func only(values []string, words ...string) bool {
-	return len(values) > 0 && !slices.ContainsFunc(values, func(v string) bool { return !slices.Contains(words, strings.ToLower(strings.TrimSpace(v))) })
+func (f form) isSet(name string) bool {
+	v := f[fieldKey(name)]
+	return v.word() != "" && !v.are(no)
 }
 
-// readConfig converts tc_rooms.config: a data form, alone or within its packet. A restriction is lifted only if the form clearly says so.
-func readConfig(config string) (r migrate.Room, warnings []string) {
+// roomConfig is a form that is being converted.
+type roomConfig struct {
+	migrate.Room
+	misread  migrate.Room // by release 1.6
+	readable bool
+	warnings []string
+}
+
+// restricts reads an access option. One with an unreadable or contradictory value applies.
+func (c *roomConfig) restricts(effect string, v values, open, closed string) bool {
+	if !v.are(open) && !v.are(closed) {
+		c.warnings = append(c.warnings, "the configuration does not say whether the room is "+effect+", so it becomes "+effect)
+	}
+	return !v.are(open)
+}
+
+// readConfig converts tc_rooms.config: a data form, alone or within its packet. A form without members-only counts as unreadable.
+func readConfig(config string) (migrate.Room, []string) {
 	f := form{}
 	if root, err := xmltree.Parse([]byte(config), packetLimits); err == nil {
 		f.collect(root)
 	}
-	if f.take("formtype", "persistent", "persistentroom", "roomowners", "roomadmins"); len(f) == 0 {
+	if len(f) == 0 {
 		return migrate.Room{MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true, RandomPassword: true, PrivateMessages: "none"},
 			[]string{"the configuration cannot be read, so the room becomes members-only, hidden, moderated and anonymous, with a random password: have an owner configure it"}
 	}
-	restricted := func(effect string, values, open, closed []string) bool {
-		if !only(values, open...) && !only(values, closed...) {
-			warnings = append(warnings, "the configuration does not say whether the room is "+effect+", so it becomes "+effect)
-		}
-		return !only(values, open...)
+	c := &roomConfig{Room: migrate.Room{Anonymous: true}, misread: migrate.Room{Hidden: true, RandomPassword: f.isSet("password") || f.isSet("secret")}}
+	if f.isSet("subject-acl") {
+		c.Misread = &c.misread
 	}
-	r.Name, r.Description, r.Lang = cmp.Or(f.take("roomname")...), strings.Join(f.take("roomdesc"), "\n"), cmp.Or(f.take("lang")...)
-	r.MembersOnly = restricted("members-only", f.take("membersonly", "inviteonly"), no, yes)
-	r.Hidden = restricted("hidden", f.take("publicroom", "public"), yes, no)
-	r.Moderated = restricted("moderated", f.take("moderatedroom", "moderated"), no, yes)
-	r.Anonymous = restricted("anonymous", f.take("whois", "anonymous"), []string{"anyone", "0", "false"}, []string{"moderators", "admins", "none", "1", "true"})
-	r.OpenSubject, r.OpenInvites = only(f.take("changesubject"), yes...), only(f.take("allowinvites"), yes...)
-	r.NoArchive = only(f.take("maxhistoryfetch"), "0")
-	if n, err := strconv.ParseUint(strings.TrimSpace(cmp.Or(f.take("maxusers")...)), 10, 32); err == nil {
-		r.MaxOccupants = uint32(n)
-	}
-	if who := f.take("allowpm"); only(who, "participants") || only(who, "moderators") {
-		r.PrivateMessages = strings.ToLower(strings.TrimSpace(who[0]))
-	} else if len(who) > 0 && !only(who, "anyone", "1", "true") {
-		r.PrivateMessages = "none"
-	}
-	if protected, secret := f.take("passwordprotectedroom"), cmp.Or(f.take("roomsecret")...); !only(protected, no...) {
-		r.Password, r.RandomPassword = secret, secret == "" && len(protected) > 0
-	}
-	warnings = append(warnings, f.restrictUnknown(&r)...)
-	if r.RandomPassword {
-		warnings = append(warnings, "the room's password is unknown, so it gets a random one: have an owner change it")
-	}
-	return r, warnings
-}
-
-// restrictUnknown reports the fields that were not read, and closes the room if one may restrict access.
-func (f form) restrictUnknown(r *migrate.Room) (warnings []string) {
-	names := slices.Sorted(maps.Keys(f))
-	for _, name := range names {
-		switch {
-		case only(f[name], off...):
-		case likePassword.MatchString(name):
-			r.RandomPassword = r.Password == ""
-		case likeAccess.MatchString(name) && (!r.MembersOnly || r.OpenInvites):
-			r.MembersOnly, r.OpenInvites = true, false
-			warnings = append(warnings, "the unknown configuration field "+name+" may restrict access, so the room becomes members-only")
+	for _, field := range roomFields {
+		if v := f.take(field); len(v) > 0 && field.apply != nil {
+			field.apply(c, v)
 		}
 	}
-	if len(names) > 0 {
-		warnings = append(warnings, "these configuration fields are not imported: "+strings.Join(names, ", "))
+	if c.misread.Name = c.Name; !c.readable {
+		c.MembersOnly, c.Hidden, c.Moderated, c.OpenInvites = true, true, true, false
+		c.warnings = append(c.warnings, "the configuration has no members-only field, so the room becomes members-only, hidden and moderated: have an owner configure it")
 	}
-	return warnings
+	if len(f) > 0 {
+		c.warnings = append(c.warnings, "these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f)), ", "))
+	}
+	return c.Room, c.warnings
 }

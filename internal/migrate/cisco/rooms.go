@@ -36,7 +36,7 @@ func (im *Import) readRooms(ctx context.Context) error {
 		case r.keyword("type") == "ad-hoc":
 			im.ignore(migrate.Rooms, name, "they are ad hoc rooms")
 		case r.keyword("type") != "persistent" || old.Local == "":
-			im.skip(migrate.Rooms, 1, r.word("room_jid"), "the room's JID or type is invalid")
+			im.skip(migrate.Rooms, r.word("room_jid"), "the room's JID or type is invalid")
 		case im.rooms[name] != nil:
 			im.rooms[name].refusal = "the sources define this room more than once: leave out the outdated source"
 		default:
@@ -46,6 +46,7 @@ func (im *Import) readRooms(ctx context.Context) error {
 				other.refusal = room.refusal
 			}
 			im.rooms[name], byTarget[room.target] = room, room
+			im.users.add(room.creator)
 		}
 		return nil
 	})
@@ -59,6 +60,9 @@ func (im *Import) newRoom(old jid.JID, r *row) *room {
 	definition, warnings := readConfig(r.word("config"))
 	for _, w := range warnings {
 		im.warn(migrate.Rooms, old.String(), w)
+	}
+	if name := jid.Unescape(old.Local); definition.Name == "" && name != old.Local {
+		definition.Name = name
 	}
 	definition.Live, definition.Update, definition.Subject = true, im.UpdateRooms, r.word("subject")
 	if packet, err := xmltree.Parse([]byte(r.word("spacket")), packetLimits); err == nil {
@@ -76,26 +80,18 @@ func (im *Import) readAffiliation(r *row) error {
 	a := migrate.Affiliation{JID: who.String(), Affiliation: r.keyword("affiliation"), Reason: r.word("reason")}
 	switch room, rank := im.rooms[name], slices.Index(precedence, a.Affiliation); {
 	case room == nil:
-		im.ignore(migrate.Affiliations, name, "tc_rooms has no persistent room with this JID")
+		im.ignore(migrate.Affiliations, name+" ("+r.word("real_jid")+")", "tc_rooms has no persistent room with this JID")
 	case rank < 0 || who.IsZero():
-		im.skip(migrate.Affiliations, 1, name+" ("+r.word("real_jid")+")", "invalid JID or affiliation")
-		if rank <= 0 {
-			im.restrict(name, "a row of tc_users that may be a ban is invalid")
-		}
+		im.skip(migrate.Affiliations, name+" ("+r.word("real_jid")+")", "invalid JID or affiliation: if the row is a ban, set it with `muster room affiliation`")
 	default:
+		if a.Affiliation != "outcast" {
+			im.users.add(who)
+		}
 		if have, ok := room.users[a.JID]; !ok || rank < slices.Index(precedence, have.Affiliation) {
 			room.users[a.JID] = a
 		}
 	}
 	return nil
-}
-
-// restrict closes a room whose bans are uncertain.
-func (im *Import) restrict(name, why string) {
-	if room := im.rooms[name]; !room.MembersOnly {
-		room.MembersOnly, room.OpenInvites = true, false
-		im.warn(migrate.Rooms, name, why+", so the room becomes members-only")
-	}
 }
 
 // affiliations lists bans first, so that a limit never drops them. The creator owns a room that tc_users does not mention.
@@ -113,21 +109,23 @@ func (r *room) affiliations() []migrate.Affiliation {
 func (im *Import) createRooms(ctx context.Context) error {
 	return each(ctx, im.rooms, func(ctx context.Context, name string, r *room) error {
 		if len(r.users) == 0 {
-			im.restrict(name, "tc_users has no row for the room")
+			im.warn(migrate.Rooms, name, "tc_users has no row for the room, so it gets no members or bans, and its creator owns it: check that the export is complete")
 		}
 		if r.Affiliations = r.affiliations(); r.refusal == "" {
 			definition, _ := json.Marshal(r.Room) // has no value that can fail
-			report, err := im.call(ctx, "room.migrate", map[string]string{"room": r.target.String(), "definition": string(definition)})
+			out, err := im.call(ctx, "room.migrate", map[string]string{"room": r.target.String(), "definition": string(definition)})
 			if r.accepted = err == nil; r.accepted || !migrate.IsRefusal(err) {
-				im.add(report...)
+				im.add(out)
 				return err
 			}
 			if r.refusal = fault.Public(err); fault.Is(err, fault.BadRequest) {
 				r.refusal += ", or map it to a MUC domain with --conference"
 			}
 		}
-		im.skip(migrate.Rooms, 1, name, r.refusal)
-		im.skip(migrate.Affiliations, len(r.Affiliations), name, "their room was skipped")
+		im.skip(migrate.Rooms, name, r.refusal)
+		for _, a := range r.Affiliations {
+			im.skip(migrate.Affiliations, name+" ("+a.JID+")", "their room was skipped")
+		}
 		return nil
 	})
 }
@@ -138,7 +136,7 @@ func each[V any](parent context.Context, all map[string]V, visit func(context.Co
 	g.SetLimit(lanes)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if ctx.Err() == nil {
-			g.Go(func() error { return visit(ctx, key, all[key]) })
+			g.Go(guarded(func() error { return visit(ctx, key, all[key]) }))
 		}
 	}
 	return cmp.Or(g.Wait(), parent.Err())

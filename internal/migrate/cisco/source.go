@@ -2,6 +2,7 @@ package cisco
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -18,10 +19,13 @@ var messageColumns = strings.Fields("to_jid from_jid sent_date msg_type body_str
 var (
 	tcRooms   = &table{"tc_rooms", strings.Fields("config room_jid type"), strings.Fields("creator_jid subject spacket")}
 	tcUsers   = &table{"tc_users", strings.Fields("affiliation room_jid real_jid"), []string{"reason"}}
-	jm        = &table{"jm", append([]string{"direction"}, messageColumns...), nil}
-	tcArchive = &table{"tc_msgarchive", append([]string{"msg_id"}, messageColumns...), []string{"nick_jid"}}
+	jm        = &table{"jm", append([]string{"direction"}, messageColumns...), strings.Fields("body_len message_len")}
+	tcArchive = &table{"tc_msgarchive", append([]string{"msg_id"}, messageColumns...), strings.Fields("nick_jid body_len message_len")}
+	aftLog    = &table{"aft_log", strings.Fields("real_filename method to_jid timestampvalue file_path"), strings.Fields("file_server jid")}
 
-	tables = []*table{tcRooms, tcUsers, jm, tcArchive}
+	tables = []*table{tcRooms, tcUsers, jm, tcArchive, aftLog}
+
+	reportTable = &table{"report", strings.Fields("data result item"), nil} // see Import.ReportFile
 )
 
 // missing returns the required columns that are not among the given ones.
@@ -33,10 +37,20 @@ func (t *table) missing(columns []string) []string {
 type row struct {
 	columns, cells []string
 	where          func() string // for error messages
+	exported       bool          // NULL is spelled as one of nullWords
 }
+
+var nullWords = []string{"NULL", "null", "Null", "(null)", "(NULL)", "(Null)", "<null>", "<NULL>", "[NULL]", `\N`}
 
 // text returns a cell; "" for NULL or an absent column.
 func (r *row) text(column string) string {
+	if cell := r.raw(column); !r.exported || !slices.Contains(nullWords, strings.TrimSpace(cell)) {
+		return cell
+	}
+	return ""
+}
+
+func (r *row) raw(column string) string {
 	if i := slices.Index(r.columns, column); i >= 0 {
 		return r.cells[i]
 	}
@@ -60,9 +74,15 @@ type scanner func(ctx context.Context, s selection, visit func(*row) error) erro
 type Sources struct {
 	Encoding string   // of files without a byte order mark; "" for UTF-8
 	Found    []string // a line per table or file, for the administrator
+	Paths    []string // of the exports
 
 	tables   map[*table][]scanner
-	contacts []string // paths of non-presence contact exports
+	rosters  []file // contact list exports
+	contacts []file // non-presence contact exports
+	roots    []*fileRoot
+
+	uploads  []*os.File
+	uploaded int64 // bytes
 }
 
 func (s *Sources) add(source string, t *table, scan scanner) {

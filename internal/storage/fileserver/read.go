@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 
 	"muster/internal/fault"
 	"muster/internal/outside"
@@ -48,4 +49,30 @@ func (s *Server) ReadDir(name string) ([]fs.FileInfo, error) {
 		return nil, nil
 	}
 	return all, failed(name, err)
+}
+
+// OpenRegular opens a regular file below the directory, and follows no symbolic link.
+// Faults: NotFound; NotAcceptable for another type of file, or one that the server refuses.
+func (s *Server) OpenRegular(name string) (content io.ReadCloser, info fs.FileInfo, err error) {
+	defer s.limit(0).Stop()
+	at := s.dir
+	for part := range strings.SplitSeq(name, "/") {
+		at = path.Join(at, part)
+		if info, err = s.sftp.Lstat(at); err != nil || !info.IsDir() {
+			break
+		}
+	}
+	if err == nil {
+		if !fs.ValidPath(name) || !info.Mode().IsRegular() {
+			return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "it is not a regular file, or its path has a symbolic link")
+		}
+		content, info, err = s.Open(name, 0)
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist), fault.Is(err, fault.NotFound):
+		return nil, nil, fault.New(fault.NotFound, "sftp.open", name, name+" does not exist on the SFTP server")
+	case err != nil && refusal(err):
+		return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "the SFTP server refuses to read it: check its permissions")
+	}
+	return content, info, failed(name, err)
 }

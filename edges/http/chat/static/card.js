@@ -40,7 +40,7 @@ function somebody(s, jid, name) {
   const card = s.people.card(jid) ?? {};
   const state = s.people.state(jid);
   const blocked = s.blocking.entry(jid);
-  const entry = s.people.roster.get(jid);
+  const entry = s.people.onlyWatches(jid) ? undefined : s.people.roster.get(jid);
   return [
     h('header.who', null, face(jid, name, { classes: 'large', picture: s.people.picture(jid) }), h('div', null, h('h2', null, name), card.title && h('p', null, card.title))),
     state && h('section.reach', { 'data-key': 'presence' }, h('h3', null, state.line), state.told && h('p', null, tr`Composed from clients, phones, calendar and manual status.`),

@@ -82,7 +82,7 @@ function contactDialog(s, jid) {
 
 /** @type {(s: any, group: string) => void} */
 function groupDialog(s, group) {
-  const contacts = [...s.people.roster].map(([jid, entry]) => ({ jid, name: s.name(jid), member: entry.groups.includes(group) }))
+  const contacts = [...s.people.contacts()].map(([jid, entry]) => ({ jid, name: s.name(jid), member: entry.groups.includes(group) }))
     .sort((a, b) => b.member - a.member || compareNames(a.name, b.name));
   sheet(group ? tr`Edit ${group}` : tr`New group`, h('form', { 'data-do': 'save-group', 'data-group': group },
     field('group-name', tr`Name`, { name: 'name', value: group, required: true, pattern: '.*\\S.*' }),

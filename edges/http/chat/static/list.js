@@ -34,9 +34,9 @@ function drawList(s) {
     s.stream.online && s.unjoined.failed && h('div.empty-list', { 'data-key': 'unreachable', role: 'status' },
       h('p', null, tr`Some rooms are unreachable, so mentions may be missing. Retrying.`)),
     ...people.groups().map((group) => contactGroup(s, group)),
-    people.roster.size > 0 && part('new group', tongue(), () => h('button.new-group', { 'data-do': 'edit-group' }, icon('plus'), tr`New group`)),
+    people.groups().length > 0 && part('new group', tongue(), () => h('button.new-group', { 'data-do': 'edit-group' }, icon('plus'), tr`New group`)),
     !s.ready && !recent.length && h('ul.talks', { 'data-key': 'blank', 'aria-hidden': 'true' }, ['w80', 'w60', 'w70'].map((w) => h('li.blank-row', null, h('span.ghost', { class: w })))),
-    s.ready && !people.roster.size && h('div.empty-list', { 'data-key': 'nobody' }, h('p', null, tr`Contacts that you add appear here with their presence. `), h('button.button.small', { 'data-do': 'leap' }, tr`Find a colleague`)),
+    s.ready && !people.groups().length && h('div.empty-list', { 'data-key': 'nobody' }, h('p', null, tr`Contacts that you add appear here with their presence. `), h('button.button.small', { 'data-do': 'leap' }, tr`Find a colleague`)),
   ]);
   const displayed = [...$('.list-body').querySelectorAll('.talks [aria-posinset]')].map((li) => li.dataset.key);
   people.temporary.watch('list', [...s.open ? [s.open.jid] : [], ...people.awaited, ...displayed]);

@@ -45,11 +45,20 @@ export class People {
     this.session.changed();
   }
 
+  /** The roster's entries without the users who only watch this one. */
+  contacts() { return [...this.roster].filter(([jid]) => !this.onlyWatches(jid)); }
+
+  /** RFC 6121 puts a subscriber into the roster even if the user never added them. */
+  onlyWatches(jid) {
+    const entry = this.roster.get(jid);
+    return entry?.subscription === 'from' && !entry.ask && !entry.name && !entry.groups.length;
+  }
+
   /** The contacts by group, available ones first: [{group, jids, online}]. The group '' has the ungrouped ones. */
   groups() {
     if (this.grouped) return this.grouped;
     const ranks = { free: 0, '': 1, off: 2 }, groups = new Map();
-    const all = [...this.roster].map(([jid, entry]) => ({ jid, entry, name: this.#plainName(jid), rank: ranks[this.state(jid)?.look ?? 'off'] }));
+    const all = this.contacts().map(([jid, entry]) => ({ jid, entry, name: this.#plainName(jid), rank: ranks[this.state(jid)?.look ?? 'off'] }));
     for (const { jid, entry, rank } of all.sort((a, b) => a.rank - b.rank || compareNames(a.name, b.name))) {
       for (const group of entry.groups.length ? entry.groups : ['']) {
         if (!groups.has(group)) groups.set(group, { group, jids: [], online: 0 });

@@ -1,0 +1,156 @@
+package cisco
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"io"
+	"strings"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/format/xmltree"
+	"muster/internal/jid"
+	"muster/internal/migrate"
+)
+
+const (
+	uploadTolerance = 3 * time.Second // between a file's row of aft_log and its message
+	chunkBytes      = 2 << 20         // in Base64, it fits a request of 4 MiB
+	copyAttempts    = 3               // of one file; an idle SFTP connection takes one
+)
+
+// transfer is an upload in aft_log.
+type transfer struct {
+	at                 time.Time
+	sender             string // bare JID; "" if it is not logged
+	name, server, path string
+}
+
+// source identifies the file in the cluster. It must never change: a repeated import depends on it.
+func (t *transfer) source() string {
+	if t == nil {
+		return ""
+	}
+	return t.server + ":" + t.path
+}
+
+// transferLog has the uploads by bare recipient and file name.
+type transferLog map[[2]string][]*transfer
+
+func (im *Import) readTransfers(ctx context.Context) error {
+	if im.transfers = (transferLog{}); len(im.Sources.roots) == 0 {
+		return nil
+	}
+	return im.Sources.scan(ctx, aftLog, selection{}, func(r *row) error {
+		if r.keyword("method") != "post" || r.word("file_path") == "" {
+			return nil
+		}
+		at, err := im.timeOf(r, "timestampvalue")
+		if err != nil || at.Add(uploadTolerance).Before(im.Since) {
+			return err
+		}
+		t := &transfer{at: at, name: r.word("real_filename"), server: r.keyword("file_server"), path: r.word("file_path")}
+		if sender := parseJID(r.word("jid")); sender.Local != "" {
+			t.sender = sender.Bare().String()
+		}
+		key := [2]string{parseJID(r.word("to_jid")).Bare().String(), t.name}
+		im.transfers[key] = append(im.transfers[key], t)
+		return nil
+	})
+}
+
+// find returns a message's upload. ambiguous is true if files that may be of different senders match.
+func (l transferLog) find(from, to jid.JID, name string, sent time.Time) (best *transfer, ambiguous bool) {
+	for _, t := range l[[2]string{to.Bare().String(), name}] {
+		distance := t.at.Sub(sent).Abs()
+		if distance > uploadTolerance || t.sender != "" && t.sender != from.Bare().String() && from.Bare() != to.Bare() {
+			continue
+		}
+		if best != nil && best.source() != t.source() && (t.sender == "" || t.sender != best.sender) {
+			return nil, true
+		}
+		if best == nil || distance < best.at.Sub(sent).Abs() {
+			best = t
+		}
+	}
+	return best, false
+}
+
+// locateFile returns the upload of a file message, with the JIDs of the source; nil if there is none.
+func (im *Import) locateFile(m *message) *transfer {
+	const element = "advanced-file-transfer"
+	if !strings.Contains(m.stanza, element) {
+		return nil
+	}
+	packet, _ := xmltree.Parse([]byte(m.stanza), packetLimits) // the node reports an invalid stanza
+	name, sent := packet.Value(element, "filename"), m.at
+	if name == "" {
+		return nil
+	}
+	if stamp, err := time.Parse(time.RFC3339, packet.Child("delay").Attr("stamp")); err == nil && m.direction == "O" && stamp.Before(sent) {
+		sent = stamp
+	}
+	t, ambiguous := im.transfers.find(m.from, m.to, name, sent)
+	switch item := name + " from " + m.label(); {
+	case len(im.Sources.roots) == 0:
+		im.warn(migrate.Files, item, "no file server is given, so only the file's name is imported: add aft_log and --files")
+	case ambiguous:
+		im.skipGoneFile(item, "several rows of aft_log match the message")
+	case t == nil:
+		im.skipGoneFile(item, "no row of aft_log matches the message")
+	}
+	return t
+}
+
+// importFile copies a message's file, and reports whether the cluster has it. Its error ends the import.
+func (im *Import) importFile(ctx context.Context, files *fileReader, m *message, owner string) (ok bool, err error) {
+	item := m.file.name + " (" + m.file.source() + ") from " + m.label()
+	if owner == "" {
+		im.skip(migrate.Files, item, "neither the sender nor a member of the room has an account that could own the file", m.from.Bare().String())
+		return false, nil
+	}
+	for range copyAttempts {
+		if err = im.copyFile(ctx, files, m.file, owner); ctx.Err() != nil || !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Conflict) {
+			break
+		}
+		files.close()
+	}
+	switch {
+	case err == nil:
+		im.imported(migrate.Files, item)
+	case err == errGone:
+		im.skipGoneFile(item, fault.Public(err))
+	case migrate.IsRefusal(err):
+		im.skip(migrate.Files, item, fault.Public(err))
+	default:
+		return false, err
+	}
+	return err == nil, nil
+}
+
+func (im *Import) copyFile(ctx context.Context, files *fileReader, t *transfer, owner string) error {
+	content, info, err := files.open(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	if im.readOnly() {
+		return nil
+	}
+	chunk := migrate.FileChunk{Source: t.source(), Owner: owner, Name: t.name, Size: int(info.Size())}
+	buffer := make([]byte, min(max(chunk.Size, 0), chunkBytes))
+	for {
+		n, err := io.ReadFull(content, buffer[:min(len(buffer), max(chunk.Size-chunk.Offset, 0))])
+		if err != nil { // retried on a new connection, whose failure tells an outage from a damaged file
+			return cmp.Or(context.Cause(ctx), error(fault.New(fault.Conflict, operation, t.path, "the file cannot be read to its end: check the file server, and import again")))
+		}
+		chunk.Content = base64.StdEncoding.EncodeToString(buffer[:n])
+		if err := im.Call.Retry(ctx, operation+"-file", chunk, &struct{}{}); err != nil {
+			return err
+		}
+		if chunk.Offset += n; chunk.Offset >= chunk.Size {
+			return nil
+		}
+	}
+}
