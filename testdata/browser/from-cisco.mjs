@@ -133,20 +133,25 @@ secrets:
     assert.match(exported, /roster_groups:\s+Reception:\W+alice@example.test\W+carol@example.test/);
     assert.match(muster("config", "diff", "--prune", write("exported.yaml", exported)), /No changes/);
   });
-  await step("the contact lists are imported in the console", async () => {
-    await page.goto(console_() + "rosters/import");
-    await (await page.$("#file")).uploadFile(repository + "testdata/cisco/contacts.csv");
+  await step("contacts, rooms and history are imported and compared in the console", async () => {
+    await page.goto(console_() + "cisco");
+    await page.type("#databases", database.url);
+    await page.type("#password", "muster");
+    await (await page.$("#exports")).uploadFile(repository + "testdata/cisco/contacts.csv", repository + "testdata/cisco/non-presence-contacts.csv");
     await press(page, "form.form button.main");
-    await choose(page, "Import 3 ");
-    await says(page, "3 contact pairs were imported");
+    await says(page, "Dry run finished");
+    await press(page, "button[value=import]");
+    await says(page, "Import finished");
+    await press(page, "button[value=compare]");
+    await says(page, "Nothing is missing in the cluster");
     await page.goto("about:blank");
   });
-  await step("rooms and history are imported, and again at the cutover", async () => {
+  await step("the CLI repeats the import at the cutover", async () => {
     /** @type {(...flags: string[]) => string} */
     const importCisco = (...flags) => muster("cisco", "import", ...flags, "--conference", "conference." + DOMAIN, "--password-file", "database.password",
       database.url, repository + "testdata/cisco/non-presence-contacts.csv");
     importCisco("--dry-run");
-    assert.match(importCisco(), /Archived messages +10 +5 /);
+    assert.match(importCisco(), /Archived messages +10 +0 +9 /);
     database.psql("-c", `INSERT INTO jm (to_jid, from_jid, sent_date, msg_type, direction, body_string, message_string)
       VALUES ('${alice.jid}', '${bob.jid}/jabber_102', '2024-03-08 17:00:00', 'c', 'I', '${DIRECT.at(-1)}', '<message type="chat" id="m5"><body>${DIRECT.at(-1)}</body></message>')`);
     assert.match(importCisco("--update-rooms"), /Archived messages +11 +1 /);

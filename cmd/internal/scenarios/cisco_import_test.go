@@ -4,6 +4,7 @@ package scenarios_test
 
 import (
 	"context"
+	"math"
 	"os"
 	"regexp"
 	"strings"
@@ -55,7 +56,7 @@ func TestCiscoImport(t *testing.T) {
 	}
 	for name, test := range map[string]func(*ciscoRig){
 		"first": (*ciscoRig).first, "cutover": (*ciscoRig).cutover, "resume": (*ciscoRig).resume, "accounts": (*ciscoRig).accounts, "stanzas": (*ciscoRig).stanzas,
-		"renamed": (*ciscoRig).renamed, "held": (*ciscoRig).held,
+		"renamed": (*ciscoRig).renamed, "held": (*ciscoRig).held, "recorded": (*ciscoRig).recordedOnce,
 		"locked": func(r *ciscoRig) {
 			r.exec("BEGIN; LOCK jm")
 			defer r.exec("ROLLBACK")
@@ -71,7 +72,7 @@ func TestCiscoImport(t *testing.T) {
 						t.Fatal(err)
 					}
 				}}
-				r.exec("DROP TABLE IF EXISTS tc_rooms, tc_users, tc_msgarchive, jm;" + strings.ReplaceAll(schema, "2024-", "1999-")) // before the simulated clock
+				r.exec("DROP TABLE IF EXISTS tc_rooms, tc_users, tc_msgarchive, jm, aft_log;" + strings.ReplaceAll(schema, "2024-", "1999-")) // before the simulated clock
 				w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
 				for _, name := range []string{"alice", "bob", "carol"} {
 					w.addUser(name, false)
@@ -99,7 +100,8 @@ func (r *ciscoRig) try(im *cisco.Import) error {
 func (r *ciscoRig) run(im *cisco.Import, imported, missing int) {
 	r.t.Helper()
 	err := r.try(im)
-	if report, n := im.Progress(); err != nil || report.Total().Imported != imported || n != missing {
+	status := im.Status(cisco.Accepted{})
+	if report, n := status.Report, status.Problems; err != nil || report.Total().Imported != imported || n != missing {
 		r.t.Fatalf("want %d imported and %d missing, got %d and %d, %v: %+v", imported, missing, report.Total().Imported, n, err, report)
 	}
 }
@@ -219,8 +221,19 @@ func (r *ciscoRig) stanzas() {
 	r.run(im, ciscoItems-2, 2)
 	r.wantArchive("bob@", "&lt;/body&gt;\ufffd|ok|ok")
 	r.wantArchive("lobby@conference.", "Good morning, everyone|Grüße aus München")
-	if report, _ := im.Progress(); len(report.Of(migrate.Archived).Warnings) != 1 {
+	if report := im.Status(cisco.Accepted{}).Report; len(report.Of(migrate.Archived).Warnings) != 1 {
 		r.t.Errorf("no warning about the truncated stanza: %+v", report)
+	}
+}
+
+// appendTwo renames a user to NAME2.
+func (r *ciscoRig) appendTwo(name string) {
+	r.must(user.RenameEntry(name+"@"+domain, name+"2@"+domain))
+	r.settle()
+	if pending, ok := user.PendingRename(r.machine, name+"@"+domain); ok {
+		r.mustMessage(message.RenameEntry(pending, "bob@"+domain))
+		r.mustMessage(message.RenameEntry(pending, pending.From))
+		r.must(user.RenamedEntry(pending))
 	}
 }
 
@@ -229,13 +242,7 @@ func (r *ciscoRig) renamed() {
 	r.addUser("mallory", false)
 	r.run(&cisco.Import{}, ciscoItems, 0)
 	for _, name := range []string{"alice", "mallory"} {
-		r.must(user.RenameEntry(name+"@"+domain, name+"2@"+domain))
-		r.settle()
-		if pending, ok := user.PendingRename(r.machine, name+"@"+domain); ok {
-			r.mustMessage(message.RenameEntry(pending, "bob@"+domain))
-			r.mustMessage(message.RenameEntry(pending, pending.From))
-			r.must(user.RenamedEntry(pending))
-		}
+		r.appendTwo(name)
 		r.addUser(name, false)
 	}
 	r.run(&cisco.Import{}, 0, 0)
@@ -267,17 +274,48 @@ func (r *ciscoRig) held() {
 	if len(imported) == 0 {
 		r.t.Fatal("no imported message is recorded")
 	}
+	r.preserve(alice)
+	if all := r.recorded(0); len(all) != len(imported) {
+		r.t.Errorf("the import recorded %q, and a new hold %q", imported, all)
+	}
+}
+
+// recordedOnce: each message has one record, whatever happens between the imports.
+func (r *ciscoRig) recordedOnce() {
+	want := func(after string, n int) {
+		r.t.Helper()
+		if err := r.try(&cisco.Import{}); err != nil || len(r.recorded(0)) != n {
+			r.t.Fatalf("after %s: want %d records, got %q, %v", after, n, r.recorded(0), err)
+		}
+	}
+	want("an import without recording", 0)
+	r.startRecording(true)
+	want("recording began", 8)
+	r.exec(`INSERT INTO jm SELECT replace(to_jid, 'bob', 'dave'), replace(from_jid, 'alice', who), sent_date, '', '', 'c', direction, 0, 0, body_string, message_string
+		FROM jm, unnest('{alice,erin}'::text[]) who WHERE body_string LIKE 'Lunch%'`)
+	want("new rows of users without an account", 10)
+	want("a repetition", 10)
+	r.addUser("dave", false)
+	want("a new account", 10)
+	r.appendTwo("alice")
+	want("a rename", 10)
+	r.preserve("alice2@" + domain)
+	want("a legal hold", 10)
+	r.mustMessage(compliance.CursorEntry("db", 0))
+	r.mustMessage(compliance.CursorEntry("db", math.MaxInt64))
+	r.mustMessage(compliance.DropEntry(math.MaxInt64))
+	want("the records moved to PostgreSQL", 0)
+}
+
+func (r *ciscoRig) preserve(who string) {
 	var recorder *capture.Recorder
 	for _, f := range r.living().features {
 		if f, ok := f.(interface{ Recorder() *capture.Recorder }); ok {
 			recorder = f.Recorder()
 		}
 	}
-	if _, err := recorder.Preserve(r.t.Context(), map[string]bool{alice: true}, message.Place{}); err != nil {
+	if _, err := recorder.Preserve(r.t.Context(), map[string]bool{who: true}, message.Place{}); err != nil {
 		r.t.Fatal(err)
-	}
-	if all := r.recorded(0); len(all) != len(imported) {
-		r.t.Errorf("the import recorded %q, and a new hold %q", imported, all)
 	}
 }
 

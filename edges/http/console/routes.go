@@ -30,6 +30,7 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "rosters/export", "roster.export", exportContactLists},
 		{"GET " + Root + "migration", "user.import", showMigrationForm},
 		{"GET " + ciscoPage, "cisco.import", showCisco},
+		{"GET " + ciscoPage + "/run", "cisco.import", showCisco},
 		{uploadCisco, "cisco.import", checkCisco},
 		{"POST " + ciscoPage + "/run", "cisco.import", controlCisco},
 		{"GET " + ciscoPage + "/report", "cisco.import", downloadCiscoReport},

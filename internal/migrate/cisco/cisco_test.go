@@ -40,7 +40,7 @@ func requests(t *testing.T, files ...string) (sent string, report migrate.Report
 		}
 	}
 	err = im.Run(t.Context())
-	report, _ = im.Progress()
+	report = im.Status(Accepted{}).Report
 	slices.Sort(all)
 	return strings.Join(all, ""), report, err
 }
@@ -53,12 +53,15 @@ const (
 func TestExports(t *testing.T) {
 	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(jmHeader + jmRow)
 	for name, file := range map[string]string{
+		"CR":         strings.ReplaceAll(jmHeader+jmRow, "\n", "\r"),
+		"null":       jmHeader + strings.Replace(jmRow, ",,<message/>,", ",null,<message/>,\\N", 1),
+		"lengths":    "body_len,message_len," + jmHeader + "5,10," + strings.Replace(jmRow, ",,<message/>,", ",(no value here),<message/>,(no value here)", 1),
 		"UTF-16":     utf16,
 		"semicolons": "sep=;\n" + strings.ReplaceAll(jmHeader+",,,\n"+jmRow, ",", ";"),
 		"Oracle":     "SQL> select * from jm;\n\n" + strings.ToUpper(jmHeader) + `"b@x","a@x/1",05-MAR-24 09.15.00.123000000 PM,"c","I"," ","Grüße"," ","<message/>"` + "\n\n1 row selected.\n",
 		"SQL Server": "\ufeff" + jmHeader + "---,---\r\nb@x,a@x/1,2024-03-05 21:15:00.1230000,c,I,Grüße,NULL,<message/>,NULL\r\n" + jmHeader + "(1 rows affected)\r\n",
 	} {
-		if sent, _, err := requests(t, file); err != nil || sent != "2024-03-05T21:15:00.123Z,I,a@x/1,b@x,,<message/>,Grüße\n" {
+		if sent, _, err := requests(t, file); err != nil || sent != "2024-03-05T21:15:00.123Z,I,a@x/1,b@x,,<message/>,Grüße,\n" {
 			t.Errorf("%s: %q, %v", name, sent, err)
 		}
 	}
@@ -68,6 +71,7 @@ func TestRefusals(t *testing.T) {
 	with := func(old, text string) string { return jmHeader + jmRow + strings.Replace(jmRow, old, text, 1) }
 	for want, file := range map[string]string{
 		"Encrypted archives cannot be imported": with("<message/>", "q83vEjRWeJCrze8SNFZ4kA=="),
+		`has the text "nil"`:                    with("<message/>", "nil"),
 		"line 3: sent_date":                     with("2024-03-05", "03/05/2024"),
 		"line 3 has 10 columns":                 with("Grüße", "a, b"),
 		"line 3 has an unmatched":               with("Grüße", `"a`),
@@ -95,21 +99,29 @@ func configForm(fields string) (xml string) {
 }
 
 func TestRoomConfig(t *testing.T) {
+	cisco := func(fields string) string {
+		return strings.ReplaceAll(configForm("persistent=1 max-persistent-history=15 open-membership=1 allow-gc=1 anonymous=0 show-unavailable=1 "+
+			"invite-role=participant subject-acl=moderator strip-xhtml=0 moderated-room=0 "+fields), "muc#roomconfig_", "")
+	}
 	locked := migrate.Room{MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true, RandomPassword: true, PrivateMessages: "none"}
 	for name, tc := range map[string]struct {
 		config string
 		want   migrate.Room
 		warns  bool
 	}{
-		"open":             {configForm(openRoom + "roomname=A maxusers=30"), migrate.Room{Name: "A", MaxOccupants: 30}, false},
-		"whole packet":     {"<iq><query>" + configForm(openRoom+"roomsecret=s") + "</query></iq>", migrate.Room{Password: "s"}, false},
-		"empty":            {"", locked, true},
-		"truncated":        {configForm(openRoom)[:200], locked, true},
-		"silent":           {configForm("roomname=A"), migrate.Room{Name: "A", MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true}, true},
-		"contradictory":    {configForm(openRoom + "invite-only=1"), migrate.Room{MembersOnly: true}, true},
-		"missing password": {configForm(openRoom + "passwordprotectedroom=1"), migrate.Room{RandomPassword: true}, true},
-		"unknown password": {configForm(openRoom + "passcode=s"), migrate.Room{RandomPassword: true}, true},
-		"unknown access":   {configForm(openRoom + "allowinvites=1 access-group=sales"), migrate.Room{MembersOnly: true}, true},
+		"open":                {configForm(openRoom + "roomname=A maxusers=30"), migrate.Room{Name: "A", MaxOccupants: 30}, false},
+		"whole packet":        {"<iq><query>" + configForm(openRoom+"roomsecret=s") + "</query></iq>", migrate.Room{Password: "s"}, false},
+		"empty":               {"", locked, true},
+		"truncated":           {configForm(openRoom)[:200], locked, true},
+		"silent":              {configForm("roomname=A"), migrate.Room{Name: "A", MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true}, true},
+		"contradictory":       {configForm(openRoom + "invite-only=1"), migrate.Room{MembersOnly: true}, true},
+		"missing password":    {configForm(openRoom + "passwordprotectedroom=1"), migrate.Room{RandomPassword: true}, true},
+		"unknown password":    {configForm(openRoom + "passcode=s"), migrate.Room{}, true},
+		"unknown access":      {configForm(openRoom + "allowinvites=1 access-group=sales"), migrate.Room{OpenInvites: true}, true},
+		"Cisco, public":       {cisco("members-only=0 password=0 secret="), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true}}, false},
+		"Cisco, stale secret": {cisco("members-only=0 password=0 secret=s"), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true, RandomPassword: true}}, false},
+		"Cisco, restricted": {cisco("members-only=1 password=1 secret=s"),
+			migrate.Room{MembersOnly: true, Hidden: true, Password: "s", OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true, RandomPassword: true}}, false},
 	} {
 		if got, warnings := readConfig(tc.config); !reflect.DeepEqual(got, tc.want) || len(warnings) > 0 != tc.warns {
 			t.Errorf("%s: %+v, %q", name, got, warnings)
@@ -120,9 +132,10 @@ func TestRoomConfig(t *testing.T) {
 func TestUncertainRooms(t *testing.T) {
 	const users = "room_jid,real_jid,affiliation\n"
 	rooms := "room_jid,type,config\nr@c1.x,persistent," + configForm(openRoom) + "\n"
-	for rows, closed := range map[string]bool{"r@c1.x,a@x,none\n": false, "r@c1.x,a@x,none\nr@c1.x,b@x,banned\n": true, "": true} {
+	for rows, reported := range map[string]bool{"r@c1.x,a@x,none\n": false, "r@c1.x,a@x,none\nr@c1.x,b@x,banned\n": true, "": true} {
 		var got migrate.Room
-		if sent, _, err := requests(t, rooms, users+rows); err != nil || json.Unmarshal([]byte(sent), &got) != nil || got.MembersOnly != closed {
+		if sent, report, err := requests(t, rooms, users+rows); err != nil || json.Unmarshal([]byte(sent), &got) != nil || got.MembersOnly ||
+			(report.HasWarnings() || report.Total().Skipped > 0) != reported {
 			t.Errorf("with the users %q: %s, %v", rows, sent, err)
 		}
 	}
@@ -152,10 +165,11 @@ func FuzzExport(f *testing.F) {
 	f.Add(configForm(openRoom))
 	f.Add("a@x,1,g,t,3,BEGIN:VCARD\nN:a\\;;b TEL;TYPE=HOME:1\nEND:VCARD\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		im := &Import{Zone: time.UTC}
-		if h, err := findHeader(text); err == nil {
+		im := &Import{Zone: time.UTC, Sources: &Sources{}}
+		if h, err := findHeader(text, tables...); err == nil {
 			_ = h.scan(t.Context(), "file", bufio.NewReader(strings.NewReader(text)), 0, func(r *row) error {
-				_, err := im.readMessage(r)
+				m, err := im.readMessage(r)
+				im.locateFile(&m)
 				return err
 			})
 		}

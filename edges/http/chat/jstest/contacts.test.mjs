@@ -85,3 +85,10 @@ test('a status chosen offline is stored later, reaches another browser and expir
   assert.deepEqual([other.status.choice.show, other.status.choice.line], ['auto', '']);
   for (const day of [21, 27]) assert.equal(endOf('week', new Date(2026, 11, day, 15)), new Date(2026, 11, 28).getTime());
 });
+
+test('a user who only watches is not listed as a contact', () => {
+  const { people } = session();
+  const entries = { watcher: {}, named: { name: 'N' }, grouped: { groups: ['Team'] }, asked: { ask: true }, watched: { subscription: 'to' } };
+  for (const [jid, entry] of Object.entries(entries)) people.roster.set(jid, { name: '', subscription: 'from', ask: false, groups: [], ...entry });
+  assert.deepEqual(people.contacts().map((/** @type {string[]} */ [jid]) => jid), ['named', 'grouped', 'asked', 'watched']);
+});

@@ -48,6 +48,7 @@ export function read(el) {
   if (!m.file && isFile(m.text?.trim())) m.file = { url: m.text.trim() };
   if (m.file) m.file.kind ||= kindOf(m.file.url);
   if (m.file && m.text?.trim() === m.file.url) m.text = '';
+  if (m.file && m.text?.endsWith(`\n${m.file.url}`)) m.text = m.text.slice(0, -m.file.url.length - 1);
   return m;
 }
 
