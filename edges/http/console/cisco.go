@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"crypto/rand"
 	"io"
 	nethttp "net/http"
@@ -31,8 +32,15 @@ func showCisco(q *request) error {
 	return showCiscoForm(q)
 }
 
+// showCiscoForm proposes the previous MUC domain and time zone, because others would import everything again.
 func showCiscoForm(q *request) error {
-	return q.page("cisco", map[string]any{"Conference": "conference." + q.domain(), "Encodings": encodings})
+	q.c.cisco.mu.Lock()
+	previous := q.c.cisco.options
+	q.c.cisco.mu.Unlock()
+	if previous.TimeZone == "" {
+		previous = cisco.Options{Conference: []string{"conference." + q.domain()}, TimeZone: "UTC"}
+	}
+	return q.page("cisco", map[string]any{"Conference": strings.Join(previous.Conference, " "), "Zone": previous.TimeZone, "Encodings": encodings})
 }
 
 // checkCisco takes the sources and starts a dry run.
@@ -111,7 +119,7 @@ func (q *request) adoptSources(sources *cisco.Sources) error {
 	}
 	j.discard()
 	j.sources = sources
-	j.options = cisco.Options{Conference: strings.Fields(form.Get("conference")), TimeZone: strings.TrimSpace(form.Get("zone")), Since: strings.TrimSpace(form.Get("since"))}
+	j.options = cisco.Options{Conference: strings.Fields(form.Get("conference")), TimeZone: cmp.Or(strings.TrimSpace(form.Get("zone")), "UTC"), Since: strings.TrimSpace(form.Get("since"))}
 	err := j.start(q, rand.Text(), ciscoCheck, false)
 	if err != nil {
 		j.discard()

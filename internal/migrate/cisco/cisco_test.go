@@ -53,13 +53,14 @@ const (
 func TestExports(t *testing.T) {
 	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(jmHeader + jmRow)
 	for name, file := range map[string]string{
-		"CR":         strings.ReplaceAll(jmHeader+jmRow, "\n", "\r"),
-		"null":       jmHeader + strings.Replace(jmRow, ",,<message/>,", ",null,<message/>,\\N", 1),
-		"lengths":    "body_len,message_len," + jmHeader + "5,10," + strings.Replace(jmRow, ",,<message/>,", ",(no value here),<message/>,(no value here)", 1),
-		"UTF-16":     utf16,
-		"semicolons": "sep=;\n" + strings.ReplaceAll(jmHeader+",,,\n"+jmRow, ",", ";"),
-		"Oracle":     "SQL> select * from jm;\n\n" + strings.ToUpper(jmHeader) + `"b@x","a@x/1",05-MAR-24 09.15.00.123000000 PM,"c","I"," ","Grüße"," ","<message/>"` + "\n\n1 row selected.\n",
-		"SQL Server": "\ufeff" + jmHeader + "---,---\r\nb@x,a@x/1,2024-03-05 21:15:00.1230000,c,I,Grüße,NULL,<message/>,NULL\r\n" + jmHeader + "(1 rows affected)\r\n",
+		"dotted date": jmHeader + strings.Replace(jmRow, "2024-03-05", "05.03.2024", 1),
+		"CR":          strings.ReplaceAll(jmHeader+jmRow, "\n", "\r"),
+		"null":        jmHeader + strings.Replace(jmRow, ",,<message/>,", ",null,<message/>,\\N", 1),
+		"lengths":     "body_len,message_len," + jmHeader + "5,10," + strings.Replace(jmRow, ",,<message/>,", ",(no value here),<message/>,(no value here)", 1),
+		"UTF-16":      utf16,
+		"semicolons":  "sep=;\n" + strings.ReplaceAll(jmHeader+",,,\n"+jmRow, ",", ";"),
+		"Oracle":      "SQL> select * from jm;\n\n" + strings.ToUpper(jmHeader) + `"b@x","a@x/1",05-MAR-24 09.15.00.123000000 PM,"c","I"," ","Grüße"," ","<message/>"` + "\n\n1 row selected.\n",
+		"SQL Server":  "\ufeff" + jmHeader + "---,---\r\nb@x,a@x/1,2024-03-05 21:15:00.1230000,c,I,Grüße,NULL,<message/>,NULL\r\n" + jmHeader + "(1 rows affected)\r\n",
 	} {
 		if sent, _, err := requests(t, file); err != nil || sent != "2024-03-05T21:15:00.123Z,I,a@x/1,b@x,,<message/>,Grüße,\n" {
 			t.Errorf("%s: %q, %v", name, sent, err)
@@ -160,8 +161,17 @@ func TestContacts(t *testing.T) {
 	}
 }
 
+const contactsInCells = "Note;Contact JID;User JID;Group Name;Content Type;Version;Info\nx;1;a@x;A, B;t;3;BEGIN:VCARD\nx;VOICE:555;\"TEL;TYPE=WORK\";;;;\nx;;END:VCARD;;;;\n"
+
+func TestContactsFromSpreadsheet(t *testing.T) {
+	if sent, _, err := requests(t, contactsInCells); err != nil || !strings.Contains(sent, "<work-phone>555</work-phone><group>A, B</group>") {
+		t.Errorf("%s, %v", sent, err)
+	}
+}
+
 func FuzzExport(f *testing.F) {
 	f.Add(jmHeader + jmRow)
+	f.Add(contactsInCells)
 	f.Add(configForm(openRoom))
 	f.Add("a@x,1,g,t,3,BEGIN:VCARD\nN:a\\;;b TEL;TYPE=HOME:1\nEND:VCARD\n")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -173,7 +183,7 @@ func FuzzExport(f *testing.F) {
 				return err
 			})
 		}
-		_ = im.readContacts("file", strings.NewReader(text), contactLists{})
+		_ = im.readContacts("file", bufio.NewReader(strings.NewReader(text)), contactLists{})
 		if room, _ := readConfig(text); !room.MembersOnly && !strings.Contains(text, "value") {
 			t.Errorf("%q opens a room", text)
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/csv"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,7 +27,10 @@ var (
 // maxCard bounds a vCard, which may have a photo, in bytes.
 const maxCard = 1 << 20
 
-func isContactExport(head []byte) bool { return contactHeader.Match(head) || contactStart.Match(head) }
+func isContactExport(head []byte) bool {
+	_, err := findHeader(string(head), contactTable)
+	return err == nil || contactHeader.Match(head) || contactStart.Match(head)
+}
 
 // contactLists has the contacts of each user.
 type contactLists map[string][]*xmltree.Element
@@ -56,7 +58,11 @@ func (im *Import) importContacts(ctx context.Context) error {
 	})
 }
 
-func (im *Import) readContacts(path string, in io.Reader, lists contactLists) error {
+func (im *Import) readContacts(path string, export *bufio.Reader, lists contactLists) error {
+	in, err := originalContacts(path, export)
+	if err != nil {
+		return err
+	}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxCard)
 	var record strings.Builder

@@ -49,6 +49,7 @@ func TestFilesStayBelowTheRoot(t *testing.T) {
 
 func TestFileBelongsToItsMessage(t *testing.T) {
 	sent := time.Date(2024, 3, 5, 9, 0, 0, 0, time.UTC)
+	m := &message{from: parseJID("a@x/1"), to: parseJID("b@x/2"), stanza: "<url>https://imp1/files/0123456789abcdef</url>"}
 	upload := func(sender, path string, seconds time.Duration) *transfer {
 		return &transfer{at: sent.Add(seconds * time.Second), sender: sender, path: path}
 	}
@@ -56,12 +57,13 @@ func TestFileBelongsToItsMessage(t *testing.T) {
 		uploads []*transfer
 		want    string
 	}{
-		"nearest":         {[]*transfer{upload("a@x", "1", -3), upload("a@x", "2", 1)}, ":2"},
-		"too early":       {[]*transfer{upload("a@x", "1", -4)}, ""},
-		"another sender":  {[]*transfer{upload("c@x", "1", 0), upload("a@x", "2", 2)}, ":2"},
-		"unknown senders": {[]*transfer{upload("", "1", 0), upload("", "2", 2)}, ""},
+		"nearest":          {[]*transfer{upload("a@x", "1", -3), upload("a@x", "2", 1)}, ":2"},
+		"named in the URL": {[]*transfer{upload("a@x", "1", 0), {resource: "0123456789abcdef", path: "2"}}, ":2"},
+		"too early":        {[]*transfer{upload("a@x", "1", -4)}, ""},
+		"another sender":   {[]*transfer{upload("c@x", "1", 0), upload("a@x", "2", 2)}, ":2"},
+		"unknown senders":  {[]*transfer{upload("", "1", 0), upload("", "2", 2)}, ""},
 	} {
-		if got, _ := (transferLog{{"b@x", "f"}: c.uploads}).find(parseJID("a@x/1"), parseJID("b@x/2"), "f", sent); got.source() != c.want {
+		if got, _ := (transferLog{{"b@x", "f"}: c.uploads}).find(m, "f", sent); got.source() != c.want {
 			t.Errorf("%s: %q", name, got.source())
 		}
 	}

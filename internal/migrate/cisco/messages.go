@@ -83,9 +83,10 @@ func parseJID(text string) jid.JID {
 	return j
 }
 
-// timeLayouts are ISO 8601 and the English defaults of Oracle. Each accepts a fraction of a second.
+// timeLayouts are ISO 8601, the English defaults of Oracle, and others whose order of day and month is certain. Each accepts a fraction of a second.
 var timeLayouts = []string{time.DateTime, time.DateTime + "Z07", time.DateTime + "Z07:00", time.DateTime + " Z07:00", "2006-01-02T15:04:05", time.RFC3339,
-	"2006/1/2 15:04:05", "2-Jan-06 3.04.05 PM", "2-Jan-06 15.04.05", "2-Jan-2006 3.04.05 PM", "2-Jan-2006 15.04.05", "2-Jan-2006 15:04:05"}
+	"2006/1/2 15:04:05", "2-Jan-06 3.04.05 PM", "2-Jan-06 15.04.05", "2-Jan-2006 3.04.05 PM", "2-Jan-2006 15.04.05", "2-Jan-2006 15:04:05",
+	"2.1.2006 15:04:05", "2 Jan 2006 15:04:05"}
 
 func (im *Import) timeOf(r *row, column string) (time.Time, error) {
 	text := r.word(column)

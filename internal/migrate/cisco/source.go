@@ -21,7 +21,7 @@ var (
 	tcUsers   = &table{"tc_users", strings.Fields("affiliation room_jid real_jid"), []string{"reason"}}
 	jm        = &table{"jm", append([]string{"direction"}, messageColumns...), strings.Fields("body_len message_len")}
 	tcArchive = &table{"tc_msgarchive", append([]string{"msg_id"}, messageColumns...), strings.Fields("nick_jid body_len message_len")}
-	aftLog    = &table{"aft_log", strings.Fields("real_filename method to_jid timestampvalue file_path"), strings.Fields("file_server jid")}
+	aftLog    = &table{"aft_log", strings.Fields("real_filename method to_jid timestampvalue file_path"), strings.Fields("file_server jid filename")}
 
 	tables = []*table{tcRooms, tcUsers, jm, tcArchive, aftLog}
 

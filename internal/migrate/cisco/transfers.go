@@ -10,13 +10,13 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
-	"muster/internal/jid"
 	"muster/internal/migrate"
 )
 
 const (
 	uploadTolerance = 3 * time.Second // between a file's row of aft_log and its message
 	chunkBytes      = 2 << 20         // in Base64, it fits a request of 4 MiB
+	minResource     = 16              // characters of a resource name that cannot occur in a stanza by chance
 	copyAttempts    = 3               // of one file; an idle SFTP connection takes one
 )
 
@@ -24,6 +24,7 @@ const (
 type transfer struct {
 	at                 time.Time
 	sender             string // bare JID; "" if it is not logged
+	resource           string // generated; part of the URL in the message
 	name, server, path string
 }
 
@@ -47,10 +48,10 @@ func (im *Import) readTransfers(ctx context.Context) error {
 			return nil
 		}
 		at, err := im.timeOf(r, "timestampvalue")
-		if err != nil || at.Add(uploadTolerance).Before(im.Since) {
+		if err != nil {
 			return err
 		}
-		t := &transfer{at: at, name: r.word("real_filename"), server: r.keyword("file_server"), path: r.word("file_path")}
+		t := &transfer{at: at, resource: r.word("filename"), name: r.word("real_filename"), server: r.keyword("file_server"), path: r.word("file_path")}
 		if sender := parseJID(r.word("jid")); sender.Local != "" {
 			t.sender = sender.Bare().String()
 		}
@@ -60,19 +61,24 @@ func (im *Import) readTransfers(ctx context.Context) error {
 	})
 }
 
-// find returns a message's upload. ambiguous is true if files that may be of different senders match.
-func (l transferLog) find(from, to jid.JID, name string, sent time.Time) (best *transfer, ambiguous bool) {
-	for _, t := range l[[2]string{to.Bare().String(), name}] {
-		distance := t.at.Sub(sent).Abs()
-		if distance > uploadTolerance || t.sender != "" && t.sender != from.Bare().String() && from.Bare() != to.Bare() {
-			continue
-		}
-		if best != nil && best.source() != t.source() && (t.sender == "" || t.sender != best.sender) {
-			return nil, true
-		}
-		if best == nil || distance < best.at.Sub(sent).Abs() {
+// find returns a message's upload: the one that its URL names, or else the nearest in time. ambiguous is true if
+// files that may be of different senders are near.
+func (l transferLog) find(m *message, name string, sent time.Time) (best *transfer, ambiguous bool) {
+	from, to := m.from.Bare().String(), m.to.Bare().String()
+	for _, t := range l[[2]string{to, name}] {
+		switch distance := t.at.Sub(sent).Abs(); {
+		case t.sender != "" && t.sender != from && from != to: // a room's own JID stands for an unknown author
+		case len(t.resource) >= minResource && strings.Contains(m.stanza, t.resource):
+			return t, false
+		case distance > uploadTolerance:
+		case best != nil && best.source() != t.source() && (t.sender == "" || t.sender != best.sender):
+			ambiguous = true
+		case best == nil || distance < best.at.Sub(sent).Abs():
 			best = t
 		}
+	}
+	if ambiguous {
+		return nil, true
 	}
 	return best, false
 }
@@ -91,7 +97,7 @@ func (im *Import) locateFile(m *message) *transfer {
 	if stamp, err := time.Parse(time.RFC3339, packet.Child("delay").Attr("stamp")); err == nil && m.direction == "O" && stamp.Before(sent) {
 		sent = stamp
 	}
-	t, ambiguous := im.transfers.find(m.from, m.to, name, sent)
+	t, ambiguous := im.transfers.find(m, name, sent)
 	switch item := name + " from " + m.label(); {
 	case len(im.Sources.roots) == 0:
 		im.warn(migrate.Files, item, "no file server is given, so only the file's name is imported: add aft_log and --files")

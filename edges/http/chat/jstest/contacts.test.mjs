@@ -88,7 +88,7 @@ test('a status chosen offline is stored later, reaches another browser and expir
 
 test('a user who only watches is not listed as a contact', () => {
   const { people } = session();
-  const entries = { watcher: {}, named: { name: 'N' }, grouped: { groups: ['Team'] }, asked: { ask: true }, watched: { subscription: 'to' } };
+  const entries = { watcher: { name: 'From the directory' }, grouped: { groups: ['Team'] }, asked: { ask: true }, watched: { subscription: 'to' } };
   for (const [jid, entry] of Object.entries(entries)) people.roster.set(jid, { name: '', subscription: 'from', ask: false, groups: [], ...entry });
-  assert.deepEqual(people.contacts().map((/** @type {string[]} */ [jid]) => jid), ['named', 'grouped', 'asked', 'watched']);
+  assert.deepEqual(people.contacts().map((/** @type {string[]} */ [jid]) => jid), ['grouped', 'asked', 'watched']);
 });

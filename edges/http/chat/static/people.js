@@ -48,10 +48,10 @@ export class People {
   /** The roster's entries without the users who only watch this one. */
   contacts() { return [...this.roster].filter(([jid]) => !this.onlyWatches(jid)); }
 
-  /** RFC 6121 puts a subscriber into the roster even if the user never added them. */
+  /** RFC 6121 puts a subscriber into the roster even if the user never added them. A name proves nothing: the server fills it in. */
   onlyWatches(jid) {
     const entry = this.roster.get(jid);
-    return entry?.subscription === 'from' && !entry.ask && !entry.name && !entry.groups.length;
+    return entry?.subscription === 'from' && !entry.ask && !entry.groups.length;
   }
 
   /** The contacts by group, available ones first: [{group, jids, online}]. The group '' has the ungrouped ones. */
