@@ -122,6 +122,9 @@ func (b *ciscoBatch) fileOwner(from, to jid.JID) string {
 			return b.follow(who).String()
 		}
 	}
+	if _, exists := rooms.Get(b.State, to.Bare()); !exists && b.DryRun { // its members are not known yet
+		return to.Bare().String()
+	}
 	best := rooms.Person{Affiliation: rooms.None}
 	for _, p := range rooms.People(b.State, to.Bare()) {
 		if p.Affiliation > best.Affiliation && user.Exists(b.State, p.JID) {
