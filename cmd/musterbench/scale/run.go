@@ -144,6 +144,10 @@ func (r *run) raiseVersion(ctx context.Context) error {
 	if !r.RaiseVersion {
 		return nil
 	}
+	// A node that started late must fall back first. The other settings may need the new version.
+	if err := r.set(ctx, map[string]string{"ha.fallback_delay": r.FallbackDelay.String()}); err != nil {
+		return err
+	}
 	if err := r.awaitHealthy(ctx); err != nil {
 		return err
 	}
@@ -159,6 +163,10 @@ func (r *run) configure(ctx context.Context) error {
 		settings["rooms.max_occupants"] = strconv.Itoa(max(r.AllHands, r.RoomSize))
 	}
 	maps.Copy(settings, r.Set)
+	return r.set(ctx, settings)
+}
+
+func (r *run) set(ctx context.Context, settings map[string]string) error {
 	for name, value := range settings {
 		err := r.await(ctx, r.Timeout, func() (string, error) {
 			err := r.cluster.survivor().call(ctx, http.MethodPut, "/settings/"+name, adminapi.SettingChange{Value: value}, nil)
