@@ -76,6 +76,9 @@ func (r *Report) finish(l *ledger, maxLatency time.Duration) {
 		if i+1 < len(r.Phases) {
 			end = r.Phases[i+1].firstMessage
 		}
+		if i == 0 {
+			p.firstMessage = 0
+		}
 		m := l.summarize(p.firstMessage, end)
 		p.Messages = m
 		delivered += m.Delivered
