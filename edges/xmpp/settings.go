@@ -58,9 +58,9 @@ var (
 	setQueueBytes = config.Int("c2s.queue_bytes", 16<<20, 512<<10, 1<<30, config.Cluster,
 		"Maximum size of a connected client's outbound queue, in bytes.").Size(config.Bytes)
 	setResumeStanzas = config.Int("c2s.resume_queue_stanzas", 1_000, 10, 100_000, config.Cluster,
-		"Maximum stanzas queued for a session awaiting resumption. If it is exceeded, the session ends and queued messages become offline messages.")
+		"Maximum stanzas queued for a session awaiting resumption, not counting presence. If it is exceeded, the session ends and queued messages become offline messages.")
 	setResumeBytes = config.Int("c2s.resume_queue_bytes", 1<<20, 512<<10, 1<<30, config.Cluster,
-		"Maximum size of the queue for a session awaiting resumption, in bytes.").Size(config.Bytes)
+		"Maximum size of the queue for a session awaiting resumption, in bytes. Presence is limited separately, by c2s.queue_bytes.").Size(config.Bytes)
 	setTokenLifetime = config.Duration("c2s.token_lifetime", 21*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
 		"Lifetime of a FAST login token (XEP-0484), counted from the end of the day (UTC) it was issued. 0: tokens are off.")
 	setTokenRenewal = config.Duration("c2s.token_renewal", 14*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,

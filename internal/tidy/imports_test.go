@@ -180,6 +180,7 @@ feature/operations/migration -> feature/messaging/bots/state: an exported bot is
 feature/telephony/cucm -> feature/messaging/bots/state: synchronization does not adopt a bot
 feature/messaging/rooms -> feature/messaging/bots/state: nicknames of bots are reserved, and a webhook ends with its room or its creator's ownership
 feature/messaging/revision -> feature/messaging/message/state: amendments are later messages of the log
+feature/messaging/rooms -> feature/presence: presence.max_updates applies in rooms
 feature/messaging/rooms -> feature/messaging/mention: rooms enforce the permission for @all
 feature/messaging/push -> feature/messaging/mention: mentions trigger notifications
 feature/messaging/archive -> feature/messaging/authorship: it tags the messages of reused JIDs

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -58,4 +60,39 @@ func benchRoom(b *testing.B, nodes uint32, people int64) {
 		waitFor(b, func() bool { return n.Load() >= before+people })
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(people), "ns/occupant")
+}
+
+// BenchmarkRoomJoin joins and leaves a room. Joins are paced, so compare allocations and stanzas rather than time.
+func BenchmarkRoomJoin(b *testing.B) {
+	for _, size := range []int{450, 2000, 9999} {
+		b.Run(fmt.Sprint("occupants=", size), func(b *testing.B) {
+			w := newCluster(b, 1)
+			defer w.close()
+			w.must(config.SetEntry("rooms.max_occupants", "10000", 0))
+			all := w.attendees(jid.JID{Local: "large", Domain: "conference." + domain}, size+1)
+			received := func() (n int) {
+				time.Sleep(time.Second)
+				for _, a := range all {
+					a.look(0)
+					a.acknowledge()
+					n += int(a.h)
+				}
+				return n
+			}
+			for _, a := range all[:size] {
+				a.enter()
+			}
+			before := 0
+			for n := received(); n != before; n = received() {
+				before = n
+			}
+			b.ReportAllocs()
+			for a := all[size]; b.Loop(); a.answers = 0 {
+				a.enter()
+				waitFor(b, func() bool { a.look(0); return a.answers == 1 })
+				a.leave()
+			}
+			b.ReportMetric(float64(received()-before)/float64(b.N), "stanzas/op")
+		})
+	}
 }

@@ -126,8 +126,8 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 	a.walled = r.walled(c, who, a.personal)
 	if s := r.seats[who]; s != nil {
 		a.role = s.who.role
-	} else if i := slices.IndexFunc(r.occupants, func(o *occupant) bool { return o.user == bare }); i >= 0 {
-		a.role = r.occupants[i].role
+	} else if own := r.users[bare]; len(own) > 0 {
+		a.role = own[0].role
 	}
 	if r.f.isRemote(who) {
 		stored, _ := state.Get(c.State(), r.jid)

@@ -248,7 +248,7 @@ func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliatio
 	shown := false
 	for _, o := range slices.Clone(r.occupants) {
 		if o.user.String() == p.JID || o.user.Domain == p.JID {
-			shown = shown || r.told(o)
+			shown = shown || o.broadcast
 			r.review(c, o, p.Reason)
 		}
 	}
@@ -333,29 +333,9 @@ func (r *room) reconfigured(c *router.Ctx) {
 			r.show(c, o, event{}, nil)
 		}
 	}
-	r.broadcastChanged(c, old)
+	r.broadcastChanged(c)
 	r.hatsChanged(c, old)
 	r.announce(c, codes)
-}
-
-// broadcastChanged shows everybody whose presence is told from now on, and takes those away of whom nobody would hear that they leave.
-func (r *room) broadcastChanged(c *router.Ctx, old *state.Config) {
-	for _, o := range r.occupants {
-		was, is := old.Broadcast&o.role.bit() == 0, r.told(o)
-		if was == is {
-			continue
-		}
-		if is {
-			r.show(c, o, event{}, nil)
-			continue
-		}
-		r.noteDeparture(c, o)
-		for i, to := range r.others(o) {
-			if len(to) > 0 {
-				r.spread(c, to, r.presence(o, stanza.TypeUnavailable, pick(i == 1, o.address()), event{none: true}))
-			}
-		}
-	}
 }
 
 // announce tells everybody that something about the room changed.

@@ -37,7 +37,37 @@ func (r *room) attend(c *router.Ctx, o *occupant, what string, e event) {
 	// The address stands beside the message: who reads the archive of an anonymous room does not see it.
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid.WithResource(o.nick), r.jid,
 		stanza.NewBuilder("").Leaf(what, nsAttendance).Bytes())
-	r.record(c, p, o.user, message.Origin{ID: rand.Text(), To: r.jid.String()}, nil, func(error) {}) // else it is missing: nobody is kept out for that
+	r.attendance.waiting = append(r.attendance.waiting, attendanceWrite{p, o.user})
+	r.writeAttendance(c)
+}
+
+// attendanceQueue keeps the entries of a crowd, in order, within the actor's limit of writes in flight.
+type attendanceQueue struct {
+	waiting   []attendanceWrite
+	writing   int
+	scheduled bool
+}
+
+type attendanceWrite struct {
+	p    *stanza.Packet
+	user jid.JID
+}
+
+func (r *room) writeAttendance(c *router.Ctx) {
+	a := &r.attendance
+	for len(a.waiting) > 0 && !r.ending && a.writing < maxJoinWrites && r.auditing+r.recording < router.MaxMailbox-maxJoinWrites {
+		next := a.waiting[0]
+		a.waiting = a.waiting[1:]
+		a.writing++
+		r.record(c, next.p, next.user, message.Origin{ID: rand.Text(), To: r.jid.String()}, nil, func(error) { a.writing-- }) // a failed write keeps nobody out
+	}
+	if len(a.waiting) > 0 && !a.scheduled {
+		a.scheduled = true
+		c.After(paceEvery, func(c *router.Ctx) {
+			a.scheduled = false
+			r.writeAttendance(c)
+		})
+	}
 }
 
 // Attendance is who came to a room and left it.

@@ -46,11 +46,9 @@ func (f *Feature) avatarChanged(user jid.JID) {
 		}
 		f.r.Active(where, func(c *router.Ctx) {
 			f.in(c, func(c *router.Ctx, r *room) {
-				for _, o := range r.occupants {
-					if o.user == user {
-						o.inner, o.avatarChanged = withoutHash(o.inner), true
-						r.show(c, o, event{}, nil)
-					}
+				for _, o := range r.users[user] {
+					o.inner, o.avatarChanged = withoutHash(o.inner), true
+					r.statusChanged(c, o)
 				}
 			})
 		})

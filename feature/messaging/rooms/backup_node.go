@@ -26,6 +26,8 @@ type copied struct {
 	Changed time.Time `json:"changed,omitzero"` // when the occupant's presence was last broadcast
 	Unsure  bool      `json:"unsure,omitempty"` // that was shortly before the room's node was partitioned
 
+	Shown *presenceCopy `json:"shown,omitempty"` // nil from earlier releases
+
 	// Of somebody at another server there is no session that has it.
 	Mark       string `json:"mark,omitempty"`
 	Presence   []byte `json:"presence,omitempty"`
@@ -41,6 +43,42 @@ type update struct {
 	Departed departures `json:"departed,omitempty"`
 }
 
+// maxUpdateBytes is the estimated size at which an update is split, well below that of a link frame.
+const maxUpdateBytes = 128 << 10
+
+// split returns the parts of an update. The first has a seat, if there is one: the backup drops a room without seats.
+// Departures precede the other seats, whose copies imply them.
+func (up update) split() []update {
+	const overhead = 400 // bytes of JSON per item
+	parts, size := []update{{Room: up.Room, Begin: up.Begin}}, 0
+	part := func(bytes int) *update {
+		if size > maxUpdateBytes {
+			parts, size = append(parts, update{Room: up.Room}), 0
+		}
+		size += overhead + bytes
+		return &parts[len(parts)-1]
+	}
+	addSeat := func(s copied) {
+		bytes := len(s.JID) + 2*len(s.Nick) + len(s.Presence)
+		if s.Shown != nil {
+			bytes += len(s.Shown.Status)
+		}
+		p := part(bytes)
+		p.Seats = append(p.Seats, s)
+	}
+	first := min(1, len(up.Seats))
+	for _, s := range up.Seats[:first] {
+		addSeat(s)
+	}
+	for nick, left := range up.Departed {
+		part(len(nick) + len(left.User)).Departed.merge(departures{nick: left})
+	}
+	for _, s := range up.Seats[first:] {
+		addSeat(s)
+	}
+	return parts
+}
+
 // Times between two updates, and until it is told what clients have heard.
 const (
 	copyEvery  = 200 * time.Millisecond
@@ -51,7 +89,10 @@ const (
 func (r *room) note(c *router.Ctx, who jid.JID, nick string) {
 	now := copied{JID: who.String()}
 	if s := r.seats[who]; s != nil && nick != "" {
-		now = copyOf(s)
+		now = r.copyOf(s)
+	}
+	if n := len(r.changed); n > 0 && r.changed[n-1].JID == now.JID {
+		r.changed = r.changed[:n-1]
 	}
 	r.changed = append(r.changed, now)
 	r.scheduleCopy(c)
@@ -97,18 +138,23 @@ func (r *room) tellBackup(c *router.Ctx) {
 	if up.Begin {
 		up.Seats, up.Departed = make([]copied, 0, len(r.seats)), r.departed
 		for _, s := range r.seats {
-			up.Seats = append(up.Seats, copyOf(s))
+			up.Seats = append(up.Seats, r.copyOf(s))
 		}
 	}
 	before := r.backup
-	body, _ := json.Marshal(up) // texts
+	parts := up.split()
 	c.Async(func(ctx context.Context) error {
 		if before != 0 && before != node { // what it knows grows old; if it is gone, it has forgotten
 			old, _ := json.Marshal(update{Room: r.jid.String(), Begin: true}) // texts
 			_, _ = r.f.r.CallNode(ctx, before, askCopy, old)
 		}
-		_, err := r.f.r.CallNode(ctx, node, askCopy, body)
-		return err
+		for _, part := range parts {
+			body, _ := json.Marshal(part) // texts and numbers
+			if _, err := r.f.r.CallNode(ctx, node, askCopy, body); err != nil {
+				return err
+			}
+		}
+		return nil
 	}, func(c *router.Ctx, err error) {
 		r.backup, r.copying = node, false
 		if err != nil {
@@ -124,9 +170,13 @@ func (r *room) tellBackup(c *router.Ctx) {
 // takeCopy notes on the backup who is in a room.
 func (f *Feature) takeCopy(body []byte) []byte {
 	var up update
-	if json.Unmarshal(body, &up) != nil {
-		return nil
+	if json.Unmarshal(body, &up) == nil {
+		f.applyCopy(up)
 	}
+	return nil
+}
+
+func (f *Feature) applyCopy(up update) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.copies[up.Room]
@@ -148,7 +198,6 @@ func (f *Feature) takeCopy(body []byte) []byte {
 		delete(f.copies, up.Room)
 		delete(f.departed, up.Room)
 	}
-	return nil
 }
 
 // copiesOf returns what this node was told of who is in a room.
@@ -163,7 +212,7 @@ func (f *Feature) handOver(r *room) {
 	name, all := r.jid.String(), map[string]copied{}
 	partitioned, _ := f.r.Isolated()
 	for who, s := range r.seats {
-		had := copyOf(s) // no session has a remote occupant's seat, and there may be no backup
+		had := r.copyOf(s) // no session has a remote occupant's seat, and there may be no backup
 		had.Nick, had.Unsure = "", partitioned && time.Since(had.Changed) < flightWindow
 		all[who.String()] = had
 	}
@@ -172,7 +221,7 @@ func (f *Feature) handOver(r *room) {
 	if len(all) == 0 || f.copies[name] != nil {
 		return
 	}
-	f.copies[name], f.departed[name] = all, r.departed
+	f.copies[name], f.departed[name] = all, maps.Clone(r.departed)
 	time.AfterFunc(againFor, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -188,20 +237,20 @@ func (f *Feature) handOver(r *room) {
 
 // missing announces the departure of the occupants that the backup knew and that were not found again. The backup is
 // another node if the room starts again at its own.
-func (r *room) missing(c *router.Ctx, nicks map[string]string) {
+func (r *room) missing(c *router.Ctx, nicks map[string]string, copies presenceCopies) {
 	r.f.mu.Lock()
 	delete(r.f.copies, r.jid.String())
 	delete(r.f.departed, r.jid.String())
 	r.f.mu.Unlock()
 	for name, nick := range nicks {
 		if who, err := jid.Parse(name); err == nil && nick != "" && r.seats[who] == nil {
-			r.farewell(c, who, nick)
+			r.farewell(c, who, nick, copies[name] == nil || !copies[name].Hidden)
 		}
 	}
 }
 
 // farewell tells that somebody has left who was in the room at its last home only; once, however many say so.
-func (r *room) farewell(c *router.Ctx, who jid.JID, nick string) {
+func (r *room) farewell(c *router.Ctx, who jid.JID, nick string, broadcast bool) {
 	if r.nicks[nick] != nil || r.parted[who] || len(r.occupants) == 0 {
 		return
 	}
@@ -210,9 +259,9 @@ func (r *room) farewell(c *router.Ctx, who jid.JID, nick string) {
 	}
 	r.parted[who] = true
 	p := state.PersonOf(c.State(), r.jid, who)
-	o := &occupant{nick: nick, user: who.Bare(), is: p.Affiliation, id: r.occupantID(c, who)}
+	o := &occupant{nick: nick, user: who.Bare(), is: p.Affiliation, id: r.occupantID(c, who), broadcast: broadcast}
 	r.gone(c, o, nil, event{}, true)
-	if !slices.ContainsFunc(r.occupants, func(other *occupant) bool { return other.user == o.user }) {
+	if len(r.users[o.user]) == 0 {
 		r.recordPresence(c, o, compliance.Leave, event{})
 	}
 }

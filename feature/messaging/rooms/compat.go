@@ -29,6 +29,18 @@ func (f *Feature) versioned() bool {
 	return f.upgraded.Load()
 }
 
+// stepsSince is the cluster version from which room presence carries a stanza.Step.
+const stepsSince = 7
+
+func (f *Feature) sendsSteps() bool {
+	if !f.stepping.Load() {
+		if info, _ := cluster.Get(f.r.State()); info.Version >= stepsSince {
+			f.stepping.Store(true)
+		}
+	}
+	return f.stepping.Load()
+}
+
 const (
 	askSeated  = "rooms.seated" // to a user: is that session in the room?
 	pollAfter  = 5 * time.Second

@@ -197,7 +197,9 @@ func (r *room) recordAfter(c *router.Ctx, rec compliance.Record) {
 }
 
 func (r *room) insist(c *router.Ctx, rec *compliance.Record, e *log.Entry, try int) {
+	r.auditing++
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		r.auditing--
 		switch {
 		case res.Err == nil:
 		case try < recordTries && (fault.CodeOf(res.Err).Retryable() || fault.Is(res.Err, fault.Overloaded)):

@@ -73,7 +73,9 @@ func (f *Feature) begin(c *router.Ctx) {
 	r := f.room(c)
 	r.load(c)
 	r.delivered, r.epoch = message.Last(c.Messages()), c.State().Index()
+	r.serial, r.position = r.epoch<<epochShift, 1 // 0 begins an occupant list
 	r.held++
+	copies := presenceCopies{}
 	var found []guest
 	var departed departures
 	heard, listed, unsure := map[string]uint64{}, map[string]bool{}, map[string]bool{}
@@ -91,6 +93,7 @@ func (f *Feature) begin(c *router.Ctx) {
 			found = append(append(found, part.Guests...), remoteGuests(part.Copies)...)
 			departed.merge(part.Departed)
 			for _, had := range part.Copies {
+				copies.merge(had)
 				heard[had.JID] = max(heard[had.JID], had.Heard)
 				listed[had.JID] = listed[had.JID] || had.Nick != ""
 				unsure[had.JID] = unsure[had.JID] || had.Unsure
@@ -107,9 +110,11 @@ func (f *Feature) begin(c *router.Ctx) {
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		r.departed = departed
-		r.seat(c, found, heard, changed)
+		r.restoreNumbering(copies, found)
+		r.seat(c, found, heard, changed, copies)
+		r.resumePresence(c)
 		r.repeatPresence(c, changed, unsure, handedOver)
-		r.missing(c, nicks)
+		r.missing(c, nicks, copies)
 		r.release(c)
 		r.emptied(c)
 	})
@@ -123,11 +128,14 @@ func (f *Feature) left(c *router.Ctx) {
 			f.track(o.user, c.User(), false)
 		}
 		f.handOver(f.room(c))
+		if n := len(f.room(c).attendance.waiting); n > 0 {
+			f.r.Logger().Warn("room_attendance_lost", "room", c.User(), "entries", n, "effect", "muster room attendance lacks these joins and leaves")
+		}
 	}
 }
 
 // seat puts those into the room who were in it at its last home, and gives them what they missed.
-func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, changed map[string]time.Time) {
+func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, changed map[string]time.Time, copies presenceCopies) {
 	slices.SortFunc(found, func(a, b guest) int { return cmp.Or(cmp.Compare(a.Mark, b.Mark), cmp.Compare(a.Session, b.Session)) })
 	stored, _ := state.Get(c.State(), r.jid)
 	for _, g := range found {
@@ -168,10 +176,12 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, chang
 		if len(g.Presence) > 0 {
 			o.inner = r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
 		}
+		r.restorePresence(s, m, copies[g.JID])
 		if s.away {
 			r.expect(c, s)
 		}
 	}
+	r.numberUncopied()
 	r.expelPredecessors(c)
 	if r.row { // rights may have changed while the room had no home
 		for _, o := range slices.Clone(r.occupants) {
@@ -286,6 +296,9 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 	}
 	s := &seat{jid: q.packet.From, session: q.session, node: q.node, version: later(m.version, version{claims: q.claims}), heard: m.since, joined: m.since}
 	known := o != nil
+	if !known {
+		r.resize(c, 1)
+	}
 	o = r.add(c, s, m.nick, who.affiliation, who.role)
 	r.verify(c, s)
 	if q.packet.Kind == stanza.KindPresence {

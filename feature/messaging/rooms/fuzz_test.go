@@ -11,7 +11,7 @@ import (
 // FuzzQuestion: what another node sends is taken or refused, and comes out as it went in.
 func FuzzQuestion(f *testing.F) {
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "1", jid.MustParse("a@example.com/x"), jid.MustParse("r@conference.example.com"), nil)
-	f.Add((&question{session: 7, input: 8, node: 2, claims: 1, mark: sessionAttr{since: 9, role: moderator, nick: "a b"}.String(), packet: p}).encode())
+	f.Add((&question{session: 7, input: 8, node: 2, claims: 1, position: 1 << 40, mark: sessionAttr{since: 9, role: moderator, nick: "a b"}.String(), packet: p}).encode())
 	f.Add([]byte{1, 2, 3, 4, 5, 200, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, err := decodeQuestion(b)
@@ -19,7 +19,7 @@ func FuzzQuestion(f *testing.F) {
 			return
 		}
 		again, err := decodeQuestion(q.encode())
-		if err != nil || again.mark != q.mark || again.session != q.session || again.packet.From != q.packet.From {
+		if err != nil || again.mark != q.mark || again.position != q.position || again.session != q.session || again.packet.From != q.packet.From {
 			t.Errorf("%+v became %+v, %v", q, again, err)
 		}
 	})
@@ -28,7 +28,7 @@ func FuzzQuestion(f *testing.F) {
 // FuzzMark: a session's mark for a room is read as it was written.
 func FuzzMark(f *testing.F) {
 	for _, how := range []knowledge{certain, entering, returning} {
-		f.Add(sessionAttr{how: how, since: 1 << 40, role: visitor, owner: true, nick: "Anna Lee"}.String())
+		f.Add(sessionAttr{how: how, since: 1 << 40, role: visitor, owner: true, large: how == certain, nick: "Anna Lee"}.String())
 	}
 	f.Add("~ x  y")
 	f.Add(sessionAttr{role: participant, nick: "a:b", version: version{1, 40}, order: stanza.Order{Epoch: 7, Sequence: 99}}.String())
@@ -51,6 +51,22 @@ func FuzzSearch(f *testing.F) {
 		w, refusal := readWish(values{"q": {q}, name: {value}})
 		if refusal == nil && len(w.words) == 0 && !isTrue(values{name: {value}}.one("all")) {
 			t.Errorf("%q is a search for nothing", q)
+		}
+	})
+}
+
+// FuzzOccupantPage: any result set request selects a valid range or is refused.
+func FuzzOccupantPage(f *testing.F) {
+	f.Add("<max>1</max><after>c</after><before>a</before>")
+	f.Add("<index>7</index><max>x</max>")
+	f.Fuzz(func(t *testing.T, inner string) {
+		set, err := stanza.ParseElement([]byte(`<set xmlns="` + stanza.NSRSM + `">` + inner + `</set>`))
+		if err != nil {
+			return
+		}
+		list := []*occupant{{key: "a"}, {key: "b"}, {key: "c"}}
+		if start, end, ok := occupantPage(list, set); ok && (start < 0 || start > end || end > len(list)) {
+			t.Errorf("%q selects %d to %d", inner, start, end)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 			return
 		}
 		m, _ := parseSessionAttr(q.mark)
-		r.resend(c, s, m, true)
+		r.resend(c, s, m, 0, true)
 	}
 	if refusal := r.maySay(s.who, p); refusal != nil {
 		done(refusal)
@@ -88,7 +88,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 	out := r.said(s.who, p)
 	r.recordOccupants(c)
 	if !lasts(out) {
-		r.recordThen(c, q, out, jid.JID{}, func(c *router.Ctx) { r.spread(c, r.everybody(), out) }, done)
+		r.recordThen(c, q, out, jid.JID{}, func(c *router.Ctx) { r.spread(c, r.everybody(), r.attributed(out)) }, done)
 		return
 	}
 	r.record(c, out, p.From.Bare(), origin(r.jid, q), r.attachment(out, p.From, q.key), done)
@@ -170,7 +170,7 @@ func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 		}
 		r.delivered = p.Number
 		if !p.Has(nsAttendance, "") {
-			out := p.Clone()
+			out := r.attributed(p).Clone()
 			out.Number = 0
 			if f.versioned() {
 				if r.latest == 0 {
@@ -251,7 +251,7 @@ func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet
 	if w.messages == 0 || w.bytes == 0 {
 		return nil
 	}
-	list := revision.RoomHistory(c.Messages(), r.jid.String(), r.readHistory(c, p.From, w))
+	list := revision.RoomHistory(c.Messages(), r.jid.String(), r.joinHistory(c, p.From, w))
 	for size := 0; w.bytes > 0 && len(list) > 0; {
 		if size = weight(list); size <= w.bytes {
 			break

@@ -3,6 +3,7 @@ package rooms
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"muster/feature/messaging/archive"
 	message "muster/feature/messaging/message/state"
@@ -35,6 +36,39 @@ func rankOf(m *message.Message) historyRank {
 		return omitted
 	}
 	return annotation
+}
+
+// historyCache is the last join history of a large room. Reading it skips an attendance entry for every earlier join.
+type historyCache struct {
+	request historyRequest
+	read    time.Time
+	list    []message.Message
+}
+
+type historyRequest struct {
+	wanted
+	latest uint64 // the room's last message
+	state  uint64 // control log index
+	walls  router.Walls
+	sides  string // of the reader
+}
+
+// historyCacheFor is how long the join history can contain a message that retention has deleted.
+const historyCacheFor = time.Second
+
+// joinHistory is readHistory, shared by the joins of a crowd.
+func (r *room) joinHistory(c *router.Ctx, reader jid.JID, w wanted) []message.Message {
+	if !r.large {
+		return r.readHistory(c, reader, w)
+	}
+	request := historyRequest{wanted: w, latest: r.latest, state: c.State().Index(), walls: r.f.r.Walls()}
+	if request.walls != nil {
+		request.sides = request.walls.Sides(reader)
+	}
+	if h := &r.lastHistory; h.request != request || time.Since(h.read) > historyCacheFor {
+		*h = historyCache{request: request, list: r.readHistory(c, reader, w), read: time.Now()}
+	}
+	return r.lastHistory.list
 }
 
 // readHistory returns the messages for a joining client, oldest first.

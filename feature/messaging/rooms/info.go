@@ -101,7 +101,7 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 	case stanza.NSDiscoInfo:
 		r.info(c, iq, el.Attr("node"))
 	case stanza.NSDiscoItems:
-		r.items(c, iq, el.Attr("node"))
+		r.items(c, iq, el)
 	case stanza.NSRegister:
 		r.register(c, iq, el)
 	case stanza.NSVCard:
@@ -181,6 +181,9 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if !cfg.Unlogged {
 		features = append(features, stanza.NSMAM, stanza.NSMAM+"#extended")
 	}
+	if r.large {
+		features = append(features, stanza.NSRSM)
+	}
 	if storesPins(c.State()) {
 		features = append(features, nsPins)
 	}
@@ -225,8 +228,8 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 }
 
 // items lists who is in the room, to those who may know (XEP-0045 section 6.5), or the room's commands.
-func (r *room) items(c *router.Ctx, iq *stanza.Packet, node string) {
-	who := r.access(c, iq.From)
+func (r *room) items(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
+	who, node := r.access(c, iq.From), query.Attr("node")
 	switch {
 	case !r.exists() || !who.may(toDescribe):
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
@@ -238,15 +241,7 @@ func (r *room) items(c *router.Ctx, iq *stanza.Packet, node string) {
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such node for service discovery"))
 		return
 	}
-	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoItems)
-	if who.may(toRead) {
-		for _, o := range r.occupants {
-			if r.told(o) || who.role == moderator {
-				b.Leaf("item", "", "jid", r.jid.WithResource(o.nick).String())
-			}
-		}
-	}
-	c.Reply(iq.Result(b.Bytes()))
+	r.listOccupants(c, iq, query, who)
 }
 
 // avatar keeps and shows the room's vCard with its picture (XEP-0486).

@@ -38,6 +38,7 @@ func later(a, b version) version {
 // tombstone is what a room remembers of a session that is not in it.
 type tombstone struct {
 	latest  version
+	refused version  // of the last join that the room refused
 	removal *version // memberships up to this version are void; nil: none is
 	notice  event    // why the room removed the session
 	pending bool     // the session's node has not reported the removal yet
@@ -56,6 +57,9 @@ func (r *room) outdated(q *question) bool {
 	if s != nil {
 		latest = s.version
 	} else if t := r.tombstone(q.session); t != nil {
+		if q.input != 0 && t.refused == q.version() && !q.repeated && q.packet.Type == "" {
+			return true
+		}
 		latest = t.latest
 	}
 	switch v := q.version(); {
@@ -152,7 +156,7 @@ func (r *room) takeLeave(c *router.Ctx, q *question) {
 	case marked && !q.ended:
 		r.notifyRemoved(c, q)
 	case marked && s == nil: // it was in the room at the previous node only
-		r.farewell(c, q.packet.From, m.nick)
+		r.farewell(c, q.packet.From, m.nick, r.broadcasts(&occupant{role: m.role}))
 	}
 }
 
@@ -201,7 +205,7 @@ func (r *room) kicksOf(o *occupant) (all []*state.Kick) {
 // reseat records which session has a seat now, and at which node.
 func (r *room) reseat(c *router.Ctx, s *seat, q *question) {
 	if q.session != s.session { // sessions are not ordered: this one may be the older
-		s.version = version{}
+		s.version, s.listed = version{}, 0
 		delete(r.tombstones, q.session)
 		defer r.verify(c, s)
 	}
@@ -211,7 +215,7 @@ func (r *room) reseat(c *router.Ctx, s *seat, q *question) {
 
 // stamped returns a presence with the room's next position. For a self-presence it echoes the version of the recipient's seat.
 func (r *room) stamped(p *stanza.Packet, self *seat) *stanza.Packet {
-	if p.Kind != stanza.KindPresence || self != nil && self.session == 0 || !r.f.versioned() {
+	if p.Kind != stanza.KindPresence || p.Stamp != nil || self != nil && self.session == 0 || !r.f.versioned() {
 		return p
 	}
 	p = p.Clone()

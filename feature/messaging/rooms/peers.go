@@ -56,11 +56,11 @@ func (f *Feature) watchHolders(reg *router.Registry) {
 // expelPredecessor removes the remote occupants who joined as an earlier account with a bare JID.
 func (r *room) expelPredecessor(c *router.Ctx, who jid.JID) {
 	for {
-		i := slices.IndexFunc(r.occupants, func(o *occupant) bool { return o.user == who && r.replaced(c, o) })
+		i := slices.IndexFunc(r.users[who], func(o *occupant) bool { return r.replaced(c, o) })
 		if i < 0 {
 			return
 		}
-		r.expel(c, r.occupants[i], event{codes: []int{isLost}})
+		r.expel(c, r.users[who][i], event{codes: []int{isLost}})
 	}
 }
 

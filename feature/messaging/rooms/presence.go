@@ -4,9 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	groups "muster/feature/identity/groups/state"
-	"muster/feature/messaging/rooms/state"
-	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -90,14 +87,18 @@ func (o *occupant) address() jid.JID {
 	return o.seats[0].jid
 }
 
-// view returns the presence of an available occupant as others get it; it is rendered once for all.
+// view returns an occupant's presence for the others, which is unavailable if it is not broadcast. It is cached.
 func (r *room) view(o *occupant, open bool) *stanza.Packet {
 	i, real := 0, jid.JID{}
 	if open {
 		i, real = 1, o.address()
 	}
-	if o.shown[i] == nil {
+	switch {
+	case o.shown[i] != nil:
+	case o.broadcast:
 		o.shown[i] = r.presence(o, "", real, event{})
+	default:
+		o.shown[i] = r.presence(&occupant{nick: o.nick, user: o.user, is: o.is, id: o.id}, stanza.TypeUnavailable, real, event{none: true})
 	}
 	return o.shown[i]
 }
@@ -144,28 +145,32 @@ func (r *room) others(but *occupant) (all [2][]*seat) {
 	return all
 }
 
-// told reports whether others hear of an occupant's presence (muc#roomconfig_presencebroadcast).
-func (r *room) told(o *occupant) bool { return r.config.Broadcast&o.role.bit() == 0 }
+// tellOthers sends the other occupants a presence of o. render is called with whether they see real JIDs.
+func (r *room) tellOthers(c *router.Ctx, o *occupant, step stanza.Step, render func(open bool) *stanza.Packet) {
+	for i, to := range r.others(o) {
+		if len(to) > 0 {
+			r.pacer.charge(len(to))
+			r.spread(c, to, r.stepped(render(i == 1), nil, step))
+		}
+	}
+}
 
 // show tells everybody that an occupant is there, or how they are now. The
 // occupant's own clients get it with codes; among them joined, last.
 func (r *room) show(c *router.Ctx, o *occupant, e event, joined *seat) {
-	o.shown, o.changed = [2]*stanza.Packet{}, r.nextChange()
+	step := r.recordChange(c, o)
 	plain := len(e.codes) == 0 && e.reason == "" && e.actor == ""
-	if r.told(o) {
-		for i, to := range r.others(o) {
-			switch {
-			case len(to) == 0:
-			case plain:
-				r.spread(c, to, r.view(o, i == 1))
-			default:
-				r.spread(c, to, r.presence(o, "", pick(i == 1, o.address()), e))
+	if step.To != 0 {
+		r.tellOthers(c, o, step, func(open bool) *stanza.Packet {
+			if plain || !o.broadcast {
+				return r.view(o, open)
 			}
-		}
+			return r.presence(o, "", pick(open, o.address()), e)
+		})
 	}
 	for _, s := range o.seats {
 		if s != joined {
-			r.send(c, s, r.selfView(o, s, e))
+			r.send(c, s, r.stepped(r.selfView(o, s, e), s, step))
 		}
 		r.note(c, s.jid, o.nick)
 	}
@@ -181,27 +186,28 @@ func pick(open bool, j jid.JID) jid.JID {
 // selfView is an occupant's presence as one of their own clients gets it.
 func (r *room) selfView(o *occupant, s *seat, e event) *stanza.Packet {
 	e.codes = append([]int{isSelf}, e.codes...)
-	return r.presence(o, "", s.jid, e)
+	p := r.presence(o, "", s.jid, e)
+	if r.large {
+		return p.With(largeElement)
+	}
+	return p
 }
 
 // gone tells everybody that an occupant has left, and the client that it is out.
 func (r *room) gone(c *router.Ctx, o *occupant, was []*seat, e event, others bool) {
 	e.none = e.nick == ""
-	if others && r.told(o) {
-		r.noteDeparture(c, o)
+	var step stanza.Step
+	if others && o.broadcast {
+		step = r.noteDeparture(c, o)
 		real := o.user
 		if len(was) > 0 {
 			real = was[0].jid
 		}
-		for i, to := range r.others(o) {
-			if len(to) > 0 {
-				r.spread(c, to, r.presence(o, stanza.TypeUnavailable, pick(i == 1, real), e))
-			}
-		}
+		r.tellOthers(c, o, step, func(open bool) *stanza.Packet { return r.presence(o, stanza.TypeUnavailable, pick(open, real), e) })
 	}
 	e.codes = append([]int{isSelf}, e.codes...)
 	for _, s := range was {
-		r.send(c, s, r.presence(o, stanza.TypeUnavailable, s.jid, e))
+		r.send(c, s, r.stepped(r.presence(o, stanza.TypeUnavailable, s.jid, e), s, step))
 	}
 }
 
@@ -273,7 +279,7 @@ func (r *room) update(c *router.Ctx, s *seat, q *question) {
 	if p.To.Resource != s.who.nick {
 		r.rename(c, s, p)
 	} else if s.who.inner = r.sanitize(p).Inner; !rejoins {
-		r.show(c, s.who, event{}, nil)
+		r.statusChanged(c, s.who)
 	}
 	if rejoins && p.To.Resource == s.who.nick {
 		r.welcome(c, s, p, event{})
@@ -298,141 +304,4 @@ func refusal(p *stanza.Packet, e *stanza.Error) *stanza.Packet {
 		return out
 	}
 	return stanza.WithInner(out.Kind, out.Type, out.ID, out.From, out.To, append(stanza.NewBuilder("").Leaf("x", stanza.NSMUC).Bytes(), out.Inner...))
-}
-
-// enter lets somebody in (XEP-0045 section 7.2).
-func (r *room) enter(c *router.Ctx, q *question) {
-	p, nick := q.packet, q.packet.To.Resource
-	e := event{}
-	if !r.row && len(r.occupants) == 0 {
-		if refusal := r.found(c, p); refusal != nil {
-			r.refuse(c, p, refusal)
-			return
-		}
-		e.codes = append(e.codes, isCreated)
-	}
-	who := r.access(c, p.From)
-	if refusal := r.admit(c, p, who); refusal != nil {
-		if who.walled {
-			c.Stopped(p, router.ByWall)
-		}
-		r.refuse(c, p, refusal)
-		return
-	}
-	as := r.joinRole(who)
-	if have := r.nicks[nick]; have != nil {
-		as = have.role
-	}
-	s := &seat{jid: p.From, session: q.session, node: q.node, version: q.version(), heard: r.delivered}
-	o := r.add(c, s, nick, who.affiliation, as)
-	o.inner = r.sanitize(p).Inner
-	r.f.figures.entered.Add(1)
-	if len(o.seats) == 1 {
-		r.show(c, o, event{}, s)
-		r.attend(c, o, "entered", event{})
-	}
-	r.welcome(c, s, p, e)
-	if !r.row && !r.locked {
-		r.write(c, state.Change{}) // whoever founded it does not set it up
-	}
-}
-
-// found makes a new room of somebody who enters one that is not there.
-func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
-	info, _ := cluster.Get(c.State())
-	switch {
-	case info.Version < roomsSince:
-		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
-	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
-		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
-	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From) && !groups.CreatesRooms(c.State(), p.From.Bare().String()):
-		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
-	case r.f.temporary() >= int(r.f.r.Live().Int(maxTemporary)):
-		return stanza.NewError(stanza.ResourceConstraint, "the limit of temporary rooms is reached: join an existing room, or try again later")
-	}
-	r.config, r.subject = nil, state.Subject{}
-	r.load(c)
-	r.founder, r.locked = p.From.Bare(), p.Has(stanza.NSMUC, "x")
-	return nil
-}
-
-// roomsSince is the cluster version that knows rooms.
-const roomsSince = 2
-
-// admit says why somebody may not enter; nil if they may.
-func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error {
-	nick := p.To.Resource
-	have := r.nicks[nick]
-	x, _ := p.Child(stanza.NSMUC, "x")
-	who.password = p.Element(x).Find(stanza.NSMUC, "password").Text()
-	if refusal := who.decide(toJoin); refusal != nil {
-		return refusal
-	}
-	switch {
-	case r.taken(nick, p.From.Bare()) || r.reservedForOther(c, nick, p.From):
-		return stanza.NewError(stanza.Conflict, "this nickname is in use by another user")
-	case badNick(nick):
-		return stanza.NewError(stanza.NotAcceptable, "a nickname must have visible characters and at most "+strconv.Itoa(maxNick)+" bytes")
-	case have == nil && len(r.occupants) >= r.capacity() && who.affiliation < state.Admin:
-		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
-	}
-	return nil
-}
-
-// capacity is how many may be in the room.
-func (r *room) capacity() int {
-	most := int(r.f.r.Live().Int(maxOccupants))
-	if n := int(r.config.MaxOccupants); n > 0 && n < most {
-		return n
-	}
-	return most
-}
-
-// welcome tells a client who is there, what was said, and the subject, in this order (XEP-0045 section 7.1).
-func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
-	s.joined, s.welcomed = r.delivered, r.serial+1
-	open := r.open(s.who)
-	if since, ok := asksForLists(p); ok {
-		r.sendLists(c, s, since)
-		e.extra = append(e.extra, versionElement("", r.version(c))...)
-	}
-	var all []*stanza.Packet
-	for _, v := range r.occupants {
-		if v != s.who && r.told(v) {
-			all = append(all, r.stamped(r.view(v, open), nil))
-		}
-	}
-	if !r.config.Anonymous {
-		e.codes = append([]int{seesReal}, e.codes...)
-	}
-	if !r.config.Unlogged {
-		e.codes = append(e.codes, isLogged)
-	}
-	self := r.selfView(s.who, s, e)
-	self.ID = p.ID
-	all = append(append(append(all, r.stamped(self, s)), r.saidBefore(c, p)...), r.subjectMessage())
-	if !s.away {
-		c.RouteAll(s.jid, all) // in one piece: who is told of a thousand others is not to miss that they are in themselves
-	}
-}
-
-// rename gives an occupant another nickname (XEP-0045 section 7.6).
-func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
-	o, nick := s.who, p.To.Resource
-	switch {
-	case r.nicks[nick] != nil || r.taken(nick, o.user) || r.reservedForOther(c, nick, o.user):
-		r.refuse(c, p, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
-		return
-	case badNick(nick):
-		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "invalid nickname"))
-		return
-	}
-	r.gone(c, o, o.seats, event{codes: []int{newNick}, nick: nick}, true)
-	r.unname(o)
-	o.nick, o.inner = nick, r.sanitize(p).Inner
-	r.nicks[nick], r.looks[alike(nick)] = o, o
-	for _, s := range o.seats {
-		r.note(c, s.jid, nick)
-	}
-	r.show(c, o, event{}, nil)
 }

@@ -37,8 +37,8 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 }
 
 // copyOf is what the backup has to know of a client.
-func copyOf(s *seat) copied {
-	had := copied{JID: s.jid.String(), Nick: s.who.nick, Heard: s.heard, Changed: s.who.changed.Time}
+func (r *room) copyOf(s *seat) copied {
+	had := copied{JID: s.jid.String(), Nick: s.who.nick, Heard: s.heard, Changed: s.who.changed.Time, Shown: r.presenceCopy(s)}
 	if s.isRemote() {
 		had.Mark, had.Presence = sessionAttr{since: s.heard, role: s.who.role, nick: s.who.nick}.String(), s.who.inner
 		had.OccupantID = s.who.id

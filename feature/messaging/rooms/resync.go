@@ -14,56 +14,6 @@ import (
 // A session that attaches to a home sends its membership to each of its rooms. The room answers with the removal
 // notice, or with the presence that the client may have missed.
 
-// change dates a change of an occupant's presence.
-type change struct {
-	After  uint64    `json:"after"` // number of the last message before it
-	Time   time.Time `json:"time"`
-	serial uint64    // counts the changes at this node
-}
-
-func (r *room) nextChange() change {
-	r.serial++
-	return change{After: r.delivered, Time: time.Now(), serial: r.serial}
-}
-
-// departure is the last unavailable presence of a nickname.
-type departure struct {
-	change
-	User string `json:"user"` // bare JID
-}
-
-// departures are by nickname.
-type departures map[string]departure
-
-// maxDepartures bounds them per room. Beyond it the older half is dropped, and a resuming client may keep showing those occupants.
-const maxDepartures = 4096
-
-// merge adds the departures that are newer than those it has.
-func (d *departures) merge(more departures) {
-	for nick, left := range more {
-		if *d == nil {
-			*d = departures{}
-		}
-		if !left.Time.Before((*d)[nick].Time) {
-			(*d)[nick] = left
-		}
-	}
-	if all := *d; len(all) > maxDepartures {
-		oldest := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return all[a].Time.Compare(all[b].Time) })
-		for _, nick := range oldest[:len(oldest)-maxDepartures/2] {
-			delete(all, nick)
-		}
-	}
-}
-
-// noteDeparture records that the other occupants were sent an occupant's unavailable presence.
-func (r *room) noteDeparture(c *router.Ctx, o *occupant) {
-	left := departures{o.nick: {r.nextChange(), o.user.String()}}
-	r.departed.merge(left)
-	r.uncopied.merge(left)
-	r.scheduleCopy(c)
-}
-
 // takeBack answers askBack. If the client may lack messages, the answer is the number of the last one that it has.
 func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 	if s, interrupted := r.resync(c, q); interrupted {
@@ -94,36 +44,43 @@ func (r *room) resync(c *router.Ctx, q *question) (s *seat, interrupted bool) {
 		r.notifyRemoved(c, q)
 		return nil, false
 	}
-	r.resend(c, s, m, interrupted)
+	r.resend(c, s, m, q.position, interrupted)
 	return s, interrupted
 }
 
 // lossWindow is how far back presence may have been lost or overtaken when a session's home changes: longer than a failover takes.
 const lossWindow = 30 * time.Second
 
-// resend sends a client the presence that it may have missed. After an interruption that is every change since the
-// last message that it confirmed, and otherwise the changes within lossWindow.
-func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, interrupted bool) {
+// resend sends a client the presence changes after its position. Without a position from this membership, it estimates:
+// after an interruption every change since the last confirmed message, and otherwise those within lossWindow.
+func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, interrupted bool) {
+	exact := s.listed != 0 && position >= s.listed && position <= r.serial
 	missed := func(ch change) bool {
-		return ch.serial >= s.welcomed && (interrupted && ch.After >= s.heard || time.Since(ch.Time) < lossWindow)
-	}
-	unwelcomed := interrupted && s.heard <= s.joined // it has confirmed nothing since the occupant list
-	var all []*stanza.Packet
-	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
-		left, o := r.departed[nick], r.nicks[nick]
-		if who, err := jid.Parse(left.User); err == nil && missed(left.change) && (o == nil || o != s.who && !r.told(o)) {
-			all = append(all, r.stamped(r.departedView(c, nick, who), nil))
+		if exact {
+			return ch.Serial > position
 		}
+		return s.behind != 0 && ch.Serial > s.behind ||
+			ch.Serial >= s.welcomed && (interrupted && ch.After >= s.heard || time.Since(ch.Time) < lossWindow)
 	}
-	for _, o := range r.occupants {
-		if o != s.who && r.told(o) && (unwelcomed || missed(o.changed)) {
-			all = append(all, r.stamped(r.view(o, r.open(s.who)), nil))
+	unwelcomed := interrupted && s.heard <= s.joined // it has confirmed no message since the occupant list
+	changes := r.changesFor(c, s, missed, unwelcomed && !exact)
+	var span stanza.Step
+	switch {
+	case exact:
+		span = stanza.Step{From: position, To: r.position}
+	case unwelcomed:
+		span.To = r.nextChange().Serial
+		if s.listed == 0 {
+			s.listed = span.To
+			r.note(c, s.jid, s.who.nick)
 		}
 	}
 	// The room's next node takes nickname and role from the mark, which only a self-presence updates.
-	if o := s.who; interrupted || missed(o.changed) || m.nick != o.nick || m.role != o.role || m.owner != (o.is == state.Owner) {
-		all = append(all, r.stamped(r.selfView(o, s, event{}), s))
+	var self *stanza.Packet
+	if o := s.who; interrupted || missed(o.changed) || m.nick != o.nick || m.role != o.role || m.owner != (o.is == state.Owner) || m.large != r.large {
+		self = r.selfView(o, s, event{})
 	}
+	all := r.chain(s, span, changes, self)
 	if unwelcomed {
 		all = append(all, r.subjectMessage())
 	}
@@ -132,14 +89,7 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, interrupted bool) {
 			all = append(all, last)
 		}
 	}
-	if len(all) > 0 {
-		c.RouteAll(s.jid, all)
-	}
-}
-
-func (r *room) departedView(c *router.Ctx, nick string, who jid.JID) *stanza.Packet {
-	was := &occupant{nick: nick, user: who, is: r.person(c, who).Affiliation, id: r.occupantID(c, who)}
-	return r.presence(was, stanza.TypeUnavailable, jid.JID{}, event{none: true})
+	r.sendBatch(c, s, all)
 }
 
 // flightWindow is how long before a room's failover its presence may still have been queued on a failing link.
@@ -151,9 +101,13 @@ const flightWindow = 8 * time.Second
 func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, unsure map[string]bool, handedOver bool) {
 	failed := !handedOver && len(changed) > 0
 	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
-		left := r.departed[nick]
-		if who, err := jid.Parse(left.User); failed && err == nil && time.Since(left.Time) < flightWindow && r.nicks[nick] == nil {
-			r.spread(c, slices.DeleteFunc(r.everybody(), func(s *seat) bool { return r.f.r.Separated(who, s.who.user) }), r.departedView(c, nick, who))
+		left, o := r.departed[nick], r.nicks[nick]
+		if who, err := jid.Parse(left.User); failed && err == nil && time.Since(left.Time) < flightWindow && (o == nil || !o.broadcast) {
+			skip := func(s *seat) bool {
+				behind := s.unconfirmed()
+				return s.who == o || s.welcomed > left.Serial || behind != 0 && behind < left.Serial || r.f.r.Separated(who, s.who.user)
+			}
+			r.spread(c, slices.DeleteFunc(r.everybody(), skip), r.stepped(r.departedView(c, nick), nil, left.repeat()))
 		}
 	}
 	recent := func(s *seat) bool {
@@ -162,11 +116,9 @@ func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, unsur
 			s.away && (!copied || r.departed[s.who.nick].Time.After(at))
 	}
 	for _, o := range r.occupants {
-		if !r.told(o) || !slices.ContainsFunc(o.seats, recent) {
+		if !o.broadcast || !slices.ContainsFunc(o.seats, recent) {
 			continue
 		}
-		for i, to := range r.others(o) {
-			r.spread(c, to, r.view(o, i == 1))
-		}
+		r.tellOthers(c, o, o.changed.repeat(), func(open bool) *stanza.Packet { return r.view(o, open) })
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	archivestate "muster/feature/messaging/archive/state"
 	"muster/feature/messaging/rooms/state"
+	"muster/feature/presence"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
@@ -60,17 +60,30 @@ type room struct {
 	epoch      uint64                // control log index at which the actor started
 	tombstones map[uint64]*tombstone // by session ID
 	kicks      []*state.Kick         // stored in the control log
-	serial     uint64                // counts presence changes
+	serial     uint64                // last number given to a presence change or an occupant list
+	position   uint64                // number of the last change that was broadcast
 	reserved   map[string]string     // what a reserved nickname looks like → bare JID of its holder; nil: not loaded
 	departed   departures
 	uncopied   departures // not yet sent to the backup
+
+	users       map[jid.JID][]*occupant // by bare JID, in join order
+	sorted      []*occupant             // by key
+	visible     map[*occupant]struct{}  // those who are broadcast
+	large       bool                    // above rooms.presence_threshold
+	shrinking   bool                    // shrinkDelay is running
+	pacer       pacer
+	auditing    int // compliance records of past events in flight
+	attendance  attendanceQueue
+	wallIndex   wallIndex
+	lastHistory historyCache
 }
 
 type roomKey struct{}
 
 func (f *Feature) room(c *router.Ctx) *room {
 	return router.Value(c.Actor, roomKey{}, func() *room {
-		return &room{f: f, jid: c.User(), nicks: map[string]*occupant{}, looks: map[string]*occupant{}, seats: map[jid.JID]*seat{}, due: map[uint64]func(){}}
+		return &room{f: f, jid: c.User(), nicks: map[string]*occupant{}, looks: map[string]*occupant{}, seats: map[jid.JID]*seat{}, due: map[uint64]func(){},
+			users: map[jid.JID][]*occupant{}, visible: map[*occupant]struct{}{}}
 	})
 }
 
@@ -143,6 +156,15 @@ type occupant struct {
 	changed       change // its latest presence
 	avatarChanged bool   // since it joined
 
+	key       string         // listKey of its nickname
+	sides     string         // its key in the wallIndex
+	arrival   uint64         // orders occupants by their join
+	broadcast bool           // the others were told that it is present
+	meter     presence.Meter // of status changes
+	renames   presence.Meter
+	delayed   bool // its latest status is not announced yet
+	scheduled bool // a timer or the pacer will announce it
+
 	borrowed bool // owner only as a service administrator
 	recorded bool // the compliance record has its join
 }
@@ -160,7 +182,12 @@ type seat struct {
 	heard   uint64 // number of the last message that its client is known to have, if it can resume
 
 	joined    uint64 // number of the last message before it joined
-	welcomed  uint64 // serial of the first presence change after its occupant list
+	welcomed  uint64 // number of its occupant list on joining; 0: unknown
+	listed    uint64 // lowest position that implies a complete occupant list; 0: none does
+	behind    uint64 // it has yet to be sent the changes after this position; 0: none
+	inFlight  uint64 // behind, for the batches of the last flightWindow
+	batches   int    // their number
+	resized   bool   // its client has yet to learn that the room crossed the threshold
 	verifying bool   // verify is scheduled
 	polled    bool   // pollHome is running
 }
@@ -207,8 +234,10 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 		o = &occupant{nick: nick, user: s.jid.Bare(), is: is, role: as, id: r.occupantID(c, s.jid), changed: change{After: r.delivered}}
 		o.borrowed = is == state.Owner && r.personal(c, s.jid) != state.Owner
 		o.recorded = r.f.recorder.Covers(r.jid, o.user) // if it was in the room before a failover, it was recorded there
-		r.nicks[nick], r.looks[alike(nick)] = o, o
-		r.occupants = append(r.occupants, o)
+		o.arrival = r.nextChange().Serial
+		r.name(o)
+		r.occupants, r.users[o.user] = append(r.occupants, o), append(r.users[o.user], o)
+		r.wallIndex.add(o)
 		r.f.track(o.user, r.jid, true)
 	}
 	s.who, s.start = o, r.startOf(c, s.node)
@@ -221,9 +250,24 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 	return o
 }
 
+// name registers an occupant's nickname.
+func (r *room) name(o *occupant) {
+	r.nicks[o.nick], r.looks[alike(o.nick)], o.key = o, o, listKey(o.nick)
+	i, _ := findKey(r.sorted, o.key)
+	r.sorted = slices.Insert(r.sorted, i, o)
+}
+
+func without(list []*occupant, o *occupant) []*occupant {
+	if i := slices.Index(list, o); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}
+
 // unname frees an occupant's nickname.
 func (r *room) unname(o *occupant) {
 	delete(r.nicks, o.nick)
+	r.sorted = without(r.sorted, o)
 	if look := alike(o.nick); r.looks[look] == o {
 		delete(r.looks, look)
 	}
@@ -250,7 +294,15 @@ func (r *room) remove(c *router.Ctx, s *seat) (last bool) {
 	if last = len(o.seats) == 0; last {
 		r.unname(o)
 		r.f.track(o.user, r.jid, false)
-		r.occupants = slices.DeleteFunc(r.occupants, func(have *occupant) bool { return have == o })
+		r.occupants = without(r.occupants, o)
+		if r.users[o.user] = without(r.users[o.user], o); len(r.users[o.user]) == 0 {
+			delete(r.users, o.user)
+		}
+		delete(r.visible, o)
+		r.wallIndex.remove(o)
+		if r.large {
+			r.resize(c, 0)
+		}
 	}
 	r.keep(c)
 	return last
@@ -267,71 +319,3 @@ func (r *room) keep(c *router.Ctx) {
 		}
 	}
 }
-
-// sessionAttr is what a session carries for a room that it is in.
-type sessionAttr struct {
-	how   knowledge
-	since uint64 // messages up to this number it had when it entered or came back, or does not need
-	role  role
-	owner bool // of a room that the log may not have
-	nick  string
-
-	// The stamp of the latest self-presence; zero before versionedSince.
-	version version
-	order   stanza.Order
-}
-
-// predates reports whether the session was resumed at another node since the room last confirmed the mark.
-func (m sessionAttr) predates(claims uint64) bool { return m.version.claims < claims }
-
-func (m *sessionAttr) stampFields() []*uint64 {
-	return []*uint64{&m.version.claims, &m.version.input, &m.order.Epoch, &m.order.Sequence}
-}
-
-// knowledge is how well mark.since is known.
-type knowledge byte
-
-const (
-	certain   knowledge = 0
-	entering  knowledge = '~' // about: the room has not said it yet
-	returning knowledge = '-' // not at all: the client came back, and the room is being asked what it has
-)
-
-func (m sessionAttr) String() string {
-	owner := ""
-	if m.owner {
-		owner = "owner"
-	}
-	since := strconv.FormatUint(m.since, 36)
-	if m.how != certain {
-		since = string(rune(m.how)) + since
-	}
-	if m.version != (version{}) || m.order != (stanza.Order{}) {
-		for _, n := range m.stampFields() {
-			since += ":" + strconv.FormatUint(*n, 36)
-		}
-	}
-	return strings.Join([]string{since, m.role.String(), owner, m.nick}, " ")
-}
-
-func parseSessionAttr(s string) (m sessionAttr, ok bool) {
-	parts := strings.SplitN(s, " ", 4)
-	if len(parts) < 4 || parts[0] == "" || parts[3] == "" {
-		return m, false
-	}
-	since := parts[0]
-	if how := knowledge(since[0]); how == entering || how == returning {
-		m.how, since = how, since[1:]
-	}
-	for _, n := range append([]*uint64{&m.since}, m.stampFields()...) {
-		var digits string
-		if digits, since, _ = strings.Cut(since, ":"); digits != "" {
-			*n, _ = strconv.ParseUint(digits, 36, 64)
-		}
-	}
-	m.role, ok = parseRole(parts[1])
-	m.owner, m.nick = parts[2] != "", parts[3]
-	return m, ok
-}
-
-func attrKey(room jid.JID) string { return router.ServiceAttr + room.Bare().String() }

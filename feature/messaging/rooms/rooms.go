@@ -116,6 +116,7 @@ type Feature struct {
 	departed map[string]departures // of the rooms in copies; under mu
 	sequence atomic.Uint64         // of stamps; it must not restart with a room's actor
 	upgraded atomic.Bool           // the cluster has reached versionedSince
+	stepping atomic.Bool           // the cluster has reached stepsSince
 
 	figures struct{ said, delivered, entered atomic.Int64 }
 
@@ -166,7 +167,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnMessageSend(f.messageOut)
 	reg.OnBind(f.bound)
 	reg.OnUnbind(f.unbound)
-	reg.OnCall(askPresence, f.asked(f.takePresence))
+	reg.OnCall(askPresence, f.asked(f.queuePresence))
 	reg.OnCall(askSay, f.asked(f.takeMessage))
 	reg.OnCall(askPrivate, f.asked(f.takePrivate))
 	reg.OnCall(askBack, f.asked(f.takeBack))
@@ -197,6 +198,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
 	f.watchHolders(reg)
+	f.watchThreshold(reg)
+	f.keepAcrossRestart(reg)
 	reg.OnRevoke(f.revoked)
 	reg.OnWalls(f.wallsChanged)
 	reg.Schedule(router.Job{Name: "rooms", Every: tidyEvery, Delayed: true, Step: f.tidy})

@@ -18,6 +18,7 @@ type question struct {
 	ended          bool   // the session has ended
 	repeated       bool   // an earlier home of its user may have put it, and got the answer
 	key            string // of its admission, for the compliance record
+	position       uint64 // the client has the presence changes up to this number; 0: unknown
 	packet         *stanza.Packet
 }
 
@@ -27,7 +28,8 @@ const (
 	endedQuestion
 	repeatedQuestion
 
-	keyedQuestion = 4 // added to one of those if a key precedes the stanza; from cluster version 5
+	keyedQuestion      = 4 // added to one of those if a key precedes the stanza; from cluster version 5
+	positionedQuestion = 8 // added if a position follows the key; from stepsSince
 )
 
 func (q *question) encode() []byte {
@@ -44,11 +46,17 @@ func (q *question) encode() []byte {
 	if q.key != "" {
 		kind |= keyedQuestion
 	}
+	if q.position != 0 {
+		kind |= positionedQuestion
+	}
 	b = binary.AppendUvarint(b, kind)
 	b = binary.AppendUvarint(b, q.claims)
 	b = append(binary.AppendUvarint(b, uint64(len(q.mark))), q.mark...)
 	if q.key != "" {
 		b = wire.AppendText(b, q.key)
+	}
+	if q.position != 0 {
+		b = binary.AppendUvarint(b, q.position)
 	}
 	return stanza.AppendBinary(b, q.packet)
 }
@@ -70,6 +78,9 @@ func decodeQuestion(b []byte) (*question, error) {
 	rest := wire.Reader{B: b[n[5]:]}
 	if n[3]&keyedQuestion != 0 {
 		q.key, n[3] = string(rest.Bytes()), n[3]&^keyedQuestion
+	}
+	if n[3]&positionedQuestion != 0 {
+		q.position, n[3] = rest.Uvarint(), n[3]&^positionedQuestion
 	}
 	q.ended, q.repeated = n[3] == endedQuestion, n[3] == repeatedQuestion
 	var err error

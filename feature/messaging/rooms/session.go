@@ -26,31 +26,38 @@ import (
 // hear if nobody is in charge of the room just now.
 
 // asked makes a handler of a question about a client's stanza.
-func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply func([]byte, error))) router.CallHandler {
+func (f *Feature) asked(take questionHandler) router.CallHandler {
 	return func(c *router.Ctx, body []byte, reply func([]byte, error)) {
 		q, err := decodeQuestion(body)
 		if err != nil {
 			reply(nil, err)
 			return
 		}
-		if from := q.packet.From.Bare(); q.session != 0 && q.packet.Type != stanza.TypeUnavailable && !f.r.IsUser(from) { // nothing could be routed to the sender
-			reply(nil, fault.New(fault.Unavailable, "rooms.ask", from.String(), "your account has not been replicated to the room's node yet; try again"))
+		f.dispatch(c, q, reply, take)
+	}
+}
+
+type questionHandler func(c *router.Ctx, r *room, q *question, reply func([]byte, error))
+
+// dispatch runs a handler once the room is ready for it.
+func (f *Feature) dispatch(c *router.Ctx, q *question, reply func([]byte, error), take questionHandler) {
+	if from := q.packet.From.Bare(); q.session != 0 && q.packet.Type != stanza.TypeUnavailable && !f.r.IsUser(from) { // nothing could be routed to the sender
+		reply(nil, fault.New(fault.Unavailable, "rooms.ask", from.String(), "your account has not been replicated to the room's node yet; try again"))
+		return
+	}
+	f.inFrom(c, q.packet.From, func(c *router.Ctx, r *room) {
+		if q.packet.Type == stanza.TypeUnavailable { // creates no room
+			take(c, r, q, reply)
 			return
 		}
-		f.inFrom(c, q.packet.From, func(c *router.Ctx, r *room) {
-			if q.packet.Type == stanza.TypeUnavailable { // creates no room
-				take(c, r, q, reply)
+		r.whenClean(c, func(c *router.Ctx, err error) {
+			if err != nil {
+				reply(nil, err)
 				return
 			}
-			r.whenClean(c, func(c *router.Ctx, err error) {
-				if err != nil {
-					reply(nil, err)
-					return
-				}
-				take(c, r, q, reply)
-			})
+			take(c, r, q, reply)
 		})
-	}
+	})
 }
 
 func (f *Feature) takePresence(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
@@ -58,6 +65,10 @@ func (f *Feature) takePresence(c *router.Ctx, r *room, q *question, reply func([
 	if r.outdated(q) {
 		if was == nil && q.repeated && q.packet.Type == "" { // the client may still wait for the answer to its join
 			r.notifyRemoved(c, q)
+		}
+		if s := r.seatOf(q); s != nil && s.version == q.version() && q.mark == "" { // the first response to this join was lost
+			reply(numberAnswer(s.joined), nil)
+			return
 		}
 		reply(nil, nil)
 		return
@@ -69,29 +80,6 @@ func (f *Feature) takePresence(c *router.Ctx, r *room, q *question, reply func([
 	}
 	reply(numberAnswer(r.delivered), nil) // what comes from now on is for who entered
 	r.pace(c, q.packet.From)
-}
-
-// pace holds the room while the link to a user's home is full.
-func (r *room) pace(c *router.Ctx, user jid.JID) {
-	if r.f.r.LinkFull(user) {
-		r.held++
-		r.giveWay(c, user, time.Now())
-	}
-}
-
-// Who enters is told of all who are there. When a thousand enter at once, the links between nodes take that only bit by bit.
-const (
-	wayEvery = 5 * time.Millisecond // between looks whether a link has room again
-	wayMost  = 5 * time.Second      // that the room waits for it: the link may be cut
-)
-
-// giveWay lets what comes to the room wait until the way to a user's home is free.
-func (r *room) giveWay(c *router.Ctx, user jid.JID, since time.Time) {
-	if time.Since(since) >= wayMost || !r.f.r.LinkFull(user) {
-		r.release(c)
-		return
-	}
-	c.After(wayEvery, func(c *router.Ctx) { r.giveWay(c, user, since) })
 }
 
 func (f *Feature) takeMessage(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
@@ -160,7 +148,7 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 			return true
 		}
 	}
-	f.tellPresence(c, p, questionOf(c, p), 0)
+	f.tellPresence(c, p, questionOf(c, p), c.Session.Attr(wishKey(p.To)) != "", time.Now())
 	return true
 }
 
@@ -202,15 +190,30 @@ func turnAway(c *router.Ctx, p *stanza.Packet, why error) {
 	c.Reply(refusal(p, stanza.FromFault(why)))
 }
 
-// tellPresence puts a client's presence to the room, again if there is no answer in time: a thousand may be entering.
-func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try int) {
-	c.Call(p.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, answer []byte, err error) {
-		switch {
-		case fault.Is(err, fault.Timeout) && try < presenceTries && !c.ReadOnly():
-			f.tellPresence(c, p, q, try+1)
-		case err != nil:
+// tellPresence submits a client's presence to its room. The room answers a join with a stanza, which clears the pending
+// join. The RPC's failure is therefore reported only while the join is still pending.
+func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joins bool, began time.Time) {
+	fail := func(c *router.Ctx, err error) {
+		if !joins || c.Session.Attr(wishKey(p.To)) != "" {
 			turnAway(c, p, err)
-		case c.Session != nil:
+		}
+	}
+	again := func(c *router.Ctx, err error) {
+		if err != nil {
+			fail(c, err)
+			return
+		}
+		f.tellPresence(c, p, q, joins, began)
+	}
+	c.Call(p.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, answer []byte, err error) {
+		switch retry := time.Since(began) <= presenceRetryFor && !c.ReadOnly(); {
+		case retry && fault.Is(err, fault.Timeout):
+			again(c, nil)
+		case retry && fault.Is(err, fault.Overloaded):
+			c.Async(func(ctx context.Context) error { return pause.For(ctx, sayRetryDelay) }, again)
+		case err != nil:
+			fail(c, err)
+		default:
 			if _, in := nowCertain(c, c.Session, p.To, answer); !in && len(answer) > 0 {
 				f.resyncAfterJoin(c, c.Session, p.To.Bare(), time.Now().Add(againFor))
 			}
@@ -293,6 +296,7 @@ func (f *Feature) resync(c *router.Ctx, at *router.Attached, room jid.JID) {
 		_ = c.SetAttr(at, attrKey(room), m.String()) // as long as the old one
 	}
 	q := membership(memberOf(at), at.Node, room.WithResource(m.nick), m.String(), at.Presence)
+	q.position = at.PresencePosition(room)
 	aside(c).Call(room, askBack, q.encode(), func(c *router.Ctx, answer []byte, err error) {
 		if err != nil && !unanswerable(err) {
 			c.After(comeBackAgain, func(c *router.Ctx) { f.resync(c, at, room) })
@@ -378,6 +382,7 @@ func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *s
 		item := x.Find(stanza.NSMUCUser, "item")
 		m.role, _ = parseRole(item.Attr("role"))
 		m.owner, m.nick = item.Attr("affiliation") == "owner", p.From.Resource
+		m.large = p.Has(nsRooms, "large")
 		if !in {
 			m.how, m.since = entering, message.Last(c.Messages())
 		}
@@ -410,8 +415,8 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 }
 
 const (
-	presenceTries = 6 // retries of a presence RPC that timed out; each takes ten seconds
-	sayRetryDelay = 250 * time.Millisecond
+	presenceRetryFor = time.Minute // after a timeout or a full queue
+	sayRetryDelay    = 250 * time.Millisecond
 )
 
 // say submits a message to its room. After a timeout it is in doubt: it may still commit, so it must not bounce until

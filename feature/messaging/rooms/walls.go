@@ -15,21 +15,57 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	if walls == nil || !walls.Covers(who) {
 		return false
 	}
-	for _, o := range r.occupants {
-		if o.user == who.Bare() {
-			break
-		}
-		if walls.Separates(who, o.user) {
+	x, own := r.indexWalls(c, walls), r.users[who.Bare()]
+	for _, side := range x.sides {
+		if first := side[0]; (len(own) == 0 || first.arrival < own[0].arrival) && walls.Separates(who, first.user) {
 			return true
 		}
 	}
-	return personal != state.Owner && slices.ContainsFunc(state.People(c.State(), r.jid), func(p state.Person) bool {
+	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return walls.Separates(who, owner) })
+}
+
+// wallIndex lets a join check one occupant per combination of wall sides instead of all.
+type wallIndex struct {
+	walls  router.Walls           // nil: not built
+	sides  map[string][]*occupant // by Walls.Sides, in join order
+	state  uint64                 // control log index at which it was built
+	owners []jid.JID
+}
+
+func (x *wallIndex) add(o *occupant) {
+	if x.walls != nil {
+		o.sides = x.walls.Sides(o.user)
+		x.sides[o.sides] = append(x.sides[o.sides], o)
+	}
+}
+
+func (x *wallIndex) remove(o *occupant) {
+	if rest := without(x.sides[o.sides], o); len(rest) > 0 {
+		x.sides[o.sides] = rest
+	} else {
+		delete(x.sides, o.sides)
+	}
+}
+
+// indexWalls returns the index for the current walls and owners.
+func (r *room) indexWalls(c *router.Ctx, walls router.Walls) *wallIndex {
+	x, index := &r.wallIndex, c.State().Index()
+	if x.walls == walls && x.state == index {
+		return x
+	}
+	*x = wallIndex{walls: walls, sides: map[string][]*occupant{}, state: index}
+	for _, o := range r.occupants {
+		x.add(o)
+	}
+	for _, p := range state.People(c.State(), r.jid) {
 		if p.Affiliation != state.Owner {
-			return false
+			continue
 		}
-		owner, err := jid.Parse(p.JID)
-		return err == nil && walls.Separates(who, owner)
-	})
+		if owner, err := jid.Parse(p.JID); err == nil {
+			x.owners = append(x.owners, owner)
+		}
+	}
+	return x
 }
 
 // keptOut is walled for a user whose affiliation is not known yet.

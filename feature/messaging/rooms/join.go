@@ -1,0 +1,164 @@
+package rooms
+
+import (
+	"strconv"
+	"time"
+
+	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/rooms/state"
+	"muster/feature/presence"
+	"muster/fsm/cluster"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// enter lets somebody in (XEP-0045 section 7.2).
+func (r *room) enter(c *router.Ctx, q *question) {
+	p, nick := q.packet, q.packet.To.Resource
+	e := event{}
+	if !r.row && len(r.occupants) == 0 {
+		if refusal := r.found(c, p); refusal != nil {
+			r.refuse(c, p, refusal)
+			return
+		}
+		e.codes = append(e.codes, isCreated)
+	}
+	who := r.access(c, p.From)
+	if refusal := r.admit(c, p, who); refusal != nil {
+		if who.walled {
+			c.Stopped(p, router.ByWall)
+		}
+		r.refuseJoin(c, q, refusal)
+		return
+	}
+	as := r.joinRole(who)
+	if have := r.nicks[nick]; have != nil {
+		as = have.role
+	} else {
+		r.resize(c, 1)
+	}
+	s := &seat{jid: p.From, session: q.session, node: q.node, version: q.version(), heard: r.delivered}
+	o := r.add(c, s, nick, who.affiliation, as)
+	o.inner = r.sanitize(p).Inner
+	r.f.figures.entered.Add(1)
+	if len(o.seats) == 1 {
+		r.show(c, o, event{}, s)
+		r.attend(c, o, "entered", event{})
+	}
+	r.welcome(c, s, p, e)
+	if !r.row && !r.locked {
+		r.write(c, state.Change{}) // whoever founded it does not set it up
+	}
+}
+
+// refuseJoin sends a join's error once, even if the RPC is retried, and even through a full link or mailbox.
+func (r *room) refuseJoin(c *router.Ctx, q *question, err *stanza.Error) {
+	if q.session != 0 && r.exists() {
+		r.bury(c, q.session, version{}).refused = q.version()
+	}
+	c.RouteAll(q.packet.From, []*stanza.Packet{r.errorFor(q.packet, err)})
+}
+
+// found makes a new room of somebody who enters one that is not there.
+func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+	info, _ := cluster.Get(c.State())
+	switch {
+	case info.Version < roomsSince:
+		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
+	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
+		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
+	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From) && !groups.CreatesRooms(c.State(), p.From.Bare().String()):
+		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
+	case r.f.temporary() >= int(r.f.r.Live().Int(maxTemporary)):
+		return stanza.NewError(stanza.ResourceConstraint, "the limit of temporary rooms is reached: join an existing room, or try again later")
+	}
+	r.config, r.subject = nil, state.Subject{}
+	r.load(c)
+	r.founder, r.locked = p.From.Bare(), p.Has(stanza.NSMUC, "x")
+	return nil
+}
+
+// roomsSince is the cluster version that knows rooms.
+const roomsSince = 2
+
+// admit says why somebody may not enter; nil if they may.
+func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error {
+	nick := p.To.Resource
+	have := r.nicks[nick]
+	x, _ := p.Child(stanza.NSMUC, "x")
+	who.password = p.Element(x).Find(stanza.NSMUC, "password").Text()
+	if refusal := who.decide(toJoin); refusal != nil {
+		return refusal
+	}
+	switch {
+	case r.taken(nick, p.From.Bare()) || r.reservedForOther(c, nick, p.From):
+		return stanza.NewError(stanza.Conflict, "this nickname is in use by another user")
+	case badNick(nick):
+		return stanza.NewError(stanza.NotAcceptable, "a nickname must have visible characters and at most "+strconv.Itoa(maxNick)+" bytes")
+	case have == nil && len(r.occupants) >= r.capacity() && who.affiliation < state.Admin:
+		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
+	}
+	return nil
+}
+
+// capacity is how many may be in the room.
+func (r *room) capacity() int {
+	most := int(r.f.r.Live().Int(maxOccupants))
+	if n := int(r.config.MaxOccupants); n > 0 && n < most {
+		return n
+	}
+	return most
+}
+
+// welcome tells a client who is there, what was said, and the subject, in this order (XEP-0045 section 7.1).
+func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
+	s.joined, s.welcomed = r.delivered, r.nextChange().Serial
+	s.listed = s.welcomed
+	r.note(c, s.jid, s.who.nick)
+	r.pacer.charge(joinCost)
+	if since, ok := asksForLists(p); ok {
+		r.sendLists(c, s, since)
+		e.extra = append(e.extra, versionElement("", r.version(c))...)
+	}
+	if !r.config.Anonymous {
+		e.codes = append([]int{seesReal}, e.codes...)
+	}
+	if !r.config.Unlogged {
+		e.codes = append(e.codes, isLogged)
+	}
+	self := r.selfView(s.who, s, e)
+	self.ID = p.ID
+	var missed func(change) bool
+	if s.behind != 0 { // it joins again, and may keep its list
+		missed = func(ch change) bool { return ch.Serial > s.behind }
+	}
+	all := r.chain(s, stanza.Step{To: s.welcomed}, r.changesFor(c, s, missed, true), self)
+	all = append(append(all, r.saidBefore(c, p)...), r.subjectMessage())
+	if !s.away {
+		r.sendBatch(c, s, all)
+	}
+}
+
+// rename gives an occupant another nickname (XEP-0045 section 7.6).
+func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
+	o, nick := s.who, p.To.Resource
+	switch {
+	case r.nicks[nick] != nil || r.taken(nick, o.user) || r.reservedForOther(c, nick, o.user):
+		r.refuse(c, p, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
+		return
+	case badNick(nick):
+		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "invalid nickname"))
+		return
+	case o.renames.Take(time.Now(), r.f.r.Live().Int(presence.MaxUpdates)) > 0:
+		r.refuse(c, p, stanza.NewError(stanza.ResourceConstraint, "too many nickname changes; try again in ten seconds"))
+		return
+	}
+	r.gone(c, o, o.seats, event{codes: []int{newNick}, nick: nick}, true)
+	r.unname(o)
+	o.nick, o.inner = nick, r.sanitize(p).Inner
+	r.name(o)
+	for _, s := range o.seats {
+		r.note(c, s.jid, nick)
+	}
+	r.show(c, o, event{}, nil)
+}

@@ -1,0 +1,107 @@
+package rooms
+
+import (
+	"muster/feature/messaging/rooms/state"
+	"muster/router"
+)
+
+// presenceCopy is what a room's next node needs to continue a seat's presence numbering.
+type presenceCopy struct {
+	Serial uint64 `json:"serial"` // the room's, when it was copied
+	Large  bool   `json:"large,omitempty"`
+
+	Session  uint64 `json:"session,omitempty"`
+	Claims   uint64 `json:"claims,omitempty"`
+	Input    uint64 `json:"input,omitempty"`
+	Welcomed uint64 `json:"welcomed,omitempty"`
+	Listed   uint64 `json:"listed,omitempty"`
+	Behind   uint64 `json:"behind,omitempty"`
+
+	Nick        string            `json:"nick"`
+	Role        role              `json:"role"`
+	Affiliation state.Affiliation `json:"affiliation"`
+	Status      []byte            `json:"status,omitempty"`
+	Change      uint64            `json:"change"`
+	Hidden      bool              `json:"hidden,omitempty"`
+	Delayed     bool              `json:"delayed,omitempty"`
+}
+
+func (r *room) presenceCopy(s *seat) *presenceCopy {
+	o := s.who
+	return &presenceCopy{Serial: r.serial, Large: r.large,
+		Session: s.session, Claims: s.version.claims, Input: s.version.input, Welcomed: s.welcomed, Listed: s.listed, Behind: s.unconfirmed(),
+		Nick: o.nick, Role: o.role, Affiliation: o.is, Status: o.inner, Change: o.changed.Serial, Hidden: !o.broadcast, Delayed: o.delayed}
+}
+
+// presenceCopies are by full JID.
+type presenceCopies map[string]*presenceCopy
+
+// merge keeps the newer copy of a seat.
+func (all presenceCopies) merge(had copied) {
+	if have, got := all[had.JID], had.Shown; got != nil && (have == nil || have.Serial < got.Serial || have.Serial == got.Serial && had.Nick == "") {
+		all[had.JID] = got
+	}
+}
+
+// restoreNumbering continues from the copies. Without any, the sessions say whether the room was large.
+func (r *room) restoreNumbering(copies presenceCopies, found []guest) {
+	for _, g := range found {
+		m, _ := parseSessionAttr(g.Mark)
+		r.large = r.large || m.large
+	}
+	var newest uint64
+	for _, had := range copies {
+		if had.Serial > newest {
+			newest, r.large = had.Serial, had.Large
+		}
+		if !had.Hidden {
+			r.position = max(r.position, had.Change)
+		}
+	}
+	for _, left := range r.departed {
+		r.position = max(r.position, left.Serial)
+	}
+	r.serial = max(r.serial, r.position, newest)
+}
+
+// restorePresence gives a seat the numbers of its copy, which may be nil. If the session's mark is newer than the copy,
+// the occupant is announced again.
+func (r *room) restorePresence(s *seat, m sessionAttr, had *presenceCopy) {
+	o := s.who
+	if had == nil || had.Session != s.session {
+		return
+	}
+	s.behind, s.resized = had.Behind, m.large != r.large
+	newer := m.version.input != 0 && version{had.Claims, had.Input}.before(m.version)
+	if !newer {
+		s.welcomed, s.listed, o.inner = had.Welcomed, had.Listed, had.Status
+	}
+	// A departure after the copy means that the others saw it leave.
+	changed := had.Nick != o.nick || had.Role != o.role || had.Affiliation != o.is || !had.Hidden && r.departed[o.nick].Serial > had.Change
+	o.changed.Serial, o.delayed = had.Change, o.delayed || had.Delayed || newer || changed
+	r.setBroadcast(o, !had.Hidden)
+}
+
+// numberUncopied numbers the occupants that no copy has. It sends nothing: clients that resynchronize get them.
+func (r *room) numberUncopied() {
+	for _, o := range r.occupants {
+		if o.changed.Serial != 0 {
+			continue
+		}
+		o.changed.Serial = r.nextChange().Serial
+		if r.setBroadcast(o, r.broadcasts(o)); o.broadcast {
+			r.advance(o.changed)
+		}
+	}
+}
+
+// resumePresence completes the announcements that the room's previous node had pending.
+func (r *room) resumePresence(c *router.Ctx) {
+	for _, o := range r.occupants {
+		if o.delayed {
+			r.show(c, o, event{}, nil)
+		}
+	}
+	r.broadcastChanged(c)
+	r.resize(c, 0)
+}
