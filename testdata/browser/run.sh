@@ -134,6 +134,7 @@ packages slapd
 node "$HERE/integrations.mjs"
 node "$HERE/chat-compose.mjs"
 node "$HERE/chat-webhooks.mjs"
+node "$HERE/chat-large-room.mjs"
 node "$HERE/chat-basics.mjs"
 node "$HERE/chat-contacts.mjs"
 node "$HERE/migration.mjs"

@@ -363,9 +363,10 @@ const acts = {
   'configure-room': configureRoom,
   'delete-room': ({ dataset: { jid } }) => sheets.sure(tr`Delete ${ui.session.name(jid)}?`, tr`The room and its message history are deleted for all members. This cannot be undone.`, 'delete-room-now', tr`Delete room`, jid),
   'delete-room-now': ({ dataset: { jid } }) => { sheets.closeSheet(); return owner.destroy(ui.session, jid); },
+  occupants: ({ dataset: { after } }) => ui.session.rooms.at(ui.session.open.jid).list?.load(after),
   members: async () => {
     const room = ui.managed = ui.session.rooms.at(ui.session.open.jid);
-    await ui.session.rooms.loadMembers(room);
+    await Promise.all([ui.session.rooms.loadMembers(room), room.list?.loadAll()]);
     sheets.members(ui.session, room);
   },
   'remove-member': ({ dataset: { jid, name } }) => sheets.sure(tr`Remove ${name} from this room?`,

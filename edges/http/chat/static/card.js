@@ -14,6 +14,7 @@ import { glyph, nameOf } from './message-view.js';
 const listed = 50; // people of a room who are not there
 
 let visible;
+let shownList; // of the large room on the card
 
 export function showCard(s) {
   (visible ??= new VisibleRows($('.card-side'))).show(() => drawCard(s));
@@ -21,6 +22,9 @@ export function showCard(s) {
 
 function drawCard(s) {
   const el = $('.card-side');
+  const list = s.open && !el.hidden && s.rooms.joined(s.open.jid) ? s.rooms.at(s.open.jid).list : undefined;
+  if (list !== shownList) list?.load();
+  shownList = list;
   if (!s.open || el.hidden) return;
   const name = s.name(s.open.jid);
   put(el, { ariaLabel: tr`About ${name}` });
@@ -63,9 +67,10 @@ function room(s, jid, name) {
   if (!r) return [];
   if (r.problem) return [h('section.reach', null, h('h3', null, name), h('p', null, r.problem)), files(s)];
   const named = (nick) => s.people.occupantName(`${jid}/${nick}`);
-  const shape = (p) => (p.jid && s.people.state(p.jid)) || { dnd: states.dnd, away: states.away, xa: states.away }[p.show] || states.free;
-  const people = [...r.people.values()].sort((a, b) => compareNames(a.nick, b.nick));
-  const absent = s.rooms.absent(jid).map((p) => ({ ...p, name: s.name(p.jid) })).sort((a, b) => compareNames(a.name, b.name));
+  const shape = (p) => (p.jid && s.people.state(p.jid)) || { dnd: states.dnd, away: states.away, xa: states.away }[p.show] || (r.people.has(p.nick) ? states.free : { icon: 'people', look: '' });
+  const { list } = r;
+  const people = list?.items.map((p) => r.people.get(p.nick) ?? p) ?? [...r.people.values()].sort((a, b) => compareNames(a.nick, b.nick));
+  const absent = list ? [] : s.rooms.absent(jid).map((p) => ({ ...p, name: s.name(p.jid) })).sort((a, b) => compareNames(a.name, b.name));
   for (const p of absent.slice(0, 100)) s.people.lookup.request(p.jid); // the member list lacks names that only LDAP has
   const occupant = (p) => h('li', { 'data-key': p.nick }, p.jid && p.jid !== s.me
     ? person(link(p.jid), named(p.nick), shape(p)) : h('a', null, icon(shape(p).icon, `mark ${shape(p).look}`), h('b.clip', null, named(p.nick)), p.nick === r.nick && h('span', null, tr`You`)));
@@ -75,8 +80,11 @@ function room(s, jid, name) {
     section('topic', [name, r.topic, r.topicBy && named(r.topicBy), r.closed], () => h('section.reach', null,
       h('h3', null, r.topic || name), r.topic && r.topicBy && h('p', null, tr`Set by ${named(r.topicBy)}.`), r.closed && h('p', null, tr`Invite-only room`),
       h('button.button', { 'data-do': 'topic' }, icon('pen'), r.topic ? tr`Change topic` : tr`Set topic`))),
-    section('here', [occupants.from, r.nick, s.me], () => h('section', { 'aria-labelledby': 'here' },
-      h('h3', { id: 'here' }, tr`Occupants`, ' ', h('span.faint', null, String(people.length))), occupants.make(),
+    section('here', [occupants.from, r.nick, s.me, list && [list.count, list.next, list.failed]], () => h('section', { 'aria-labelledby': 'here' },
+      h('h3', { id: 'here' }, tr`Occupants`, ' ', h('span.faint', null, String(list ? list.count ?? '' : people.length))),
+      list && h('p.note', null, list.failed ? tr`Could not load the occupants.` : tr`In a large room, this list is not updated automatically.`),
+      list && h('button.button', { 'data-do': 'occupants', 'data-key': 'refresh' }, tr`Refresh`), occupants.make(),
+      list?.next && h('button.button', { 'data-do': 'occupants', 'data-key': 'more', 'data-after': list.next }, tr`Show more`),
       h('button.button', { 'data-do': 'invite' }, icon('plus'), tr`Invite a user`))),
     absent.length > 0 && section('absent', [absent.length, absent.slice(0, listed).map((p) => [p, s.people.state(p.jid)])], () => h('section', { 'aria-labelledby': 'absent' },
       h('h3', { id: 'absent' }, tr`Absent members`, ' ', h('span.faint', null, String(absent.length))),

@@ -111,6 +111,7 @@ export class Composer {
     const { room, picker, ui: { session } } = this;
     picker.update(session, room, this.text.value.slice(0, this.text.selectionStart));
     this.show();
+    room?.list?.find(picker.query).then((found) => { if (found && this.ui.session && picker.query !== undefined) this.#suggest(); });
     if (picker.query === undefined || Date.now() - room.membersRead < membersAge || !session.stream.online) return;
     room.membersRead = Date.now();
     session.rooms.loadMembers(room).then(() => { if (this.ui.session && picker.query !== undefined) this.#suggest(); });

@@ -102,6 +102,7 @@ export class Conversations {
     if (group && m.subject !== undefined && m.text === undefined) session.rooms.subject(jid, m);
     const talk = group && !hasContent(m) ? this.all.get(jid) : this.get(jid, group);
     if (!talk || (group && !talk.room)) return; // a contact cannot pose as a room
+    if (group && !m.bot) session.rooms.at(jid)?.list?.noteAuthor(el);
     if (m.chatState && !m.mine) this.#typing(talk, m);
     const changes = m.replaces || m.retracts;
     if (!(m.sid || hasContent(m) || changes || m.reacts || m.received || m.displayed || m.call)) return;

@@ -61,7 +61,7 @@ export class Leap {
     const people = new Map([...session.people.roster.keys(), ...[...session.talks.all.values()].filter((t) => !t.room).map((t) => t.jid)].filter((jid) => jid !== session.me).map((jid) => [jid, session.name(jid)]));
     const near = [...people].filter(([jid, name]) => has(name, jid)).map(([jid, name]) => ({ jid, name }));
     const rooms = this.invite ? [] : [
-      ...[...session.rooms.all.values()].map((r) => ({ jid: r.jid, name: session.name(r.jid), room: true, people: r.people.size })),
+      ...[...session.rooms.all.values()].map((r) => ({ jid: r.jid, name: session.name(r.jid), room: true, people: r.list ? r.list.count : r.people.size })),
       ...session.rooms.unjoined().map(({ jid, name }) => ({ jid, name, room: true, strange: true })),
     ].filter((r) => has(r.name, r.jid));
     Object.assign(run, { words, local: [...near, ...rooms], rooms: [], limit: firstResults, directory: new UserSearch(session, words) });

@@ -1,5 +1,6 @@
 // Mentions in rooms: users as XEP-0372 references, @all and @here as XEP-0513 elements. The rules for receivers match feature/messaging/mention.
 
+import { knownOccupants } from './known-occupants.js';
 import { fence } from './styling.js';
 import { child, children, xml } from './xml.js';
 
@@ -29,7 +30,7 @@ const ownWords = (text) => {
 
 /** @type {(session: any, room: any) => Member[]} The other occupants, then the absent members. */
 export const roomMembers = (session, room) => [
-  ...[...room.people.values()].filter((p) => p.nick !== room.nick).map((p) => ({ name: p.nick, jid: p.jid, present: true })),
+  ...knownOccupants(room).filter((p) => p.nick !== room.nick).map((p) => ({ name: p.nick, jid: p.jid, present: true })),
   ...session.rooms.absent(room.jid).filter((/** @type {{jid: string}} */ { jid }) => jid.includes('@') && jid !== session.me)
     .map((/** @type {{jid: string}} */ { jid }) => ({ name: room.memberNames?.get(jid) || jid.split('@')[0], jid, present: false })),
 ].map((member) => ({ ...member, target: (room.features?.has('muc_nonanonymous') && member.jid) || `${room.jid}/${member.name}` }));

@@ -1,6 +1,7 @@
 // The open conversation's messages. Only a window of a few screens is in the document. It moves as the user scrolls,
 // and never spans a gap in the timeline: reaching a gap loads it.
 
+import { readOccupant } from './occupant-list.js';
 import { $, clock, day, dayOf, face, fill, h, iso, part } from './dom.js';
 import { resource } from './message.js';
 import { choose, isPending, messageState, messageView } from './message-view.js';
@@ -231,7 +232,8 @@ export class MessageList {
     const nick = resource(m.from);
     const name = m.mine ? tr`You` : talk.room ? people.occupantName(m.from, m) : session.name(talk.jid);
     const faced = talk.room && !m.mine;
-    const who = faced && (rooms.at(talk.jid)?.people.get(name)?.jid || people.called(name) || name);
+    const room = rooms.at(talk.jid), author = room?.list && name === nick && m.el && readOccupant(nick, m.el).jid;
+    const who = faced && (author || room?.people.get(name)?.jid || people.called(name) || name);
     const picture = faced && people.picture(who);
     const shown = (/** @type {string} */ text) => (m.bot ? text.replace(/ \[bot\]$/, '') : text); // the label replaces the nickname's suffix
     const classes = [m.mine && 'mine', pending && 'wait', faced && 'faced'].filter(Boolean).join(' ');

@@ -1,5 +1,6 @@
 // What owners and admins do with a room (XEP-0045 sections 8 to 10). The server decides; this only offers what it would allow.
 
+import { knownOccupants } from './known-occupants.js';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 
 const rank = (affiliation) => ['member', 'admin', 'owner'].indexOf(affiliation) + 1;
@@ -10,7 +11,7 @@ export const isOwner = (room) => own(room) === 'owner';
 /** The occupants and members whom the user may remove: [{jid, name, affiliation}]. */
 export function removable(s, room) {
   const all = new Map([...room.members ?? []].map(([jid, affiliation]) => [jid, { jid, name: s.name(jid), affiliation }]));
-  for (const p of room.people.values()) if (p.jid) all.set(p.jid, { jid: p.jid, name: s.people.occupantName(`${room.jid}/${p.nick}`), affiliation: p.affiliation });
+  for (const p of knownOccupants(room)) if (p.jid) all.set(p.jid, { jid: p.jid, name: s.people.occupantName(`${room.jid}/${p.nick}`), affiliation: p.affiliation });
   const may = (p) => isOwner(room) || (own(room) === 'admin' && rank(p.affiliation) < rank('admin'));
   return [...all.values()].filter((p) => p.jid !== s.me && may(p)).sort((a, b) => a.name.localeCompare(b.name));
 }
@@ -56,8 +57,10 @@ export async function remove(s, room, jid) {
   await change(xml`<item affiliation='none' jid='${jid}'/>`);
   room.members?.delete(jid);
   room.asked?.delete(jid);
-  for (const p of [...room.people.values()].filter((x) => x.jid === jid)) {
+  await room.list?.loadAll(); // a nickname may have a new holder
+  for (const p of knownOccupants(room).filter((x) => x.jid === jid)) {
     await change(xml`<item role='none' nick='${p.nick}'/>`).catch((error) => { if (error.condition !== 'item-not-found') throw error; }); // a members-only room has removed them already
+    room.list?.known.delete(p.nick);
   }
   s.changed();
 }

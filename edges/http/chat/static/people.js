@@ -153,7 +153,7 @@ export class People {
 
   /** The nickname in room@service/nick, marked likewise. m is a message of that occupant. Another server's room cannot vouch for anybody. */
   occupantName(from, m) {
-    const room = bare(from), nick = resource(from), id = m?.occupant ?? this.session.rooms.at(room)?.people.get(nick)?.occupant;
+    const room = bare(from), nick = resource(from), id = m?.occupant ?? this.session.rooms.at(room)?.people.get(nick)?.occupant ?? this.session.rooms.at(room)?.list?.known.get(nick)?.occupant;
     if (isExternalRoom(room)) return nick === this.session.rooms.nick(room) ? nick : markExternal(nick);
     const jid = outsider(m?.el) ?? this.outsiders.get(id ? `${room} ${id}` : from);
     return jid === undefined ? nick : markExternal(nick, jid);

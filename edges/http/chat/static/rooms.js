@@ -3,6 +3,8 @@
 import { bare, invitationIn, local, resource } from './message.js';
 import { mentionsUser, ownIdentity } from './mentions.js';
 import { readLevel, writeExtensions } from './notification-level.js';
+import { knownOccupants } from './known-occupants.js';
+import { OccupantList, readOccupant } from './occupant-list.js';
 import { configure, readPermissions } from './owner.js';
 import { loadPins } from './pins.js';
 import { child, children, form, ns, textOf, xml } from './xml.js';
@@ -114,11 +116,19 @@ export class Rooms {
       if (codes.includes('110') && !codes.includes('303')) this.#out(room, codes, x);
     } else if (!type) {
       room.asked?.delete(bare(item?.getAttribute('jid')));
-      room.people.set(nick, { nick, jid: bare(item?.getAttribute('jid')), role: item?.getAttribute('role'), affiliation: item?.getAttribute('affiliation'), show: textOf(el, 'show'), occupant: child(el, 'occupant-id', ns.occupant)?.getAttribute('id') });
+      room.people.set(nick, readOccupant(nick, el));
+      if (codes.includes('110')) this.#sized(room, !!child(el, 'large', 'urn:muster:rooms'));
       if (codes.includes('110')) { room.nick = nick; this.#in(room, codes.includes('201')); }
     }
     this.session.changed();
     return true;
+  }
+
+  /** A large room has a list, and its members are read only on demand. */
+  #sized(room, large) {
+    if (large === !!room.list) return;
+    room.list = large ? new OccupantList(this.session, room.jid) : undefined;
+    if (!large && room.here) this.loadMembers(room);
   }
 
   async #in(room, created) {
@@ -135,7 +145,7 @@ export class Rooms {
       const talk = this.session.talks.get(room.jid, true);
       this.dismissInvitation(room.jid).catch(() => this.invitations.delete(room.jid));
       Object.assign(room, { here: true, unreachable: false, make: undefined, described: this.#describe(room) });
-      this.loadMembers(room);
+      if (!room.list) this.loadMembers(room);
       room.resolve?.();
       await this.session.talks.joined(talk, room.saved);
     } catch (error) {
@@ -159,8 +169,8 @@ export class Rooms {
 
   /** Those who belong to a room, or are invited, and are not in it now: [{jid, asked}]. */
   absent(jid) {
-    const { people, members = new Map(), asked = [] } = this.all.get(jid);
-    const here = new Set([...people.values()].map((p) => p.jid));
+    const { members = new Map(), asked = [] } = this.all.get(jid);
+    const here = new Set(knownOccupants(this.all.get(jid)).map((p) => p.jid));
     return [...new Set([...asked, ...members.keys()])].filter((p) => !here.has(p)).map((p) => ({ jid: p, asked: !!asked.has?.(p) }));
   }
 
@@ -169,6 +179,7 @@ export class Rooms {
     const info = child(await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid).catch(() => null), 'query');
     if (!info) return;
     room.features = new Set(children(info, 'feature').map((f) => f.getAttribute('var')));
+    if (room.list) room.list.count = Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'muc#roominfo_occupants')?.textContent) || room.list.count;
     room.permissions = readPermissions(info);
     loadPins(this.session, room).catch(() => {}); // opening the list tries again and shows the error
     const has = (name) => room.features.has(name);
