@@ -55,6 +55,7 @@ const (
 	wallFact                      // name: the kind of its groups
 	roomFact                      // name: an ID that changes when the room is created again
 	retentionFact                 // name: a setting
+	thresholdFact                 // rooms.presence_threshold
 )
 
 func (a *account) fact(kind factKind) fact { return fact{kind: kind, of: a.number} }

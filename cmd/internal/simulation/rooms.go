@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,6 +41,18 @@ func (w *world) destroy(args []string) bool {
 	return w.facts().has(fact{kind: roomFact, name: args[0]}) && w.change(func() error {
 		return tolerate(fault.NotFound, w.do(w.main, "room.destroy", input{"room": args[0] + roomDomain}, nil))
 	}, func(f facts) { f.drop(func(key fact) bool { return key.name == args[0] }) })
+}
+
+func (w *world) threshold(args []string) bool {
+	return w.administer(w.main, "settings.set", setting("rooms.presence_threshold", args[0]), func(f facts) { f[fact{kind: thresholdFact}] = args[0] })
+}
+
+// visibleTo returns the occupants that a device must see. No device is a moderator.
+func (w *world) visibleTo(d *device, nicknames map[string]bool) map[string]bool {
+	if threshold, _ := strconv.Atoi(w.facts()[fact{kind: thresholdFact}]); threshold > 0 && len(nicknames) > threshold {
+		return map[string]bool{d.nickname(): true}
+	}
+	return nicknames
 }
 
 func (d *device) nickname() string { return fmt.Sprint(d.resource, d.account.number) }
@@ -123,8 +136,8 @@ func (w *world) checkOccupants(report reporter, room string, online []*device) {
 		if !w.facts().has(d.account.named(memberFact, room)) {
 			report("revoked.room", "%v is still in %s", d, room)
 		}
-		if !maps.Equal(o.occupants, nicknames) {
-			report("cache.occupants", "%v sees %v in %s instead of %v", d, slices.Sorted(maps.Keys(o.occupants)), room, slices.Sorted(maps.Keys(nicknames)))
+		if visible := w.visibleTo(d, nicknames); !maps.Equal(o.occupants, visible) {
+			report("cache.occupants", "%v sees %v in %s instead of %v", d, slices.Sorted(maps.Keys(o.occupants)), room, slices.Sorted(maps.Keys(visible)))
 		}
 		for _, t := range w.tokens {
 			if _, received := d.session.received[t]; !received && w.readable(d.account, t, room) && t.accepted() && !t.archiveExpired && t.sent.After(o.since) {

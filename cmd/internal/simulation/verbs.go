@@ -119,6 +119,7 @@ func init() {
 			{"join", 3, concurrent, takes(aUser, aDevice, aRoom, yesOrNo), (*world).join},
 			{"say", 6, concurrent, takes(aUser, aDevice, aRoom), (*world).say},
 			{"destroy", 1, 0, takes(aRoom), (*world).destroy},
+			{"threshold", 1, preparing, takes(oneOf("0 1 2 3")), (*world).threshold},
 		}},
 		{"accounts", []verb{
 			{"delete", 2, 0, takes(aUser), (*world).delete},
