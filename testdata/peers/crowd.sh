@@ -10,9 +10,9 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 BIN=${BIN:-$HERE/../../bin}
 NODES=${NODES:-1}
-WINDOW=${WINDOW:-100} # joins in flight; 0: all at once
+WINDOW=${WINDOW:-600} # joins in flight; 0: all at once
 SAMPLES=${SAMPLES:-50}
-LIMIT=${LIMIT:-90s} # per phase
+LIMIT=${LIMIT:-150s} # per phase
 OFFSET=${OFFSET:-10100}
 DOMAIN=bench.test
 USERS="user%d@$DOMAIN:secret"

@@ -17,6 +17,7 @@ const (
 	presenceCost   = 10 * time.Microsecond // of one stanza for one client: 100,000 per second and room
 	joinCost       = 100                   // a join's other work, in stanzas: at most 1,000 joins per second
 	deliveryFactor = 16                    // multiplies the room's own time: most of the work is done by the recipients' actors and connections
+	maxSlowdown    = 4                     // of the nominal rate, so that 1,000 broadcast joins fit into maxJoinWait
 	paceEvery      = 100 * time.Millisecond
 	paceBurst      = 2 * paceEvery                    // work that an idle room does at once
 	maxJoinWait    = presenceRetryFor - 5*time.Second // the room answers before the home node gives up
@@ -51,7 +52,9 @@ func (p *pacer) run(fn func()) {
 	p.charge(0)
 	began, spent := time.Now(), p.spent
 	fn()
-	if measured := spent.Add(min(deliveryFactor*time.Since(began), paceBurst)); measured.After(p.spent) {
+	took, nominal := time.Since(began), p.spent.Sub(spent)
+	cost := max(min(deliveryFactor*took, maxSlowdown*nominal), 2*took) // the room itself works half of the time at most
+	if measured := spent.Add(min(cost, paceBurst)); measured.After(p.spent) {
 		p.spent = measured
 	}
 }
