@@ -124,14 +124,14 @@ settings:
       - ou=New York,dc=x
       - ou=b,dc=x
   rooms.anonymous: True
-  federation: {policy: false, partners: &partners [a.test, b.test], refused: []}
+  federation: {<<: {policy: false}, partners: &partners [a.test, b.test], refused: []}
   push.gateways: *partners
   disk: {forecast_days@n1: 1_000}
 roles: {alice: Help-Desk}
 roster_groups: {Sales: [alice], Desk: alice}
 group_rights:
   Sales: &rights {create_rooms: "True", role: reader}
-  Desk: {<<: *rights, role: auditor}
+  Desk: {<<: [{create_rooms: yes}, {create_rooms: no}, *rights], role: auditor}
 `)
 	contains(r.t, s.must("config", "apply", path), "+"+alice, "disk.forecast_days@n1", "role=auditor create_rooms=true")
 	for name, want := range map[string]string{

@@ -34,20 +34,38 @@ func expandAliases(node *yaml.Node, depth int, budget *int) error {
 }
 
 // merged returns a mapping's own keys and values, followed by the merged ones that it does not override.
+// Of several merged mappings, the first wins.
 func merged(content []*yaml.Node) (own []*yaml.Node) {
 	var inherited []*yaml.Node
 	has := map[string]bool{}
 	for pair := range slices.Chunk(content, 2) {
-		if pair[0].ShortTag() == "!!merge" && pair[1].Kind == yaml.MappingNode && pair[1].Anchor != "" {
-			inherited = append(inherited, pair[1].Content...)
+		if more := mergeContent(pair[0], pair[1]); more != nil {
+			inherited = append(inherited, more...)
 		} else {
 			own, has[pair[0].Value] = append(own, pair...), true
 		}
 	}
 	for pair := range slices.Chunk(inherited, 2) {
 		if !has[pair[0].Value] {
-			own = append(own, pair...)
+			own, has[pair[0].Value] = append(own, pair...), true
 		}
 	}
 	return own
+}
+
+// mergeContent returns the keys and values of the mapping, or list of mappings, under a merge key; otherwise nil.
+func mergeContent(key, value *yaml.Node) (content []*yaml.Node) {
+	if key.ShortTag() != "!!merge" {
+		return nil
+	}
+	if value.Kind == yaml.MappingNode {
+		return value.Content
+	}
+	for _, item := range value.Content {
+		if item.Kind != yaml.MappingNode {
+			return nil
+		}
+		content = append(content, item.Content...)
+	}
+	return content
 }
