@@ -73,7 +73,9 @@ func (c *ciscoCompareCmd) Run(a *app) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
-	if printReasons(a, status.Report); status.Problems == 0 {
+	if printReasons(a, status.Report); status.Unverified {
+		fmt.Fprintln(a.out, "The compliance records could not be verified: see the warning above.")
+	} else if status.Problems == 0 {
 		fmt.Fprintln(a.out, "Nothing is missing in the cluster.")
 	}
 	return c.conclude(a, status, plural.Count(status.Problems, "item is", "items are")+" missing or different in the cluster")

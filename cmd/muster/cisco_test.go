@@ -17,6 +17,7 @@ import (
 	messages "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/fsm/user"
 	"muster/internal/jid"
 )
 
@@ -106,9 +107,23 @@ func TestCiscoFormerUsersAndComparison(t *testing.T) {
 		s.cisco(usageStatus, "import", "--former-users", report, "--report", report)
 		s.cisco(usageStatus, "import", "--report", lists)
 		contains(t, s.cisco(0, "import", "--former-users", report), ": 0 items imported")
-		contains(t, s.cisco(0, "compare", "--former-users", report), "Nothing is missing", "Roster items 32 1 31 0")
+		contains(t, s.cisco(0, "compare", "--former-users", report, "--accept-missing-files"), "Nothing is missing", "Roster items 32 1 31 0", "Transferred files 2 0 2 0")
+		contains(t, s.cisco(0, "import", "-n", "--former-users", report, "--time-zone", "Asia/Kolkata"), "in another time zone")
 		s.must("room.configure", object{"room": ciscoDesk, "members_only": "true"})
 		contains(t, s.cisco(partStatus, "compare", "--former-users", report), "Rooms 2 1 0 1", "(members-only)")
+	})
+}
+
+func TestCiscoRostersSkipReusedJID(t *testing.T) {
+	withCiscoSite(t, func(s *ciscoSite) {
+		const carl = "carl@x.test"
+		lists := s.export + "/contact-lists.csv"
+		s.write(lists, s.read(lists)+"carl,x.test,bob,x.test,,Old\n")
+		s.createUser(carl, "")
+		s.cisco(0, "import", s.formerUsers())
+		s.check(s.node.Router().Propose(s.t.Context(), user.EraseEntry(carl)))
+		s.createUser(carl, "")
+		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "Roster items 3 0 1 2")
 	})
 }
 
@@ -156,12 +171,17 @@ func TestCiscoRoomRepair(t *testing.T) {
 			"renamed":           {[]object{{"name": "Help"}}, "Help false false "},
 			"closed again":      {[]object{{"members_only": "false"}, {"members_only": "true"}}, "service desk true true "},
 			"listed but closed": {[]object{{"public": "true"}}, "service desk true false "},
+			"member expelled":   {[]object{{"jid": bob, "affiliation": "none"}}, "service desk true true "},
 			"given a password":  {[]object{{"password": "ours"}}, "service desk true true ours"},
 		} {
 			s.misimport()
 			for _, change := range c.changes {
 				change["room"] = ciscoDesk
-				s.must("room.configure", change)
+				if change["affiliation"] != nil {
+					s.must("room.affiliation", change)
+				} else {
+					s.must("room.configure", change)
+				}
 			}
 			if s.cisco(0, "import", "-n", s.formerUsers()); s.roomConfig(ciscoDesk).History != 0 {
 				s.t.Errorf("%s: the dry run changed the room", name)

@@ -12,7 +12,8 @@ import (
 )
 
 // previews ask a guard without deleting.
-var previews = []string{"compliance/preview.go:expiringRecords", "filetransfer/files/deletion.go:Expiring", "filetransfer/files/peer_claims.go:refuseRemoval", "filetransfer/files/drain.go:countEvidence"}
+var previews = []string{"compliance/preview.go:expiringRecords", "filetransfer/files/deletion.go:Expiring", "filetransfer/files/peer_claims.go:refuseRemoval", "filetransfer/files/drain.go:countEvidence",
+	"operations/migration/cisco_records.go:expired"}
 
 // TestDeletionsAskTheGuard finds a way of deleting that deletiontest does not list, and one that no longer consults compliance/state.Guard.
 func TestDeletionsAskTheGuard(t *testing.T) {

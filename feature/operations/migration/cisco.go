@@ -23,7 +23,7 @@ type CiscoPiece struct {
 	XML      string `json:"xml" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
 }
 
-const whyNoAccount = "the user has no account in this cluster: synchronize or create the users, and import again"
+const whyNoAccount = "the user has no account in this cluster: unless this is a former employee, create it and import again"
 
 func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*Taken, error) {
 	who, err := jid.Parse(in.User)
@@ -38,8 +38,7 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 		return nil, fault.New(fault.NotSupported, "cisco.import", "", "the import requires cluster version 5: upgrade all nodes and run `muster cluster version raise`")
 	}
 	if im.itemized = true; in.Users != "" {
-		im.countUsers(in.Users)
-		return im.write(ctx)
+		return im.newCiscoBatch().countUsers(ctx, in.Users)
 	}
 	if in.User == "" {
 		return im.ciscoMessages(ctx, in.Messages)
@@ -71,20 +70,21 @@ func (im *imported) whyNoOwner(who jid.JID) string {
 	return ""
 }
 
-// countUsers reports which JIDs have an account.
-func (im *imported) countUsers(list string) {
+// countUsers reports which JIDs have an account, and records those accounts, so that a JID's next holder gets none of their data.
+func (b *ciscoBatch) countUsers(ctx context.Context, list string) (*Taken, error) {
 	for name := range strings.FieldsSeq(list) {
 		who, err := jid.Parse(name)
-		if err != nil || who.Local == "" || !user.IsLocal(im.State, who) {
-			im.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Ignored, Item: name, Count: 1, Reason: "they belong to another domain or cluster"})
+		if err != nil || who.Local == "" || !user.IsLocal(b.State, who) {
+			b.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Ignored, Item: name, Count: 1, Reason: "they belong to another domain or cluster"})
 			continue
 		}
-		if why := im.whyNoOwner(who); why == "" || im.presentJID(who) != who {
-			im.Report.Have(migrate.Accounts)
+		if why := b.owner(who); why == "" {
+			b.Report.Have(migrate.Accounts)
 		} else {
-			im.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Skipped, Item: name, Count: 1, Reason: why, Absent: []string{name}})
+			b.Report.Note(migrate.Finding{Kind: migrate.Accounts, Result: migrate.Skipped, Item: name, Count: 1, Reason: why, Absent: []string{name}})
 		}
 	}
+	return b.commit(ctx)
 }
 
 // recognizeBookmarks gives a bookmark the form in which an earlier import had it, so that one that the user has deleted stays deleted.

@@ -102,3 +102,15 @@ func (c ciscoIDs) search(owner string, k ciscoKey, slot int64) (id string, known
 		}
 	}
 }
+
+// hasShifted reports whether an archive has the message at exactly the time that another time zone would give it.
+func (c ciscoIDs) hasShifted(owner string, k ciscoKey) bool {
+	const widest, step = 14 * time.Hour, 30 * time.Minute
+	for shift := -widest; shift <= widest; shift += step {
+		other := ciscoKey{k.content, k.sent.Add(shift), time.Millisecond}
+		if _, known := (ciscoIDs{archives: c.archives}).search(owner, other, other.slot(0)); known && shift != 0 {
+			return true
+		}
+	}
+	return false
+}

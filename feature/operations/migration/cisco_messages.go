@@ -30,6 +30,7 @@ type ciscoBatch struct {
 	oldest, now time.Time
 	recording   ciscoRecording
 	handled     map[[2]string]bool // messages of this request, by archive and ID
+	files       map[string]bool    // of this request, by message content and source
 }
 
 // ciscoRow is a row of CiscoPiece.Messages.
@@ -53,6 +54,11 @@ type ciscoMessage struct {
 	added     []message.Past
 }
 
+func (im *imported) newCiscoBatch() *ciscoBatch {
+	return &ciscoBatch{imported: im, ids: ciscoIDs{im.f.r.Messages(), map[[2]string]time.Time{}}, owners: map[jid.JID]string{}, present: map[jid.JID]jid.JID{},
+		handled: map[[2]string]bool{}, files: map[string]bool{}, now: time.Now()}
+}
+
 func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, error) {
 	r := csv.NewReader(strings.NewReader(text))
 	rows, err := r.ReadAll()
@@ -62,11 +68,11 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 	if err != nil {
 		return nil, fault.New(fault.BadRequest, "cisco.import", "", "the messages are not valid CSV with seven or eight columns: "+err.Error())
 	}
-	b := &ciscoBatch{imported: im, ids: ciscoIDs{im.f.r.Messages(), map[[2]string]time.Time{}}, owners: map[jid.JID]string{}, present: map[jid.JID]jid.JID{}, now: time.Now()}
+	b := im.newCiscoBatch()
 	if cutoff, expires := compliance.NewGuard(im.State, nil, b.now).Cutoff(compliance.Archived); expires {
 		b.oldest = cutoff
 	}
-	b.recording, b.handled = newCiscoRecording(im.State, b.ids.archives, b.now), map[[2]string]bool{}
+	b.recording = newCiscoRecording(im.State, b.ids.archives, b.now)
 	for i, cells := range rows {
 		cells = append(cells, "")
 		if err := b.add(&ciscoRow{i, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6], cells[7]}); err != nil {
@@ -76,8 +82,12 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 	if b.renaming != "" {
 		return nil, fault.New(fault.Unavailable, "cisco.import", b.renaming, "the messages of the renamed user "+b.renaming+" are still being moved: import again shortly")
 	}
+	return b.commit(ctx)
+}
+
+func (b *ciscoBatch) commit(ctx context.Context) (*Taken, error) {
 	for entries := range slices.Chunk(b.accounts, historyRecord) {
-		results, err := im.f.r.Proposer().Propose(ctx, entries...)
+		results, err := b.f.r.Proposer().Propose(ctx, entries...)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +97,7 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 			}
 		}
 	}
-	return im.write(ctx)
+	return b.write(ctx)
 }
 
 func (row *ciscoRow) label() string { return row.from + " to " + row.to + " at " + row.time }
@@ -106,15 +116,17 @@ func (b *ciscoBatch) add(row *ciscoRow) (err error) {
 		b.Report.Skip(row.kind(), 1, row.label(), why)
 		return nil
 	}
-	hasFile := m.text != "" && row.file != "" && m.refusal == ""
+	hasFile := m.text != "" && row.file != ""
 	if hasFile {
 		if m.url, err = b.f.files.ImportedURL(row.file); err != nil {
 			return err
 		}
 	}
 	b.place(m)
-	if hasFile && !m.duplicate {
-		if _, linked := storedTransfer(m.stored); linked || m.url != "" { // a file that was deleted since stays deleted
+	if key := m.key.content + row.file; hasFile && (!m.duplicate || !b.files[key]) { // the first row may not have matched aft_log
+		if b.files[key] = true; m.refusal != "" {
+			b.Report.Note(migrate.Finding{Kind: migrate.Files, Result: migrate.Skipped, Item: row.file, Count: 1, Reason: "its message was skipped", Absent: m.absent})
+		} else if _, linked := storedTransfer(m.stored); linked || m.url != "" { // a file that was deleted since stays deleted
 			b.Report.Have(migrate.Files)
 		} else if b.out.WantedFiles = append(b.out.WantedFiles, migrate.WantedFile{Row: row.number, Owner: b.fileOwner(m.from, m.to)}); !b.DryRun {
 			return nil
@@ -147,13 +159,13 @@ func (b *ciscoBatch) read(row *ciscoRow) (_ *ciscoMessage, why string) {
 	}
 	p.From, p.To = from, to
 	m := &ciscoMessage{row: row, whole: whole, from: from, to: to, key: newCiscoKey(p, p.ChildBytes(child), at, row.direction == "O"), text: transferText(p)}
-	if m.key.sent.Before(b.oldest) {
-		return nil, "they are older than archive.max_age"
-	}
 	if m.packet = stanza.StripForged(p, func(string) bool { return true }).Without(isDelay); row.nick != "" {
 		m.ciscoArchives = b.roomArchive(from, to.Bare(), row.nick)
 	} else {
 		m.ciscoArchives = b.userArchives(from, to)
+	}
+	if m.key.sent.Before(b.oldest) { // the compliance record may have a longer retention period
+		m.refusal, m.absent = "they are older than archive.max_age", nil
 	}
 	return m, ""
 }
@@ -163,6 +175,7 @@ func (b *ciscoBatch) place(m *ciscoMessage) {
 	for _, past := range m.copies {
 		id, known := b.ids.claim(past.Owner, m.key)
 		if m.duplicate = b.handled[[2]string{past.Owner, id}]; m.duplicate {
+			m.stored = append(m.stored, b.storedCopies(past.Owner, id, m.text != "")...)
 			continue
 		}
 		b.handled[[2]string{past.Owner, id}] = true
@@ -204,6 +217,8 @@ func (b *ciscoBatch) queue(m *ciscoMessage) {
 	case len(m.added) > 0 && len(m.added[0].XML) > message.MaxXML:
 		b.Report.Skip(it.Kind, 1, it.What, "the message is too large")
 		return
+	case m.refusal != "" && m.duplicate:
+		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Ignored, Item: it.What, Count: 1, Reason: "they are further rows of a skipped message"})
 	case m.refusal != "":
 		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Skipped, Item: it.What, Count: 1, Reason: m.refusal, Absent: m.absent})
 	case len(m.added) == 0:
@@ -213,12 +228,15 @@ func (b *ciscoBatch) queue(m *ciscoMessage) {
 			it.Entries = append(it.Entries, message.PastEntry(past))
 		}
 	}
-	if m.refusal == "" && len(m.absent) > 0 {
+	if m.refusal == "" && len(m.absent) > 0 && !m.duplicate {
 		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Warning, Item: it.What, Count: 1, Absent: m.absent,
 			Reason: "stored only in the other user's archive, because " + m.whyAbsent})
 	}
 	if m.refusal == "" && !m.whole {
 		b.Report.Warn(it.Kind, it.What, "the stanza is missing, truncated or not valid XML, so only the body column is used")
+	}
+	if len(it.Entries) > 0 && len(b.history.items) == 0 && m.packet.ID != "" && b.ids.hasShifted(m.added[0].Owner, m.key) { // one sample per request
+		b.Report.Warn(it.Kind, it.What, "the archive has the same message in another time zone, so this run duplicates the history: use the --time-zone of the first import")
 	}
 	records := b.records(m)
 	if len(it.Entries) == 0 {

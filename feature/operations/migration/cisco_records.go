@@ -16,17 +16,17 @@ import (
 // ciscoRecording adds imported messages to the compliance record.
 type ciscoRecording struct {
 	on       bool
-	exported bool      // records have moved from the nodes to PostgreSQL
-	expiry   time.Time // earlier records may have expired
-	warned   bool
+	exported bool // records have moved from the nodes to PostgreSQL
+	guard    *compliance.Guard
 }
 
 func newCiscoRecording(control, messages fsm.Reader, now time.Time) ciscoRecording {
-	r := ciscoRecording{on: compliance.Enabled.Get(control, 0), exported: compliance.ExportCursor(messages).Dropped > 0}
-	if age, expires := compliance.NewGuard(control, nil, now).Shortest(); expires {
-		r.expiry = now.Add(-age)
-	}
-	return r
+	return ciscoRecording{compliance.Enabled.Get(control, 0), compliance.ExportCursor(messages).Dropped > 0, compliance.NewGuard(control, nil, now)}
+}
+
+// expired reports whether a message's record would be deleted at once.
+func (r ciscoRecording) expired(m *message.Message) bool {
+	return r.guard.Keeps(compliance.Item{Kind: compliance.Recorded, Parties: []string{m.From, m.To}, Time: m.Time}, compliance.Age) == compliance.Deletable
 }
 
 // records returns the entries that record a row and its supplements once. They are committed together with the archive copies.
@@ -35,7 +35,6 @@ func (b *ciscoBatch) records(m *ciscoMessage) (entries []*log.Entry) {
 	if !b.recording.on || m.duplicate {
 		return nil
 	}
-	provable := !b.recording.exported && m.key.sent.After(b.recording.expiry)
 	candidates := slices.Clone(m.stored)
 	for _, past := range m.added {
 		added, _ := message.PastOf(message.PastEntry(past))
@@ -45,15 +44,16 @@ func (b *ciscoBatch) records(m *ciscoMessage) (entries []*log.Entry) {
 	for i, c := range candidates {
 		suffix := supplementSuffix(c.ID(c.To))
 		switch {
-		case seen[suffix], b.hasRecord(m, suffix), i < len(m.stored) && capture.HasImportedRecord(b.ids.archives, &c):
-		case provable || i >= len(m.stored) && m.refusal == "":
+		case seen[suffix], b.recording.expired(&c), b.hasRecord(m, suffix), i < len(m.stored) && capture.HasImportedRecord(b.ids.archives, &c):
+		case !b.recording.exported || i >= len(m.stored) && m.refusal == "":
 			if e, ok := capture.ImportedEntry(&c); ok {
 				entries = append(entries, e)
 			}
-		case !b.recording.warned:
-			b.recording.warned = true
-			b.Report.Warn(migrate.Records, "the batch with "+m.row.label(), "records have expired or moved to PostgreSQL, so only newly archived messages are recorded; "+
-				"messages that were imported while compliance.enabled was off, or whose parties have no account, may have no record")
+		case i < len(m.stored):
+			b.Report.Warn(migrate.Records, m.row.label(), "the record cannot be verified, because records have moved to PostgreSQL; it is missing if the message was imported by release 1.6 or while compliance.enabled was off")
+		default:
+			b.Report.Skip(migrate.Records, 1, m.row.label(), "no archive takes the message, and an earlier record cannot be ruled out, because records have moved to PostgreSQL: "+
+				"retain the source unless an earlier import recorded it")
 		}
 		seen[suffix] = true
 	}

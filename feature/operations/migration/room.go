@@ -24,6 +24,8 @@ const roomHistorySince = 5
 // maxJoinHistory is the largest history limit that a room's configuration form accepts, in messages.
 const maxJoinHistory = 500
 
+const updateRemedy = "before the cutover, import again with --update-rooms, which discards the changes made in Muster"
+
 // Rooms is what an import needs of the MUC service.
 type Rooms interface {
 	// Serves reports whether a JID names a room of this cluster.
@@ -139,11 +141,15 @@ func (im *imported) compareRoom(ctx context.Context, have rooms.Room, ch rooms.C
 	}
 	repaired := config != have.Config
 	if have.Config = config; d.Live && im.isMoreOpen(have, ch, d.Misread) {
-		return fault.New(fault.Conflict, "room.migrate", im.User.String(), "the room exists and is more open than in the source, so it gets no history: import again with --update-rooms")
+		why := "the room exists and is more open than in the source, so it gets no history: " + updateRemedy
+		if repaired {
+			why += ". Its name, password and history limit from release 1.6 are still repaired"
+		}
+		return fault.New(fault.Conflict, "room.migrate", im.User.String(), why)
 	}
 	retained := "the room exists, and its affiliations are retained"
 	if d.Live {
-		retained += ": to replace them, import again with --update-rooms"
+		retained += ": " + updateRemedy
 		im.noteAccessDifference(have.Config, ch.Config)
 	}
 	if repaired {

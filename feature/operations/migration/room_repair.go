@@ -13,6 +13,7 @@ import (
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/audit"
+	"muster/internal/jid"
 	"muster/internal/migrate"
 )
 
@@ -46,12 +47,15 @@ func (im *imported) repairRoom(ctx context.Context, have rooms.Room, exported ro
 	}
 	asImported := old.MembersOnly && old.Hidden == misread.Hidden && !old.OpenInvites && (generated || !misread.RandomPassword && old.Password == source.Password)
 	events := im.f.roomAudit.of(im.State, have)
-	if asImported && events.accessUnchanged(have.Created) {
-		c.MembersOnly, c.Hidden, c.OpenInvites, c.Password = source.MembersOnly, source.Hidden, source.OpenInvites, source.Password
+	expelled := slices.ContainsFunc(exported.People, func(p rooms.Person) bool {
+		return rooms.PersonOf(im.State, im.User, jid.MustParse(p.JID)).Affiliation == rooms.None
+	})
+	if asImported && !expelled && !have.Federated && events.accessUnchanged(have.Created) {
+		c.MembersOnly, c.Hidden, c.OpenInvites, c.Password = source.MembersOnly, source.Hidden, source.OpenInvites && !source.MembersOnly, source.Password
 		c.OpenSubject = old.OpenSubject || source.OpenSubject && events.subjectSet.Before(have.Created)
 	}
 	if old.MembersOnly && !c.MembersOnly {
-		im.Report.Warn(migrate.Rooms, im.User.String(), "release 1.6 imported this public room as members-only, so it is opened: all users can join it and read its history")
+		im.Report.Warn(migrate.Rooms, im.User.String(), "release 1.6 imported this public room as members-only, so it is opened: users can join it and read its history, with its password if it has one")
 	}
 	if im.DryRun {
 		return c, nil
@@ -100,10 +104,11 @@ func (a *roomAudit) of(r fsm.Reader, room rooms.Room) roomEvents {
 func (a *roomAudit) add(e audit.Event) {
 	name := strings.ToLower(e.Subject[:strings.IndexAny(e.Subject+" ", "@ ")])
 	events, configures := a.rooms[name], e.Operation == "room.configure"
+	expels := e.Operation == "room.affiliation" && strings.Contains(e.Subject+" ", " none ")
 	if e.Operation == "room.migrate" {
 		events.imports = append(events.imports, e.Time)
 	}
-	if (e.Operation == "room.create" || e.Operation == "room.add-group" || configures && accessOption.MatchString(e.Subject)) && e.Time.After(events.accessSet) {
+	if (e.Operation == "room.create" || e.Operation == "room.add-group" || e.Operation == "room.federation" || expels || configures && accessOption.MatchString(e.Subject)) && e.Time.After(events.accessSet) {
 		events.accessSet = e.Time
 	}
 	if configures && strings.Contains(e.Subject, " open_subject=") && e.Time.After(events.subjectSet) {

@@ -145,6 +145,19 @@ func TestUncertainRooms(t *testing.T) {
 	}
 }
 
+func TestUncertainRoomsAreNotRepaired(t *testing.T) {
+	const owner = "r@c1.x,a@x,owner\n"
+	for _, c := range []struct {
+		field, users string
+		repaired     bool
+	}{{"", owner, true}, {"", "", false}, {"", owner + "r@c1.x,b@x,banned\n", false}, {"restricted=1", owner, false}} {
+		sent, _, err := requests(t, "room_jid,type,config\nr@c1.x,persistent,"+configForm(openRoom+"subject-acl=moderator "+c.field)+"\n", "room_jid,real_jid,affiliation\n"+c.users)
+		if err != nil || strings.Contains(sent, "misread") != c.repaired {
+			t.Errorf("%+v: %s, %v", c, sent, err)
+		}
+	}
+}
+
 func TestContacts(t *testing.T) {
 	export, err := os.ReadFile("../../../testdata/cisco/non-presence-contacts.csv")
 	if err != nil {
@@ -175,7 +188,7 @@ func FuzzExport(f *testing.F) {
 	f.Add(configForm(openRoom))
 	f.Add("a@x,1,g,t,3,BEGIN:VCARD\nN:a\\;;b TEL;TYPE=HOME:1\nEND:VCARD\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		im := &Import{Zone: time.UTC, Sources: &Sources{}}
+		im := &Import{Zone: time.UTC, Sources: &Sources{}, unlocated: map[uint64]*unlocatedFile{}}
 		if h, err := findHeader(text, tables...); err == nil {
 			_ = h.scan(t.Context(), "file", bufio.NewReader(strings.NewReader(text)), 0, func(r *row) error {
 				m, err := im.readMessage(r)

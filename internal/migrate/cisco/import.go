@@ -41,6 +41,7 @@ type Import struct {
 	rooms     map[string]*room // by JID in IM&P
 	users     users
 	transfers transferLog
+	unlocated map[uint64]*unlocatedFile // by file message; nil if it is located
 	results   results
 }
 
@@ -61,7 +62,7 @@ func (im *Import) Run(ctx context.Context) (err error) {
 	}{
 		{"sources", im.check}, {"sources", im.readTransfers}, {"sources", im.readRooms}, {"users", im.checkUsers},
 		{"contacts", im.importRosters}, {"contacts", im.importContacts}, {"rooms", im.createRooms}, {"rooms", im.importBookmarks},
-		{"messages", im.importMessages}, {"users", im.checkUsers},
+		{"messages", im.importMessages}, {"messages", im.reportUnlocated}, {"users", im.checkUsers},
 	} {
 		im.results.mu.Lock()
 		im.results.stage = step.stage
@@ -87,7 +88,10 @@ func (im *Import) check(ctx context.Context) error {
 	if err := im.sampleMessages(ctx); err != nil {
 		return err
 	}
-	_, err := im.call(ctx, operation, map[string]string{})
+	_, err := im.call(ctx, operation, map[string]string{"users": ""})
+	if fault.Is(err, fault.BadRequest) { // release 1.6 does not know the field
+		return fault.New(fault.NotSupported, operation, "", "the node runs an older release than this command, so nothing was imported: upgrade or restart the node")
+	}
 	return err
 }
 

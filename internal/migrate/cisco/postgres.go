@@ -41,7 +41,7 @@ func (s *Sources) AddRemoteDatabase(ctx context.Context, url, password string) e
 	if err != nil || !IsDatabase(url) || u.Hostname() == "" || strings.ContainsAny(u.Host, "/,%") || u.User.Username() == "" {
 		return invalid("a database URL must have the form postgresql://USER@HOST:PORT/DATABASE; export the tables of Oracle or SQL Server as CSV files")
 	}
-	if _, has := u.User.Password(); has || password == "" {
+	if _, has := u.User.Password(); has {
 		return invalid("enter the database password in its own field, and not in the URL")
 	}
 	query := u.Query()
@@ -51,7 +51,7 @@ func (s *Sources) AddRemoteDatabase(ctx context.Context, url, password string) e
 		}
 	}
 	checked := neturl.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: u.Path, RawQuery: query.Encode()}
-	return s.AddDatabase(ctx, checked.String(), password)
+	return s.AddDatabase(ctx, checked.String(), cmp.Or(password, "none")) // an empty one would select the stored passwords
 }
 
 // AddDatabase adds the tables of a PostgreSQL database. Without a password, the rules of libpq apply.

@@ -26,6 +26,7 @@ type Status struct {
 	Comparison []Compared
 	Problems   int      // items that should have been imported; in a comparison, all differences
 	Absent     []string // users without an account who are not accepted, sorted
+	Unverified bool     // compliance records could not be looked up
 	GoneFiles  int      // that the file server lacks, unless they are accepted
 }
 
@@ -72,6 +73,7 @@ func (im *Import) Status(accepted Accepted) Status {
 	}
 	slices.Sort(s.Absent)
 	s.Report.Add(r.report...)
+	s.Unverified = len(s.Report.Of(migrate.Records).Warnings) > 0
 	for _, t := range s.Report {
 		row := Compared{Kind: t.Kind, Source: t.Read, Cluster: t.Present, Excluded: r.ignored[t.Kind] + excused[t.Kind]}
 		if t.Kind == migrate.Rooms {

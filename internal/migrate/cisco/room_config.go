@@ -161,6 +161,9 @@ func readConfig(config string) (migrate.Room, []string) {
 		c.MembersOnly, c.Hidden, c.Moderated, c.OpenInvites = true, true, true, false
 		c.warnings = append(c.warnings, "the configuration has no members-only field, so the room becomes members-only, hidden and moderated: have an owner configure it")
 	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(f)), f.isSet) { // release 1.6 may have been right
+		c.Misread = nil
+	}
 	if len(f) > 0 {
 		c.warnings = append(c.warnings, "these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f)), ", "))
 	}

@@ -31,6 +31,13 @@ func (im *Import) importRosters(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		items = slices.DeleteFunc(items, func(item *sheet.RosterItem) bool { // another account may have such a JID by now
+			absent := im.users.absentAmong(item.User, item.Contact)
+			if len(absent) > 0 {
+				im.skip(migrate.Contacts, item.User+" ("+item.Contact+")", "the user or the contact has no account in this cluster", absent...)
+			}
+			return len(absent) > 0
+		})
 		senders, ctx := errgroup.WithContext(ctx)
 		senders.SetLimit(lanes)
 		for batch := range slices.Chunk(items, rosterBatch) {
@@ -77,7 +84,7 @@ func (im *Import) sendRosters(ctx context.Context, items []*sheet.RosterItem) er
 	results, err := im.Rosters(ctx, items, im.readOnly())
 	for i, refusal := range results {
 		item := items[i]
-		label, absent := item.User+" ("+item.Contact+")", im.users.absentAmong(item.User, item.Contact)
+		label := item.User + " (" + item.Contact + ")"
 		switch {
 		case refusal == nil:
 			im.imported(migrate.Contacts, label)
@@ -85,8 +92,6 @@ func (im *Import) sendRosters(ctx context.Context, items []*sheet.RosterItem) er
 			im.add(response{Kinds: migrate.Report{{Kind: migrate.Contacts, Present: 1}}})
 		case item.User == item.Contact:
 			im.ignore(migrate.Contacts, label, "users cannot be their own contact")
-		case len(absent) > 0:
-			im.skip(migrate.Contacts, label, "the user or the contact has no account in this cluster", absent...)
 		default:
 			im.skip(migrate.Contacts, label, fault.Public(refusal))
 		}

@@ -5,8 +5,12 @@ import (
 	"context"
 	"encoding/base64"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
@@ -40,7 +44,7 @@ func (t *transfer) source() string {
 type transferLog map[[2]string][]*transfer
 
 func (im *Import) readTransfers(ctx context.Context) error {
-	if im.transfers = (transferLog{}); len(im.Sources.roots) == 0 {
+	if im.transfers, im.unlocated = (transferLog{}), map[uint64]*unlocatedFile{}; len(im.Sources.roots) == 0 {
 		return nil
 	}
 	return im.Sources.scan(ctx, aftLog, selection{}, func(r *row) error {
@@ -98,15 +102,37 @@ func (im *Import) locateFile(m *message) *transfer {
 		sent = stamp
 	}
 	t, ambiguous := im.transfers.find(m, name, sent)
-	switch item := name + " from " + m.label(); {
-	case len(im.Sources.roots) == 0:
-		im.warn(migrate.Files, item, "no file server is given, so only the file's name is imported: add aft_log and --files")
-	case ambiguous:
-		im.skipGoneFile(item, "several rows of aft_log match the message")
-	case t == nil:
-		im.skipGoneFile(item, "no row of aft_log matches the message")
+	key := xxhash.Sum64String(strings.Join([]string{m.from.Bare().String(), m.to.Bare().String(), name, cmp.Or(packet.Attr("id"), sent.Format(time.DateTime))}, "\x00"))
+	if _, seen := im.unlocated[key]; t != nil {
+		im.unlocated[key] = nil
+	} else if !seen {
+		im.unlocated[key] = &unlocatedFile{name + " from " + m.label(), ambiguous}
 	}
 	return t
+}
+
+// unlocatedFile is a file message none of whose rows matches aft_log.
+type unlocatedFile struct {
+	item      string
+	ambiguous bool
+}
+
+func (im *Import) reportUnlocated(context.Context) error {
+	all := slices.DeleteFunc(slices.Collect(maps.Values(im.unlocated)), func(f *unlocatedFile) bool { return f == nil })
+	slices.SortFunc(all, func(a, b *unlocatedFile) int { return cmp.Compare(a.item, b.item) })
+	for _, f := range all {
+		switch {
+		case len(im.Sources.roots) == 0 && im.Compare:
+			im.skipGoneFile(f.item, "no file server is given, so the file cannot be compared: add aft_log and --files")
+		case len(im.Sources.roots) == 0:
+			im.warn(migrate.Files, f.item, "no file server is given, so only the file's name is imported: add aft_log and --files")
+		case f.ambiguous:
+			im.skipGoneFile(f.item, "several rows of aft_log match the message")
+		default:
+			im.skipGoneFile(f.item, "no row of aft_log matches the message")
+		}
+	}
+	return nil
 }
 
 // importFile copies a message's file, and reports whether the cluster has it. Its error ends the import.

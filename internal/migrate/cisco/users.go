@@ -43,8 +43,8 @@ func (u *users) absentAmong(names ...string) (absent []string) {
 // checkUsers asks the cluster which of the new JIDs have an account.
 func (im *Import) checkUsers(ctx context.Context) error {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(im.users.unchecked)), usersPerRequest) {
-		var out response
-		if err := im.Call.Retry(ctx, operation+"-check", map[string]string{"users": strings.Join(names, "\n")}, &out); err != nil {
+		out, err := im.call(ctx, operation, map[string]string{"users": strings.Join(names, "\n")})
+		if err != nil {
 			return err
 		}
 		for _, name := range names {

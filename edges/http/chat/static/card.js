@@ -44,7 +44,7 @@ function somebody(s, jid, name) {
   const card = s.people.card(jid) ?? {};
   const state = s.people.state(jid);
   const blocked = s.blocking.entry(jid);
-  const entry = s.people.onlyWatches(jid) ? undefined : s.people.roster.get(jid);
+  const entry = s.people.roster.get(jid);
   return [
     h('header.who', null, face(jid, name, { classes: 'large', picture: s.people.picture(jid) }), h('div', null, h('h2', null, name), card.title && h('p', null, card.title))),
     state && h('section.reach', { 'data-key': 'presence' }, h('h3', null, state.line), state.told && h('p', null, tr`Composed from clients, phones, calendar and manual status.`),
@@ -55,7 +55,8 @@ function somebody(s, jid, name) {
       (card.mails ?? []).map((m) => h('li', null, h('a', { href: `mailto:${m}` }, icon('mail'), h('span.clip', null, m)))),
       !card.mails?.includes(jid) && h('li', null, h('span', null, icon('tally'), h('span.clip', null, jid))))),
     files(s),
-    !isAlias(jid) && h('section', null, entry && h('button.button', { 'data-do': 'edit-contact', 'data-jid': jid }, icon('pen'), tr`Edit name and groups`), entry && entry.subscription !== 'none' || entry?.ask
+    !isAlias(jid) && h('section', null, s.people.onlyWatches(jid) && h('button.button', { 'data-do': 'add', 'data-jid': jid }, icon('plus'), tr`Add to contacts`),
+      entry && h('button.button', { 'data-do': 'edit-contact', 'data-jid': jid }, icon('pen'), tr`Edit name and groups`), entry && entry.subscription !== 'none' || entry?.ask
       ? h('button.button', { 'data-do': 'unfriend', 'data-jid': jid }, tr`Remove from contacts`)
       : h('button.button', { 'data-do': 'add', 'data-jid': jid }, icon('plus'), tr`Add to contacts`), !entry && h('p.note', null, tr`Once ${name} accepts, you see each other’s presence.`),
       s.blocking.supported && (blocked ? h('button.button', { 'data-do': 'unblock', 'data-jid': blocked }, tr`Unblock`) : h('button.button', { 'data-do': 'block', 'data-jid': jid }, icon('dnd'), tr`Block`))),
