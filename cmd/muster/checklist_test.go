@@ -84,6 +84,7 @@ func TestChecklistNeedsVerifiedBackup(t *testing.T) {
 				r := newAccessRig(t)
 				r.set("backup.verify_interval", "0s")
 				r.set("backup.folder", folder)
+				r.set("backup.files", "true")
 				r.set("backup.daily", "02:30")
 				r.awaitItem("backups", health.ItemOpen, "no passphrase")
 				r.shell().must("secret", "set", "backup-passphrase")
@@ -93,6 +94,10 @@ func TestChecklistNeedsVerifiedBackup(t *testing.T) {
 				} else {
 					r.set("backup.verify_interval", "7d")
 				}
+				r.awaitItem("backups", health.ItemDone, "")
+				r.set("backup.files", "false")
+				r.awaitItem("backups", health.ItemOpen, "omit uploaded files")
+				r.set("files.enabled", "false")
 				r.awaitItem("backups", health.ItemDone, "")
 				r.check(os.Rename(folder, folder+".unmounted"))
 				r.awaitItem("backups", health.ItemOpen, "lacks backup repository")
@@ -118,6 +123,10 @@ func TestChecklistNeedsTestedAlarmDestination(t *testing.T) {
 			r.shell().must("test", "alarm")
 			r.awaitItem("alarms", health.ItemDone, "")
 		}
+		r.set("notify.syslog", "tcp://"+strings.TrimPrefix(webhook.URL, "http://"))
+		r.awaitItem("alarms", health.ItemOpen, "syslog")
+		r.set("notify.syslog", "")
+		r.awaitItem("alarms", health.ItemDone, "")
 		refuses.Store(true)
 		r.shell().run("test", "alarm")
 		r.awaitItem("alarms", health.ItemOpen, "")

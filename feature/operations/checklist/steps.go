@@ -1,10 +1,13 @@
 package checklist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
+	"net/url"
 	"slices"
+	"strings"
 
 	compliance "muster/feature/compliance/state"
 	"muster/fsm/cluster"
@@ -31,7 +34,8 @@ var (
 	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates")
 	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or dismiss this item if you need no such record.")
 	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the DNS record, or set files.address.")
-	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set files.address to a URL that reaches the nodes or their load balancer.")
+	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set files.address to a URL that reaches the nodes, or dismiss this item if the name is their load balancer.")
+	textWrongPort  = phrase.New("checklist.uploads.wrong-port", "Upload URLs use port %s, which is not the HTTPS port of the nodes at %s. Correct files.address, or dismiss this item if a proxy forwards that port.")
 	textUncovered  = phrase.New("checklist.uploads.uncovered", "Upload URLs use the name %s, which the certificate of %s lacks, so clients reject them. Install a certificate with that name.")
 	textOneNode    = phrase.New("checklist.uploads.one-node", "Each file link names a single node, and fails while that node is down. Set files.address to a URL whose host name points to all nodes.")
 	textNoHTTPS    = phrase.New("checklist.uploads.no-https", "No node has an HTTPS port, so file transfers fail. Set https.listen in musterd.yaml.")
@@ -71,10 +75,10 @@ func (f facts) compliance(context.Context) (string, error) {
 
 func (f facts) serving() []cluster.Node { return cluster.Serving(cluster.Nodes(f.state)) }
 
-// certificatesOf returns none for a node that is down, which has its own alarm.
+// certificatesOf fails for a node that is down or silent, whose certificates are unknown.
 func (f facts) certificatesOf(n cluster.Node) ([]Certificate, error) {
 	all := f.certificates()[n.Name]
-	if len(all) == 0 && n.Up {
+	if len(all) == 0 {
 		return nil, fault.New(fault.Unavailable, "checklist.list", n.Name, textSilent.Text(n.Name))
 	}
 	return all, nil
@@ -110,34 +114,53 @@ func (f facts) uploads(ctx context.Context) (string, error) {
 		if !configured && len(nodes) > 1 && len(named(nodes, host)) == 1 {
 			return textOneNode.Text(), nil
 		}
-		if problem, err := f.uploadHost(ctx, host, configured); problem != "" || err != nil {
+		if problem, err := f.uploadHost(ctx, host, f.configuredPort()); problem != "" || err != nil {
 			return problem, err
 		}
 	}
 	return "", nil
 }
 
-// uploadHost checks a name in upload URLs. A configured one that points to no node is taken for a load balancer.
-func (f facts) uploadHost(ctx context.Context, host string, configured bool) (string, error) {
+// uploadHost checks a name in upload URLs, and the port if files.address sets the name.
+// It cannot tell a load balancer from an unrelated host, so it accepts neither.
+func (f facts) uploadHost(ctx context.Context, host, port string) (string, error) {
 	nodes, err := f.nodesAt(ctx, host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 		return textUnresolved.Text(host), nil
 	} else if err != nil {
 		return "", err
 	}
-	if len(nodes) == 0 && !configured {
+	listens := func(n cluster.Node) bool { return strings.HasSuffix(router.PublicAddr(n, "https"), ":"+port) }
+	switch {
+	case len(nodes) == 0 && port != "" && health.IsTestDomain(host):
+		return "", nil
+	case len(nodes) == 0:
 		return textElsewhere.Text(host), nil
+	case port != "" && !slices.ContainsFunc(nodes, listens):
+		return textWrongPort.Text(port, host), nil
+	case len(nodes) == 1 && len(f.serving()) > 1:
+		return textOneNode.Text(), nil
 	}
 	for _, n := range nodes {
 		all, err := f.certificatesOf(n)
 		if err != nil {
 			return "", err
 		}
-		if len(all) > 0 && !slices.ContainsFunc(all, func(c Certificate) bool { return c.Leaf.VerifyHostname(host) == nil }) {
+		if !slices.ContainsFunc(all, func(c Certificate) bool { return c.Leaf.VerifyHostname(host) == nil }) {
 			return textUncovered.Text(host, n.Name), nil
 		}
 	}
 	return "", nil
+}
+
+// configuredPort returns the port of files.address; "" if that is not set.
+func (f facts) configuredPort() string {
+	address, _, _ := config.Effective(f.state, "files.address", 0)
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return ""
+	}
+	return cmp.Or(u.Port(), "443")
 }
 
 // nodesAt returns the nodes that a name points to. As in the health check, reserved test domains are not looked up.

@@ -44,7 +44,8 @@ func TestUploadAddress(t *testing.T) {
 		want       string
 	}{
 		{"im1.corp", false, ""},
-		{"balancer.corp", true, ""},
+		{"balancer.corp", true, textElsewhere.Text("balancer.corp")},
+		{"corp", true, textElsewhere.Text("corp")},
 		{"corp", false, textElsewhere.Text("corp")},
 		{"typo.corp", true, textUnresolved.Text("typo.corp")},
 		{"files.corp", true, textUncovered.Text("files.corp", "im1")},
@@ -55,8 +56,17 @@ func TestUploadAddress(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %q", c.host, got, err, c.want)
 		}
 	}
-	if _, err := f.uploadHost(t.Context(), "timeout.corp", true); err == nil {
+	if _, err := f.uploadHost(t.Context(), "timeout.corp", "8443"); err == nil {
 		t.Error("a DNS failure must leave the item unknown")
+	}
+}
+
+func TestUploadPort(t *testing.T) {
+	f := oneNode(t, Certificate{Leaf: issued("CA", "files.corp")})
+	for port, want := range map[string]string{"8443": "", "443": textWrongPort.Text("443", "files.corp")} {
+		if got, err := f.uploadHost(t.Context(), "files.corp", port); got != want || err != nil {
+			t.Errorf("port %s: %q, %v; want %q", port, got, err, want)
+		}
 	}
 }
 
@@ -70,8 +80,10 @@ func TestCertificates(t *testing.T) {
 			t.Errorf("%q, %v; want %q", got, err, want)
 		}
 	}
-	if _, err := oneNode(t).certificatesOf(cluster.Node{Name: "im1", Up: true}); err == nil {
-		t.Error("a silent node must leave the item unknown")
+	for _, up := range []bool{true, false} {
+		if _, err := oneNode(t).certificatesOf(cluster.Node{Name: "im1", Up: up}); err == nil {
+			t.Errorf("a silent node (up: %v) must leave the item unknown", up)
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ const recordTime = 3 * time.Second // a test must also end without a quorum
 
 var (
 	textNoDestination = phrase.New("checklist.alarms.none", "Alarms are not sent anywhere, so a failure can go unnoticed. Set notify.mail_server and notify.mail_to, or a webhook, syslog or SNMP destination.")
-	textUntested      = phrase.New("checklist.alarms.untested", "No saved alarm destination has accepted a test alarm. Send one with muster test alarm.")
+	textUntested      = phrase.New("checklist.alarms.untested", "The saved %s destination has not accepted a test alarm. Send one with muster test alarm.")
 )
 
 // testedName is the secret that holds the destination of a channel's last successful test. A webhook's URL may contain a token.
@@ -43,7 +43,8 @@ func (f *Feature) recordTest(ctx context.Context, channel, target string, passed
 	}
 }
 
-// Unfinished returns what the installation checklist lacks: "" if a destination has passed its last test and is not failing.
+// Unfinished returns what the installation checklist lacks: "" if there are destinations, and each has passed its last
+// test and is not failing.
 func (f *Feature) Unfinished(context.Context) (problem string, err error) {
 	problem, active := textNoDestination.Text(), state.Open(f.r.State())
 	for _, channel := range channels {
@@ -56,12 +57,11 @@ func (f *Feature) Unfinished(context.Context) (problem string, err error) {
 		case err != nil:
 			return "", err
 		case failing:
-			problem = failure.Reason
+			return failure.Reason, nil
 		case tested != target:
-			problem = textUntested.Text()
-		default:
-			return "", nil
+			return textUntested.Text(channel), nil
 		}
+		problem = ""
 	}
 	return problem, nil
 }

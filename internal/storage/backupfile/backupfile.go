@@ -130,6 +130,7 @@ type File struct {
 	Check   *Check    `json:"check,omitempty"`   // the latest since the node started; nil: none
 
 	Restorable *Range `json:"restorable,omitempty"` // with the archived log; nil: only the backup itself
+	Passphrase uint32 `json:"-"`                    // keyed fingerprint of its passphrase; set if Restorable is
 
 	Kind  Kind      `json:"kind,omitempty"` // "": not in the repository's catalog
 	Taken time.Time `json:"taken,omitzero"` // when it was started; unlike Written, it survives copying

@@ -152,6 +152,9 @@ func inventoryWithRanges(ctx context.Context, s Store) ([]backupfile.File, Catal
 	}
 	for i := range all {
 		all[i].Restorable = ranges[all[i].Name]
+		if at := slices.IndexFunc(c.Bases, func(b Base) bool { return b.Backup == all[i].Name }); at >= 0 {
+			all[i].Passphrase = c.Bases[at].Passphrase
+		}
 	}
 	return all, c, err
 }
