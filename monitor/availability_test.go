@@ -76,8 +76,8 @@ var haCases = []struct {
 	{"stopped in order", pair, func(_ *HAFacts, _, n2 *HANode) { n2.goDown(cluster.PeerShutdown, 40) }, []string{
 		"n1: Running in Backup Mode, Peer Shutdown, 40 s, 100 %|it is the backup of n2|start musterd on n2", ""}, "g Failed Over with Critical Services Not Running false", ""},
 	{"both down", pair, func(_ *HAFacts, n1, n2 *HANode) { n1.goDown(cluster.PeerDown, 9); n2.goDown(cluster.PeerDown, 40) }, []string{
-		"n1: Down, Peer Down, 9 s, 0 %|its users have no service: n2 is down too|start musterd on n1 or n2",
-		"n2: Down, Peer Down, 40 s, 0 %|its users have no service: n1 is down too|start musterd on n2 or n1"}, "g Down false", ""},
+		"n1: Down, Peer Down, 9 s, 0 %|its users have no service: its backup node n2 is down too|start musterd on n1 or n2",
+		"n2: Down, Peer Down, 40 s, 0 %|its users have no service: its backup node n1 is down too|start musterd on n2 or n1"}, "g Down false", ""},
 	{"down without high availability", pair, func(f *HAFacts, n1, n2 *HANode) {
 		n2.goDown(cluster.PeerDown, 40)
 		n2.Failover, n2.HA, n1.HA, n1.BackupNodes, n2.BackupNodes, f.Groups[0].HA = nil, false, false, nil, nil, false

@@ -74,7 +74,7 @@ var (
 	textHaNoService                    = phrase.New("ha.no-service", "its users have no service: %s")
 	textHaOnlyNode                     = phrase.New("ha.only-node", "there is no other node")
 	textHaGroupOff                     = phrase.New("ha.group-off", "high availability is off for the group %s")
-	textHaBackupDown                   = phrase.New("ha.backup-down", "%s is down too")
+	textHaBackupDown                   = phrase.New("ha.backup-down", "its backup node %s is down too")
 	textHaDown                         = phrase.New("ha.down", "it is down; %s")
 	textHaServedByOne                  = phrase.New("ha.served-by-one", "%s serves its users")
 	textHaServedBySeveral              = phrase.New("ha.served-by-several", "%s serve its users")

@@ -211,7 +211,7 @@ func Renumber(data string, addrs map[string]string) ([]cluster.Node, error) {
 			continue
 		}
 		if other, taken := holders[addr]; taken {
-			return nil, fault.New(fault.BadRequest, "cluster.renumber", addr, fmt.Sprintf("%s and %s cannot both have the address %s", other, n.Name, addr))
+			return nil, fault.New(fault.BadRequest, "cluster.renumber", addr, fmt.Sprintf("%s and %s cannot both have the address %s; give each node its own cluster address", other, n.Name, addr))
 		}
 		holders[addr], hints[n.ID] = n.Name, addressHint{Addr: addr, Was: n.ClusterAddr}
 		n.ClusterAddr = addr

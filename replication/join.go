@@ -77,7 +77,7 @@ func Join(ctx context.Context, opts JoinOptions) (*pki.Identity, error) {
 	}
 	cert, err := x509.ParseCertificate(reply.Cert)
 	if err != nil || len(reply.ClusterKey) != pki.KeySize {
-		return nil, fault.New(fault.Internal, "replication.join", opts.Addr, "the cluster node's response is malformed")
+		return nil, fault.New(fault.Internal, "replication.join", opts.Addr, "the cluster node's response is malformed; check that both nodes run compatible releases")
 	}
 	if (opts.Node.Witness || opts.Node.Site != "") && !reply.Placed {
 		return nil, fault.New(fault.NotSupported, "replication.join", opts.Addr, "the node at "+opts.Addr+" runs a release without sites and witnesses, and added "+

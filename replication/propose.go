@@ -398,7 +398,7 @@ func (g *Group) forward(leader uint32, record []byte, entries int) applied {
 	}
 	out, err := decodeApplied(reply)
 	if err == nil && len(out.results) != entries {
-		err = fault.New(fault.Internal, "replication.forward", fmt.Sprint(leader), "the Raft leader's response is malformed: it has the wrong length")
+		err = fault.New(fault.Internal, "replication.forward", fmt.Sprint(leader), "the Raft leader's response is malformed: it has the wrong length; compare the releases of the nodes with muster upgrade status")
 	}
 	out.err = err
 	return out

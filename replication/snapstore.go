@@ -228,7 +228,7 @@ func (s *snapStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 func (s *snapStore) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	if version != 1 {
-		return nil, fault.New(fault.NotSupported, "replication.snapshot", "", fmt.Sprintf("unsupported Raft snapshot version %d", version))
+		return nil, fault.New(fault.NotSupported, "replication.snapshot", "", fmt.Sprintf("unsupported Raft snapshot version %d; compare the releases of the nodes with muster upgrade status", version))
 	}
 	s.mu.Lock()
 	s.seq++

@@ -117,7 +117,7 @@ func (a *app) passphrase(file string, isNew bool) (passphrase, older string, err
 			err = &fault.Error{Code: fault.NotFound, Op: "passphrase", Subject: file, Text: "the passphrase file " + file + " cannot be read", Err: err}
 		}
 		if err == nil && passphrase == "" {
-			err = fault.New(fault.BadRequest, "passphrase", file, "the first line of the passphrase file "+file+" is empty")
+			err = fault.New(fault.BadRequest, "passphrase", file, "the first line of the passphrase file "+file+" is empty; put the passphrase on that line")
 		}
 		return passphrase, older, err
 	}

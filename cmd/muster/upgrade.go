@@ -18,7 +18,7 @@ type upgradeCmd struct {
 }
 
 type upgradeStatusCmd struct {
-	To    string `placeholder:"RELEASE" help:"Release to upgrade to (default: if the nodes differ, the one that was installed last)."`
+	To    string `placeholder:"RELEASE" help:"Release to upgrade to. Default: the most recently installed release, if the nodes run different releases."`
 	Check bool   `help:"Exit with status 22 unless it is safe to stop the next node."`
 	JSON  bool   `help:"Print JSON."`
 }

@@ -89,7 +89,7 @@ func (c *Client) negotiate(ctx context.Context, server string) error {
 			return err
 		}
 	}
-	return fault.New(fault.NotSupported, "callmanager.version", c.Server, "CUCM supports none of the AXL versions "+versions[len(versions)-1]+" to "+versions[0])
+	return fault.New(fault.NotSupported, "callmanager.version", c.Server, "CUCM supports none of the AXL versions "+versions[len(versions)-1]+" to "+versions[0]+"; check that this CUCM release is supported")
 }
 
 // tags are what is asked of a person; every version has them, in this order. Values mean nothing, but the schema wants some.

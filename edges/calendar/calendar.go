@@ -249,7 +249,7 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 	}
 	t, ok := w.(teller)
 	if !ok {
-		return fault.New(fault.NotSupported, "calendar.tell", "", "this calendar type does not support change notifications")
+		return fault.New(fault.NotSupported, "calendar.tell", "", "this calendar type does not support change notifications; calendars are polled instead")
 	}
 	if err := c.system.Suspended(); err != nil {
 		return err

@@ -162,7 +162,7 @@ func (e *exchange) ask(ctx context.Context, s *exchangeServer, mailboxes []strin
 	case errors.As(err, &r):
 		return nil, r.explain(host, e.user)
 	case err != nil && res.status != http.StatusOK:
-		return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
+		return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status)+"; check the configured URL and the server's log")
 	case err != nil:
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "calendar.ask", Subject: host, Text: "the answer of the calendar server " + host + " cannot be read: " + err.Error(), Err: err}
 	case len(got) != len(mailboxes):
@@ -205,7 +205,7 @@ func (e *exchange) problem(s *exchangeServer, status int) error {
 	case http.StatusBadRequest:
 		return outside.Refused.Mark(refuse(fault.NotAcceptable, "the calendar server "+host+" rejected the request as invalid"))
 	}
-	return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(status))
+	return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(status)+"; check the configured URL and the server's log")
 }
 
 // refusal is a fault that the service answers with.

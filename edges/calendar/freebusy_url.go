@@ -81,7 +81,7 @@ func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer,
 	case res.status == http.StatusUnauthorized:
 		return a, outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster secret set calendar"))
 	case res.status >= http.StatusInternalServerError:
-		a.Err = fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
+		a.Err = fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status)+"; check the configured URL and the server's log")
 		return a, a.Err
 	default:
 		a.Err = fmt.Errorf("the server answers with HTTP status %d", res.status)

@@ -114,7 +114,7 @@ func (g *graph) bearer(ctx context.Context, rejected string) (string, error) {
 		why, _, _ := strings.Cut(body.Description, "\r\n")
 		return "", outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster secret set calendar", host, why, body.Error)))
 	}
-	return "", fault.New(fault.Unavailable, "calendar.login", host, host+" answers with HTTP status "+strconv.Itoa(res.status)+" instead of a token")
+	return "", fault.New(fault.Unavailable, "calendar.login", host, host+" answers with HTTP status "+strconv.Itoa(res.status)+" instead of a token; check the calendar's OAuth settings")
 }
 
 // schedule is what is said of one mailbox. That there is a subject, too, nobody looks at.
@@ -276,7 +276,7 @@ func refusedByGraph(host string, res *answer) error {
 	case http.StatusBadRequest:
 		return outside.Refused.Mark(fault.New(fault.NotAcceptable, "calendar.ask", host, "the calendar server "+host+" rejected the request: "+said))
 	}
-	return fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
+	return fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status)+"; check the configured URL and the server's log")
 }
 
 // readSchedules reads what is said of mailboxes, by their address in small letters. from is where the window began.

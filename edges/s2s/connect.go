@@ -120,7 +120,7 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 			}
 			item, err := st.element()
 			if err == nil && item.Local != "proceed" {
-				err = fault.New(fault.Unavailable, "server.tls", key.remote, "the remote server rejected STARTTLS")
+				err = fault.New(fault.Unavailable, "server.tls", key.remote, "the remote server rejected STARTTLS; ask its administrator to check its TLS configuration")
 			}
 			return err
 		})
@@ -166,7 +166,7 @@ func beginning(err error) error {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
 		text = "the remote server closed the connection immediately"
 	case errors.Is(err, xmltok.ErrNotWellFormed):
-		text = "the peer is not an XMPP server"
+		text = "the peer is not an XMPP server; check the remote domain's DNS SRV records and s2s port"
 	default:
 		return err // it says so itself
 	}
@@ -183,7 +183,7 @@ func (st *stream) greet(key pair) (f features, id string, err error) {
 		return f, "", err
 	}
 	if item.Local != "stream" || item.Space != stanza.NSStream {
-		return f, "", fault.New(fault.Unavailable, "server.stream", key.remote, "the peer is not an XMPP server")
+		return f, "", fault.New(fault.Unavailable, "server.stream", key.remote, "the peer is not an XMPP server; check the remote domain's DNS SRV records and s2s port")
 	}
 	if id = item.Attr("id"); item.Attr("version") == "" {
 		return features{dialback: true}, id, nil // a server of old sends no features
@@ -259,7 +259,7 @@ func (st *stream) external(key pair) (features, error) {
 		return features{}, err
 	}
 	if item.Local != "success" {
-		return features{}, fault.New(fault.Unauthorized, "server.login", key.remote, "the remote server rejected this server's certificate")
+		return features{}, fault.New(fault.Unauthorized, "server.login", key.remote, "the remote server rejected this server's certificate; install one that names the IM domain, from a CA that the remote server trusts")
 	}
 	st.restart(st.conn)
 	f, id, err := st.greet(key)

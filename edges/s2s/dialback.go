@@ -90,7 +90,7 @@ func (s *Server) verify(ctx context.Context, local, remote, streamID, key string
 		}
 		st.end("", "")
 		if item.Attr("type") != "valid" {
-			return fault.New(fault.Unauthorized, "server.dialback", remote, "the authoritative server of "+remote+" did not confirm the dialback key")
+			return fault.New(fault.Unauthorized, "server.dialback", remote, "the authoritative server of "+remote+" did not confirm the dialback key; check that domain's DNS SRV records")
 		}
 		return nil
 	}

@@ -293,7 +293,7 @@ func (l *link) counted(ctx context.Context, st *stream) error {
 		l.in.begin(st, true)
 	}
 	if item.Local != "enabled" {
-		return fault.New(fault.Unavailable, "server.link", l.key.remote, "the remote server offered stream management but refused to enable it")
+		return fault.New(fault.Unavailable, "server.link", l.key.remote, "the remote server offered stream management but refused to enable it; ask its administrator to check its log")
 	}
 	l.manage(true)
 	l.mu.Lock()

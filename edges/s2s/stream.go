@@ -104,7 +104,7 @@ func (st *stream) element() (xmltok.Item, error) {
 	case item.Kind == xmltok.StreamClose:
 		return item, io.EOF
 	case item.Kind != xmltok.Element:
-		return item, fault.New(fault.BadRequest, "server.stream", "", "the remote server sent something other than an XML element")
+		return item, fault.New(fault.BadRequest, "server.stream", "", "the remote server sent something other than an XML element; ask its administrator to check its log")
 	case item.Space == stanza.NSStream && item.Local == "error":
 		return item, streamError(&item)
 	}

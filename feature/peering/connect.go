@@ -32,7 +32,7 @@ var (
 	textTCP      = phrase.New("peer.tcp", "cannot connect to %s: %s; check that the node is running and that firewalls allow its cluster port")
 	textTLS      = phrase.New("peer.tls", "TLS handshake with %s failed: %s; check that this is the cluster port (7400 by default) of a release with peering")
 	textSilent   = phrase.New("peer.silent", "%s accepts TCP connections but does not answer the TLS handshake; check whether the node is suspended or overloaded")
-	textRejected = phrase.New("peer.rejected", "the peer rejected this node's certificate: %s")
+	textRejected = phrase.New("peer.rejected", "the peer rejected this node's certificate: %s; run muster status peer on the peer cluster to check that it still lists this cluster")
 	textLost     = phrase.New("peer.lost", "the connection to %s was lost: %s")
 )
 

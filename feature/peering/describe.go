@@ -114,7 +114,7 @@ func (f *Feature) learn(ctx context.Context, id string, c *peeringpb.Cluster) er
 	case proto.Equal(old, c):
 		return nil
 	case !peerlink.Chain(c.CaChain).Verify(peerlink.Fingerprint(c.Ca)):
-		return fault.New(fault.BadRequest, "peer.update", c.Name, "the peer cluster announced an invalid CA chain, so its update was ignored")
+		return fault.New(fault.BadRequest, "peer.update", c.Name, "the peer cluster announced an invalid CA chain, so its update was ignored; run muster check on the peer cluster")
 	case !bytes.HasPrefix(c.CaChain, old.CaChain):
 		return errReplacedCA(c.Name)
 	}

@@ -146,7 +146,7 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 		return nil, err
 	}
 	if len(req.Digests) != state.Buckets || len(req.IdentityDigests) != 0 && len(req.IdentityDigests) != state.Buckets {
-		return nil, fault.New(fault.BadRequest, "peer.pull", from.Name, "the peer's directory sync request is malformed: it has the wrong number of digests")
+		return nil, fault.New(fault.BadRequest, "peer.pull", from.Name, "the peer's directory sync request is malformed: it has the wrong number of digests, so it was rejected; check that both clusters run compatible releases")
 	}
 	if err := f.barrier(ctx); err != nil {
 		return nil, err

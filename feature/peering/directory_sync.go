@@ -118,7 +118,7 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 		return false, 0, err
 	}
 	if changes = len(add) + len(remove); invalid > 0 && (!reply.More || changes == 0) {
-		return false, changes, fault.New(fault.BadRequest, "peer.pull", id, fmt.Sprintf("ignored %d entries of the peer's user list that are not valid JIDs in the peer's IM domains", invalid))
+		return false, changes, fault.New(fault.BadRequest, "peer.pull", id, fmt.Sprintf("ignored %d entries of the peer's user list that are not valid JIDs in the peer's IM domains; check the peer's user names and IM domains", invalid))
 	}
 	return reply.More, changes, nil
 }

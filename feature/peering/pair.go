@@ -172,7 +172,7 @@ func checkPair(self, peer *peeringpb.Cluster, ca peerlink.Fingerprint) error {
 	}
 	switch {
 	case !bytes.Equal(peer.Ca, ca[:]) || bytes.Equal(peer.Ca, self.Ca) || !peerlink.Chain(peer.CaChain).Verify(ca):
-		return fault.New(fault.BadRequest, "peer.add", peer.Name, "the CA that the peer cluster announced does not match its TLS certificate, or is this cluster's own CA")
+		return fault.New(fault.BadRequest, "peer.add", peer.Name, "the CA that the peer cluster announced does not match its TLS certificate, or is this cluster's own CA; create a new peering token with muster peer invite on the other cluster")
 	case peer.Scheme != self.Scheme:
 		return fault.New(fault.Conflict, "peer.add", peer.Name, fmt.Sprintf("the IM address schemes differ: cluster %s uses %s and cluster %s uses %s; change the scheme (%s) of one cluster first",
 			self.Name, self.Scheme, peer.Name, peer.Scheme, SchemeSetting))

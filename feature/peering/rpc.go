@@ -29,7 +29,7 @@ func (f *Feature) Call(ctx context.Context, peerID, method string, req []byte) (
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	late := func() error {
-		return fault.New(fault.Timeout, "peer.call", method, "peer "+l.peer.Load().Name+" did not respond in time")
+		return fault.New(fault.Timeout, "peer.call", method, "peer "+l.peer.Load().Name+" did not respond in time; check the connection with muster status peer")
 	}
 	select {
 	case l.calls <- struct{}{}:

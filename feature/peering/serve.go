@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errNotReady     = fault.New(fault.Unavailable, "peer.accept", "", "the node is starting, stopping or without quorum")
+	errNotReady     = fault.New(fault.Unavailable, "peer.accept", "", "the node is starting, stopping or without quorum; try again shortly")
 	errNotSupported = fault.New(fault.NotSupported, "peer.accept", "", "the peer's release does not support this request; upgrade it")
 	errSuspended    = fault.New(fault.Unavailable, "peer.accept", "", textSuspended.Text())
 )

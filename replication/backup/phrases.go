@@ -6,7 +6,7 @@ import "muster/internal/phrase"
 var (
 	textBackupDamaged    = phrase.New("backup.damaged", "the backup is damaged or truncated (the passphrase is correct); copy it again, or use another backup")
 	textBackupLocked     = phrase.New("backup.locked", "the passphrase is wrong, or the backup is damaged or truncated")
-	textBackupUnreadable = phrase.New("backup.unreadable", "this file is not a backup that this release can read")
+	textBackupUnreadable = phrase.New("backup.unreadable", "this file is not a backup that this release can read; check the file, or use the release that wrote it")
 
 	textBackupNeedsPool       = phrase.New("backup.needs-pool", "this backup cannot be read without the muster-files directory next to it; name its location, or create a single file with muster backup export")
 	textBackupOtherPassphrase = phrase.New("backup.other-passphrase", "the stored passphrase does not open this backup, so it cannot be downloaded as a single file; use muster backup export with its own passphrase")

@@ -233,7 +233,7 @@ func (m *Mesh) authenticate(raw net.Conn) (conn net.Conn, peer uint32, err error
 }
 
 func foreignCluster(other string) error {
-	return fault.New(fault.Unauthorized, "mesh.peer", other, "the peer belongs to another cluster ("+other+")")
+	return fault.New(fault.Unauthorized, "mesh.peer", other, "the peer belongs to another cluster ("+other+"); check the nodes' cluster addresses")
 }
 
 // checkPeer returns the node ID in a peer's certificate, if this cluster's CA signed it. The start of the validity is

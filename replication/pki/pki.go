@@ -179,7 +179,7 @@ const MaxRequest = 8 << 10
 // ignored: the caller supplies cluster, node ID and name.
 func (ca *CA) Sign(request []byte, clusterID string, node uint32, name string, now time.Time) ([]byte, error) {
 	if len(request) > MaxRequest {
-		return nil, fault.New(fault.TooLarge, "pki.sign", name, "the certificate request is too large")
+		return nil, fault.New(fault.TooLarge, "pki.sign", name, "the certificate request is too large; check that both nodes run compatible releases")
 	}
 	csr, err := x509.ParseCertificateRequest(request)
 	if err == nil {

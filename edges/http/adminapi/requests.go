@@ -31,7 +31,7 @@ type (
 
 	// UpgradeTo names the release of an upgrade.
 	UpgradeTo struct {
-		To string `query:"to" help:"Release to upgrade to. Default: if the nodes differ, the one that was installed last."`
+		To string `query:"to" help:"Release to upgrade to. Default: the most recently installed release, if the nodes run different releases."`
 	}
 
 	// ByUser selects an account.

@@ -190,7 +190,7 @@ func (q *request) parseSAMLForm() error {
 	q.Body = nethttp.MaxBytesReader(q.w, q.Body, maxSAMLForm)
 	err := q.ParseForm()
 	if _, large := errors.AsType[*nethttp.MaxBytesError](err); large {
-		return fault.New(fault.TooLarge, "sso.read", "", "the SAML message is too large")
+		return fault.New(fault.TooLarge, "sso.read", "", "the SAML message is too large; configure the IdP to send fewer attributes")
 	} else if err != nil {
 		return fault.New(fault.BadRequest, "sso.read", "", "malformed SAML message")
 	}

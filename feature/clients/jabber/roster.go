@@ -196,7 +196,7 @@ func (c *client) send(ctx context.Context, kind stanza.Kind, typ string, to jid.
 		select {
 		case <-c.progress:
 		case <-ctx.Done():
-			return fault.New(fault.Timeout, "jabber.contact", "", "the user's home node did not answer in time")
+			return fault.New(fault.Timeout, "jabber.contact", "", "the user's home node did not answer in time; try again shortly")
 		}
 	}
 }

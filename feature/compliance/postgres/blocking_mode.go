@@ -83,7 +83,7 @@ func (g *gate) enqueue(w *waiter) error {
 		return g.stalled
 	}
 	if len(g.queue) >= queueRows {
-		return fault.New(fault.Overloaded, "message.admit", "", "too many messages are queued for PostgreSQL")
+		return fault.New(fault.Overloaded, "message.admit", "", "too many messages are queued for PostgreSQL; check the database's availability and load")
 	}
 	if g.queue = append(g.queue, w); !g.committing {
 		g.committing = true

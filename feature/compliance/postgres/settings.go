@@ -23,7 +23,7 @@ const (
 
 var (
 	setServers = config.String("postgresql.servers", "", checkServers, config.Cluster,
-		"PostgreSQL servers of the external message archive, as HOST or HOST:PORT. The one that accepts writes is used. Empty: no external database.").List(config.Spaces)
+		"PostgreSQL servers of the external message archive, as HOST or HOST:PORT. Muster connects to the server that accepts writes (the primary). Empty: no external database.").List(config.Spaces)
 	setDatabase = config.String("postgresql.database", "muster", checkName, config.Cluster,
 		"Name of the PostgreSQL database. It must use the UTF8 encoding and belong to this cluster alone.")
 	setUser = config.String("postgresql.user", "muster", checkName, config.Cluster,

@@ -72,7 +72,7 @@ func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) (
 		case <-timeout.C:
 			return nil, nil
 		case <-ctx.Done():
-			return nil, fault.New(fault.Unavailable, methodPull, "", "the peer's node is stopping")
+			return nil, fault.New(fault.Unavailable, methodPull, "", "the peer's node is stopping; try again shortly")
 		}
 	}
 }

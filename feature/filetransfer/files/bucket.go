@@ -121,7 +121,7 @@ func (f *Feature) bucketPlace(ctx context.Context) (p bucket.Place, err error) {
 	p = bucket.Place{Address: live.String(bucketAt), Region: live.String(bucketRegion), Key: live.String(bucketKey), Authorities: live.String(bucketAuthorities),
 		Protected: restore.Pending(f.r.State()), Hub: f.hub}
 	if p.Address == "" || f.means.Secrets == nil {
-		return p, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket is not set")
+		return p, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket is not set; set it to the URL of the S3 bucket")
 	}
 	p.Secret, err = draft.Secret(ctx, secretOf(theBucket), f.means.Secrets.Open)
 	return p, err

@@ -120,7 +120,7 @@ func (f *Feature) ask(ctx context.Context, file state.File) (verdict, error) {
 	case http.StatusForbidden, http.StatusNotAcceptable, http.StatusUnprocessableEntity:
 		return verdict{reason: firstLine(string(text))}, nil
 	}
-	return verdict{}, fault.New(fault.Unavailable, "file.check", at, "the content scanner answered "+a.Status)
+	return verdict{}, fault.New(fault.Unavailable, "file.check", at, "the content scanner answered "+a.Status+"; check files.check and the scanner's log")
 }
 
 // checker goes where the setting says, and nowhere else.

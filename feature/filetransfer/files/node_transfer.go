@@ -43,7 +43,7 @@ const (
 )
 
 var (
-	errNoAnswer = fault.New(fault.Unavailable, "file.peer", "", "the node or its file service does not respond")
+	errNoAnswer = fault.New(fault.Unavailable, "file.peer", "", "the node or its file service does not respond; check the node with muster status")
 	errOldPeer  = fault.New(fault.NotSupported, "file.peer", "", "the node runs an older release that does not support this file request; upgrade it")
 )
 

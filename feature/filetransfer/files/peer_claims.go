@@ -146,7 +146,7 @@ func (f *Feature) answerClaims(_ context.Context, _ string, req []byte) ([]byte,
 		return nil, fault.New(fault.BadRequest, claimsMethod, "", "malformed request")
 	}
 	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
-		return nil, fault.New(fault.Unavailable, claimsMethod, "", "this node does not have the current compliance record, because it is partitioned or has no message store")
+		return nil, fault.New(fault.Unavailable, claimsMethod, "", "this node does not have the current compliance record, because it is partitioned or has no message store; check the node with muster status")
 	}
 	var answer claimsAnswer
 	guard := f.deletionGuard()

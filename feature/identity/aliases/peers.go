@@ -54,7 +54,7 @@ func (f *Feature) AtPeers(ctx context.Context, q names.Query) (all []jid.JID, un
 func (f *Feature) answerPeer(_ context.Context, _ string, req []byte) ([]byte, error) {
 	var q names.Query
 	if json.Unmarshal(req, &q) != nil {
-		return nil, fault.New(fault.BadRequest, peerMethod, "", "a peer cluster sent a malformed user name lookup")
+		return nil, fault.New(fault.BadRequest, peerMethod, "", "a peer cluster sent a malformed user name lookup, so it was rejected; check that both clusters run compatible releases")
 	}
 	var users []string
 	for _, j := range (names.Resolver{State: f.router.State(), Index: f}).Local(q) {

@@ -89,7 +89,7 @@ func (f *Feature) readAccount(who jid.JID) (user.Directory, error) {
 	states, err := f.accounts.Accounts(ctx, []jid.JID{who})
 	seen, unique := states[who]
 	if err == nil && !unique {
-		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name")
+		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name; narrow the LDAP search base or user filter")
 	}
 	return seen, err
 }

@@ -26,13 +26,13 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 	case !ok:
 		return "", "", fault.New(fault.Unauthorized, "token.use", "", "unknown token: create one with muster token create")
 	case !time.Now().Before(t.Expires):
-		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" has expired")
+		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" has expired; create a new token with muster token create")
 	}
 	if f.ldap != nil && f.ldap.ConfirmAccount(t.Owner) != nil {
-		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", whose LDAP account is disabled or missing")
+		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", whose LDAP account is disabled or missing; create a new token with muster token create")
 	}
 	if local := len(t.Owner) > 6 && t.Owner[:6] == "local:"; !local && f.Role(t.Owner) != operation.Administrator {
-		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", who is no longer an administrator")
+		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", who is no longer an administrator; create a new token with muster token create")
 	}
 	return tokenCaller + t.Name, t.Role, nil
 }

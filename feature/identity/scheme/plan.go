@@ -77,7 +77,7 @@ func (f *Feature) plan(ctx context.Context, scheme, domain string, local bool) (
 	p.classify(r, lines)
 	p.describeLogins(r, scheme)
 	if n := len(config.Domains(r)) + len(p.domains); n > config.MaxDomains {
-		return nil, fault.New(fault.TooLarge, "scheme.preview", "", "the directory URIs need "+strconv.Itoa(n)+" IM domains, and a cluster can have "+strconv.Itoa(config.MaxDomains))
+		return nil, fault.New(fault.TooLarge, "scheme.preview", "", "the directory URIs need "+strconv.Itoa(n)+" IM domains, and a cluster can have "+strconv.Itoa(config.MaxDomains)+"; reduce the number of domains in the directory URIs")
 	}
 	return p, nil
 }

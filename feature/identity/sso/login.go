@@ -262,7 +262,7 @@ func (f *Feature) explain(err error) error {
 			return &fault.Error{Code: r.code, Op: "sso.verify", Text: r.text, Err: err}
 		}
 	}
-	return &fault.Error{Code: fault.Unauthorized, Op: "sso.verify", Text: "the SAML message is malformed, or its assertion is not signed", Err: err}
+	return &fault.Error{Code: fault.Unauthorized, Op: "sso.verify", Text: "the SAML message is malformed, or its assertion is not signed; configure the IdP to sign assertions", Err: err}
 }
 
 func isNameID(attribute string) bool {
@@ -309,7 +309,7 @@ func newSession(a *saml.Assertion, groups []string, lifetime time.Duration) (*ss
 	case !expires.After(time.Now()):
 		return nil, fault.New(fault.Gone, "sso.login", "", "the session at the IdP has expired: log in again")
 	case len(id.Value)+len(id.Format)+len(id.NameQualifier)+len(id.SPNameQualifier)+len(authn.SessionIndex) > maxSubject:
-		return nil, fault.New(fault.TooLarge, "sso.login", "", "the assertion's NameID or SessionIndex is too long")
+		return nil, fault.New(fault.TooLarge, "sso.login", "", "the assertion's NameID or SessionIndex is too long; configure a shorter NameID at the IdP")
 	}
 	return &ssopb.Session{Id: newSessionID(), Expires: expires.Unix(), Issued: a.IssueInstant.Unix(), Groups: groups, SessionIndex: authn.SessionIndex,
 		Authenticated: max(authn.AuthnInstant.Unix(), 0),

@@ -177,7 +177,7 @@ func (f *Feature) LogoutByIdP(r *http.Request) (string, error) {
 		document, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(document)), maxMessage+1))
 	}
 	if err != nil {
-		return "", fault.New(fault.BadRequest, "sso.logout", "", "malformed SAML logout request")
+		return "", fault.New(fault.BadRequest, "sso.logout", "", "malformed SAML logout request; check the IdP's single logout settings")
 	}
 	o, err := inspect(document, maxMessage)
 	if err != nil {

@@ -29,7 +29,7 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 	defer f.mu.Unlock()
 	switch {
 	case f.ctx == nil:
-		err = fault.New(fault.Unavailable, "backup.check", "", "this node is starting or stopping and cannot verify backups")
+		err = fault.New(fault.Unavailable, "backup.check", "", "this node is starting or stopping and cannot verify backups; try again shortly")
 	case f.busy:
 		err = fault.New(fault.Conflict, "backup.check", file.Name, textBackupVerifying.Text())
 	}

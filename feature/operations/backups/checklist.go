@@ -20,7 +20,7 @@ var (
 	textWithoutUploads = phrase.New("checklist.backups.without-uploads", "The backups of %s omit uploaded files, so a restore would lose them. Set backup.files to true.")
 	textUnconfirmed    = phrase.New("checklist.backups.unconfirmed", "This restored cluster writes no scheduled backups until you run muster backup confirm-restore.")
 	textUnverified     = phrase.New("checklist.backups.unverified", "No stored backup has been verified. Find the latest with muster backup list, and run muster backup check NAME.")
-	textUnreported     = phrase.New("checklist.backups.silent", "node %s did not report its backups")
+	textUnreported     = phrase.New("checklist.backups.silent", "node %s did not report its backups; check the node with muster status")
 )
 
 // evidence is a node's answer to askVerified.

@@ -304,7 +304,7 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 		}
 	}
 	if file == nil {
-		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "the backup was deleted during verification")
+		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "the backup was deleted during verification; choose another one from muster backup list")
 	}
 	return file, nil
 }

@@ -31,7 +31,7 @@ var (
 
 	textVoters     = phrase.New("checklist.voters.few", "Automatic failover requires three voting nodes, and the cluster has %d. Run muster node token here, then muster setup on the new host.")
 	textTemporary  = phrase.New("checklist.certificates.temporary", "%s uses the temporary certificate from setup, which clients do not trust. Run muster certs request, then muster certs install.")
-	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates")
+	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates; check the node with muster status")
 	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or dismiss this item if you need no such record.")
 	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the DNS record, or set files.address.")
 	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set files.address to a URL that reaches the nodes, or dismiss this item if the name is their load balancer.")

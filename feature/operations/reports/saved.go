@@ -121,7 +121,7 @@ func (s *Shelf) Compare(ctx context.Context, before, after string) (a, b report.
 		return a, b, nil, err
 	}
 	if a.Kind != b.Kind {
-		return a, b, nil, fault.New(fault.BadRequest, "report.compare", after, "a report of "+a.Kind+" cannot be compared with one of "+b.Kind)
+		return a, b, nil, fault.New(fault.BadRequest, "report.compare", after, "a report of "+a.Kind+" cannot be compared with one of "+b.Kind+"; choose two reports of the same kind")
 	}
 	if b.Time.Before(a.Time) {
 		a, b = b, a

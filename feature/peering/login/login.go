@@ -122,7 +122,7 @@ func (f *Feature) call(ctx context.Context, peerID, method string, login sasl.Fo
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
-		return r, fault.New(fault.Overloaded, method, login.User, "too many logins are waiting for a peer cluster")
+		return r, fault.New(fault.Overloaded, method, login.User, "too many logins are waiting for a peer cluster; try again shortly")
 	}
 	body, _ := json.Marshal(request{login, f.webHost()}) // strings and bytes always can be
 	if body, err = f.peers.Call(ctx, peerID, method, body); err != nil {
@@ -143,7 +143,7 @@ func (f *Feature) serve(ctx context.Context, method string, from peering.Peer, b
 	case !slices.Contains(from.Domains, who.Domain):
 		return nil, fault.New(fault.Forbidden, method, who.String(), "the clusters do not share the IM domain "+who.Domain)
 	case service == nil:
-		return nil, fault.New(fault.Unavailable, method, who.String(), "the peer's node is starting")
+		return nil, fault.New(fault.Unavailable, method, who.String(), "the peer's node is starting; try again shortly")
 	}
 	step := sasl.Step{Done: user.Exists(f.router.State(), who.String())}
 	if method == methodVerify {

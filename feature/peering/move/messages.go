@@ -170,7 +170,7 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 	case err != nil:
 		return nothing{}, err
 	case len(in.Offline)+len(in.Archived) > batchMessages:
-		return nothing{}, fault.New(fault.TooLarge, methodMessages, m.User, "the peer cluster sent more messages in one request than the protocol allows")
+		return nothing{}, fault.New(fault.TooLarge, methodMessages, m.User, "the peer cluster sent more messages in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	case len(in.Offline) > 0 && !user.Exists(r, m.User):
 		return nothing{}, errNoAccount(m)
 	}

@@ -79,7 +79,7 @@ type Result struct {
 
 func parseUsers(op string, given []string) (names []string, err error) {
 	if len(given) > maxUsers {
-		return nil, fault.New(fault.TooLarge, op, "", "one command takes at most 1000 users")
+		return nil, fault.New(fault.TooLarge, op, "", "one command takes at most 1000 users; split the list")
 	}
 	for _, text := range given {
 		j, err := jid.Parse(text)
@@ -188,7 +188,7 @@ func (f *Feature) cancelOne(ctx context.Context, name string) error {
 	const reason = "cancelled by an administrator"
 	switch m := state.Active(f.r.State(), name); {
 	case m == nil:
-		return fault.New(fault.NotFound, "move.cancel", name, name+" is not being moved")
+		return fault.New(fault.NotFound, "move.cancel", name, name+" is not being moved; check the user name")
 	case !m.Incoming:
 		return f.enter(ctx, m, state.Cancelled, reason)
 	case m.Phase == state.Returning:

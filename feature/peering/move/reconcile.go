@@ -137,7 +137,7 @@ func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []ros
 func (f *Feature) compare(_ context.Context, from peering.Peer, in *rosterPairs) (comparison, error) {
 	r := f.r.State()
 	if len(in.Pairs) > batchPairs {
-		return comparison{}, fault.New(fault.TooLarge, methodCompare, from.Name, "the peer cluster sent more subscriptions in one request than the protocol allows")
+		return comparison{}, fault.New(fault.TooLarge, methodCompare, from.Name, "the peer cluster sent more subscriptions in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	}
 	out := comparison{user.RenameCursor(r, from.ID), make([]roster.Sub, len(in.Pairs))}
 	for i, pair := range in.Pairs {

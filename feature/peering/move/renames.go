@@ -81,7 +81,7 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 func (f *Feature) takeRenames(ctx context.Context, from peering.Peer, in *renameBatch) (uint64, error) {
 	r := f.r.State()
 	if len(in.Renames) > batchRenames {
-		return 0, fault.New(fault.TooLarge, methodRenames, from.Name, "the peer cluster sent more renames in one request than the protocol allows")
+		return 0, fault.New(fault.TooLarge, methodRenames, from.Name, "the peer cluster sent more renames in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	}
 	var renames []user.RemoteRename
 	synced := map[string]bool{from.ID: true}

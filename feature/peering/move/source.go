@@ -105,7 +105,7 @@ func (f *Feature) checkSent(name string) (err error) {
 		}
 		for _, n := range message.Inbox(r, owner) {
 			if queued, ok := message.ByNumber(r, n); ok && queued.From == name && (queued.ForPeer || component) && !user.Departing(f.r.State(), owner) {
-				err = fault.New(fault.Unavailable, "move.copy", name, "the user's messages to "+owner+" are still in the outbound queue")
+				err = fault.New(fault.Unavailable, "move.copy", name, "the user's messages to "+owner+" are still in the outbound queue; the move can continue once they are delivered")
 				return
 			}
 		}

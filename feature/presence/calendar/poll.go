@@ -389,7 +389,7 @@ func (w *watch) read(ctx context.Context, mailboxes []string, parts *int) ([]fre
 	w.note(err)
 	switch {
 	case err == nil && len(got) != len(mailboxes):
-		return nil, fault.New(fault.Unavailable, "calendar.read", "", "the calendar server returned other mailboxes than requested, so its response was ignored")
+		return nil, fault.New(fault.Unavailable, "calendar.read", "", "the calendar server returned other mailboxes than requested, so its response was ignored; diagnose with muster test calendar")
 	case outside.ClassOf(err) != outside.Refused:
 		return got, err
 	case len(mailboxes) == 1 || *parts <= 0:

@@ -201,7 +201,7 @@ func (f *Feature) write(u jid.JID, c change) error {
 	case !ok && c.Keep: // there is nothing to prolong
 		return nil
 	case !ok && !c.Remove && f.count(u, c.Input.Of) >= maxInputs && !f.evictClosed(u):
-		return fault.New(fault.TooLarge, "presence.publish", u.String(), "too many phones and API clients publish presence for "+u.String())
+		return fault.New(fault.TooLarge, "presence.publish", u.String(), "too many phones and API clients publish presence for "+u.String()+"; stop one of these presence sources")
 	}
 	if c.Keep {
 		have.Tag, c.Input = c.Input.Tag, have

@@ -74,7 +74,7 @@ func (f *Feature) named(addresses []string) (all []jid.JID, err error) {
 
 func (f *Feature) list(ctx context.Context, in *People) (*Roll, error) {
 	if in.Limit < 0 || in.Limit > maxPeople || len(in.Users) > maxPeople {
-		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "a response is limited to 10000 users")
+		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "a response is limited to 10000 users; request fewer users at a time")
 	}
 	out := &Roll{People: []Person{}}
 	if len(in.Users) > 0 {

@@ -76,7 +76,7 @@ func (f *Feature) deleteApplication(ctx context.Context, in *ApplicationName) (*
 func (f *Feature) logoutApplication(ctx context.Context, in *ApplicationName) (*ApplicationName, error) {
 	s := state.GetSession(f.router.State(), strings.ToLower(in.Application), "")
 	if s == nil {
-		return nil, fault.New(fault.NotFound, "application.logout", in.Application, "the application "+in.Application+" is not logged in")
+		return nil, fault.New(fault.NotFound, "application.logout", in.Application, "the application "+in.Application+" is not logged in, so it has no session to end")
 	}
 	return in, f.router.Propose(ctx, state.LogoutEntry(s))
 }

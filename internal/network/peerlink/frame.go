@@ -28,7 +28,7 @@ func ReadFrame(r io.Reader, limit int) (tag byte, payload []byte, err error) {
 	}
 	size := int64(binary.BigEndian.Uint32(head[1:]))
 	if size > int64(limit) {
-		return 0, nil, fault.New(fault.TooLarge, "peer.read", "", "the peer sent an oversized frame")
+		return 0, nil, fault.New(fault.TooLarge, "peer.read", "", "the peer sent an oversized frame; check that both clusters run compatible releases")
 	}
 	var b bytes.Buffer // grows with what arrives, not with what was announced
 	if _, err := io.CopyN(&b, r, size); err != nil {

@@ -43,7 +43,7 @@ func ParseToken(s string) (t Token, err error) {
 	}
 	b, err := base32.StdEncoding.DecodeString(strings.ToUpper(rest))
 	if err != nil || len(b) != len(t.CA)+secretSize {
-		return t, fault.New(fault.BadRequest, "peer.token", "", "the peering token is incomplete or mistyped")
+		return t, fault.New(fault.BadRequest, "peer.token", "", "the peering token is incomplete or mistyped; copy the whole token that muster peer invite printed")
 	}
 	return Token{CA: Fingerprint(b), Secret: b[len(t.CA):]}, nil
 }

@@ -18,7 +18,7 @@ var (
 	textCertificateSwapped         = phrase.New("certificate.swapped", "the files are swapped: %s contains the private key and %s the certificate; they are used accordingly")
 	textCertificateUnrelated       = phrase.New("certificate.unrelated", "%s contains %d certificates that are not part of the server's chain (the first is for %s); they are not sent to clients")
 	textCertificateEmpty           = phrase.New("certificate.empty", "%s is empty")
-	textCertificateTooLarge        = phrase.New("certificate.too-large", "%s is too large for a certificate or key")
+	textCertificateTooLarge        = phrase.New("certificate.too-large", "%s is too large for a certificate or key: check that it is the right file")
 	textCertificateUnknownFormat   = phrase.New("certificate.unknown-format", "%s is neither PEM nor DER: it holds no certificate and no private key")
 	textCertificateTruncated       = phrase.New("certificate.truncated", "%s is truncated or damaged: it has %d BEGIN lines but %d complete blocks; copy or download it again")
 	textCertificateEncrypted       = phrase.New("certificate.encrypted", "%s is encrypted: enter its passphrase")

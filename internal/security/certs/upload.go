@@ -58,7 +58,7 @@ func (u Upload) Read() (pair tls.Certificate, notes []string, err error) {
 
 func (u Upload) parse(name string, raw []byte) (*contents, error) {
 	if len(raw) > maxFile {
-		return nil, unusable(name, "is too large for a certificate or key", nil)
+		return nil, unusable(name, afterName(textCertificateTooLarge), nil)
 	}
 	c, err := parse(name, raw, func() (string, error) {
 		if u.Passphrase == "" {

@@ -35,7 +35,7 @@ func Choose(ctx context.Context, store Store, until time.Time) (string, error) {
 			}
 			tooLate[b.Backup], first = true, b.From
 		}
-		return "", fault.New(fault.NotFound, "backup", store.String(), "the first restorable moment in "+store.String()+" is "+timetext.Format(time.Unix(first, 0)))
+		return "", fault.New(fault.NotFound, "backup", store.String(), "the first restorable moment in "+store.String()+" is "+timetext.Format(time.Unix(first, 0))+"; choose that time or a later one")
 	}
 	// The latest backup may be one that no log continues, such as one from muster backup DIRECTORY.
 	base := catalog.Bases[len(catalog.Bases)-1]
