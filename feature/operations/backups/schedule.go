@@ -120,7 +120,21 @@ func (f *Feature) takesTurn(ctx context.Context, now time.Time, runs bool) bool 
 	}
 	// Stand-ins start a step apart, so that each sees whether another is writing.
 	rank := slices.IndexFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool { return n.ID == f.r.Node() })
-	return (runs || now.Sub(f.dueSince) >= standInDelay+time.Duration(rank)*step) && f.due(ctx, now, 0)
+	first := !f.awaitsEarlierNode() && f.runsSchedule() // runs may predate this node's attachment, which due has seen
+	return (first || now.Sub(f.dueSince) >= standInDelay+time.Duration(rank)*step) && f.due(ctx, now, 0)
+}
+
+// awaitsEarlierNode reports whether a node that would precede this one in a shared repository has yet to name its own.
+func (f *Feature) awaitsEarlierNode() bool {
+	for _, n := range state.Scheduled(f.r.State()) {
+		if n.ID == f.r.Node() {
+			break
+		}
+		if n.Up && f.awaitsRepository(n.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // stillFailing reports whether backup-failed is raised. It clears the failure of a scheduled backup if this node no
@@ -156,15 +170,15 @@ func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) 
 	case err != nil:
 		// The attempt raises backup-failed. If the last known base is recent, backup-log-behind reports the outage.
 		return f.host.Archiver().Status().Base.From < oldest.Unix()
-	case f.awaitsRepository(), f.awaitsTimeline():
+	case f.awaitsRepository(f.r.Node()), f.awaitsTimeline():
 		return false
 	}
 	return f.baseDue(files) || f.lastScheduled(files, now).Before(oldest)
 }
 
-// awaitsRepository reports whether this node has yet to find out which nodes share its location.
-func (f *Feature) awaitsRepository() bool {
-	a := f.attachment(f.r.Node())
+// awaitsRepository reports whether a node has yet to find out which nodes share its location.
+func (f *Feature) awaitsRepository(node uint32) bool {
+	a := f.attachment(node)
 	return f.usesIDs() && a.Repository == "" && !a.Failing
 }
 
