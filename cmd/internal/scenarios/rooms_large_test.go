@@ -145,6 +145,16 @@ func stopUnder(w *world, all []*attendee, meanwhile func()) {
 	}
 }
 
+func TestRepeatedJoinAnnouncesItsStatus(t *testing.T) {
+	withAttendees(t, 2, nil, func(t *testing.T, _ *world, all []*attendee) {
+		wantSeen(t, all, false, all...)
+		all[1].presence("", "join", `<x xmlns="`+stanza.NSMUC+`"/><status>back</status>`)
+		if wantSeen(t, all, false, all...); all[0].sees["u1"] != "back" || all[1].answers != 2 {
+			t.Errorf("the status is %q after %d answers", all[0].sees["u1"], all[1].answers)
+		}
+	})
+}
+
 func TestPresenceThreshold(t *testing.T) {
 	withAttendees(t, 11, []string{"rooms.presence_threshold", "10"}, func(t *testing.T, w *world, all []*attendee) {
 		owner := all[0]

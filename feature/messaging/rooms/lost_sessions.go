@@ -10,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/stanza"
 )
 
 // lostSessions finds the resumable sessions of a room that no node reports. Many rooms ask at the same
@@ -58,10 +59,16 @@ func (l *lostSessions) scan(r *router.Router, up map[uint32]uint64) {
 			}
 			into, claims = l.claimed, s.Claims-1 // the seat is as of before the claim
 		}
+		status := sync.OnceValue(func() []byte { // as for a connected session; it counts if no copy of the room has survived
+			if p, err := stanza.ParsePacket(s.Presence); err == nil {
+				return p.Inner
+			}
+			return nil
+		})
 		for key, value := range s.Marks {
 			if name, ok := strings.CutPrefix(key, router.ServiceAttr); ok {
 				into[name] = append(into[name], guest{Session: s.ID, Node: s.Node, JID: s.User + "/" + s.Resource, Mark: value, Away: true,
-					Claims: claims, recorded: s.Time})
+					Claims: claims, Presence: status(), recorded: s.Time})
 			}
 		}
 	})

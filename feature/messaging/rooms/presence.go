@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"strconv"
 	"time"
 
@@ -278,8 +279,9 @@ func (r *room) update(c *router.Ctx, s *seat, q *question) {
 	}
 	if p.To.Resource != s.who.nick {
 		r.rename(c, s, p)
-	} else if s.who.inner = r.sanitize(p).Inner; !rejoins {
-		r.statusChanged(c, s.who)
+	} else if status := r.sanitize(p).Inner; !rejoins || !bytes.Equal(status, s.who.inner) {
+		s.who.inner = status
+		defer r.statusChanged(c, s.who) // after the occupant list, which a self-presence would end
 	}
 	if rejoins && p.To.Resource == s.who.nick {
 		r.welcome(c, s, p, event{})

@@ -54,7 +54,8 @@ const describe = ({ people, open, rooms }, { name, jid, target, present }) => {
     const audience = name === 'all' ? tr`Notify all members` : tr`Notify members who are online`;
     return [h('span.face.small', null, icon('people')), h('span.clip', null, `@${name}`), h('span', null, audience)];
   }
-  const state = (jid && people.state(jid)) || (present ? states.free : states.off);
+  const room = rooms.at(open.jid), known = !room?.list || room.people.has(name); // a large room shows only some occupants' presence
+  const state = (jid && people.state(jid)) || (known && (present ? states.free : states.off));
   const label = present ? people.occupantName(`${open.jid}/${name}`) : jid && isExternal(jid) ? people.name(jid) : name;
-  return [face(jid || name, name, { classes: 'small', state }), h('span.clip', null, label), h('span', null, present ? state.word : !rooms.at(open.jid)?.list && tr`Not in the room`)];
+  return [face(jid || name, name, { classes: 'small', state }), h('span.clip', null, label), h('span', null, present ? state && state.word : known && tr`Not in the room`)];
 };
