@@ -73,6 +73,9 @@ func (c *ciscoCompareCmd) Run(a *app) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
+	if c.Since != "" {
+		fmt.Fprintf(a.out, "Messages and files before %s were not compared.\n", c.Since)
+	}
 	if printReasons(a, status.Report); status.Unverified {
 		fmt.Fprintln(a.out, "The compliance records could not be verified: see the warning above.")
 	} else if status.Problems == 0 {

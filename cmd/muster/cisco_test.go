@@ -131,7 +131,7 @@ func TestCiscoFiles(t *testing.T) {
 	withCiscoSite(t, func(s *ciscoSite) {
 		t, root, offer := s.t, s.t.TempDir(), strings.Repeat("0123456789", 500_000)
 		s.write(root+"/node_1/files/im/20240315/09/4f1c", offer)
-		contains(t, s.cisco(partStatus, "import", "-n", "--files", root, s.formerUsers()), "Transferred files 2 1 0 1")
+		contains(t, s.cisco(partStatus, "import", "-n", "--files", root, s.formerUsers()), "Transferred files 2 1 0 1", "files.address is empty")
 		s.cisco(0, "import", "--files", root, s.formerUsers(), "--accept-missing-files")
 		stored := files.Of(s.node.State(), jid.MustParse(alice))
 		if sum := sha256.Sum256([]byte(offer)); len(stored) != 1 || !bytes.Equal(stored[0].Digest, sum[:]) || stored[0].Type != "application/pdf" {
@@ -200,6 +200,23 @@ func TestCiscoRoomRepair(t *testing.T) {
 			s.must("room.destroy", object{"room": ciscoPager})
 			time.Sleep(time.Second) // orders the audit entries in virtual time
 		}
+	})
+}
+
+func TestCiscoRepairExposesNothing(t *testing.T) {
+	withCiscoSite(t, func(s *ciscoSite) {
+		s.misimport()
+		session := s.bind(alice)
+		s.send(session, "<presence to='"+ciscoDesk+"/Alice'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+		time.Sleep(time.Second)
+		s.send(session, "<message type='groupchat' to='"+ciscoDesk+"'><body>among us</body></message>")
+		time.Sleep(5 * time.Second) // virtual
+		contains(s.t, s.cisco(0, "import", s.formerUsers()), "--members-only false")
+		if !s.roomConfig(ciscoDesk).MembersOnly {
+			s.t.Error("a room with new messages was opened")
+		}
+		s.write(s.export+"/tc_rooms.csv", strings.Replace(s.read(s.export+"/tc_rooms.csv"), "Pager &amp; 77", "changed", 1))
+		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "more open than in the source")
 	})
 }
 

@@ -34,6 +34,15 @@ func (f *Feature) ImportedURL(source string) (string, error) {
 	return base + Path + file.ID + "/" + url.PathEscape(file.Name), err
 }
 
+// HasImported reports whether a running node or the bucket has the content of an imported file.
+func (f *Feature) HasImported(ctx context.Context, source string) bool {
+	file, ok := state.Get(f.r.State(), f.importedID(source))
+	return ok && (&reader{f: f, ctx: ctx, file: file}).check(failFast) == nil
+}
+
+// HasAddress reports whether an administrator has chosen the base URL of links.
+func (f *Feature) HasAddress() bool { return f.r.Live().String(address) != "" }
+
 // Import stores a chunk of another server's file like an upload of its owner. Chunks arrive in order, at one node.
 // Faults: Conflict if the file must be sent again from its start; NotAcceptable or TooLarge if it is refused.
 func (f *Feature) Import(ctx context.Context, c migrate.FileChunk, content []byte) error {

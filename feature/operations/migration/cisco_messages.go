@@ -28,6 +28,7 @@ type ciscoBatch struct {
 	accounts    []*log.Entry        // record the accounts that get their first imported data
 	renaming    string              // a user whose archive is being moved, so that imported messages would not be recognized
 	oldest, now time.Time
+	zoneChecked bool // on one message of the request
 	recording   ciscoRecording
 	handled     map[[2]string]bool // messages of this request, by archive and ID
 	files       map[string]bool    // of this request, by message content and source
@@ -47,7 +48,8 @@ type ciscoMessage struct {
 	whole     bool    // the row has its stanza
 	from, to  jid.JID // as in the source
 	key       ciscoKey
-	text, url string // of a file transfer
+	text, url string         // of a file transfer
+	refused   migrate.Result // how a refusal is reported
 
 	duplicate bool              // of an earlier row of this request
 	stored    []message.Message // by earlier imports, with supplements
@@ -75,7 +77,7 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 	b.recording = newCiscoRecording(im.State, b.ids.archives, b.now)
 	for i, cells := range rows {
 		cells = append(cells, "")
-		if err := b.add(&ciscoRow{i, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6], cells[7]}); err != nil {
+		if err := b.add(ctx, &ciscoRow{i, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6], cells[7]}); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +112,7 @@ func (row *ciscoRow) kind() migrate.Kind {
 }
 
 // add queues a row for the archives that lack it, skips it, or asks for its file.
-func (b *ciscoBatch) add(row *ciscoRow) (err error) {
+func (b *ciscoBatch) add(ctx context.Context, row *ciscoRow) (err error) {
 	m, why := b.read(row)
 	if why != "" {
 		b.Report.Skip(row.kind(), 1, row.label(), why)
@@ -124,11 +126,7 @@ func (b *ciscoBatch) add(row *ciscoRow) (err error) {
 	}
 	b.place(m)
 	if key := m.key.content + row.file; hasFile && (!m.duplicate || !b.files[key]) { // the first row may not have matched aft_log
-		if b.files[key] = true; m.refusal != "" {
-			b.Report.Note(migrate.Finding{Kind: migrate.Files, Result: migrate.Skipped, Item: row.file, Count: 1, Reason: "its message was skipped", Absent: m.absent})
-		} else if _, linked := storedTransfer(m.stored); linked || m.url != "" { // a file that was deleted since stays deleted
-			b.Report.Have(migrate.Files)
-		} else if b.out.WantedFiles = append(b.out.WantedFiles, migrate.WantedFile{Row: row.number, Owner: b.fileOwner(m.from, m.to)}); !b.DryRun {
+		if b.files[key] = true; b.wantsFile(ctx, m) && !b.DryRun {
 			return nil
 		}
 	}
@@ -158,14 +156,14 @@ func (b *ciscoBatch) read(row *ciscoRow) (_ *ciscoMessage, why string) {
 		return nil, "the stanza's type does not belong in this archive"
 	}
 	p.From, p.To = from, to
-	m := &ciscoMessage{row: row, whole: whole, from: from, to: to, key: newCiscoKey(p, p.ChildBytes(child), at, row.direction == "O"), text: transferText(p)}
+	m := &ciscoMessage{row: row, refused: migrate.Skipped, whole: whole, from: from, to: to, key: newCiscoKey(p, p.ChildBytes(child), at, row.direction == "O"), text: transferText(p)}
 	if m.packet = stanza.StripForged(p, func(string) bool { return true }).Without(isDelay); row.nick != "" {
 		m.ciscoArchives = b.roomArchive(from, to.Bare(), row.nick)
 	} else {
 		m.ciscoArchives = b.userArchives(from, to)
 	}
 	if m.key.sent.Before(b.oldest) { // the compliance record may have a longer retention period
-		m.refusal, m.absent = "they are older than archive.max_age", nil
+		m.refusal, m.refused, m.absent = "they are older than archive.max_age: to archive them, raise it and import again", migrate.Ignored, nil
 	}
 	return m, ""
 }
@@ -220,7 +218,7 @@ func (b *ciscoBatch) queue(m *ciscoMessage) {
 	case m.refusal != "" && m.duplicate:
 		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Ignored, Item: it.What, Count: 1, Reason: "they are further rows of a skipped message"})
 	case m.refusal != "":
-		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: migrate.Skipped, Item: it.What, Count: 1, Reason: m.refusal, Absent: m.absent})
+		b.Report.Note(migrate.Finding{Kind: it.Kind, Result: m.refused, Item: it.What, Count: 1, Reason: m.refusal, Absent: m.absent})
 	case len(m.added) == 0:
 		b.Report.Have(it.Kind)
 	default:
@@ -235,8 +233,10 @@ func (b *ciscoBatch) queue(m *ciscoMessage) {
 	if m.refusal == "" && !m.whole {
 		b.Report.Warn(it.Kind, it.What, "the stanza is missing, truncated or not valid XML, so only the body column is used")
 	}
-	if len(it.Entries) > 0 && len(b.history.items) == 0 && m.packet.ID != "" && b.ids.hasShifted(m.added[0].Owner, m.key) { // one sample per request
-		b.Report.Warn(it.Kind, it.What, "the archive has the same message in another time zone, so this run duplicates the history: use the --time-zone of the first import")
+	if len(it.Entries) > 0 && !b.zoneChecked && m.packet.ID != "" {
+		if b.zoneChecked = true; b.ids.hasShifted(m.added[0].Owner, m.key) {
+			b.Report.Warn(it.Kind, it.What, "the archive has the same message in another time zone, so this run duplicates the history: use the --time-zone of the first import")
+		}
 	}
 	records := b.records(m)
 	if len(it.Entries) == 0 {

@@ -22,6 +22,10 @@ type Files interface {
 	Import(ctx context.Context, c migrate.FileChunk, content []byte) error
 	// ImportedURL returns a file's download URL; "" if the cluster does not serve it.
 	ImportedURL(source string) (string, error)
+	// HasImported reports whether a file's content can be read.
+	HasImported(ctx context.Context, source string) bool
+	// HasAddress reports whether files.address is set.
+	HasAddress() bool
 }
 
 func (f *Feature) takeFile(ctx context.Context, in *migrate.FileChunk) (*struct{}, error) {
@@ -113,6 +117,30 @@ func supplement(p *stanza.Packet, stored []message.Message, text, url string) (*
 		suffix = nameSuffix
 	}
 	return withFile(stanza.WithInner(stanza.KindMessage, p.Type, "", p.From, p.To, nil), text, url), suffix
+}
+
+// wantsFile asks for a message's file, or else reports on it.
+func (b *ciscoBatch) wantsFile(ctx context.Context, m *ciscoMessage) bool {
+	f := migrate.Finding{Kind: migrate.Files, Result: migrate.Skipped, Item: m.row.file, Count: 1}
+	switch _, linked := storedTransfer(m.stored); {
+	case m.refusal != "":
+		f.Result, f.Reason, f.Absent = m.refused, "its message was skipped", m.absent
+	case m.url != "" && b.f.files.HasImported(ctx, m.row.file):
+		b.Report.Have(migrate.Files)
+		return false
+	case m.url != "":
+		f.Reason = "it was imported, but no running node has its content: see `muster file problems`"
+	case linked:
+		f.Result, f.Reason = migrate.Ignored, "it has expired, or was deleted or quarantined, after an earlier import"
+	default:
+		if !b.f.files.HasAddress() {
+			b.Report.Warn(migrate.Files, m.row.file, "files.address is empty, so the link permanently names this node or the IM domain: set it before the import")
+		}
+		b.out.WantedFiles = append(b.out.WantedFiles, migrate.WantedFile{Row: m.row.number, Owner: b.fileOwner(m.from, m.to)})
+		return true
+	}
+	b.Report.Note(f)
+	return false
 }
 
 // fileOwner returns the sender's account. A former employee's file goes to the recipient, or to the room's highest-ranking user.

@@ -135,6 +135,9 @@ func (im *imported) compareRoom(ctx context.Context, have rooms.Room, ch rooms.C
 	if d.Update {
 		return im.updateRoom(ctx, have, ch)
 	}
+	if have.Config.History != 0 { // not, or no longer, as release 1.6 left it
+		d.Misread = nil
+	}
 	config, err := im.repairRoom(ctx, have, ch, d.Misread)
 	if err != nil {
 		return err

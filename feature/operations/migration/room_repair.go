@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"bytes"
 	"context"
 	"regexp"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/audit"
@@ -31,7 +33,7 @@ const auditDelay = 10 * time.Second
 // repairRoom corrects, once, the options that still have the values of release 1.6. It returns the room's new configuration.
 func (im *imported) repairRoom(ctx context.Context, have rooms.Room, exported rooms.Change, misread *migrate.Room) (*rooms.Config, error) {
 	old, source := have.Config, exported.Config
-	if misread == nil || old.History != 0 || source.History == 0 {
+	if misread == nil || source.History == 0 {
 		return old, nil
 	}
 	if !source.MembersOnly && im.isMoreOpen(have, exported, misread) { // it may lack a ban
@@ -50,7 +52,7 @@ func (im *imported) repairRoom(ctx context.Context, have rooms.Room, exported ro
 	expelled := slices.ContainsFunc(exported.People, func(p rooms.Person) bool {
 		return rooms.PersonOf(im.State, im.User, jid.MustParse(p.JID)).Affiliation == rooms.None
 	})
-	if asImported && !expelled && !have.Federated && events.accessUnchanged(have.Created) {
+	if asImported && !expelled && !have.Federated && events.accessUnchanged(have.Created) && !im.mayHaveNewMessages(have) {
 		c.MembersOnly, c.Hidden, c.OpenInvites, c.Password = source.MembersOnly, source.Hidden, source.OpenInvites && !source.MembersOnly, source.Password
 		c.OpenSubject = old.OpenSubject || source.OpenSubject && events.subjectSet.Before(have.Created)
 	}
@@ -64,6 +66,23 @@ func (im *imported) repairRoom(ctx context.Context, have rooms.Room, exported ro
 		return old, nil
 	}
 	return c, im.f.r.Propose(ctx, rooms.SetEntry(rooms.Change{Room: im.User, Config: c}))
+}
+
+// mayHaveNewMessages reports whether users may have written to a room since its import, trusting that it is closed.
+func (im *imported) mayHaveNewMessages(room rooms.Room) bool {
+	archives := im.f.r.Messages()
+	if moved, _ := message.Moved(archives); moved.Number > 0 && !moved.Time.Before(room.Created) {
+		return true
+	}
+	for q := (message.Query{Owner: room.JID.String(), Start: room.Created.Add(-time.Minute), Max: historyRecord}); ; { // the logs' clocks differ
+		page, err := message.Read(archives, q)
+		if err != nil || slices.ContainsFunc(page.Messages, func(m message.Message) bool { return m.Number != 0 && bytes.Contains(m.XML, []byte("<body")) }) {
+			return true
+		}
+		if q.After = page.Last; page.Complete || page.Last == "" {
+			return false
+		}
+	}
 }
 
 // roomEvents are the times of a room's audit entries.

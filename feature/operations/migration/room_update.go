@@ -94,6 +94,6 @@ func (im *imported) noteAccessDifference(have, source *rooms.Config) {
 	}
 	if slices.Sort(names); len(names) > 0 {
 		im.Report.Note(migrate.Finding{Kind: migrate.Rooms, Result: migrate.Different, Item: im.User.String() + " (" + strings.Join(names, ", ") + ")", Count: 1,
-			Reason: "these options differ from the source and are retained: change them with `muster room configure` if that is not intended"})
+			Reason: "these options differ from the source and are retained: change them with `muster room configure`. To open a room and all its history: `muster room configure ROOM --members-only false --public true`"})
 	}
 }

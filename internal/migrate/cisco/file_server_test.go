@@ -57,7 +57,7 @@ func TestFileBelongsToItsMessage(t *testing.T) {
 		uploads []*transfer
 		want    string
 	}{
-		"nearest":          {[]*transfer{upload("a@x", "1", -3), upload("a@x", "2", 1)}, ":2"},
+		"two of a sender":  {[]*transfer{upload("a@x", "1", -3), upload("a@x", "2", 1)}, ""},
 		"named in the URL": {[]*transfer{upload("a@x", "1", 0), {resource: "0123456789abcdef", path: "2"}}, ":2"},
 		"too early":        {[]*transfer{upload("a@x", "1", -4)}, ""},
 		"another sender":   {[]*transfer{upload("c@x", "1", 0), upload("a@x", "2", 2)}, ":2"},

@@ -65,8 +65,8 @@ func (im *Import) readTransfers(ctx context.Context) error {
 	})
 }
 
-// find returns a message's upload: the one that its URL names, or else the nearest in time. ambiguous is true if
-// files that may be of different senders are near.
+// find returns a message's upload: the one that its URL names, or else the one near in time. ambiguous is true if
+// there are several.
 func (l transferLog) find(m *message, name string, sent time.Time) (best *transfer, ambiguous bool) {
 	from, to := m.from.Bare().String(), m.to.Bare().String()
 	for _, t := range l[[2]string{to, name}] {
@@ -75,9 +75,9 @@ func (l transferLog) find(m *message, name string, sent time.Time) (best *transf
 		case len(t.resource) >= minResource && strings.Contains(m.stanza, t.resource):
 			return t, false
 		case distance > uploadTolerance:
-		case best != nil && best.source() != t.source() && (t.sender == "" || t.sender != best.sender):
+		case best != nil && best.source() != t.source():
 			ambiguous = true
-		case best == nil || distance < best.at.Sub(sent).Abs():
+		default:
 			best = t
 		}
 	}
@@ -127,7 +127,7 @@ func (im *Import) reportUnlocated(context.Context) error {
 		case len(im.Sources.roots) == 0:
 			im.warn(migrate.Files, f.item, "no file server is given, so only the file's name is imported: add aft_log and --files")
 		case f.ambiguous:
-			im.skipGoneFile(f.item, "several rows of aft_log match the message")
+			im.skip(migrate.Files, f.item, "several rows of aft_log match the message: export aft_log with its column filename, or without the wrong row")
 		default:
 			im.skipGoneFile(f.item, "no row of aft_log matches the message")
 		}
