@@ -106,9 +106,9 @@ func TestCiscoFormerUsersAndComparison(t *testing.T) {
 		contains(t, s.cisco(partStatus, "import", s.formerUsers()), "30 items could not be imported")
 		s.cisco(usageStatus, "import", "--former-users", report, "--report", report)
 		s.cisco(usageStatus, "import", "--report", lists)
-		contains(t, s.cisco(0, "import", "--former-users", report), ": 0 items imported")
+		contains(t, s.cisco(0, "import", "--former-users", report), ": 0 items imported", "31 skipped: accepted as former employees")
 		contains(t, s.cisco(0, "compare", "--former-users", report, "--accept-missing-files"), "Nothing is missing", "Roster items 32 1 31 0", "Transferred files 2 0 2 0")
-		contains(t, s.cisco(0, "import", "-n", "--former-users", report, "--time-zone", "Asia/Kolkata"), "in another time zone")
+		contains(t, s.cisco(usageStatus, "import", "--former-users", report, "--time-zone", "Asia/Kolkata"), "in another time zone")
 		s.must("room.configure", object{"room": ciscoDesk, "members_only": "true"})
 		contains(t, s.cisco(partStatus, "compare", "--former-users", report), "Rooms 2 1 0 1", "(members-only)")
 	})
@@ -124,6 +124,18 @@ func TestCiscoRostersSkipReusedJID(t *testing.T) {
 		s.check(s.node.Router().Propose(s.t.Context(), user.EraseEntry(carl)))
 		s.createUser(carl, "")
 		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "Roster items 3 0 1 2")
+	})
+}
+
+func TestCiscoLateAccount(t *testing.T) {
+	withCiscoSite(t, func(s *ciscoSite) {
+		s.cisco(0, "import", s.formerUsers())
+		time.Sleep(time.Minute) // virtual
+		s.createUser("fred@x.test", "")
+		contains(s.t, s.cisco(0, "import", s.formerUsers()), "Room affiliations 4 1 3 0")
+		expel := rooms.Change{Room: jid.MustParse(ciscoDesk), People: []rooms.Person{{JID: "fred@x.test", Affiliation: rooms.None}}}
+		s.check(s.node.Router().Propose(s.t.Context(), rooms.SetEntry(expel)))
+		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "Room affiliations 4 0 3 1")
 	})
 }
 

@@ -125,6 +125,9 @@ func (b *ciscoBatch) add(ctx context.Context, row *ciscoRow) (err error) {
 		}
 	}
 	b.place(m)
+	if err := b.checkZone(m); err != nil {
+		return err
+	}
 	if key := m.key.content + row.file; hasFile && (!m.duplicate || !b.files[key]) { // the first row may not have matched aft_log
 		if b.files[key] = true; b.wantsFile(ctx, m) && !b.DryRun {
 			return nil
@@ -132,6 +135,22 @@ func (b *ciscoBatch) add(ctx context.Context, row *ciscoRow) (err error) {
 	}
 	b.queue(m)
 	return nil
+}
+
+// checkZone refuses a request that would duplicate the history. Whole seconds prove nothing: a bot may repeat a stanza every hour.
+func (b *ciscoBatch) checkZone(m *ciscoMessage) error {
+	if b.zoneChecked || len(m.added) == 0 || len(m.stored) > 0 || m.refusal != "" || m.packet.ID == "" {
+		return nil
+	}
+	const why = "the archive has the same message in another time zone: use the --time-zone of the first import, or the history is duplicated"
+	if b.zoneChecked = true; !b.ids.hasShifted(m.added[0].Owner, m.key) {
+		return nil
+	}
+	if m.key.sent.Nanosecond() == 0 {
+		b.Report.Warn(m.row.kind(), m.row.label(), why)
+		return nil
+	}
+	return fault.New(fault.BadRequest, "cisco.import", "", m.row.label()+": "+why)
 }
 
 // read validates a row, or returns the reason to skip it.
@@ -232,11 +251,6 @@ func (b *ciscoBatch) queue(m *ciscoMessage) {
 	}
 	if m.refusal == "" && !m.whole {
 		b.Report.Warn(it.Kind, it.What, "the stanza is missing, truncated or not valid XML, so only the body column is used")
-	}
-	if len(it.Entries) > 0 && !b.zoneChecked && m.packet.ID != "" {
-		if b.zoneChecked = true; b.ids.hasShifted(m.added[0].Owner, m.key) {
-			b.Report.Warn(it.Kind, it.What, "the archive has the same message in another time zone, so this run duplicates the history: use the --time-zone of the first import")
-		}
 	}
 	records := b.records(m)
 	if len(it.Entries) == 0 {

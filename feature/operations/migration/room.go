@@ -164,6 +164,8 @@ func (im *imported) compareRoom(ctx context.Context, have rooms.Room, ch rooms.C
 	for _, p := range people {
 		if same(p) {
 			im.Report.Have(migrate.Affiliations)
+		} else if d.Live && im.isLateAccount(have, jid.MustParse(p.JID)) {
+			im.Add(userdata.Item{Kind: migrate.Affiliations, What: p.JID}, rooms.SetEntry(rooms.Change{Room: im.User, People: []rooms.Person{p}}))
 		} else {
 			im.Skip(userdata.Item{Kind: migrate.Affiliations, What: p.JID}, retained)
 		}

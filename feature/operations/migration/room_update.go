@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/operations/migration/state"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 )
@@ -96,4 +98,12 @@ func (im *imported) noteAccessDifference(have, source *rooms.Config) {
 		im.Report.Note(migrate.Finding{Kind: migrate.Rooms, Result: migrate.Different, Item: im.User.String() + " (" + strings.Join(names, ", ") + ")", Count: 1,
 			Reason: "these options differ from the source and are retained: change them with `muster room configure`. To open a room and all its history: `muster room configure ROOM --members-only false --public true`"})
 	}
+}
+
+// isLateAccount reports whether a user lacks an affiliation only because the account is newer than the room. An account
+// with imported data, such as bookmarks, has had its affiliations, and may have lost this one on purpose.
+func (im *imported) isLateAccount(room rooms.Room, who jid.JID) bool {
+	u, exists := user.Get(im.State, who.String())
+	return exists && u.ExistsSince().After(room.Created) && len(state.Imported(im.State, who)) <= 1 &&
+		rooms.PersonOf(im.State, im.User, who).Affiliation == rooms.None && im.f.roomAudit.of(im.State, room).accessSet.Before(room.Created)
 }

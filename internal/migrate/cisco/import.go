@@ -61,7 +61,7 @@ func (im *Import) Run(ctx context.Context) (err error) {
 		run   func(context.Context) error
 	}{
 		{"sources", im.check}, {"sources", im.readTransfers}, {"sources", im.readRooms}, {"users", im.checkUsers},
-		{"contacts", im.importRosters}, {"contacts", im.importContacts}, {"rooms", im.createRooms}, {"rooms", im.importBookmarks},
+		{"contacts", im.importRosters}, {"rooms", im.createRooms}, {"rooms", im.importBookmarks}, {"contacts", im.importContacts},
 		{"messages", im.importMessages}, {"messages", im.reportUnlocated}, {"users", im.checkUsers},
 	} {
 		im.results.mu.Lock()

@@ -39,6 +39,7 @@ type Compared struct {
 // cause is why items were skipped, if an administrator can accept that.
 type cause struct {
 	kind   migrate.Kind
+	reason string
 	absent string // JIDs, separated by spaces
 }
 
@@ -64,9 +65,11 @@ func (im *Import) Status(accepted Accepted) Status {
 	if accepted.MissingFiles {
 		excused[migrate.Files], s.GoneFiles = r.goneFiles, 0
 	}
+	byReason := map[cause]int{}
 	for c, n := range r.causes {
 		if !slices.ContainsFunc(strings.Fields(c.absent), func(user string) bool { return !accepted.FormerUsers[user] }) {
 			excused[c.kind] += n
+			byReason[cause{kind: c.kind, reason: c.reason}] += n
 		} else if c.kind == migrate.Accounts {
 			s.Absent = append(s.Absent, c.absent)
 		}
@@ -75,6 +78,11 @@ func (im *Import) Status(accepted Accepted) Status {
 	s.Report.Add(r.report...)
 	s.Unverified = len(s.Report.Of(migrate.Records).Warnings) > 0
 	for _, t := range s.Report {
+		for i, reason := range t.Reasons {
+			if byReason[cause{kind: t.Kind, reason: reason.Text}] == reason.Count {
+				t.Reasons[i].Text = "accepted as former employees; no action is required"
+			}
+		}
 		row := Compared{Kind: t.Kind, Source: t.Read, Cluster: t.Present, Excluded: r.ignored[t.Kind] + excused[t.Kind]}
 		if t.Kind == migrate.Rooms {
 			row.Cluster = max(0, row.Cluster-r.different)
@@ -125,7 +133,7 @@ func (im *Import) add(out response) {
 		case f.Result == migrate.Different:
 			r.different++
 		case f.Result == migrate.Skipped && len(f.Absent) > 0:
-			r.causes[cause{f.Kind, strings.Join(f.Absent, " ")}] += f.Count
+			r.causes[cause{f.Kind, f.Reason, strings.Join(f.Absent, " ")}] += f.Count
 		}
 		if r.file != nil && r.fileErr == nil && f.Item != "" && (f.Result != migrate.Missing || im.Compare) {
 			r.fileErr = r.file.Write([]string{string(f.Kind), string(f.Result), f.Item, strconv.Itoa(f.Count), f.Reason, strings.Join(f.Absent, " ")})
