@@ -10,7 +10,7 @@ var common = strings.Fields(`
 	tls.trusted_cas
 	directory.kind directory.servers directory.bind_dn directory.base directory.filter directory.users_interval directory.groups
 	callmanager.servers callmanager.user callmanager.certificate sip.trunks jabber.enabled
-	backup.daily backup.destination backup.folder backup.retention
+	backup.daily backup.destination backup.folder backup.files backup.retention
 	notify.mail_server notify.mail_to notify.syslog
 	archive.max_age compliance.enabled compliance.retention
 	files.address files.max_size files.expiry
