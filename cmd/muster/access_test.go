@@ -117,6 +117,9 @@ func (r *accessRig) attempt(a *actor, via adminInterface, o operation.Operation,
 	}
 	result := fmt.Sprint(tables)
 	for _, e := range entries {
+		if e.Subject == fmt.Sprint(c.in["id"]) { // each attempt may have an object of its own
+			e.Subject = "the input's ID"
+		}
 		result += " " + e.Operation + " " + e.Subject
 	}
 	return result

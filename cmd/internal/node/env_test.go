@@ -21,7 +21,7 @@ func TestOneFeatureFillsEachRole(t *testing.T) {
 		"console.SAML": len(partsAs[console.SAML](n)), "console.Backups": len(partsAs[console.Backups](n)),
 		"SyncFacts":     len(partsAs[interface{ SyncFacts() monitor.SyncFacts }](n)),
 		"FilesBackedUp": len(partsAs[interface{ FilesBackedUp(int64) }](n)),
-		"edges.Hears, besides authentication and the name index": len(partsAs[edges.Hears](n)) - 2,
+		"edges.Hears, besides authentication and the name and search indexes": len(partsAs[edges.Hears](n)) - 3,
 	} {
 		if found != 1 {
 			t.Errorf("%d parts are a %s", found, role)

@@ -27,6 +27,7 @@ import (
 	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	ssostate "muster/feature/identity/sso/state"
+	announcements "muster/feature/messaging/announcements/state"
 	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	push "muster/feature/messaging/push/state"
@@ -138,6 +139,7 @@ var restoredViews = map[string]restoredView{
 	"second factors":   {"roles.totp", viaOperation("totp.list", "{}"), "true"},
 	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
 	"bots":             {"bots.accounts bots.credentials bots.jids message.keys message.key-order", viaOperation("webhook.list", "{}"), "ci-bot@x.test"},
+	"announcements":    {"announcements.items announcements.received announcements.counters", viaOperation("announcement.list", "{}"), "Maintenance"},
 	"abuse reports":    {"reports.reports", viaOperation("report.list", "{}"), "spam@peer.test"},
 	"saved reports":    {"reports.kept reports.contents", viaOperation("report.saved", "{}"), "overview"},
 	"LDAP groups":      {"directory.groups directory.people directory.head", only(`(?s)"groups".*`, viaOperation("directory.groups", "{}")), "Sales"},
@@ -246,6 +248,18 @@ func (l *lab) seedBot() {
 	})
 }
 
+// seedAnnouncement stores an announcement that every user has confirmed, so that no later login changes its counter.
+func (l *lab) seedAnnouncement() {
+	l.admin("POST", "/operations/announcement.send", `{"body":"Maintenance","expires":"7d"}`)
+	var receipts []announcements.Receipt
+	user.Scan(l.router.State(), "", "", func(u user.User) bool {
+		recipient, _ := announcements.RecipientOf(l.router.State(), u.Name)
+		receipts = append(receipts, announcements.Receipt{Recipient: recipient, ID: 1})
+		return true
+	})
+	l.check(l.router.Propose(l.t.Context(), announcements.DeliveredEntry(receipts...)))
+}
+
 // TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
 func TestRestoreGivesBackTheService(t *testing.T) { nodetest.Run(t, testRestoreGivesBackTheService) }
 
@@ -253,6 +267,7 @@ func testRestoreGivesBackTheService(t *testing.T) {
 	l := newLab(t, "cucm")
 	probes := l.fill()
 	l.seedBot()
+	l.seedAnnouncement()
 	before := map[string]string{}
 	for name, view := range restoredViews {
 		if before[name] = view.await(l, func(got string) bool { return strings.Contains(got, view.want) }); !strings.Contains(before[name], view.want) {

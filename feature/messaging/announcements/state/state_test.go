@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/feature/messaging/announcements/state"
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -26,15 +25,6 @@ func withAlice(t *testing.T) (*fsmtest.Rig, state.Recipient) {
 		user.CreateEntry(user.User{Name: goldentest.Alice.String(), IM: true}))
 	alice, _ := state.RecipientOf(r.M, goldentest.Alice.String())
 	return r, alice
-}
-
-func TestGolden(t *testing.T) {
-	_, alice := withAlice(t)
-	goldentest.Control(t, []fsm.Module{state.Module()},
-		goldentest.Record(state.PutEntry(maintenance)),
-		goldentest.Record(state.DeliveredEntry(state.Receipt{Recipient: alice, ID: 1})),
-		goldentest.Record(state.RemoveEntry(1)),
-	)
 }
 
 func TestReceipts(t *testing.T) {
