@@ -79,7 +79,7 @@ type cli struct {
 
 	Man        manCmd        `cmd:"" hidden:"" help:"Write the manual pages."`
 	Completion completionCmd `cmd:"" help:"Print a shell completion script: source <(muster completion bash)."`
-	Complete   completeCmd   `cmd:"" hidden:"" help:"Print completions for the shell script."`
+	Complete   completeCmd   `cmd:"" hidden:"" help:"Print tab-completion candidates; the shell completion script calls it."`
 
 	kong.Plugins // commands of declared operations
 }
