@@ -15,6 +15,7 @@ const rejoinDelay = 3 * time.Second
 // occupant is a session's state in one MUC room.
 type occupant struct {
 	pending, joined bool
+	large           bool   // the last self-presence said that the room is above its presence threshold
 	refusals        int    // joins that were answered with an error
 	extraAnswers    int    // self-presences and errors while no join was pending
 	bytes           int    // of the room's presence
@@ -77,7 +78,10 @@ func (o *occupant) takeMessage(frame []byte) {
 func (o *occupant) takePresence(frame []byte) (rejoin bool) {
 	o.bytes += len(frame)
 	own := bytes.Contains(frame, []byte(`code="110"`)) || bytes.Contains(frame, []byte(`code='110'`))
+	resized := own && o.large != bytes.Contains(frame, []byte("<large "))
+	o.large = o.large != resized
 	switch kind := string(wire.Attr(frame, "type")); {
+	case resized && o.joined && kind == "": // the room announces that it crossed the threshold
 	case !own && kind != "error":
 	case kind == "unavailable":
 		o.joined = false

@@ -168,12 +168,15 @@ func TestWebLoginWaitsForEachRound(t *testing.T) {
 func TestAttendance(t *testing.T) {
 	const from = " from='" + allHandsRoom + "/u1'"
 	const self, refusal = "<presence" + from + "><status code='110'/></presence>", "<presence type='error'" + from + "/>"
+	const large = "<presence" + from + "><status code='110'/><large xmlns='urn:muster:rooms'/></presence>"
 	const post = "<message type='groupchat' id='post-0'" + from + "/>"
 	for name, c := range map[string]struct {
 		frames  []string
 		failure string
 	}{
 		"right":                {[]string{"<presence" + from + "/>", self, post}, ""},
+		"threshold crossed":    {[]string{self, large, post}, ""},
+		"answered twice":       {[]string{large, large, post}, "all-hands: 1 extra answers to joins"},
 		"unanswered":           {[]string{post}, "all-hands: 0 of 1 attendees are in the room"},
 		"refused, but in":      {[]string{refusal, self, post}, "all-hands: 1 extra answers to joins"},
 		"error after the join": {[]string{self, refusal, post}, "all-hands: 1 extra answers to joins"},
