@@ -19,10 +19,10 @@ const (
 const (
 	scaleClients     = 12_500 // per node before the failure
 	scaleContacts    = 50     // online, per user
-	scaleMessageCPU  = 1.6    // ms per message sent anywhere in the cluster
-	scaleFailoverCPU = 47     // s until the failed node's clients have resumed
-	scaleSteadyMiB   = 1052
-	scalePeakMiB     = 1403
+	scaleMessageCPU  = 1.5    // ms per message sent anywhere in the cluster
+	scaleFailoverCPU = 32     // s until the failed node's clients have resumed
+	scaleSteadyMiB   = 1035
+	scalePeakMiB     = 1554
 )
 
 // What is assumed where nobody says otherwise.

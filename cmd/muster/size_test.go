@@ -57,7 +57,7 @@ func TestSizeCoversTheMeasuredFailover(t *testing.T) {
 		}
 	}
 	s := (&sizeCmd{Users: 25_000, ClientsPerUser: 1.5, Contacts: 33, MessagesPer: 25}).size() // the measured clients per node
-	if s.FailoverCores != 2 || s.Cores != 3 || s.FailoverMemoryBytes != 351<<20 || s.MemoryBytes < scalePeakMiB<<20 {
+	if s.FailoverCores != 2 || s.Cores != 3 || s.FailoverMemoryBytes != 519<<20 || s.MemoryBytes < scalePeakMiB<<20 {
 		t.Errorf("%+v", s)
 	}
 }
