@@ -85,10 +85,11 @@ type Feature struct {
 	files      vfs.FS // nil: the node has no data directory
 	damagePath string
 
-	wakeSchedule, wakeVerify jobs.Signal   // end the backoff of these jobs
-	dueSince                 time.Time     // of the scheduled backup; only its job uses this
-	reprobe                  atomic.Bool   // the repository may have changed since its last check
-	registering              chan struct{} // a lock that is held while waiting for quorum
+	wakeSchedule, wakeVerify jobs.Signal              // end the backoff of these jobs
+	dueSince                 time.Time                // of the scheduled backup; only its job uses this
+	found                    atomic.Pointer[[]string] // the IDs that identify last saw at this node's location
+	reprobe                  atomic.Bool              // the repository may have changed since its last check
+	registering              chan struct{}            // a lock that is held while waiting for quorum
 
 	mu     sync.Mutex
 	ctx    context.Context // of the job; nil: it does not run

@@ -75,9 +75,9 @@ func (f *Feature) runsSchedule() bool {
 	if !f.scheduled() {
 		return false
 	}
-	id, remote := f.attachment(f.r.Node()).Repository, f.destination() != ""
+	remote := f.destination() != ""
 	sharing := slices.DeleteFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool {
-		sameFolder := id != "" && f.attachment(n.ID).Repository == id && state.Daily.Get(f.r.State(), n.ID) == f.r.Live().String(state.Daily)
+		sameFolder := f.sharesRepository(n.ID) && state.Daily.Get(f.r.State(), n.ID) == f.r.Live().String(state.Daily)
 		return !remote && !sameFolder
 	})
 	if len(sharing) <= 1 {
@@ -120,8 +120,11 @@ func (f *Feature) takesTurn(ctx context.Context, now time.Time, runs bool) bool 
 	}
 	// Stand-ins start a step apart, so that each sees whether another is writing.
 	rank := slices.IndexFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool { return n.ID == f.r.Node() })
-	first := !f.awaitsEarlierNode() && f.runsSchedule() // runs may predate this node's attachment, which due has seen
-	return (first || now.Sub(f.dueSince) >= standInDelay+time.Duration(rank)*step) && f.due(ctx, now, 0)
+	if now.Sub(f.dueSince) >= standInDelay+time.Duration(rank)*step {
+		return f.due(ctx, now, 0)
+	}
+	// The repository is listed after the earlier nodes have named theirs, so the last call knows which of them share it.
+	return f.runsSchedule() && !f.awaitsEarlierNode() && f.due(ctx, now, 0) && f.runsSchedule()
 }
 
 // awaitsEarlierNode reports whether a node that would precede this one in a shared repository has yet to name its own.
