@@ -191,10 +191,22 @@ type turn struct {
 	begun bool
 }
 
-// limits returns what the settings say now.
-func (r *run) turnLimits() turnLimits {
-	live := r.srv.o.Live
+// turnLimits returns the limits that the settings give now.
+func (s *Server) turnLimits() turnLimits {
+	live := s.o.Live
 	return turnLimits{turns: max(1, cores()*int(live.Int(setLoginShare))/100), queue: int(live.Int(setLoginQueue)), wait: live.Duration(setLoginWait)}
+}
+
+// awaitTurn reports whether a connection got its turn, and counts a refusal.
+func (s *Server) awaitTurn(t *turns, first bool) bool {
+	outcome := t.enter(first, s.turnLimits())
+	switch outcome {
+	case turnRefused:
+		s.counters.refuse(refusedQueue)
+	case turnExpired:
+		s.counters.refuse(refusedWait)
+	}
+	return outcome == turnGranted
 }
 
 // acquire waits for the stream's turn now that its client has sent something. False: it gets none, and the connection is over.
@@ -202,21 +214,13 @@ func (t *turn) acquire() bool {
 	if t.held {
 		return true
 	}
-	st, limits, first := t.st, t.st.run.turnLimits(), !t.begun
+	st, first := t.st, !t.begun
 	came := time.Now()
 	if first {
 		t.begun = true
-		st.postpone(came.Add(limits.wait + st.run.srv.o.Live.Duration(setHeaderTimeout)))
+		st.postpone(came.Add(st.run.srv.turnLimits().wait + st.run.srv.o.Live.Duration(setHeaderTimeout)))
 	}
-	switch st.run.turns.enter(first, limits) {
-	case turnGranted:
-	case turnRefused:
-		st.run.srv.counters.refuse(refusedQueue)
-		return false
-	case turnExpired:
-		st.run.srv.counters.refuse(refusedWait)
-		return false
-	default:
+	if !st.run.srv.awaitTurn(&st.run.turns, first) {
 		return false
 	}
 	t.held = true
@@ -238,7 +242,7 @@ func (t *turn) acquire() bool {
 func (t *turn) drop() {
 	if t != nil && t.held {
 		t.held = false
-		t.st.run.turns.leave(t.st.run.turnLimits().turns)
+		t.st.run.turns.leave(t.st.run.srv.turnLimits().turns)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestTurns(t *testing.T) {
 // busy takes all turns of the fixture's server.
 func (f *fixture) busy() (free func()) {
 	r := f.srv.running()
-	n := r.turnLimits().turns
+	n := r.srv.turnLimits().turns
 	for range n {
 		r.turns.enter(true, turnLimits{turns: n})
 	}
@@ -258,4 +258,58 @@ func TestStopSendsWaitingClientsAway(t *testing.T) {
 		t.Errorf("the client was left waiting: %v", err)
 	}
 	free()
+}
+
+// TestHTTPSHandshakesWaitTheirTurn: they have a bounded queue of their own, and no connection keeps its turn.
+func TestHTTPSHandshakesWaitTheirTurn(t *testing.T) {
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t, "c2s.login_queue", "1", "c2s.login_wait", "5m")
+		address, gate, limits := f.web(), &f.srv.httpsTurns, f.srv.turnLimits()
+		get := func() error {
+			browser := f.browser(nil)
+			defer browser.CloseIdleConnections()
+			answer, err := browser.Get("https://" + address + hostMetaPath)
+			if err == nil {
+				answer.Body.Close()
+			}
+			return err
+		}
+		free := f.busy()
+		if err := get(); err != nil {
+			t.Fatalf("a request while logins take all turns: %v", err)
+		}
+		free()
+
+		for range limits.turns {
+			gate.enter(true, limits)
+		}
+		queued := make(chan error)
+		go func() { queued <- get() }()
+		f.until("the handshake waits", func() bool { return f.srv.Figures().LoginsWaiting == 1 })
+		if err := get(); err == nil || f.srv.Figures().Refused["login_queue"] != 1 {
+			t.Errorf("a handshake beyond the queue: %v, %v", err, f.srv.Figures().Refused)
+		}
+		time.Sleep(webHeadTime + time.Second)
+		for range limits.turns {
+			gate.leave(limits.turns)
+		}
+		if err := <-queued; err != nil {
+			t.Errorf("the queued request: %v", err)
+		}
+
+		for _, sent := range []string{"\x16\x03\x01\x02\x00\x01", "GET / HTTP/1.0\r\n\r\n", "no TLS"} {
+			c, err := loopback.Of(t).Dial(t.Context(), address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			if _, err := c.Write([]byte(sent)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+			if n := gate.busyNow(); n != 0 {
+				t.Errorf("%d turns are taken after %q", n, sent)
+			}
+		}
+	})
 }

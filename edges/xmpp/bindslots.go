@@ -29,7 +29,7 @@ func (t *turns) slotLimits(most int) (slots int, lease time.Duration) {
 // acquireBindSlot gives up the stream's turn and waits until it may bind or resume a session.
 func (st *stream) acquireBindSlot(resuming bool) (release func()) {
 	st.yield()
-	return st.run.turns.acquireSlot(st.run.turnLimits().turns, resuming)
+	return st.run.turns.acquireSlot(st.run.srv.turnLimits().turns, resuming)
 }
 
 // acquireSlot waits for a bind slot. Resumptions go before new sessions, because their sessions expire.

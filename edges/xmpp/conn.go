@@ -17,11 +17,12 @@ import (
 // wait inside it (a test holds that).
 type wire struct {
 	net.Conn
-	domain   string               // that the client wants, if it has said so before the handshake
-	leaf     *x509.Certificate    // that the server showed in the handshake
-	raw      syscall.RawConn      // nil: not a TCP connection
-	stall    func() time.Duration // that a write may take; nil: for ever
-	turn     *turn                // while the stream works towards a session; nil: before and after
+	domain   string                    // that the client wants, if it has said so before the handshake
+	leaf     *x509.Certificate         // that the server showed in the handshake
+	raw      syscall.RawConn           // nil: not a TCP connection
+	stall    func() time.Duration      // that a write may take; nil: for ever
+	turn     *turn                     // while the stream works towards a session; nil: before and after
+	hello    atomic.Pointer[helloTurn] // on the HTTPS port, until the first write
 	parkable bool
 	dry      bool        // the last read took all that there was: the next one need not ask
 	quick    atomic.Bool // writes do not wait as long as the connection takes them
@@ -60,6 +61,8 @@ func newWire(c net.Conn) *wire { return &wire{Conn: c} }
 func (w *wire) Read(b []byte) (int, error) {
 	var n int
 	var err error
+	hello := w.hello.Load()
+	hello.drop()
 	w.turn.drop()
 	if w.parkable {
 		n, err = w.readNow(b)
@@ -68,7 +71,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	}
 	if n > 0 {
 		w.in.Add(uint64(n))
-		if w.turn != nil && !w.turn.acquire() {
+		if hello != nil && !hello.acquire(w) || w.turn != nil && !w.turn.acquire() {
 			return 0, errNoTurn
 		}
 	}
@@ -82,7 +85,14 @@ func (w *wire) Write(b []byte) (int, error) {
 	if w.quick.Load() {
 		return w.writeNow(b)
 	}
+	w.hello.Swap(nil).drop()
 	return w.writeAll(b)
+}
+
+// Close implements net.Conn.
+func (w *wire) Close() error {
+	w.hello.Load().drop()
+	return w.Conn.Close()
 }
 
 // writeAll waits until the client's side has taken everything.

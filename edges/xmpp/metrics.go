@@ -94,7 +94,7 @@ func (s *Server) Figures() Figures {
 	m.BytesIn, m.BytesOut = s.carried()
 	if r := s.running(); r != nil {
 		m.Connections, m.Unauthenticated = int64(r.streams.count()), int64(r.gate.unauthenticated())
-		m.LoginsWaiting = int64(r.turns.waitingNow())
+		m.LoginsWaiting = int64(r.turns.waitingNow() + s.httpsTurns.waitingNow())
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

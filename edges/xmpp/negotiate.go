@@ -222,7 +222,7 @@ func (st *stream) handlePlain(item *xmltok.Item) verdict {
 		st.end(stanza.StreamPolicyViolation, "TLS is required first", nil)
 		return goOn
 	}
-	if st.run.turns.full(st.run.turnLimits()) {
+	if st.run.turns.full(st.run.srv.turnLimits()) {
 		st.run.srv.counters.refuse(refusedQueue)
 		st.end(stanza.StreamResourceConstraint, "too many concurrent logins; try again in a moment", nil)
 		return goOn

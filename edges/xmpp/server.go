@@ -112,6 +112,7 @@ type Server struct {
 	tokens     *tokens
 	counters   counters
 	workers    *workers
+	httpsTurns turns // of TLS handshakes on the HTTPS port, which also serves between runs
 	startTLS   *tls.Config
 	directTLS  *tls.Config
 	before     *xmltok.Options // limits before login

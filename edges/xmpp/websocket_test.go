@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -24,6 +25,8 @@ type webClient struct {
 	raw  net.Conn // below TLS
 }
 
+const webHeadTime = 5 * time.Second // as on a node
+
 // web serves the fixture over HTTPS as package node does, and returns the address.
 func (f *fixture) web() string {
 	f.tb.Helper()
@@ -36,8 +39,8 @@ func (f *fixture) web() string {
 	for _, r := range f.srv.Routes() {
 		mux.Handle(r.Pattern, r.Handler)
 	}
-	srv := &http.Server{Handler: mux, TLSConfig: &tls.Config{GetCertificate: f.srv.o.Certs.GetCertificate}}
-	go func() { _ = srv.ServeTLS(ForWeb(l), "", "") }()
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: webHeadTime, TLSConfig: &tls.Config{GetCertificate: f.srv.o.Certs.GetCertificate}}
+	go func() { _ = srv.ServeTLS(f.srv.ForWeb(l), "", "") }()
 	f.tb.Cleanup(func() { srv.Close() })
 	return l.Addr().String()
 }

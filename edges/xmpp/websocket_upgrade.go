@@ -2,7 +2,6 @@ package xmpp
 
 import (
 	"crypto/tls"
-	"net"
 	"net/http"
 	"time"
 
@@ -20,21 +19,6 @@ const webProtocol = "xmpp" // the WebSocket subprotocol (RFC 7395 section 3.1)
 
 // webRetry is what a client that is refused for now is told to wait, in seconds.
 const webRetry = "2"
-
-// webListener accepts connections for an HTTP server that a stream over WebSocket can take over.
-type webListener struct{ net.Listener }
-
-// ForWeb makes a listener one whose HTTP server can serve WebSocket: its TLS must lie directly over the connections.
-func ForWeb(l net.Listener) net.Listener { return webListener{l} }
-
-// Accept implements net.Listener.
-func (l webListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return newWire(c), nil
-}
 
 // Routes implements edges.Routed.
 func (s *Server) Routes() []edges.Route {
@@ -115,7 +99,7 @@ func (r *run) letIn(st *stream) error {
 	}
 	st.unlimited = !st.addr.IsValid() || r.srv.o.Auth.Unlimited(st.addr)
 	why := r.refuse(st.addr, st.unlimited, st.began)
-	if why == "" && r.turns.full(r.turnLimits()) {
+	if why == "" && r.turns.full(r.srv.turnLimits()) {
 		r.gate.leave(st.addr, st.unlimited)
 		why = refusedQueue
 	}

@@ -12,7 +12,6 @@ import (
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/edges/proxy"
-	"muster/edges/xmpp"
 	"muster/internal/fault"
 	"muster/log"
 	"muster/monitor"
@@ -88,7 +87,7 @@ func (n *Node) serve() error {
 				Text: "cannot listen on " + address + " (https.listen): is the port in use?", Err: err}
 		}
 		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), n.openConsole()...)...)
-		n.servers = append(n.servers, http.Serve(xmpp.ForWeb(ln), n.proxies.Handler(public), &tls.Config{
+		n.servers = append(n.servers, http.Serve(n.clients.ForWeb(ln), n.proxies.Handler(public), &tls.Config{
 			MinVersion: tls.VersionTLS12, GetCertificate: n.certs.GetCertificate,
 			DynamicRecordSizingDisabled: true, // a batch of stanzas is one record
 		}, n.logger))
