@@ -117,6 +117,7 @@ func (c *ciscoFlags) run(a *app, setMode func(*cisco.Import)) (status cisco.Stat
 			return status, err
 		}
 	}
+	im.FormerUsers = accepted.FormerUsers
 	if im.Sources, err = c.open(a); err != nil {
 		return status, err
 	}

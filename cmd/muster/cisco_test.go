@@ -132,10 +132,24 @@ func TestCiscoLateAccount(t *testing.T) {
 		s.cisco(0, "import", s.formerUsers())
 		time.Sleep(time.Minute) // virtual
 		s.createUser("fred@x.test", "")
-		contains(s.t, s.cisco(0, "import", s.formerUsers()), "Room affiliations 4 1 3 0")
+		contains(s.t, s.cisco(usageStatus, "import", s.formerUsers()), "now have an account, such as fred@x.test.")
+		s.archive("fred@x.test", 0)
+		former := "--former-users=" + s.file("gina.txt", "gina@x.test\n")
+		contains(s.t, s.cisco(0, "import", former), "Room affiliations 4 1 3 0")
 		expel := rooms.Change{Room: jid.MustParse(ciscoDesk), People: []rooms.Person{{JID: "fred@x.test", Affiliation: rooms.None}}}
 		s.check(s.node.Router().Propose(s.t.Context(), rooms.SetEntry(expel)))
-		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "Room affiliations 4 0 3 1")
+		contains(s.t, s.cisco(partStatus, "import", former), "Room affiliations 4 0 3 1")
+	})
+}
+
+func TestCiscoNewUserWithFormerEmployeesJID(t *testing.T) {
+	withCiscoSite(t, func(s *ciscoSite) {
+		s.cisco(0, "import", s.formerUsers())
+		s.createUser("fred@x.test", "")
+		s.cisco(usageStatus, "import", s.formerUsers())
+		s.must("user.rename", object{"user": "fred@x.test", "to": "fred2"})
+		contains(s.t, s.cisco(0, "import", s.formerUsers(), "--update-rooms"), ": 0 items imported")
+		s.archive("fred2@x.test", 0)
 	})
 }
 

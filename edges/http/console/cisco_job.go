@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"io"
+	"maps"
 	"os"
 	"sync"
 	"time"
@@ -104,7 +105,7 @@ func (j *ciscoJob) start(q *request, id, mode string, updateRooms bool) error {
 		return err
 	}
 	compressed := gzip.NewWriter(report)
-	im.Sources, im.ReportFile = j.sources, compressed
+	im.Sources, im.ReportFile, im.FormerUsers = j.sources, compressed, maps.Clone(j.accepted.FormerUsers)
 	im.DryRun, im.Compare, im.UpdateRooms = mode == ciscoCheck, mode == ciscoCompare, updateRooms && mode != ciscoCompare
 	q.connectCisco(im)
 	j.dropReport()

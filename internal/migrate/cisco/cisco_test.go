@@ -68,6 +68,26 @@ func TestExports(t *testing.T) {
 	}
 }
 
+func TestMessageCutByExport(t *testing.T) {
+	text := strings.Repeat("ü", 255)
+	for _, c := range []struct {
+		length, body, stanza string
+		skipped              int
+	}{
+		{"5000", text, "<message><body>" + text, 1},
+		{"5000", text, "", 1},
+		{"5000", text, "<message><body>whole</body></message>", 0},
+		{"255", text, "", 0},
+		{"510", text, "", 0},
+		{"513", `"` + text + "\r\nx" + `"`, "", 0},
+	} {
+		sent, report, err := requests(t, "body_len,"+jmHeader+c.length+","+strings.NewReplacer("Grüße", c.body, "<message/>", c.stanza).Replace(jmRow))
+		if got := report.Of(migrate.Archived).Skipped; err != nil || got != c.skipped || (sent == "") != (c.skipped == 1) {
+			t.Errorf("body_len %s, stanza %.20q: %d skipped, %d bytes sent, %v", c.length, c.stanza, got, len(sent), err)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	with := func(old, text string) string { return jmHeader + jmRow + strings.Replace(jmRow, old, text, 1) }
 	for want, file := range map[string]string{

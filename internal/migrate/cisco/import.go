@@ -33,6 +33,7 @@ type Import struct {
 	Conferences map[string]string // MUC domain here by conference domain of IM&P, normalized; the key "" matches all others
 	Zone        *time.Location    // of times without an offset
 	Since       time.Time         // earlier messages are not read
+	FormerUsers map[string]bool   // by bare JID; none of them may have an account
 	UpdateRooms bool
 	DryRun      bool
 	Compare     bool      // a dry run that lists whatever the cluster lacks as a problem
@@ -92,7 +93,10 @@ func (im *Import) check(ctx context.Context) error {
 	if fault.Is(err, fault.BadRequest) { // release 1.6 does not know the field
 		return fault.New(fault.NotSupported, operation, "", "the node runs an older release than this command, so nothing was imported: upgrade or restart the node")
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return im.checkFormerUsers(ctx)
 }
 
 func (im *Import) call(ctx context.Context, name string, in map[string]string) (out response, err error) {

@@ -56,6 +56,16 @@ func (r *row) longValue(name string) string {
 	return long
 }
 
+// minCut is below the shortest column width to which export tools cut text, 255 characters.
+const minCut = 200
+
+// cutByExport reports whether an export has shortened a message's text, so that neither the stanza nor the body has all of it.
+func (r *row) cutByExport(m *message) bool {
+	stored, _ := strconv.Atoi(r.word("body_len"))
+	// The CSV reader drops the CR of each CRLF, and the column may count bytes or characters.
+	return r.exported && len(m.body) >= minCut && len(m.body)+strings.Count(m.body, "\n") < stored && !strings.Contains(m.stanza, "</body>")
+}
+
 // readMessage fails if the whole source is unusable.
 func (im *Import) readMessage(r *row) (m message, err error) {
 	m.stanza, m.body = strings.TrimSpace(r.longValue("message")), r.longValue("body")
@@ -125,6 +135,8 @@ func (im *Import) scanMessages(ctx context.Context, send func(*message)) error {
 				im.ignoreEmpty(source.kind, m.to.Bare().String(), "they have no body, like chat states, receipts and subject changes")
 			case m.from.IsZero() || m.to.IsZero():
 				im.skip(source.kind, r.word("from_jid")+" to "+r.word("to_jid"), "the sender or the recipient is not a valid JID")
+			case r.cutByExport(&m):
+				im.skip(source.kind, m.label(), "the exported text is shorter than body_len: export the table again without a limit on the column width")
 			case len(m.stanza)+len(m.body) > maxMessage:
 				im.skip(source.kind, m.label(), "the stanza and the body exceed 400 KiB")
 			case source.accept(r, &m):

@@ -59,6 +59,28 @@ func (im *Import) checkUsers(ctx context.Context) error {
 	return nil
 }
 
+// checkFormerUsers refuses a former employee's JID that has an account, which would receive that employee's data.
+// Only the administrator knows whether it is the same user.
+func (im *Import) checkFormerUsers(ctx context.Context) error {
+	const named = 10 // JIDs in the error message
+	taken := maps.Clone(im.FormerUsers)
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(im.FormerUsers)), usersPerRequest) {
+		var out response
+		if err := im.Call.Retry(ctx, operation+"-check", map[string]string{"users": strings.Join(names, "\n")}, &out); err != nil {
+			return err
+		}
+		for _, f := range out.Findings {
+			delete(taken, f.Item)
+		}
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	return invalid("nothing was imported, because %d of the accepted former employees now have an account, such as %s. If it is the same user, withdraw the acceptance. "+
+		"If a new user has the JID, rename that account until the migration is finished, so that it receives no data of the former employee",
+		len(taken), strings.Join(slices.Sorted(maps.Keys(taken))[:min(len(taken), named)], ", "))
+}
+
 // ReadFormerUsers reads a file with one JID per line, or the accounts rows of a report file.
 func ReadFormerUsers(path string) (map[string]bool, error) {
 	all := map[string]bool{}
