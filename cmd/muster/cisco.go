@@ -78,6 +78,8 @@ func (c *ciscoCompareCmd) Run(a *app) error {
 	}
 	if printReasons(a, status.Report); status.Unverified {
 		fmt.Fprintln(a.out, "The compliance records could not be verified: see the warning above.")
+	} else if status.Problems == 0 && status.AcceptedFiles > 0 {
+		fmt.Fprintf(a.out, "The cluster lacks %s, which --accept-missing-files excludes. Nothing else is missing.\n", plural.Count(status.AcceptedFiles, "transferred file", "transferred files"))
 	} else if status.Problems == 0 {
 		fmt.Fprintln(a.out, "Nothing is missing in the cluster.")
 	}

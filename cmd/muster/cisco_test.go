@@ -107,7 +107,7 @@ func TestCiscoFormerUsersAndComparison(t *testing.T) {
 		s.cisco(usageStatus, "import", "--former-users", report, "--report", report)
 		s.cisco(usageStatus, "import", "--report", lists)
 		contains(t, s.cisco(0, "import", "--former-users", report), ": 0 items imported", "31 skipped: accepted as former employees")
-		contains(t, s.cisco(0, "compare", "--former-users", report, "--accept-missing-files"), "Nothing is missing", "Roster items 32 1 31 0", "Transferred files 2 0 2 0")
+		contains(t, s.cisco(0, "compare", "--former-users", report, "--accept-missing-files"), "lacks 2 transferred files", "Nothing else is missing", "Roster items 32 1 31 0", "Transferred files 2 0 2 0")
 		contains(t, s.cisco(usageStatus, "import", "--former-users", report, "--time-zone", "Asia/Kolkata"), "in another time zone")
 		s.must("room.configure", object{"room": ciscoDesk, "members_only": "true"})
 		contains(t, s.cisco(partStatus, "compare", "--former-users", report), "Rooms 2 1 0 1", "(members-only)")

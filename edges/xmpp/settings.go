@@ -38,7 +38,7 @@ var (
 	setRate = config.Int("c2s.connection_rate", 2_000, 1, 1_000_000, config.Node,
 		"Maximum new client connections per second and node. Further connections wait.")
 	setLoginShare = config.Int("c2s.login_share", 100, 1, 1_000, config.Node,
-		"Share of a node's CPU cores available to concurrent TLS handshakes and password checks, in percent.")
+		"Maximum concurrent TLS handshakes and password checks, as a percentage of the node's CPU cores. 100: one per core; 200: two per core.")
 	setLoginQueue = config.Int("c2s.login_queue", 10_000, 1, 1_000_000, config.Node,
 		"Maximum client connections queued for a TLS handshake, per node. Further connections are rejected.")
 	setLoginWait = config.Duration("c2s.login_wait", 15*time.Second, 100*time.Millisecond, 10*time.Minute, config.Node,

@@ -111,6 +111,8 @@ var Refusals = []Refusal{
 	{"a token needs a SHA-256 hash and an expiry to come", "a join token requires a SHA-256 hash and an expiry in the future", ""},
 	{"the cluster has all the nodes that it may have", "the cluster has the maximum number of nodes; remove one first", ""},
 	{"this kind of change takes no condition", "this change cannot be made conditional", ""},
+	{"too many services are stopped on this node", "the node has reached the maximum number of services stopped by an administrator; start one with muster services start", ""},
+	{"the JID is not reserved for a move", "the target cluster has no incoming move for this user; it may have been cancelled, so start the move again", ""},
 	{"a client is named by a UUID", "the user-agent ID must be a UUID", ""},
 	{"that day is too far ahead", "too many FAST tokens were invalidated for this client; try again tomorrow", ""},
 	{"must be an address as https://scanner.example.com/check", "must be a URL such as https://scanner.example.com/check", ""},

@@ -194,7 +194,7 @@ func (f *Feature) cancelOne(ctx context.Context, name string) error {
 	case m.Phase == state.Returning:
 		return nil
 	case m.Complete:
-		return fault.New(fault.Conflict, "move.cancel", name, "the cluster "+m.PeerName+" may already have removed its copy of "+name+"; cancel the move there")
+		return fault.New(fault.Conflict, "move.cancel", name, "the move of "+name+" cannot be cancelled here, because the source cluster "+m.PeerName+" may already have deleted the account; cancel the move on that cluster")
 	default:
 		return f.enter(ctx, m, state.Returning, reason)
 	}

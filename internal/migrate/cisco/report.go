@@ -21,13 +21,14 @@ type Accepted struct {
 
 // Status is the result of a run so far.
 type Status struct {
-	Stage      string // see Import.Run
-	Report     migrate.Report
-	Comparison []Compared
-	Problems   int      // items that should have been imported; in a comparison, all differences
-	Absent     []string // users without an account who are not accepted, sorted
-	Unverified bool     // compliance records could not be looked up
-	GoneFiles  int      // that the file server lacks, unless they are accepted
+	Stage         string // see Import.Run
+	Report        migrate.Report
+	Comparison    []Compared
+	Problems      int      // items that should have been imported; in a comparison, all differences
+	Absent        []string // users without an account who are not accepted, sorted
+	Unverified    bool     // compliance records could not be looked up
+	AcceptedFiles int      // that Accepted.MissingFiles excludes
+	GoneFiles     int      // that the file server lacks, unless they are accepted
 }
 
 // Compared is a row of a comparison. Source is the sum of the other numbers.
@@ -63,7 +64,7 @@ func (im *Import) Status(accepted Accepted) Status {
 	defer r.mu.Unlock()
 	s, excused := Status{Stage: r.stage, GoneFiles: r.goneFiles}, map[migrate.Kind]int{}
 	if accepted.MissingFiles {
-		excused[migrate.Files], s.GoneFiles = r.goneFiles, 0
+		excused[migrate.Files], s.AcceptedFiles, s.GoneFiles = r.goneFiles, r.goneFiles, 0
 	}
 	byReason := map[cause]int{}
 	for c, n := range r.causes {

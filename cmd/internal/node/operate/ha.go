@@ -83,7 +83,7 @@ func (o *Operator) Failover(ctx context.Context, node string) (adminapi.Done, er
 func (o *Operator) Fallback(ctx context.Context, node string) (adminapi.Done, error) {
 	if id, err := o.nodeID(node); err == nil {
 		if why := o.p.Liveness().Nodes[id].Outage; why != "" {
-			return adminapi.Done{}, fault.New(fault.Unavailable, "ha.fallback", node, node+" is withdrawn from service: "+why)
+			return adminapi.Done{}, fault.New(fault.Unavailable, "ha.fallback", node, "users cannot fall back to "+node+", because it is withdrawn from service: "+why)
 		}
 	}
 	return o.changeNode(ctx, node, cluster.FallbackEntry)
