@@ -14,12 +14,12 @@ var PublisherTimeout = config.Duration("monitor.publisher_timeout", 5*time.Minut
 // ReadyDelay is the setting that delays readiness changes after a loss or recovery of quorum, so that load balancers do
 // not flap.
 var ReadyDelay = config.Duration("health.ready_delay", 3*time.Second, time.Second, 10*time.Minute, config.Node,
-	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum, or that its Raft logs commit nothing.").Since(2)
+	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum, or that it can no longer store messages or changes.").Since(2)
 
 // High availability settings. They correspond to the service parameters of Cisco IM and Presence.
 var (
 	ServiceDelay = config.Duration("ha.critical_service_delay", 10*time.Second, time.Second, time.Hour, config.Cluster,
-		"Time a critical service may be down before the node's users fail over.")
+		"Time a critical service may be down before the node's users fail over. A service is critical if XMPP clients cannot work without it, such as client-connections.")
 	AutoFallback = config.Bool("ha.auto_fallback", true, config.Cluster,
 		"Fall back users automatically once their node is healthy again. Off: run muster ha fallback.")
 	FallbackDelay = config.Duration("ha.fallback_delay", time.Minute, 0, 24*time.Hour, config.Cluster,

@@ -36,7 +36,7 @@ type configFlags struct {
 	Prune bool   `help:"Also remove the items, and reset the settings, that a section of the file does not list."`
 	JSON  bool   `help:"Print JSON."`
 
-	AcceptNewHolders bool `help:"Give roles and memberships to JIDs that belonged to a user who was since renamed or deleted."`
+	AcceptNewHolders bool `help:"Apply the file's roles and memberships even to a JID whose former user was renamed or deleted, although it may now belong to a different person."`
 }
 
 // request reads the file and resolves its references.

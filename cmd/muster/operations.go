@@ -60,7 +60,7 @@ var groupHelp = map[string]string{
 	"file":        "Manage uploaded files and file storage.",
 	"log":         "Search the server log of all nodes.",
 	"totp":        "List and reset TOTP second factors.",
-	"time":        "Show, confirm and repair the cluster's replicated time.",
+	"time":        "Show, confirm and repair the cluster's shared clock (replicated time), which decides when data expires.",
 	"job":         "Show the status of background jobs.",
 	"integration": "Resume an integration, such as LDAP or CUCM, whose credentials were rejected.",
 	"jabber":      "Show what Cisco Jabber receives at login.",
@@ -74,7 +74,7 @@ var groupHelp = map[string]string{
 	"wall":        "Manage ethical walls and their groups.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
 	"callcontrol": "Place and end calls on users' desk phones (remote call control).",
-	"presence":    "Show, explain and override composed presence.",
+	"presence":    "Show, explain and override users' presence, as composed from their clients, phones and calendars.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",
 	"retention":   "Preview, list and cancel the deletions that retention changes cause.",
 	"role":        "Manage administrative roles.",
@@ -162,7 +162,7 @@ func flagsOf(o operation.Operation) reflect.Type {
 		}
 		if f.Secret {
 			if tag = `kong:"-"`; f.Optional {
-				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" Prompted for, or read from the first line of standard input.")
+				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" Prompted for, or read from the first line of standard input. The flag itself takes no value.")
 			}
 			fields = append(fields, reflect.StructField{Name: in.Field(i).Name, Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(tag)})
 			continue

@@ -15,7 +15,7 @@ type restoreCmd struct {
 	backupSource
 	Name              string `help:"Name of the new cluster (default: the name in the backup)."`
 	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
-	NewKey            bool   `help:"Replace the cluster key, for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
+	NewKey            bool   `help:"Replace the cluster key (the master secret from which other keys are derived), for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
 	UndoRevocations   bool   `help:"Also roll back password changes, disabled accounts and revoked roles and tokens to the restored time. By default, later ones stay in force."`
 	Quiet             bool   `short:"q" help:"Do not show progress."`
 }

@@ -294,7 +294,7 @@ type assignCmd struct {
 }
 
 type assignModeCmd struct {
-	Mode string `arg:"" enum:"balanced,manual,active-standby" help:"Assignment mode: balanced, manual or active-standby."`
+	Mode string `arg:"" enum:"balanced,manual,active-standby" help:"Assignment mode: balanced, manual or active-standby. New users get the node with the fewest users (balanced), no node until you assign one (manual), or the first node of a redundancy group (active-standby)."`
 }
 
 // Run sets the mode.

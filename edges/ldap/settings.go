@@ -38,7 +38,7 @@ var (
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
 	setPolicyGroups = config.String("directory.policy_groups", "", checkGroups, config.Cluster,
-		"LDAP filter for further groups to synchronize, for ethical walls, retention, holds, roles and rooms: (cn=desk-*). They do not appear in rosters. Empty: none.")
+		"LDAP filter for groups to synchronize without adding them to rosters, such as (cn=desk-*). You can use these groups, like those of ldap.groups, in ethical walls, retention rules and legal holds, and to grant roles and room membership. Empty: none.")
 	setExtraBases = config.String("directory.extra_bases", "", checkBases, config.Cluster,
 		"Further LDAP search bases for users and groups, separated by semicolons: ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com. Empty: none.").Items(";")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,

@@ -22,7 +22,7 @@ var siteName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 const siteRule = "a site name is 1 to 64 letters (a to z), digits, dots, hyphens and underscores"
 
 var primarySite = config.String("cluster.primary_site", "", checkSiteSetting, config.Cluster,
-	"In a two-site cluster without a witness, the site that keeps quorum if the other site fails. Empty: the site with the most nodes, or on a tie the site of the oldest node.")
+	"In a two-site cluster without a witness (a node that only votes), the site that keeps quorum if the other site fails. Empty: the site with the most nodes, or on a tie the site of the oldest node.")
 
 func checkSiteSetting(value string) error {
 	if site := siteKey(value); site != "" && !siteName.MatchString(site) {

@@ -29,9 +29,9 @@ var (
 	setServers = config.String("policy.servers", "", checkServers, config.Cluster,
 		"Component domains of third-party compliance servers. Each must also be in components.domains. Multiple servers provide load balancing and failover. Empty: off.").List(config.Spaces)
 	setDecide = config.String("policy.decide", messageEvent+" "+roomMessageEvent, checkEvents, config.Cluster,
-		"Event types that are delivered only after the third-party compliance server approves them: any of message, room-message, room, presence, subscription.").List(config.Spaces)
+		"Event types that are delivered only after the third-party compliance server approves them: any of message (one-to-one), room-message, room (joins, nickname and status changes), presence, subscription (presence subscriptions).").List(config.Spaces)
 	setNotify = config.String("policy.notify", "", checkEvents, config.Cluster,
-		"Event types that are copied to the third-party compliance server for monitoring only, without waiting for its approval: any of message, room-message, room, presence, subscription. Empty: none.").List(config.Spaces)
+		"Event types that are copied to the third-party compliance server for monitoring only, without waiting for its approval: any of message (one-to-one), room-message, room (joins, leaves and other room activity), presence, subscription (presence subscriptions). Empty: none.").List(config.Spaces)
 	setFailure = config.Enum("policy.on_failure", "closed", []string{"closed", "open"}, config.Cluster,
 		"Action when a message or other event needs approval and no compliance server answers. closed: reject the event (fail-closed). open: allow it (fail-open).")
 	setTimeout = config.Duration("policy.timeout", 1500*time.Millisecond, 50*time.Millisecond, maxWait, config.Cluster,

@@ -38,7 +38,7 @@ var (
 
 // Grace delays the deletions that a changed limit causes.
 var Grace = config.Duration("retention.grace", DefaultGrace, 0, 90*24*time.Hour, config.Cluster,
-	"Grace period before a changed retention setting or rule deletes existing data. You can cancel the deletion during this period. The grace period also applies after a restore from backup and after a jump of the replicated time. 0: delete immediately.")
+	"Grace period before a changed retention setting or rule deletes existing data. You can cancel the deletion during this period. The grace period also applies after a restore from backup and after the cluster's shared clock jumps forward (see muster time status). 0: delete immediately.")
 
 // NoRule is the value of a retention rule that does not exist.
 const NoRule = -1

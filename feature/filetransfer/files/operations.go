@@ -20,7 +20,7 @@ var _ operation.Declarer = (*Feature)(nil)
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	testBucket := operation.Custom("file.test-bucket", operation.Administrator, "Test an S3 bucket with unsaved settings.", f.opTestBucket)
+	testBucket := operation.Custom("file.test-bucket", operation.Administrator, "Test the S3 bucket for uploaded files (files.bucket). In the console, the test uses the form's values before they are saved.", f.opTestBucket)
 	testBucket.Changes = true
 	return []operation.Operation{
 		testBucket,

@@ -303,7 +303,7 @@ func (f *Feature) Metrics() []metric.Sample {
 
 // PollRequest is the input of directory.poll and directory.sync-users.
 type PollRequest struct {
-	Confirm bool `json:"confirm" help:"Suspend all users who are missing from LDAP, even if their number exceeds the safety limit."`
+	Confirm bool `json:"confirm" help:"Suspend all users who are missing from LDAP, even if their number exceeds the safety limit (20 percent of users)."`
 }
 
 func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {

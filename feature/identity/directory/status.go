@@ -85,7 +85,7 @@ func (f *Feature) nodeName() string {
 
 // Order is what is wanted of a reading.
 type Order struct {
-	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit, and also remove ethical wall members who were retained because their absence might be an LDAP error."`
+	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit (more than 20, and a fifth of all memberships), and also remove ethical wall members who were retained because their absence might be an LDAP error."`
 }
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {

@@ -41,7 +41,7 @@ func (f *Feature) Operations() []operation.Operation {
 // PreviewRequest is the input of scheme.preview.
 type PreviewRequest struct {
 	Scheme string `json:"scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
-	Domain string `json:"domain" help:"Default domain. Empty: callmanager.domain, or the cluster's only domain."`
+	Domain string `json:"domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
 	Local  bool   `json:"local" help:"Include local accounts. Their email address counts as the directory URI."`
 	Limit  int    `json:"limit" help:"Maximum number of users to list, problems first. 0: 200."`
 }
@@ -81,7 +81,7 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 // ChangeRequest is the input of scheme.change.
 type ChangeRequest struct {
 	Scheme string `json:"scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
-	Domain string `json:"domain" help:"Default domain. Empty: callmanager.domain, or the cluster's only domain."`
+	Domain string `json:"domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
 	Local  bool   `json:"local" help:"Include local accounts. Their email address counts as the directory URI."`
 	Force  bool   `json:"force" help:"Proceed although some users cannot be renamed. They keep their old JIDs, and those who authenticate against LDAP can no longer log in."`
 }

@@ -29,7 +29,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable),
 		operation.Change("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable),
 		operation.Change("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery),
-		operation.Change("sso.unbind", operation.Administrator, "Delete the binding between an account and its subject at the identity provider.", f.unbind),
+		operation.Change("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind),
 		operation.Change("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove),
 	}
 }

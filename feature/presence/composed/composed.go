@@ -45,11 +45,11 @@ const Resource = "Status"
 
 var (
 	setOrder = config.String("presence.order", defaultOrder, checkOrder, config.Cluster,
-		"Presence states in order of priority. If a user's clients, phones, calendar or a manual override disagree, contacts see the first state that applies. Omitted states are ignored.").List(config.Spaces)
+		"Presence states in order of priority. If a user's clients, phones, calendar or a manual override disagree, contacts see the first state that applies. Omitted states are ignored. override: the state set with muster presence override. idle: a client is online but inactive. phone: a phone is registered but not in use.").List(config.Spaces)
 	setEndpoints = config.Enum("presence.endpoints", byState, places(), config.Cluster,
-		"Priority of presence set by API clients (muster endpoint set) in a user's composed presence. by-state: ranked by presence.order like any other source. A state name: ranked just above that state. last: lowest priority.")
+		"Priority of presence set by API clients (muster endpoint set) against a user's clients, phones and calendar. by-state: the published state is ranked by presence.order like any other. last: used only if nothing else applies. Any other value: ranked just above that entry of presence.order. For example, override wins even over an administrator's manual override, and phone wins only over a registered phone that is not in use.")
 	setShow = config.Enum("presence.engaged", "dnd", []string{"dnd", "away", "xa"}, config.Cluster,
-		"XMPP show value for a user who is on the phone, in a meeting or busy. Most clients display \"dnd\" as busy; some hide \"away\" if another client is available.")
+		"XMPP show value for a user who is on the phone, in a meeting or busy: dnd (do not disturb), away or xa (extended away). Most clients display \"dnd\" as busy; some hide \"away\" if another client is available.")
 )
 
 // Feature composes presence.
