@@ -98,7 +98,7 @@ func Encode(entries []*Entry) ([]byte, error) {
 	pb := &logpb.Batch{Entries: make([]*logpb.Entry, len(entries))}
 	for i, e := range entries {
 		if len(e.Body) > MaxBody {
-			return nil, fault.New(fault.TooLarge, "log.encode", e.Kind.String(), "the entry is too large")
+			return nil, fault.New(fault.TooLarge, "log.encode", e.Kind.String(), "the change was not saved, because it exceeds the 8 MiB limit of a Raft log entry; split it into smaller changes")
 		}
 		if len(e.Key) > MaxKey {
 			return nil, fault.New(fault.TooLarge, "log.encode", e.Kind.String(), "the idempotency key is too long")
@@ -113,7 +113,7 @@ func Encode(entries []*Entry) ([]byte, error) {
 		return nil, fault.Wrap(err, fault.BadRequest, "log.encode", "")
 	}
 	if len(out) > MaxBatch {
-		return nil, fault.New(fault.TooLarge, "log.encode", "", "the batch is too large")
+		return nil, fault.New(fault.TooLarge, "log.encode", "", "the changes were not saved, because together they exceed the size limit of a Raft log record; send fewer at a time")
 	}
 	out[0] = formatVersion
 	binary.BigEndian.PutUint32(out[1:], crc32.Checksum(out[headerSize:], castagnoli))
@@ -125,7 +125,7 @@ func Encode(entries []*Entry) ([]byte, error) {
 // or the record comes from a newer release.
 func Decode(record []byte) ([]*Entry, error) {
 	if len(record) < headerSize {
-		return nil, fault.New(fault.Internal, "log.decode", "", "record is cut short")
+		return nil, fault.New(fault.Internal, "log.decode", "", "a Raft log record is cut short; the node's log store is damaged")
 	}
 	if record[0] != formatVersion {
 		return nil, fault.New(fault.Internal, "log.decode", "", fmt.Sprintf("record format %d is not known here; upgrade this node", record[0]))

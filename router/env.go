@@ -63,7 +63,7 @@ type noSecrets struct{}
 
 // Seal implements Secrets.
 func (noSecrets) Seal(name, _ string) ([]byte, error) {
-	return nil, fault.New(fault.Unavailable, "router.secret", name, "internal error: secrets cannot be stored on this node, because it was started without a secret store")
+	return nil, fault.New(fault.Unavailable, "router.secret", name, "the password or key was not saved, because a bug in Muster left this node unable to encrypt it; try another node, and report the bug to support")
 }
 
 // Open implements Secrets.

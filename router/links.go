@@ -113,7 +113,7 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 	if ok, err := r.sessions.Frame(peer, kind, payload); ok {
 		return err
 	}
-	return fault.New(fault.NotSupported, "router.frame", "", "unknown frame")
+	return fault.New(fault.NotSupported, "router.frame", "", "another cluster node sent an unknown frame type; compare the releases of the nodes with muster upgrade status")
 }
 
 // sendFrame sends a frame to another node.

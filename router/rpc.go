@@ -96,7 +96,7 @@ func (r *Router) callOnce(ctx context.Context, to jid.JID, method string, body [
 	ch := make(chan callResponse, 1)
 	switch where {
 	case unknownUser:
-		return callResponse{err: fault.New(fault.NotFound, "router.ask", to.String(), "there is no "+to.String())}
+		return callResponse{err: fault.New(fault.NotFound, "router.ask", to.String(), "there is no "+to.String()+" on this cluster; check the JID")}
 	case nowhere:
 		return callResponse{lost: true}
 	case here:
@@ -150,7 +150,7 @@ func (r *Router) checkRPCSupport(node uint32, method string) error {
 func (r *Router) callLocal(to jid.JID, epoch uint64, method string, body []byte, response func(callResponse)) *Actor {
 	h := r.reg.callHandlers[method]
 	if h == nil {
-		response(callResponse{err: fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request")})
+		response(callResponse{err: fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request; see muster upgrade status")})
 		return nil
 	}
 	call := func(a *Actor) {

@@ -61,7 +61,7 @@ func (r *Router) CallNode(ctx context.Context, node uint32, method string, body 
 func (r *Router) handleNodeCall(method string, body []byte) ([]byte, error) {
 	h := r.reg.nodeCallHandlers[method]
 	if h == nil {
-		return nil, fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request")
+		return nil, fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request; see muster upgrade status")
 	}
 	return h(body), nil
 }

@@ -123,7 +123,7 @@ func (s *snapshot) Close() error {
 // above must Reload afterwards. After an error the old contents are in force.
 func (d *DB) Replace(dir string) error {
 	if d.marker == nil || d.opts.ReadOnly {
-		return fault.New(fault.NotAllowed, "store.replace", d.dir, "the store was opened as a checkpoint")
+		return fault.New(fault.NotAllowed, "store.replace", d.dir, "internal error: the node's database cannot be replaced, because it was opened as a snapshot or read-only")
 	}
 	fs := d.opts.FS
 	path := fs.PathJoin(d.dir, d.nextName())

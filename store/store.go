@@ -200,7 +200,7 @@ func (d *DB) use() (*generation, error) {
 }
 
 func (d *DB) isClosed() error {
-	return fault.New(fault.Unavailable, "store.use", d.dir, "the store is closed")
+	return fault.New(fault.Unavailable, "store.use", d.dir, "the node's local database is closed, usually because the node is stopping")
 }
 
 // useRows is use for the machine above.

@@ -306,7 +306,7 @@ func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, 
 		return nil, err
 	}
 	if !ok {
-		return nil, fault.New(fault.NotFound, "mesh.dial", fmt.Sprint(node), "no address is known for the node")
+		return nil, fault.New(fault.NotFound, "mesh.dial", fmt.Sprint(node), "cannot connect to another cluster node, because no address is known for the node; check muster node list")
 	}
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()

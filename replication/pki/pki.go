@@ -98,7 +98,7 @@ func (ca *CA) PEM() []byte {
 func OpenCA(certPEM, sealedKey []byte, clusterKey Secret) (*CA, error) {
 	block, _ := pem.Decode(certPEM)
 	if block == nil {
-		return nil, fault.New(fault.Internal, "pki.ca", "certificate", "the CA certificate is malformed")
+		return nil, fault.New(fault.Internal, "pki.ca", "certificate", "the certificate of the cluster's internal CA is not valid PEM, so the CA cannot be loaded")
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {

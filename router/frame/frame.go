@@ -56,7 +56,7 @@ func read(b []byte) *reader { return &reader{wire.Reader{B: b}} }
 
 func (r *reader) err() error {
 	if r.Bad {
-		return fault.New(fault.BadRequest, "router.frame", "", "malformed frame")
+		return fault.New(fault.BadRequest, "router.frame", "", "another cluster node sent a malformed frame; compare the releases of the nodes with muster upgrade status")
 	}
 	return nil
 }

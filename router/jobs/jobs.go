@@ -137,7 +137,7 @@ func (s Status) Failure() error {
 	return Redact(s.LastError)
 }
 
-var errPanicked = fault.New(fault.Internal, "job.run", "", "panic; the node's log has the stack")
+var errPanicked = fault.New(fault.Internal, "job.run", "", "the background job crashed because of a bug in Muster (panic); the stack trace is in the node's log. Run muster diagnose and send the archive to support")
 
 // Redact returns an error that may be shown to administrators. A panic's value stays in the log, because it may quote
 // user data.

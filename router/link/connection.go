@@ -92,10 +92,10 @@ func (c *connection) read() error {
 func (c *connection) reconcile(h *hello) error {
 	l := c.l
 	if h.node != l.peer {
-		return fault.New(fault.Forbidden, "link.hello", "", "the link reached a different node than expected")
+		return fault.New(fault.Forbidden, "link.hello", "", "the wrong cluster node answered at a node's address, so the connection was closed; check cluster.advertise in each node's musterd.yaml")
 	}
 	if !l.m.handler.Admit(h.node, h.incarnation) {
-		return fault.New(fault.Stale, "link.hello", "", "the node was declared down and must rejoin")
+		return fault.New(fault.Stale, "link.hello", "", "the connection to another cluster node was refused, because that node is marked as down or is no longer a member; check it with muster node list")
 	}
 	l.calls.Lock()
 	l.mu.Lock()
@@ -109,7 +109,7 @@ func (c *connection) reconcile(h *hello) error {
 		if !untouched {
 			l.reset()
 		}
-		return fault.New(fault.Stale, "link.hello", "", "the node link is being reset")
+		return fault.New(fault.Stale, "link.hello", "", "the connection between two cluster nodes cannot be resumed, for example after a restart; they reconnect automatically")
 	}
 	defer l.calls.Unlock()
 	fresh := l.theirs == 0
@@ -135,7 +135,7 @@ func (c *connection) deliver(kind byte, payload []byte) error {
 	l.mu.Lock()
 	if l.generation != c.generation {
 		l.mu.Unlock()
-		return fault.New(fault.Stale, "link.read", "", "the link between the nodes was reset")
+		return fault.New(fault.Stale, "link.read", "", "the link between the nodes was reset; they reconnect automatically")
 	}
 	l.received++
 	ack := l.received-l.acked >= ackEvery
@@ -220,7 +220,7 @@ func (c *connection) writePending(w *bufio.Writer, ping bool) error {
 		batch, overflow := c.batch()
 		if overflow {
 			go c.l.reset()
-			return fault.New(fault.Overloaded, "link.write", "", "the send queue of the link between the nodes overflowed")
+			return fault.New(fault.Overloaded, "link.write", "", "the send queue of the link between the nodes overflowed, so the link is reset; check the network and the other node's load")
 		}
 		if len(batch) == 0 {
 			return c.flush(w)

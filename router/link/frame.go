@@ -55,7 +55,7 @@ func parseHello(b []byte) (*hello, error) {
 		return nil, malformed("the link's hello frame has an invalid size")
 	}
 	if b[0] != protocol {
-		return nil, fault.New(fault.NotSupported, "link.hello", "", "the other node speaks another version of the link protocol")
+		return nil, fault.New(fault.NotSupported, "link.hello", "", "the other node speaks another version of the link protocol; compare the releases of the nodes with muster upgrade status")
 	}
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(b[5+8*i:]) }
 	h := &hello{node: binary.BigEndian.Uint32(b[1:]), incarnation: word(0), mine: word(1), theirs: word(2), base: word(3), received: word(4)}

@@ -251,7 +251,7 @@ func (l *Link) use(conn net.Conn) error {
 	}
 	if overflow {
 		l.reset()
-		return fault.New(fault.Stale, "link.use", "", "the send queue of the link between the nodes overflowed")
+		return fault.New(fault.Stale, "link.use", "", "the send queue of the link between the nodes overflowed, so the link is reset; check the network and the other node's load")
 	}
 	c := &connection{l: l, conn: conn, r: bufio.NewReaderSize(conn, bufferSize), closed: make(chan struct{}), greeted: make(chan struct{}), ready: make(chan struct{})}
 	err := c.run()

@@ -75,7 +75,7 @@ func (r *reader) operation() (*operation, error) {
 		r.Bad = true
 	}
 	if r.Bad || len(op.row.Presence) > MaxPresence || op.row.Resource == "" {
-		return nil, fault.New(fault.BadRequest, "hot.decode", "", "malformed operation")
+		return nil, fault.New(fault.BadRequest, "hot.decode", "", "another cluster node sent a malformed presence update; compare the releases of the nodes with muster upgrade status")
 	}
 	j, err := jid.Parse(user)
 	if err != nil || !j.IsBare() || j.Local == "" {

@@ -231,7 +231,7 @@ func (s *Store) Apply(node uint32, frame []byte) error {
 	r := read(frame)
 	kind, inc := r.Byte(), r.Uint64()
 	if r.Bad || node == s.self {
-		return fault.New(fault.BadRequest, "hot.apply", "", "malformed frame")
+		return fault.New(fault.BadRequest, "hot.apply", "", "another cluster node sent a malformed presence frame; compare the releases of the nodes with muster upgrade status")
 	}
 	o := s.origins.get(node)
 	o.mu.Lock()
@@ -254,7 +254,7 @@ func (s *Store) Apply(node uint32, frame []byte) error {
 		o.saved = o.saved && o.seen != nil
 		return s.applyOps(node, inc, o, r)
 	}
-	return fault.New(fault.BadRequest, "hot.apply", "", "unknown frame")
+	return fault.New(fault.BadRequest, "hot.apply", "", "another cluster node sent an unknown type of presence frame; compare the releases of the nodes with muster upgrade status")
 }
 
 func (s *Store) applyOps(node uint32, inc uint64, o *origin, r *reader) error {

@@ -13,7 +13,7 @@ import (
 // is zero if a later claim of the session has a row.
 func (s *Store) Put(r Row) (Position, error) {
 	if len(r.Presence) > MaxPresence {
-		return Position{}, fault.New(fault.TooLarge, "hot.put", r.User.String(), "the presence is too large")
+		return Position{}, fault.New(fault.TooLarge, "hot.put", r.User.String(), "the presence is too large: a presence stanza is limited to 512 KiB")
 	}
 	sh := s.shard(r.User)
 	sh.emit.Lock()

@@ -69,7 +69,7 @@ func (m *Attrs) Set(key, value string) error {
 		size += len(key)
 	}
 	if size > MaxAttrBytes || !had && len(m.m) >= MaxAttrs {
-		return fault.New(fault.TooLarge, "session.mark", key, "the session has too many attributes")
+		return fault.New(fault.TooLarge, "session.mark", key, "the server's memory limit for this client session is reached: the session has too many attributes")
 	}
 	if m.m == nil {
 		m.m = map[string]string{}

@@ -48,7 +48,7 @@ func appendString(dst []byte, s string) []byte {
 // DecodeBinary decodes the output of AppendBinary. b must hold exactly one packet and is not retained. Errors are
 // BadRequest faults.
 func DecodeBinary(b []byte) (*Packet, error) {
-	malformed := fault.New(fault.BadRequest, "stanza.decode", "", "malformed packet")
+	malformed := fault.New(fault.BadRequest, "stanza.decode", "", "internal error: a stanza in Muster's binary format is malformed and cannot be read")
 	if len(b) < 2 || len(b) > MaxBinary || b[0] != binaryVersion || Kind(b[1]).String() == "" {
 		return nil, malformed
 	}

@@ -27,7 +27,7 @@ func TestDescribeKeys(t *testing.T) {
 	for name := range strings.FieldsSeq("b c d e f g") {
 		keys = append(keys, jobs.Status{Name: name, LastError: io.EOF})
 	}
-	if got := describeKeys(keys); got != "a: panic; the node's log has the stack | b: EOF | c: EOF | d: EOF | e: EOF | and 2 more" {
+	if got := describeKeys(keys); got != "a: the background job crashed because of a bug in Muster (panic); the stack trace is in the node's log. Run muster diagnose and send the archive to support | b: EOF | c: EOF | d: EOF | e: EOF | and 2 more" {
 		t.Error(got)
 	}
 }
