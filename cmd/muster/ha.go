@@ -148,5 +148,5 @@ func (a *app) availability(node string) (monitor.NodeAvailability, error) {
 			return n, nil
 		}
 	}
-	return monitor.NodeAvailability{}, fault.New(fault.Gone, "muster.ha", node, node+" was removed meanwhile")
+	return monitor.NodeAvailability{}, fault.New(fault.Gone, "muster.ha", node, node+" was removed from the cluster while this command was running")
 }

@@ -58,7 +58,7 @@ func Routes(o operation.Operation) (call, events string) {
 }
 
 func unknownOperation(_ nethttp.ResponseWriter, r *nethttp.Request) error {
-	return fault.New(fault.NotFound, "admin.operation", r.PathValue("name"), "this node's release has no operation "+r.PathValue("name"))
+	return fault.New(fault.NotFound, "admin.operation", r.PathValue("name"), "this node's release has no operation "+r.PathValue("name")+"; use the muster CLI of the same release as the node")
 }
 
 // endpoint presents one operation over HTTP.
@@ -111,7 +111,7 @@ func (e endpoint) follow(w nethttp.ResponseWriter, r *nethttp.Request) error {
 	event, _, _ := strings.Cut(e.o.Name, ".")
 	for name := range r.URL.Query() {
 		if !slices.ContainsFunc(e.o.Fields(), func(f operation.Field) bool { return f.Name == name }) {
-			return fault.New(fault.BadRequest, e.o.Name, name, "there is no field "+name)
+			return fault.New(fault.BadRequest, e.o.Name, name, "there is no field "+name+" in this operation; remove that query parameter")
 		}
 	}
 	in, err := e.o.Fill(r.URL.Query())

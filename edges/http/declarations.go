@@ -205,7 +205,7 @@ func withBody[T, Out any](method func(Operator, context.Context, T) (Out, error)
 func batch[T any](method func(Operator, context.Context, []T) ([]adminapi.Outcome, error)) func(context.Context, Operator, *adminapi.Body[[]T]) (adminapi.Outcomes, error) {
 	return func(ctx context.Context, op Operator, in *adminapi.Body[[]T]) (adminapi.Outcomes, error) {
 		if len(in.Body) > adminapi.MaxBatch {
-			return nil, fault.New(fault.TooLarge, "admin.read", "", "at most "+strconv.Itoa(adminapi.MaxBatch)+" at a time")
+			return nil, fault.New(fault.TooLarge, "admin.read", "", "the request has too many items; send at most "+strconv.Itoa(adminapi.MaxBatch)+" at a time")
 		}
 		return method(op, ctx, in.Body)
 	}

@@ -79,7 +79,7 @@ func (st *stream) within(ctx context.Context, limit time.Duration, key pair, fn 
 	stop := context.AfterFunc(ctx, func() { st.socket.Close() })
 	err := fn()
 	if !stop() {
-		return fault.New(fault.Timeout, "server.link", key.remote, key.remote+" timed out")
+		return fault.New(fault.Timeout, "server.link", key.remote, key.remote+" timed out during s2s stream negotiation; check the remote server and any firewall in between")
 	}
 	if err != nil {
 		st.conn.Close()

@@ -343,7 +343,7 @@ func (l *link) talk(ctx context.Context, st *stream) error {
 		}
 		next, stuck := l.pause()
 		if stuck {
-			return fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" does not acknowledge stanzas")
+			return fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" does not acknowledge stanzas (XEP-0198), so the s2s connection was closed")
 		}
 		idle := next == 0
 		if idle {

@@ -77,7 +77,7 @@ func (s *service) mayLogIn(u jid.JID) bool {
 func (s *service) password(u jid.JID) (string, error) {
 	account, ok := user.Get(s.State, u.String())
 	if !ok || !account.Active() {
-		return "", fault.New(fault.NotFound, "phone.password", u.String(), "there is no user "+u.String()+" who may log in")
+		return "", fault.New(fault.NotFound, "phone.password", u.String(), "there is no user "+u.String()+" who may log in: the account does not exist or is not active")
 	}
 	mac := hmac.New(sha256.New, s.Key)
 	mac.Write([]byte("phone password\x00" + u.String() + "\x00"))

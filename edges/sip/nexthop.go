@@ -178,7 +178,7 @@ func (s *service) post(run *run, u jid.JID, d *subscription, seq uint32, state s
 	defer func() { _, _ = c.TryClose() }() // it counts its users
 	w, ok := c.(interface{ Write([]byte) (int, error) })
 	if !ok {
-		return fault.New(fault.Internal, "sip.notify", u.String(), "a connection over "+d.Transport+" cannot be written to")
+		return fault.New(fault.Internal, "sip.notify", u.String(), "internal error: the SIP request was not sent, because its "+d.Transport+" connection does not support writing")
 	}
 	_, err = w.Write(b)
 	return err

@@ -197,7 +197,7 @@ func (s *Server) Start(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.run != nil {
-		return fault.New(fault.Conflict, "xmpp.start", "", "started already")
+		return fault.New(fault.Conflict, "xmpp.start", "", "internal error: the XMPP service was started already")
 	}
 	r := &run{srv: s, gate: newGate(), streams: newStreamSet(), resumable: newResumables()}
 	r.turns.commitDelay = s.o.CommitDelay

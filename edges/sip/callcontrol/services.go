@@ -146,7 +146,7 @@ func (c *phoneCall) join(active *phoneCall) error {
 		if activeDesk, _ := active.sides(); active.state().State == csta.Connected {
 			active.bridge(activeDesk, consulted) // restores the audio if it can
 		}
-		return fault.New(fault.NotAllowed, "callcontrol", "", "the parties could not be connected: status "+strconv.Itoa(status))
+		return fault.New(fault.NotAllowed, "callcontrol", "", "the parties could not be connected: SIP status "+strconv.Itoa(status))
 	}
 	target := active.state().Peer
 	active.mu.Lock()

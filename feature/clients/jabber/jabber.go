@@ -81,7 +81,7 @@ func (f *Feature) Answer(ctx context.Context, u jid.JID, remote string, req *xml
 			return s.content(f, u), nil
 		}
 	}
-	return nil, fault.New(fault.NotSupported, "jabber.request", u.String(), "unknown operation")
+	return nil, fault.New(fault.NotSupported, "jabber.request", u.String(), "unknown operation: Muster does not support this Cisco Jabber SOAP request")
 }
 
 // Logout invalidates a signed session key on all nodes.

@@ -75,7 +75,7 @@ func (f *Feature) ImportAtPeers(ctx context.Context, pairs map[int]PeerPair) map
 func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte) ([]byte, error) {
 	var pairs map[int]PeerPair
 	if json.Unmarshal(req, &pairs) != nil {
-		return nil, fault.New(fault.BadRequest, importMethod, "", "malformed roster import")
+		return nil, fault.New(fault.BadRequest, importMethod, "", "a peer cluster sent a malformed roster import; check that both clusters run compatible releases")
 	}
 	r, refused := f.reg.Router(), map[int]string{}
 	var entries []*log.Entry

@@ -69,7 +69,7 @@ func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]by
 	asker, badJID := jid.Parse(q.Asker)
 	switch {
 	case err != nil || badJID != nil || !q.Terms.enough():
-		return nil, fault.New(fault.BadRequest, peerMethod, "", "malformed search request")
+		return nil, fault.New(fault.BadRequest, peerMethod, "", "a peer cluster sent a malformed search request; check that both clusters run compatible releases")
 	case !f.peers.Owns(peerID, asker) || !f.MayFind(asker):
 		return nil, fault.New(fault.Forbidden, peerMethod, q.Asker, "this user may not search this cluster; see search.who")
 	}

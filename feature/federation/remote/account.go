@@ -48,7 +48,7 @@ func (f *Feature) endsWithSender(p *stanza.Packet) bool {
 func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, to router.Binding, done func(error)) {
 	r := f.r.State()
 	if user.Exists(r, m.To) { // a duplicate, which may be deleted again; expireUnroutable bounces the stanza otherwise
-		done(fault.New(fault.Unavailable, "remote.send", m.To, "a local account has taken the JID "+m.To))
+		done(fault.New(fault.Unavailable, "remote.send", m.To, "the queued stanza was not sent to the remote user, because a local account has taken the JID "+m.To))
 		return
 	}
 	if m.ForOtherAccount(r) || !m.ForPeer && f.r.IsPeer(p.To) && user.Purging(r, m.To) {
@@ -59,7 +59,7 @@ func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, to router
 	if f.r.IsPeer(p.To) && p.Kind == stanza.KindMessage {
 		var known bool
 		if id.DeletedSender, known = m.DeletedSender(r, f.r.Messages()); !known {
-			done(fault.New(fault.Unavailable, "remote.send", m.To, "the messages of "+m.From+" are being renamed"))
+			done(fault.New(fault.Unavailable, "remote.send", m.To, "delivery to the peer cluster is delayed, because the sender "+m.From+" was just renamed or deleted and its stored messages are still being updated; delivery is retried automatically"))
 			return
 		}
 		p = authorship.ToPeer(r, f.r.Messages(), m, p)

@@ -139,7 +139,7 @@ func (f *Feature) transmit(p *stanza.Packet, id router.Transfer, done func(error
 	}
 	switch t := f.named(f.r.Resolve(p.To).Transport); {
 	case t == nil:
-		done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()))
+		done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()+": neither federation nor a peer cluster serves this JID"))
 	case t.SendOnce != nil:
 		t.SendOnce(p, id, done)
 	default:
@@ -292,7 +292,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) error {
 			}
 			if p, err := stanza.ParsePacket(m.XML); err == nil {
 				p.Number = n
-				cause := fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+unroutable(owner, &m))
+				cause := fault.New(fault.NotFound, "remote.expire", owner.Domain, "the queued stanza was not delivered, because there is no longer a route to "+unroutable(owner, &m))
 				if m.ForOtherAccount(f.r.State()) {
 					cause = errOtherAccount(m.To)
 				}

@@ -143,7 +143,7 @@ func (f *Feature) refuseRemoval(ctx context.Context, peerID string) error {
 func (f *Feature) answerClaims(_ context.Context, _ string, req []byte) ([]byte, error) {
 	var asked []claimedFile
 	if json.Unmarshal(req, &asked) != nil || len(asked) > maxClaims {
-		return nil, fault.New(fault.BadRequest, claimsMethod, "", "malformed request")
+		return nil, fault.New(fault.BadRequest, claimsMethod, "", "a peer cluster sent a malformed request about files that compliance records require; check that both clusters run compatible releases")
 	}
 	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
 		return nil, fault.New(fault.Unavailable, claimsMethod, "", "this node does not have the current compliance record, because it is partitioned or has no message store; check the node with muster status")

@@ -122,7 +122,7 @@ func (s meshServer) stat(ctx context.Context, _ string, id []byte) ([]byte, erro
 func (s meshServer) read(ctx context.Context, peerID string, req []byte) ([]byte, error) {
 	var q meshRead
 	if json.Unmarshal(req, &q) != nil || q.Offset < 0 {
-		return nil, fault.New(fault.BadRequest, readMethod, "", "malformed request")
+		return nil, fault.New(fault.BadRequest, readMethod, "", "a peer cluster sent a malformed request for an uploaded file; check that both clusters run compatible releases")
 	}
 	content, err := s.find(ctx, q.ID)
 	if err != nil {
@@ -187,7 +187,7 @@ func (r *meshReader) Seek(offset int64, whence int) (int64, error) {
 		offset += r.file.Size
 	}
 	if offset < 0 {
-		return r.at, fault.New(fault.BadRequest, "file.get", r.id, "negative offset")
+		return r.at, fault.New(fault.BadRequest, "file.get", r.id, "internal error: a negative offset was requested in a peer cluster's file")
 	}
 	if offset != r.at {
 		r.at, r.chunk = offset, nil

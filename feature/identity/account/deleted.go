@@ -160,7 +160,7 @@ func findDeleted(r fsm.Reader, op, given string) (user.Deleted, error) {
 		}
 		return user.Deleted{}, fault.New(fault.Conflict, op, name, "several deleted users had the JID "+name+"; name one of "+strings.Join(choices, ", "))
 	case user.Exists(r, name):
-		return user.Deleted{}, fault.New(fault.NotFound, op, name, name+" is not deleted")
+		return user.Deleted{}, fault.New(fault.NotFound, op, name, name+" is not deleted: the account still exists; muster user deleted lists the deleted users")
 	case user.DeletedRetention.Get(r, 0) == 0:
 		return user.Deleted{}, fault.New(fault.NotFound, op, name, "no deleted user "+name+" is retained, because account.deleted_retention is 0")
 	}

@@ -24,7 +24,7 @@ const (
 func (f *Feature) serveAccounts(ctx context.Context, _ peering.Peer, body []byte) ([]byte, error) {
 	var ids []string
 	if err := json.Unmarshal(body, &ids); err != nil || len(ids) > idsPerCall {
-		return nil, fault.New(fault.BadRequest, methodAccounts, "", "malformed peering message")
+		return nil, fault.New(fault.BadRequest, methodAccounts, "", "a peer cluster sent a malformed lookup of LDAP accounts; check that both clusters run compatible releases")
 	}
 	if barrier := f.router.Executor().Barrier; barrier != nil {
 		if err := barrier(ctx); err != nil {

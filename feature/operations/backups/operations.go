@@ -198,7 +198,7 @@ func (f *Feature) orDaily(passphrase string) (string, error) {
 	}
 	passphrase, err := f.vault.Open(secretName)
 	if err == nil && passphrase == "" {
-		err = fault.New(fault.NotAcceptable, "backup.check", "", "no passphrase was given and none is stored")
+		err = fault.New(fault.NotAcceptable, "backup.check", "", "no passphrase was given and none is stored; give the backup's passphrase, or store it with muster secret set backup-passphrase")
 	}
 	return passphrase, err
 }

@@ -108,7 +108,7 @@ func (f *Feature) Locate(ctx context.Context, who jid.JID) (*sasl.Redirect, erro
 	}
 	r, err := f.call(ctx, home.ID, methodLocate, sasl.Forwarded{User: who.String()})
 	if err == nil && r.Redirect == nil {
-		err = fault.New(fault.Unavailable, methodLocate, who.String(), "the account has left peer "+home.Name)
+		err = fault.New(fault.Unavailable, methodLocate, who.String(), "the account has left peer "+home.Name+": that cluster may have just moved or deleted it; try again shortly")
 	}
 	return r.Redirect, err
 }
@@ -139,7 +139,7 @@ func (f *Feature) serve(ctx context.Context, method string, from peering.Peer, b
 	service := f.auth.Load()
 	switch {
 	case malformed != nil || err != nil || who.Local == "" || who.Resource != "":
-		return nil, fault.New(fault.BadRequest, method, "", "malformed forwarded login")
+		return nil, fault.New(fault.BadRequest, method, "", "a peer cluster sent a malformed forwarded login request; check that both clusters run compatible releases")
 	case !slices.Contains(from.Domains, who.Domain):
 		return nil, fault.New(fault.Forbidden, method, who.String(), "the clusters do not share the IM domain "+who.Domain)
 	case service == nil:

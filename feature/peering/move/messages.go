@@ -182,7 +182,7 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 			if i < len(in.Offline) && err == nil {
 				continue // a subscription stanza, whose effect is in the roster
 			}
-			return nothing{}, fault.New(fault.BadRequest, methodMessages, m.User, "malformed message")
+			return nothing{}, fault.New(fault.BadRequest, methodMessages, m.User, "the user's move failed, because the source cluster sent a malformed message stanza; check that both clusters run compatible releases")
 		}
 		if p = f.aliases.MapStanza(p, false); i < len(in.Offline) {
 			entries = append(entries, capture.OfflineEntry(held, offlinePut(m, p, stored)))

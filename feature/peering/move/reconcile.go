@@ -105,7 +105,7 @@ func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []ros
 		return err
 	}
 	if len(reply.Missing) != len(pairs) {
-		return fault.New(fault.BadRequest, methodCompare, peerID, "malformed peering message")
+		return fault.New(fault.BadRequest, methodCompare, peerID, "the peer cluster sent a malformed peering message; check that both clusters run compatible releases")
 	}
 	if err := f.checkJournalApplied(peerID, reply.Position); err != nil {
 		return err

@@ -59,7 +59,7 @@ func (f *Feature) incoming(from peering.Peer, in ref) (*state.Move, error) {
 	m := cmp.Or(state.Active(r, in.User), state.Finished(r, in.User))
 	switch {
 	case m == nil || m.Id != in.ID || m.Peer != from.ID || !m.Incoming:
-		return nil, fault.New(fault.Gone, "move.receive", in.User, "the cluster "+f.mesh.Self().Name+" has no record of the move")
+		return nil, fault.New(fault.Gone, "move.receive", in.User, "the cluster "+f.mesh.Self().Name+" has no record of the move of this user; see muster move status on both clusters")
 	case m.Phase != state.Receiving:
 		return m, fault.New(fault.Gone, "move.receive", in.User, "the cluster "+f.mesh.Self().Name+" has ended the move: "+cmp.Or(m.Problem, "the account is already on that cluster"))
 	}

@@ -103,7 +103,7 @@ func (l *link) add(o *outgoing, to jid.JID) error {
 	case l.down || o.queued && l.stream == nil:
 		return l.unreachable()
 	case o.queued && l.f.queue.Stalled(to): // its header could count a deferral that the queue had not seen when it sent the stanza
-		return fault.New(fault.Unavailable, "relay.send", l.name, "an earlier message to "+to.String()+" was deferred")
+		return fault.New(fault.Unavailable, "relay.send", l.name, "an earlier message to "+to.String()+" was deferred; this one stays queued behind it to keep the order")
 	case !o.queued && (len(l.pending) >= maxPending || l.bytes >= maxPendingBytes):
 		l.dropped = true
 		return fault.New(fault.Overloaded, "relay.send", l.name, "the link to the peer cluster "+l.name+" is congested; try again later")

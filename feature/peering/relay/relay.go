@@ -181,7 +181,7 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	peer, routed := f.route(p.To)
 	switch class := f.r.Resolve(p.From).Class; {
 	case routed && id.Time != 0 && id.Recipient.Peer != peer.ID:
-		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "the route to "+p.To.Bare().String()+" has just changed"))
+		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "the route to "+p.To.Bare().String()+" has just changed, so delivery to the peer cluster is delayed; it is retried automatically"))
 	case routed && f.external(p.From) && f.r.IsMeshUser(p.To.Bare()):
 		f.linkTo(peer).send(f.outward(p), id, 0, done)
 	case class != router.LocalJID && !f.external(p.From) && class != router.ServiceJID:
@@ -195,7 +195,7 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	case f.ownService(p.To.Domain) != "":
 		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "this room domain is an alias for users of peer clusters; use "+f.ownService(p.To.Domain)))
 	case id.Time != 0 && time.Since(time.Unix(0, id.Time)) < remote.RouteGrace:
-		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "no peer cluster has reported "+p.To.Bare().String()+" yet"))
+		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "no peer cluster has reported "+p.To.Bare().String()+" yet as one of its users, so delivery is delayed; see muster status peer"))
 	default:
 		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "no peer cluster has the user "+p.To.Bare().String()))
 	}
@@ -205,7 +205,7 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 func (f *Feature) sendForDeleted(peer peering.Peer, p *stanza.Packet, id router.Transfer, done func(error)) {
 	known := state.StillKnownAs(f.r.State(), peer.ID, id.DeletedSender)
 	if known == "" {
-		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "the peer cluster "+peer.Name+" does not know the deleted sender "+id.DeletedSender))
+		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "a queued message was not delivered: its sender was deleted, and the peer cluster "+peer.Name+" does not know the deleted sender "+id.DeletedSender))
 		return
 	}
 	p = p.Clone()

@@ -498,7 +498,7 @@ func (w *watch) checkDenied(batch []*person, now time.Time, interval time.Durati
 	for _, p := range batch {
 		p.due = now.Add(interval)
 	}
-	w.denied, w.trouble, w.since = true, fault.New(fault.Forbidden, "calendar.read", "", "every mailbox was refused: "+refusal.Error()), cmp.Or(w.since, now)
+	w.denied, w.trouble, w.since = true, fault.New(fault.Forbidden, "calendar.read", "", "no calendar can be read, because access to every mailbox was refused: "+refusal.Error()), cmp.Or(w.since, now)
 }
 
 // failed notes a failed request. Its users go to the end of the queue, in case one of their mailboxes causes it.

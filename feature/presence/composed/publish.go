@@ -191,7 +191,7 @@ func (f *Feature) write(u jid.JID, c change) error {
 	have, _ := f.readInput(row)
 	switch {
 	case !f.has(u) && !(ok && c.Remove): // what was published before presence was disabled can still be withdrawn
-		return fault.New(fault.Forbidden, "presence.publish", u.String(), u.String()+" has no presence here")
+		return fault.New(fault.Forbidden, "presence.publish", u.String(), u.String()+" has no presence here: presence is disabled for this user, or the user does not exist")
 	case ok && have.Tag == c.Input.Tag && c.Input.Tag != "": // asked twice
 		return nil
 	case c.If != "" && (!ok || have.Tag != c.If):

@@ -156,7 +156,7 @@ func (s *session) setForwarding(ctx context.Context, r *csta.Request) ([]*xmltre
 	case err != nil:
 		return nil, err
 	case kind != "" && kind != csta.ForwardImmediate:
-		return nil, fault.New(fault.BadRequest, "callcontrol", line, "only forwardImmediate is supported")
+		return nil, fault.New(fault.BadRequest, "callcontrol", line, "only forwardImmediate is supported as the CSTA forwarding type (forward all calls)")
 	case !on:
 		destination = ""
 	case destination == "":

@@ -144,7 +144,7 @@ func (f *follower) round(ctx context.Context, src Source) error {
 		f.succeeded()
 		f.reportJob(ctx)
 		if f.wait(ctx, f.interval) || time.Since(begun) > readAgain {
-			return fault.New(fault.Gone, "sync.round", "", "starting a full synchronization")
+			return fault.New(fault.Gone, "sync.round", "", "starting a full synchronization with CUCM, as requested or scheduled; no action is needed")
 		}
 	}
 	return ctx.Err()
@@ -258,7 +258,7 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 		h.stale[p.UserID], changed[id] = true, true
 	}
 	if len(changed) > askSingly && len(changed)*10 > len(b.people) {
-		return at, fault.New(fault.Gone, "sync.change", "", "too many changes; starting a full synchronization")
+		return at, fault.New(fault.Gone, "sync.change", "", "too many CUCM users changed to read them one by one; starting a full synchronization")
 	}
 	skipped := maps.Clone(b.skipped)
 	add(changed, slices.Collect(maps.Keys(skipped)))

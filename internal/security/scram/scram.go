@@ -106,7 +106,7 @@ func Derive(password string, salt []byte, iterations int) (v256, v1 Verifier, er
 		return Verifier{}, Verifier{}, err
 	}
 	if len(salt) == 0 || iterations < 1 || iterations > MaxIterations {
-		return Verifier{}, Verifier{}, fault.New(fault.NotAcceptable, "scram.derive", "", "a verifier needs a salt and between 1 and 10000000 iterations")
+		return Verifier{}, Verifier{}, fault.New(fault.NotAcceptable, "scram.derive", "", "a SCRAM password hash needs a salt and between 1 and 10000000 iterations")
 	}
 	return derive(SHA256, f, salt, iterations), derive(SHA1, f, salt, iterations), nil
 }

@@ -64,7 +64,7 @@ func (s *Server) OpenRegular(name string) (content io.ReadCloser, info fs.FileIn
 	}
 	if err == nil {
 		if !fs.ValidPath(name) || !info.Mode().IsRegular() {
-			return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "it is not a regular file, or its path has a symbolic link")
+			return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "the file on the SFTP server was not read: it is not a regular file, or its path has a symbolic link")
 		}
 		content, info, err = s.Open(name, 0)
 	}
@@ -72,7 +72,7 @@ func (s *Server) OpenRegular(name string) (content io.ReadCloser, info fs.FileIn
 	case errors.Is(err, fs.ErrNotExist), fault.Is(err, fault.NotFound):
 		return nil, nil, fault.New(fault.NotFound, "sftp.open", name, name+" does not exist on the SFTP server")
 	case err != nil && refusal(err):
-		return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "the SFTP server refuses to read it: check its permissions")
+		return nil, nil, fault.New(fault.NotAcceptable, "sftp.open", name, "the SFTP server refuses to read the file: check its permissions")
 	}
 	return content, info, failed(name, err)
 }

@@ -20,7 +20,7 @@ import (
 	"muster/monitor/health"
 )
 
-var errNoPort = fault.New(fault.Unavailable, "system.check-login", "", "no running node advertises an XMPP client port")
+var errNoPort = fault.New(fault.Unavailable, "system.check-login", "", "no running node advertises an XMPP client port, so the login cannot be tested; check muster node list and muster services")
 
 // loginTimeout limits one login with its message.
 const loginTimeout = 5 * time.Second
