@@ -40,7 +40,7 @@ type Rooms interface {
 type RoomPiece struct {
 	Room       string `json:"room" arg:"" help:"JID of the room."`
 	Definition string `json:"definition" secret:"" help:"The room's configuration, subject and affiliations as a JSON object. Empty: only add history to an existing room."`
-	XML        string `json:"xml" secret:"" help:"The room's message history as an XEP-0227 <archive> element."`
+	XML        string `json:"xml" secret:"" help:"The room's message history to import: one XEP-0227 <archive> element, on one line."`
 }
 
 func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Taken, error) {
