@@ -178,5 +178,8 @@ reference: ## Regenerate docs/reference, sort the translations and list the miss
 	$(GO) test -vet=off ./cmd/muster -run '^TestReference$$' -args -update-reference
 	$(GO) test -vet=off -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
 
+chat-bundle: ## Regenerate the web chat's scripts in edges/http/chat/dist
+	$(GO) run ./edges/http/chat/bundle edges/http/chat
+
 generate: ## Regenerate the protobuf code (needs protoc)
 	protoc --plugin=protoc-gen-go=$$($(GO) tool -n protoc-gen-go) --go_out=. --go_opt=paths=source_relative $$(git ls-files '*.proto')

@@ -35,6 +35,7 @@ require (
 	github.com/coreos/go-oidc/v3 v3.22.0
 	github.com/crewjam/saml v0.6.3
 	github.com/emiago/sipgo v1.7.4
+	github.com/evanw/esbuild v0.28.2
 	github.com/forPelevin/gomoji v1.4.1
 	github.com/go-asn1-ber/asn1-ber v1.5.8
 	github.com/go-jose/go-jose/v4 v4.1.8

@@ -2,10 +2,15 @@ package chat
 
 import (
 	"compress/gzip"
+	"encoding/json"
 	"io"
+	"io/fs"
 	nethttp "net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -125,49 +130,6 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestJoin: the one script has each module once, behind those that it needs, and nothing in it is guessed.
-func TestJoin(t *testing.T) {
-	modules := map[string]string{
-		"main.js":    "import { one as first, two } from './parts.js';\nimport * as words from './words.js';\nfirst(two, words.hello);\n",
-		"parts.js":   "import { hello } from './words.js';\nexport const one = (x) => x;\nexport function two() { return hello; }\n",
-		"words.js":   "export const hello = 'export it';\n",
-		"ring.js":    "import { x } from './back.js';\nexport const y = 1;\n",
-		"back.js":    "import { y } from './ring.js';\nexport const x = 1;\n",
-		"lost.js":    "import { x } from './nowhere.js';\n",
-		"default.js": "export default 1;\n",
-	}
-	read := func(name string) string { return modules[name] }
-	got, err := join("main.js", read)
-	want := `const $words = (() => {
-const hello = 'export it';
-
-return { hello };
-})();
-const $parts = (() => {
-const { hello } = $words;
-const one = (x) => x;
-function two() { return hello; }
-
-return { one, two };
-})();
-const $main = (() => {
-const { one: first, two } = $parts;
-const words = $words;
-first(two, words.hello);
-
-return {  };
-})();
-`
-	if err != nil || got != want {
-		t.Errorf("join: %v\n%s", err, got)
-	}
-	for _, bad := range []string{"ring.js", "lost.js", "default.js", "nowhere.js"} {
-		if got, err := join(bad, read); err == nil {
-			t.Errorf("%s is joined:\n%s", bad, got)
-		}
-	}
-}
-
 // TestWorker: the script that keeps the page may look after all of it, and load from its own node alone.
 func TestWorker(t *testing.T) {
 	head := serve(t, rig(t), "/chat/"+version+"/"+worker, nil).Header
@@ -176,36 +138,68 @@ func TestWorker(t *testing.T) {
 	}
 }
 
-// TestNoMarkupFromData: scripts make elements from data in one way, which takes it for text.
+// TestFileNames: open pages, installed applications and service workers of earlier releases ask for these names.
+func TestFileNames(t *testing.T) {
+	r := rig(t)
+	for _, name := range []string{"app.js", "worker.js", "chat.css", "mark.svg", "chat.webmanifest", "emoji.json", "zh-CN.json"} {
+		if got := serve(t, r, "/chat/0123456789ab/"+name, nil); got.StatusCode != nethttp.StatusOK || got.Header.Get("Content-Type") == "" {
+			t.Errorf("%s: %d %v", name, got.StatusCode, got.Header)
+		}
+	}
+}
+
+// scripts returns the source of each of the web chat's own modules by its path.
+func scripts(t *testing.T) map[string]string {
+	t.Helper()
+	out := map[string]string{}
+	err := filepath.WalkDir("static", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !slices.Contains([]string{".js", ".ts", ".tsx"}, filepath.Ext(name)) {
+			return err
+		}
+		b, err := os.ReadFile(name)
+		out[name] = string(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// TestNoMarkupFromData: no script parses text as markup or code. Trusted Types enforce the same for the libraries.
 func TestNoMarkupFromData(t *testing.T) {
-	for name, f := range files {
-		for _, sink := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", "javascript:"} {
-			if strings.HasSuffix(name, ".js") && strings.Contains(string(f.plain), sink) {
+	for name, text := range scripts(t) {
+		for _, sink := range []string{"innerHTML", "dangerouslySetInnerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", "javascript:"} {
+			if strings.Contains(text, sink) {
 				t.Errorf("%s uses %s", name, sink)
 			}
 		}
 	}
 }
 
-// TestTexts: whatever the scripts say is in the table of texts, which has it in all languages.
+// TestTexts: each catalog translates every text of the scripts.
 func TestTexts(t *testing.T) {
-	said := regexp.MustCompile("\\btr`((?:[^`$]|\\$\\{[^`}]*\\})*)`")
+	plain := regexp.MustCompile("\\btr`((?:[^`$]|\\$\\{[^`}]*\\})*)`")
+	plural := regexp.MustCompile(`\btrn\([^']+, '[^']*',\s+'([^']*)'`)
 	value := regexp.MustCompile(`\$\{[^}]*\}`)
-	texts := string(files["texts.js"].plain)
-	found := 0
-	for name, f := range files {
-		if !strings.HasSuffix(name, ".js") || name == "texts.js" {
-			continue
-		}
-		for _, m := range said.FindAllStringSubmatch(string(f.plain), -1) {
-			found++
-			text := value.ReplaceAllString(m[1], "{}")
-			if !strings.Contains(texts, "  ['"+strings.ReplaceAll(text, "'", `\'`)+"', '") {
-				t.Errorf("%s says %q, which texts.js lacks", name, text)
-			}
+	texts := map[string]string{}
+	for name, text := range scripts(t) {
+		for _, m := range slices.Concat(plain.FindAllStringSubmatch(text, -1), plural.FindAllStringSubmatch(text, -1)) {
+			texts[value.ReplaceAllString(m[1], "{}")] = name
 		}
 	}
-	if found < 200 {
-		t.Errorf("only %d texts were found", found)
+	if len(texts) < 200 {
+		t.Errorf("only %d texts were found", len(texts))
+	}
+	for _, file := range glob("static/locales/*.json") {
+		var catalog map[string]any
+		if err := json.Unmarshal(source(file), &catalog); err != nil {
+			t.Fatalf("%s: %v", file, err)
+		}
+		for text, name := range texts {
+			if catalog[text] == nil {
+				t.Errorf("%s lacks %q of %s", file, text, name)
+			}
+		}
 	}
 }

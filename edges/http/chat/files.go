@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	nethttp "net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -18,14 +19,11 @@ import (
 //go:embed page.html
 var pageFile embed.FS
 
-//go:embed static
+//go:embed dist/*.js static/chat.css static/views/*.css static/locales/*.json static/mark.svg static/chat.webmanifest
 var static embed.FS
 
 // kinds are the files' types; the system's own list may lack some.
-var kinds = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml", ".webmanifest": "application/manifest+json"}
-
-// program is the script that the page runs, which has all others in it.
-const program = "app.js"
+var kinds = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".json": "application/json", ".svg": "image/svg+xml", ".webmanifest": "application/manifest+json"}
 
 // worker is the script that keeps the page on a device. It works for the whole chat, from below its own folder.
 const worker = "worker.js"
@@ -41,28 +39,34 @@ type file struct {
 var files, version = load()
 
 func load() (map[string]file, string) {
-	all, err := fs.ReadDir(static, "static")
-	if err != nil {
-		panic(err)
-	}
 	out, sum := map[string]file{}, sha256.New()
-	for _, f := range all {
-		b := source(f.Name())
-		switch f.Name() {
-		case program:
-			text, err := join(program, func(name string) string { return string(source(name)) })
-			if err != nil {
-				panic(err)
-			}
-			b = []byte(text)
-		case "chat.css": // it builds on the console's, which loses where both say something
-			b = bytes.Join([][]byte{[]byte("@layer console {\n"), console.Sheet(), []byte("}\n"), b}, nil)
+	for _, name := range glob("dist/*.js", "static/*.*", "static/locales/*.json") {
+		b := source(name)
+		if name == "static/chat.css" {
+			b = styles()
 		}
-		sum.Write([]byte(f.Name()))
+		sum.Write([]byte(name))
 		sum.Write(b)
-		out[f.Name()] = file{kinds[path.Ext(f.Name())], b, sync.OnceValue(func() []byte { return pack(b) })}
+		out[path.Base(name)] = file{kinds[path.Ext(name)], b, sync.OnceValue(func() []byte { return pack(b) })}
 	}
 	return out, hex.EncodeToString(sum.Sum(nil)[:6])
+}
+
+// styles joins the console's style sheet, which has the lowest priority, chat.css and the views' style sheets.
+func styles() []byte {
+	b := slices.Concat([]byte("@layer console {\n"), console.Sheet(), []byte("}\n"))
+	for _, name := range glob("static/chat.css", "static/views/*.css") {
+		b = append(b, source(name)...)
+	}
+	return b
+}
+
+func glob(patterns ...string) (names []string) {
+	for _, pattern := range patterns {
+		found, _ := fs.Glob(static, pattern) // the patterns are valid
+		names = append(names, found...)
+	}
+	return names
 }
 
 // emoji is generated on first use, to keep the start of the program fast.
@@ -73,7 +77,7 @@ var emoji = sync.OnceValue(func() file {
 
 // source returns a file as it is embedded, nothing if there is none of that name.
 func source(name string) []byte {
-	b, _ := static.ReadFile("static/" + name)
+	b, _ := static.ReadFile(name)
 	return b
 }
 

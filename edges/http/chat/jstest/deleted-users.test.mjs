@@ -14,10 +14,10 @@ import { speak } from '../static/texts.js';
 const alias = 'a#berg#deleted-7f3a09c1@example.test';
 const session = () => Object.assign(new Session('me@example.test', { place: 0 }, [], { changed() {} }), { stream: {} });
 
-test('an alias is named after its original localpart, and survives in a link', () => {
+test('an alias is named after its original localpart, and survives in a link', async () => {
   const s = session();
   for (const [language, name] of [['zh-CN', 'a#berg（已删除）'], ['en', 'a#berg (deleted)']]) {
-    speak(language);
+    await speak(language);
     assert.deepEqual([s.name(alias), unmarked(name)], [name, 'a#berg']);
   }
   for (const jid of ['a#deleted-7f3a09c@example.test', 'a#deleted-7f3a09c1@partner.test', `room@example.test/${alias}`]) assert.ok(!isAlias(jid), jid);

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs the web chat's unit tests: `make js-test`. The tools are installed in .cache/chat; --install only does that.
+# Arguments name single files, such as jstest/timeline.test.mjs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -11,4 +12,6 @@ if ! cmp -s package.json "$TOOLS/installed.json"; then
 	(cd -P "$TOOLS" && npm install --include dev --no-package-lock --no-audit --no-fund --loglevel error)
 	cp package.json "$TOOLS/installed.json"
 fi
-[ "${1:-}" = --install ] || node --test --test-reporter spec jstest/*.test.mjs
+[ "${1:-}" != --install ] || exit 0
+[ $# != 0 ] || set -- jstest/*.test.mjs
+node --import ./jstest/register.mjs --test --test-reporter spec "$@"

@@ -1,8 +1,9 @@
 // Elements from data. Data becomes text and attributes, never markup; what is there already is changed, not replaced,
 // so that focus, selection and scrolling stay.
 
-import { unmarked } from './names.js';
-import { tongue, tr } from './texts.js';
+import { faceColor, initials } from './views/face.tsx';
+
+export * from './format.ts';
 
 const svg = 'http://www.w3.org/2000/svg';
 
@@ -91,36 +92,6 @@ export function moveFocus(e) {
   next.focus();
 }
 
-// Times as people say them.
-
-/** A form of times in the language that is spoken now. */
-const format = (options) => {
-  const made = {};
-  return { format: (t) => (made[tongue()] ??= new Intl.DateTimeFormat(tongue() === 'en' ? 'en-GB' : tongue(), options)).format(t) };
-};
-const hour = format({ hour: '2-digit', minute: '2-digit' }), weekday = format({ weekday: 'short' }), date = format({ day: 'numeric', month: 'short' }), long = format({ day: 'numeric', month: 'long' }), full = format({ day: 'numeric', month: 'long', year: 'numeric' });
-export const dayOf = (t) => new Date(t).setHours(0, 0, 0, 0);
-const daysAgo = (t) => Math.round((dayOf(Date.now()) - dayOf(t)) / 86_400_000);
-export const clock = (t) => hour.format(t);
-export const briefly = (t) => (daysAgo(t) < 1 ? clock(t) : daysAgo(t) < 7 ? weekday.format(t) : date.format(t));
-export const day = (t) => (daysAgo(t) < 1 ? tr`Today, ${long.format(t)}` : daysAgo(t) === 1 ? tr`Yesterday` : new Date(t).getFullYear() === new Date().getFullYear() ? long.format(t) : full.format(t));
-export const iso = (t) => new Date(t).toISOString();
-export const exactly = (t) => `${full.format(t)}, ${clock(t)}`;
-
-export function size(bytes) {
-  if (!bytes) return '';
-  const [unit, by] = bytes < 1e6 ? ['KB', 1e3] : bytes < 1e9 ? ['MB', 1e6] : ['GB', 1e9];
-  const n = bytes / by;
-  return `${n < 10 && by > 1e3 ? n.toFixed(1) : Math.max(1, Math.round(n))} ${unit}`;
-}
-
-const colours = ['clay', 'ochre', 'moss', 'lake', 'plum', 'slate'];
-const hash = (text) => [...text].reduce((sum, c) => (Math.imul(sum, 31) + c.codePointAt(0)) >>> 0, 7);
-const initials = (name) => {
-  const words = name.split(/[^\p{L}\p{N}]+/u).filter(Boolean);
-  return words.length > 1 ? [...words[0]][0] + [...words.at(-1)][0] : [...(words[0] ?? '?')].slice(0, 2).join('');
-};
-
 /**
  * The face of a person (round) or a room (square), with the shape of a presence at its edge.
  * @param {string} jid
@@ -128,6 +99,6 @@ const initials = (name) => {
  * @param {{room?: boolean, state?: {icon: string, look: string}, classes?: string, picture?: string}} [options]
  */
 export function face(jid, name, { room, state, classes = '', picture } = {}) {
-  return h('span.face', { class: `${colours[hash(jid) % colours.length]} ${room ? 'room' : ''} ${classes}`.trim(), 'aria-hidden': 'true' },
-    picture ? h('img', { src: picture, alt: '' }) : initials(unmarked(name)).toUpperCase(), state && icon(state.icon, `mark ${state.look}`));
+  return h('span.face', { class: `${faceColor(jid)} ${room ? 'room' : ''} ${classes}`.trim(), 'aria-hidden': 'true' },
+    picture ? h('img', { src: picture, alt: '' }) : initials(name), state && icon(state.icon, `mark ${state.look}`));
 }

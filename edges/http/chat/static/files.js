@@ -1,7 +1,7 @@
 // Files that people send (XEP-0363): the server gives an address for each, the browser puts it there, and the message has the address.
 
 import { child, ns, xml } from './xml.js';
-import { size } from './dom.js';
+import { size } from './format.ts';
 import { tr } from './texts.js';
 
 const root = '/files/';

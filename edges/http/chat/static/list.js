@@ -6,6 +6,7 @@ import { notificationLevel } from './notification-level.js';
 import { shortName } from './names.js';
 import { states } from './people.js';
 import { tongue, tr } from './texts.js';
+import { link } from './views/router.ts';
 import { VisibleRows } from './visible-rows.js';
 
 const roomsListed = 8; // the room directory has the rest
@@ -13,7 +14,7 @@ const roomsListed = 8; // the room directory has the rest
 let order = new Map(); // JID → position of the conversations, which does not change under the pointer
 let visible;
 
-export const link = (jid) => `#${encodeURIComponent(jid)}`;
+export { link };
 
 export function showList(s) {
   (visible ??= new VisibleRows($('.list-body'))).show(() => drawList(s));

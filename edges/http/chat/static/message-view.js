@@ -178,6 +178,6 @@ const deliveryState = (s, m, newest) => {
   }
   if (!newest) return false;
   if (isPending(s, m)) return h('p.far', null, icon('away'), tr`Pending, will be sent automatically`);
-  if (m.state === 'read') return h('p.far', null, tr`Read ${clock(m.when)}`);
+  if (m.state === 'read') return h('p.far', null, tr`Read ${clock(m.when ?? 0)}`);
   return m.state === 'delivered' && h('p.far', null, tr`Delivered`);
 };

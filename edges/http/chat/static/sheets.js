@@ -1,23 +1,23 @@
 // Dialogs: how others see one, settings, a new room, a topic.
 
 import { $, clock, face, fill, h, icon } from './dom.js';
-import { removable } from './owner.js';
 import { languages, tongue, tr } from './texts.js';
+import { clearDialog, closeDialog } from './views/dialog.tsx';
 
 export function sheet(title, ...content) {
   const el = $('#sheet');
   el.setAttribute('aria-labelledby', 'sheet-title');
   const another = !el.open || $('#sheet-title')?.textContent !== title;
-  if (another) fill(el, []); // a reused field would keep what was typed into it
+  if (another) clearDialog(); // a reused field would keep what was typed into it
   fill(el, [h('h2', { id: 'sheet-title' }, title), ...content]);
   if (!el.open) el.showModal(); else if (another) $('[autofocus], input, select, button', el)?.focus();
 }
-export const closeSheet = () => $('#sheet').close();
+export const closeSheet = closeDialog;
 export const close = (name = tr`Close`) => h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, name));
 
 export const alert = (text) => h('p.notice.bad', { role: 'alert', hidden: !text }, text || '');
 export const submit = (name, extra) => h('div.actions', null, extra, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, name));
-const entry = (jid, name, note, act, label) => h('li', { 'data-key': jid }, h('span', null, h('b.clip', null, name), h('small.clip', null, note)),
+export const entry = (jid, name, note, act, label) => h('li', { 'data-key': jid }, h('span', null, h('b.clip', null, name), h('small.clip', null, note)),
   h('button.button.small', { type: 'button', 'data-do': act, 'data-jid': jid, 'data-name': name, 'aria-label': `${label}: ${name}` }, label));
 
 export function settings(s) {
@@ -43,43 +43,6 @@ export function settings(s) {
     s.services.passwords && h('section', null, h('button.button', { type: 'button', 'data-do': 'password' }, tr`Change password`)),
     h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'log-out' }, icon('leave'), tr`Log out`), h('button.button.main', { type: 'button', 'data-do': 'close' }, tr`Done`)));
 }
-
-const roomPermission = (name, label, value) => value && h('div.field', null, h('label', { for: `room-${name}` }, label), h('select', { id: `room-${name}`, name },
-  Object.entries({ moderators: tr`Moderators`, participants: tr`All participants`, none: tr`Nobody` }).map(([v, t]) => h('option', { value: v, selected: v === value }, t))));
-
-const roomFields = ({ name, description, closed, password: secret, mentionAll, pin }) => [
-  h('div.field', null, h('label', { for: 'room-name' }, tr`Name`), h('input', { id: 'room-name', name: 'name', value: name, maxlength: '80', required: true, pattern: '.*\\S.*', autocomplete: 'off' })),
-  description !== undefined && h('div.field', null, h('label', { for: 'room-description' }, tr`Description`), h('input', { id: 'room-description', name: 'description', value: description, autocomplete: 'off' })),
-  h('div.field', null, h('label', { for: 'room-secret' }, tr`Room password (optional)`), h('input', { id: 'room-secret', name: 'password', value: secret, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' })),
-  h('label.check', null, h('input', { type: 'checkbox', name: 'closed', checked: closed }), h('span', null, tr`Invite-only`, h('small.note-line', null, tr`Only members can join. The room is not listed in the directory.`))),
-  roomPermission('mentionAll', tr`Who can use @all and @here`, mentionAll),
-  roomPermission('pin', tr`Who can pin messages`, pin),
-  alert(),
-];
-
-export const newRoom = (name) => sheet(tr`New room`, h('form', { 'data-do': 'create-room' }, roomFields({ name }), submit(tr`Create room`)));
-
-export const roomSettings = (jid, configuration) => sheet(tr`Room settings`, h('form', { 'data-do': 'configure-room', 'data-jid': jid }, roomFields(configuration),
-  submit(tr`Save`, h('button.button.danger', { type: 'button', 'data-do': 'delete-room', 'data-jid': jid }, tr`Delete room`))));
-
-export function members(s, room) {
-  const words = { owner: tr`Owner`, admin: tr`Admin`, member: tr`Member` };
-  const all = removable(s, room);
-  sheet(tr`Members of ${s.name(room.jid)}`, all.length ? h('ul.entries', null, all.map((p) => entry(p.jid, p.name, `${words[p.affiliation] ?? tr`Guest`} · ${p.jid}`, 'remove-member', tr`Remove`)))
-    : h('p.mute', null, tr`This room has no members whom you can remove.`), close());
-}
-
-export const roomPassword = (jid, name, wrong) => sheet(tr`Password for ${name}`, h('form', { 'data-do': 'join-with-password', 'data-jid': jid, 'data-name': name },
-  h('p.mute', null, tr`This room requires a password.`),
-  h('div.field', null, h('label', { for: 'room-password' }, tr`Room password`), h('input', { id: 'room-password', name: 'password', type: 'password', autocomplete: 'off', required: true, autofocus: true })),
-  alert(wrong && tr`Incorrect room password.`), submit(tr`Join`)));
-
-export const enterRoom = (jid, name) => sheet(tr`Join “${name}”?`, h('p', null, tr`You have not joined this room. Its occupants will see you join.`),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', { type: 'button', 'data-do': 'join', 'data-jid': jid }, tr`Join`)));
-
-export const topic = (text) => sheet(tr`Room topic`, h('form', { 'data-do': 'set-topic' },
-  h('div.field', null, h('label', { for: 'topic-text' }, tr`Topic`), h('input', { id: 'topic-text', name: 'topic', value: text, maxlength: '300', autocomplete: 'off' })),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Set topic`))));
 
 export const password = (name) => sheet(tr`Change password`, h('form', { 'data-do': 'set-password' },
   h('p.mute', null, tr`Your other devices will need the new password to log in.`),

@@ -6,6 +6,7 @@ import { pinsButton } from './pin-list.js';
 import { link } from './list.js';
 import { isAlias, shortName } from './names.js';
 import { tongue, tr } from './texts.js';
+import { cardOpen } from './views/card-state.ts';
 
 const longWait = 60_000; // after which people hear that the server takes no messages
 
@@ -49,7 +50,7 @@ function barrier(s, { jid, room: isRoom, draft }) {
 function head(s, talk, name) {
   const state = talk.room ? undefined : s.people.state(talk.jid);
   const room = s.rooms.at(talk.jid);
-  const carded = !$('.card-side').hidden;
+  const carded = cardOpen.peek();
   const picture = s.people.picture(talk.jid), line = talk.room ? room?.problem ?? room?.topic ?? '' : state?.line ?? talk.jid;
   fill($('#talk > header'), [
     part('back', tongue(), () => h('a.tool.back', { href: '#', 'aria-label': tr`All conversations` }, icon('back'))),

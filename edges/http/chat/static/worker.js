@@ -1,6 +1,8 @@
 // Keeps the page and its files for those who stay logged in, so that the chat opens while its node is down.
 // It also displays Web Push notifications.
 
+import { catalogFiles, english, loadCatalog } from './catalog.ts';
+
 const root = '/chat/';
 const here = `muster-chat ${location.pathname}`; // changes with the files
 
@@ -11,7 +13,7 @@ self.addEventListener('install', (event) => {
     const files = [...(await page.clone().text()).matchAll(/(?:href|src)="(\/chat\/[^"]+)"/g)].map((m) => m[1]);
     const cache = await caches.open(here);
     await cache.put(root, page);
-    await cache.addAll([...new Set(files)]);
+    await cache.addAll([...new Set(files), ...catalogFiles]);
   })());
 });
 
@@ -30,22 +32,19 @@ self.addEventListener('fetch', (event) => {
   }));
 });
 
-// The worker cannot load texts.js, which needs the page.
-const texts = {
-  en: { external: 'External', message: 'New message', invitation: 'Invites you to a room', call: 'Voice or video call', in: ' in ' },
-  'zh-CN': { external: '外部', message: '新消息', invitation: '邀请您加入聊天室', call: '语音或视频通话', in: ' · ' },
-};
+const catalogOf = (language) => loadCatalog(language, async (file) => await caches.match(file) ?? fetch(file)).catch(() => english);
 
 // The payload is the type notification of feature/messaging/push/web. Its tag matches the page's, so a hidden tab's notification is replaced.
-self.addEventListener('push', (event) => {
+self.addEventListener('push', (event) => event.waitUntil((async () => {
   const { kind, jid, sender, external, domain, room, text, language } = event.data.json();
-  const words = texts[language] ?? texts.en;
-  const title = [external && `[${words.external}] `, sender, domain && ` (${domain})`, room && words.in + room].filter(Boolean).join('');
-  event.waitUntil(self.clients.matchAll({ type: 'window' }).then((tabs) => self.registration.showNotification(title, {
-    body: kind === 'invitation' || kind === 'call' ? words[kind] : text || words.message,
+  const { tr } = await catalogOf(language);
+  const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
+  const tabs = await self.clients.matchAll({ type: 'window' });
+  await self.registration.showNotification(room ? tr`${who} in ${room}` : who, {
+    body: kind === 'invitation' ? tr`Invites you to a room` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`,
     tag: `#${encodeURIComponent(jid)}`, renotify: !tabs.length, icon: 'mark.svg',
-  })));
-});
+  });
+})()));
 
 self.addEventListener('notificationclick', (event) => {
   event.notification.close();

@@ -1,0 +1,127 @@
+// The page's modal dialog, and the error handling of actions.
+
+import { render, type ComponentChildren, type FormHTMLAttributes, type InputHTMLAttributes, type VNode } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { tr } from '../texts.ts';
+import { currentSession } from './session.ts';
+
+const element = () => document.querySelector('#sheet') as HTMLDialogElement;
+
+let shown: VNode | undefined;
+
+/** Removes the dialog's content. A typed password must not stay in the page. */
+export function clearDialog(): void {
+  shown = undefined;
+  render(null, element());
+  element().replaceChildren();
+}
+
+/** Opens a component that renders a Dialog, in place of any open one. Returns a function that closes it unless it was replaced. */
+export function openDialog(content: VNode): () => void {
+  const el = element();
+  clearDialog();
+  render(shown = content, el);
+  el.setAttribute('aria-labelledby', 'sheet-title');
+  if (!el.open) el.showModal();
+  else (el.querySelector<HTMLElement>('[autofocus]') ?? el.querySelector<HTMLElement>('input:not([hidden]), select, button'))?.focus();
+  return () => { if (shown === content) closeDialog(); };
+}
+
+export function closeDialog(): void {
+  element().close();
+  clearDialog();
+}
+
+export function Dialog({ title, children }: { title: string, children?: ComponentChildren }) {
+  return <><h2 id="sheet-title">{title}</h2>{children}</>;
+}
+
+export function CloseButton({ label = tr`Close`, main }: { label?: string, main?: boolean }) {
+  return <button type="button" class={main ? 'button main' : 'button'} data-do="close" onClick={action(closeDialog)}>{label}</button>;
+}
+
+export function showProblem(text: string, title = tr`Action failed`): void {
+  openDialog(<Dialog title={title}><p>{text}</p><div class="actions"><CloseButton /></div></Dialog>);
+}
+
+/** The text of a failure. A programming error is also reported to the browser's console. */
+export function errorText(error: unknown): string {
+  if (error instanceof TypeError) reportError(error);
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Runs an action, and shows its failure in a dialog. */
+export async function attempt(run: () => unknown, title?: string): Promise<void> {
+  try {
+    await run();
+  } catch (error) {
+    const text = errorText(error);
+    if (currentSession.peek()) showProblem(text, title);
+  }
+}
+
+/** Makes an event handler that prevents the default and attempts an action: onClick={action(() => s.people.add(jid))}. */
+export function action<E extends Event>(run: (event: E) => unknown, title?: string): (event: E) => void {
+  return (event) => {
+    event.preventDefault();
+    void attempt(() => run(event), title);
+  };
+}
+
+interface Confirmation { title: string, text: string, label: string, cancel?: string, name?: string, run: () => unknown }
+
+/** Asks before an action that is hard to undo. name is the data-do attribute of its button. */
+export function confirmAction({ title, text, label, cancel = tr`Cancel`, name, run }: Confirmation): void {
+  openDialog(
+    <Dialog title={title}>
+      <p>{text}</p>
+      <div class="actions">
+        <CloseButton label={cancel} />
+        <button type="button" class="button danger" data-do={name} onClick={action(() => { closeDialog(); return run(); })}>{label}</button>
+      </div>
+    </Dialog>,
+  );
+}
+
+interface FormProps extends Omit<FormHTMLAttributes<HTMLFormElement>, 'onSubmit'> {
+  /** The label of the submit button. */
+  submit: string;
+  /** Further buttons, before Cancel. */
+  buttons?: ComponentChildren;
+  onSubmit: (data: FormData) => unknown;
+}
+
+/** A dialog's form. It submits once at a time, shows a failure above its buttons, and closes its dialog on success. */
+export function Form({ submit, buttons, onSubmit, children, ...rest }: FormProps) {
+  const [problem, setProblem] = useState('');
+  const [busy, setBusy] = useState(false);
+  const running = useRef(false);
+
+  async function run(form: HTMLFormElement) {
+    if (running.current) return;
+    setBusy(running.current = true);
+    setProblem('');
+    try {
+      await onSubmit(new FormData(form));
+      if (form.isConnected) closeDialog();
+    } catch (error) {
+      if (!form.isConnected) throw error;
+      setProblem(errorText(error));
+    } finally {
+      setBusy(running.current = false);
+    }
+  }
+
+  return (
+    <form {...rest} aria-busy={busy} onSubmit={action((event) => run(event.currentTarget))}>
+      {children}
+      <p class="notice bad" role="alert" hidden={!problem}>{problem}</p>
+      <div class="actions">{buttons}<CloseButton label={tr`Cancel`} /><button class="button main">{submit}</button></div>
+    </form>
+  );
+}
+
+/** A labeled input. Give its initial text as defaultValue: value would undo typing whenever the store changes. */
+export function Field({ id, label, ...rest }: { id: string, label: string } & InputHTMLAttributes<HTMLInputElement>) {
+  return <div class="field"><label for={id}>{label}</label><input id={id} autocomplete="off" {...rest} /></div>;
+}

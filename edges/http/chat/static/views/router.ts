@@ -1,0 +1,86 @@
+// The owner of the open conversation, which the URL's fragment names. Only the user's own action changes it.
+
+import { effect } from '@preact/signals';
+import { currentSession, useSession } from './session.ts';
+import type { Conversation } from './store.d.ts';
+
+export interface Route {
+  talk: Conversation | null;
+  /** The caller goes on to scroll to a message. */
+  jumping: boolean;
+  /** A room that the URL names and the user has not joined. */
+  unjoined?: string;
+}
+
+const listeners: ((route: Route) => void)[] = [];
+let userActions = 0;
+let postponed = false; // until the bookmarks are loaded
+
+export const link = (jid: string): string => `#${encodeURIComponent(jid)}`;
+
+/** Calls a listener each time a conversation, or none, is opened. Returns a function that removes it. */
+export function onRoute(listener: (route: Route) => void): () => void {
+  listeners.push(listener);
+  return () => { listeners.splice(listeners.indexOf(listener), 1); };
+}
+
+function fragment(): string {
+  try { return decodeURIComponent(location.hash.slice(1)); } catch { return ''; }
+}
+
+/** Opens the conversation that the URL names. */
+export function route(jumping = false): void {
+  const s = currentSession.peek();
+  let jid = fragment(), unjoined: string | undefined;
+  if (!s || jid === 'write' || jid === 'talk') return; // targets of the skip link
+  if (s.open) Object.assign(s.open, { fresh: undefined, found: undefined });
+  postponed = false;
+  const undecided = !s.ready && jid.includes('@') && !jid.endsWith(`@${s.domain}`) && !s.talks.all.has(jid); // it may be a peer cluster's room
+  if (undecided || (s.rooms.has(jid) && !s.rooms.at(jid))) {
+    if (s.ready) unjoined = jid; else postponed = true;
+    jid = '';
+  }
+  const valid = (/^[^@\s]+@[^@\s]+$/.test(jid) || s.talks.all.has(jid)) && jid !== s.me;
+  const talk: Conversation | null = valid ? s.talks.get(jid, !!s.rooms.at(jid)) : null;
+  s.open = talk;
+  if (talk) {
+    talk.since ??= 0;
+    if (talk.unread) talk.fresh = { count: talk.unread };
+  }
+  for (const listener of [...listeners]) listener({ talk, jumping, unjoined });
+  s.changed();
+}
+
+/** Opens a conversation in direct response to the user. After an await, use deferOpen. */
+export function openConversation(jid: string, { jumping = false } = {}): void {
+  userActions++;
+  if (location.hash !== link(jid)) history.pushState(null, '', link(jid));
+  route(jumping);
+}
+
+/** Shows the open conversation under its new JID, or none, without a history entry. */
+export function replaceConversation(jid?: string): void {
+  history.replaceState(null, '', jid ? link(jid) : location.pathname + location.search);
+  route();
+}
+
+/**
+ * Call this when the user starts a slow action, such as a join. The returned function opens a conversation and returns
+ * true, unless the user has since opened one, written in one, or started another such action.
+ */
+export function deferOpen(): (jid: string) => boolean {
+  const s = currentSession.peek(), actions = ++userActions, { hash } = location;
+  return (jid) => {
+    const wanted = s === currentSession.peek() && actions === userActions && hash === location.hash;
+    if (wanted) openConversation(jid);
+    return wanted;
+  };
+}
+
+export function startRouter(): void {
+  const countWithin = (selector: string) => ({ target }: Event) => { if (target instanceof Element && target.closest(selector)) userActions++; };
+  window.addEventListener('hashchange', () => { userActions++; route(); });
+  document.addEventListener('click', countWithin('a[href^="#"]'), true); // a link to the open conversation changes no URL
+  document.addEventListener('input', countWithin('#write'), true);
+  effect(() => { if (currentSession.value && useSession().ready && postponed) queueMicrotask(route); });
+}

@@ -1,0 +1,31 @@
+// The XMPP store as the views see it: the types inferred from its JavaScript modules, and the fields that inference misses.
+
+import type { Conversation as InferredConversation } from '../conversation.js';
+import type { Session as InferredSession } from '../session.js';
+import type { Stream } from '../stream.js';
+
+/** A presence state: its icon, its CSS class, its name, and the line that includes the status message. */
+export interface Presence { icon: string, look: string, word?: string, line?: string, told?: boolean }
+
+export interface Conversation extends InferredConversation {
+  jid: string;
+  room: boolean;
+  draft: string;
+  since?: number;
+  /** The unread messages at the time of opening. */
+  fresh?: { count: number };
+  /** The key of the message that a search jumped to. */
+  found?: string;
+}
+
+export interface Session extends Omit<InferredSession, 'open' | 'services'> {
+  me: string;
+  domain: string;
+  stay: boolean;
+  token?: unknown;
+  stream: Stream;
+  /** The open conversation. Only router.ts changes it. */
+  open: Conversation | null;
+  services: { rooms: string, otherRooms: string[], peerRooms: string[], passwords?: boolean, upload?: { jid: string, max: number } };
+  log: { moved?: { at: number, took: number } };
+}
