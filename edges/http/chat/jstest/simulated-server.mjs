@@ -35,6 +35,7 @@ export class Server {
     this.session = {
       me, place: 0, store: new Map(), settings: {}, changed: nothing, watching: () => true, name: (jid) => jid,
       people: { lookup: { request: nothing } },
+      uploads: { refused: new Set() },
       on: { message: nothing, composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, nick: () => 'me',

@@ -89,7 +89,7 @@ export class Conversation {
 
   /** Discards the messages that the archive has, so that they are loaded again. */
   unload() {
-    const unarchived = this.messages.filter((m) => !m.sid && (!m.mine || unsent(m)));
+    const unarchived = this.messages.filter((m) => m.state === 'failed' || (!m.sid && (!m.mine || unsent(m))));
     this.timeline = new Timeline();
     this.history = new History(this.timeline, this.history.query, this.history.changed);
     this.fresh = this.found = this.backlog = this.since = undefined;

@@ -11,7 +11,7 @@ import { tr } from './texts.js';
 import { hasContent } from './timeline.js';
 import { child, ns, parse, textOf, xml } from './xml.js';
 
-/** @import { Stored } from './outbox.js' */
+/** @import { Refused, Stored } from './outbox.js' */
 /** @import { Cursor } from './ranges.js' */
 /** @import { Message } from './timeline.js' */
 
@@ -43,6 +43,15 @@ export class Conversations {
 
   get waiting() { return this.outbox.items; }
 
+  /** The number of messages that a logout would discard. */
+  get unsent() { return this.waiting.length + this.outbox.refused.length + this.session.uploads.refused.size; }
+
+  /**
+   * Whether a conversation has a message or a file that was not sent.
+   * @param {string} jid
+   */
+  refused(jid) { return this.outbox.refused.some(({ to }) => to === jid) || [...this.session.uploads.refused].some((m) => m.talk.jid === jid); }
+
   /**
    * @param {string} jid
    * @returns {Conversation}
@@ -56,6 +65,7 @@ export class Conversations {
     talk.seen = this.markers.stored.get(jid) ?? '';
     talk.summary = this.sync.summary(jid, room);
     this.all.set(jid, talk);
+    for (const item of this.outbox.refused) if (item.to === jid) this.#showRefused(talk, item); // of a room that is joined again
     if (!room) this.session.people.lookup.request(jid);
     return talk;
   }
@@ -338,16 +348,33 @@ export class Conversations {
   }
 
   /**
-   * Queues the stanzas that a closed page left unsent.
+   * Queues the stanzas that a closed page left unsent, and displays its refused messages.
    * @param {Stored[]} items
+   * @param {Refused[]} refused
    */
-  restore(items) {
-    for (const item of items) {
+  restore(items, refused = []) {
+    for (const item of refused) {
+      const talk = this.get(item.to, isGroupchat(item.text));
+      this.outbox.refuse(item);
+      this.#showRefused(talk, item);
+    }
+    for (const item of items.filter(({ id }) => !this.outbox.isRefused(id))) { // a page can close between storing the two lists
       const talk = this.get(item.to, isGroupchat(item.text));
       talk.timeline.add(this.#own(talk, item.text));
       this.outbox.add(item).repeat = true;
     }
     this.outbox.flush();
+  }
+
+  /**
+   * @param {Conversation} talk
+   * @param {Refused} item
+   */
+  #showRefused(talk, { id, text, problem, time }) {
+    talk.timeline.add({ ...this.#own(talk, text), state: 'failed', time });
+    const m = talk.timeline.own(id); // the user's archive may have supplied it already
+    if (m) talk.timeline.setState(Object.assign(m, { problem, sent: text }), 'failed');
+    this.#needed.add(talk); // only the archive knows which messages follow it
   }
 
   /** @param {string} attempt */
@@ -370,7 +397,7 @@ export class Conversations {
    */
   #reflected(talk, m) {
     const id = m.origin || m.id;
-    if (!talk.room || !m.mine || !this.waiting.some((item) => item.id === id)) return;
+    if (!talk.room || !m.mine || !(this.outbox.isRefused(id) || this.waiting.some((item) => item.id === id))) return;
     this.outbox.remove(id);
     this.#sent(talk, id);
   }
@@ -398,7 +425,7 @@ export class Conversations {
     const m = talk?.timeline.own(id);
     if (!talk || !m || (talk.room && m.sid)) return;
     const error = child(el, 'error');
-    if (error?.getAttribute('type') === 'wait' && m.sent) {
+    if (error?.getAttribute('type') === 'wait' && m.sent && m.state !== 'failed') {
       talk.timeline.setState(m, 'waiting');
       this.outbox.defer({ id, to: jid, text: m.sent }, m.time);
     } else this.#fail(talk, m, textOf(error, 'text', ns.stanzas) || tr`the message could not be delivered to ${this.session.name(jid)}.`);
@@ -406,15 +433,17 @@ export class Conversations {
   }
 
   /**
-   * A failed message stays visible. A failed update is undone, so that the page shows what the others see.
+   * A failed message stays visible and stored. A failed update is undone, so that the page shows what the others see.
    * @param {Conversation} talk
    * @param {Message} m
    * @param {string} problem
    */
   #fail(talk, m, problem) {
-    this.outbox.remove(m.id);
+    const displayed = talk.find(m.key) === m;
+    if (displayed && m.sent && !m.call && !m.gone) this.outbox.refuse({ id: m.id, to: talk.jid, text: m.sent, problem, time: m.time });
+    else this.outbox.remove(m.id);
     m.problem = problem;
-    if (talk.find(m.key) === m) talk.timeline.setState(m, 'failed');
+    if (displayed) talk.timeline.setState(m, 'failed');
     else if (m.sent) {
       talk.timeline.remove(m);
       if (!m.call) this.session.on.rejected(tr`Not sent: ${problem}`);

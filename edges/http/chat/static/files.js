@@ -1,7 +1,6 @@
 // Files that people send (XEP-0363): the server gives an address for each, the browser puts it there, and the message has the address.
 
 import { child, ns, xml } from './xml.js';
-import { size } from './format.ts';
 import { tr } from './texts.js';
 
 const root = '/files/';
@@ -54,6 +53,7 @@ export class Uploads {
   constructor(session) {
     this.session = session;
     this.all = new Set(); // messages whose files are on their way
+    this.refused = new Set(); // messages whose files were refused; a file cannot be stored across a reload
     this.last = Promise.resolve(); // they go one by one, in order
   }
 
@@ -76,6 +76,7 @@ export class Uploads {
 
   send(m) {
     Object.assign(m, { state: 'sending', problem: undefined });
+    this.refused.delete(m);
     this.all.add(m);
     this.last = this.last.then(() => this.#run(m));
   }
@@ -92,7 +93,7 @@ export class Uploads {
         if (m.about) this.session.talks.say(m.talk, m.about);
       } catch (error) {
         if (error.passing || ['offline', 'timeout'].includes(error.condition)) { await new Promise((r) => { setTimeout(r, retryTime); }); continue; }
-        if (this.all.delete(m)) Object.assign(m, { state: 'failed', problem: error.message });
+        if (this.all.delete(m)) this.refused.add(Object.assign(m, { state: 'failed', problem: error.message }));
       }
     }
     this.session.changed();
@@ -140,6 +141,7 @@ export class Uploads {
   /** Stops sending a file, or forgets one that was not sent. */
   stop(m) {
     this.all.delete(m);
+    this.refused.delete(m);
     m.request?.abort();
     this.#forget(m);
   }
@@ -149,8 +151,3 @@ export class Uploads {
     this.session.talks.drop(m.talk, m);
   }
 }
-
-/** What a file is, for people. */
-export const about = ({ kind, size: bytes }) => [kinds.find(([test]) => test.test(kind))?.[1]() ?? tr`File`, size(bytes)].filter(Boolean).join(', ');
-const kinds = [[/^image\//, () => tr`Image`], [/^video\//, () => tr`Video`], [/^audio\//, () => tr`Audio`], [/pdf/, () => 'PDF'], [/spreadsheet|excel|csv/, () => tr`Spreadsheet`], [/presentation|powerpoint/, () => tr`Presentation`], [/word|text/, () => tr`Document`],
-  [/zip|tar|compressed/, () => tr`Archive`]];

@@ -2,7 +2,8 @@
 
 import { clock, exactly, h, icon, iso, size } from './dom.js';
 import { emojiKey } from './emoji-picker.js';
-import { about, near, visible } from './files.js';
+import { describeFile as about } from './file-labels.ts';
+import { near, visible } from './files.js';
 import { summary } from './list.js';
 import { mentionPattern, ownIdentity } from './mentions.js';
 import { isAlias } from './names.js';

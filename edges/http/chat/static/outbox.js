@@ -1,6 +1,8 @@
 // Stanzas that the server has not acknowledged. They survive a reload, and the server recognizes a repeat by its origin-id.
+// Refused messages also survive it. They have a storage key of their own, because older pages send everything under "waiting".
 
 /** @typedef {{id: string, to: string, text: string}} Stored The format in the browser's storage. text is the stanza. */
+/** @typedef {Stored & {problem: string, time: number}} Refused problem is the reason, time when the user wrote it. */
 /**
  * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean}} Item
  * attempt names the transmission that is under way. repeat: the server may have it from an earlier one.
@@ -11,6 +13,8 @@ const retryDelay = 5000; // ms after an error of type wait
 export class Outbox {
   /** @type {Item[]} */
   items = [];
+  /** @type {Refused[]} they are never sent from here */
+  refused = [];
   #attempts = 0;
 
   /**
@@ -34,7 +38,22 @@ export class Outbox {
   }
 
   /** @param {string} id */
-  remove(id) { this.#save(this.items.filter((i) => i.id !== id)); }
+  remove(id) {
+    this.#save(this.items.filter((i) => i.id !== id));
+    if (this.isRefused(id)) this.#saveRefused(this.refused.filter((i) => i.id !== id));
+  }
+
+  /** @param {string} id */
+  isRefused(id) { return this.refused.some((i) => i.id === id); }
+
+  /**
+   * Stops sending a message, and keeps it until it is removed.
+   * @param {Refused} item
+   */
+  refuse(item) {
+    this.#saveRefused([...this.refused.filter((i) => i.id !== item.id), item]);
+    this.#save(this.items.filter((i) => i.id !== item.id));
+  }
 
   /**
    * Queues a stanza again after a temporary error, which may arrive before or after its acknowledgement.
@@ -78,5 +97,11 @@ export class Outbox {
   #save(items) {
     this.items = items;
     this.session.store.set(`waiting.${this.session.place}`, items.length ? items.map(({ id, to, text }) => ({ id, to, text })) : undefined);
+  }
+
+  /** @param {Refused[]} items */
+  #saveRefused(items) {
+    this.refused = items;
+    this.session.store.set(`refused.${this.session.place}`, items.length ? items : undefined);
   }
 }

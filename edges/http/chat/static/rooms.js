@@ -81,6 +81,11 @@ export class Rooms {
     return new Promise((resolve, reject) => { Object.assign(room, { resolve, reject }); this.#knock(room); });
   }
 
+  /** Lists a room that the user is not in, so that a refused message in it can be read and removed. */
+  listUnjoined(jid) {
+    if (!this.all.has(jid)) this.all.set(jid, { jid, people: new Map(), topic: '', nick: this.nick(jid), problem: tr`You are not in this room.` });
+  }
+
   /** Whether a room's messages are missing because it does not answer. */
   unreachable(jid) {
     const room = this.all.get(jid);

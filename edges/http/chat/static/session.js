@@ -80,12 +80,14 @@ export class Session {
 
   /** What waited when this tab or another one was closed. */
   #takeUp() {
-    for (const key of this.store.keys().filter((k) => k.startsWith('waiting.'))) {
-      const n = Number(key.slice(8));
+    const places = new Set(this.store.keys().flatMap((key) => /^(?:waiting|refused)\.(\d+)$/.exec(key)?.[1] ?? []).map(Number));
+    for (const n of places) {
+      const keys = [`waiting.${n}`, `refused.${n}`];
       const take = () => {
-        const entries = this.store.get(key) ?? [];
-        if (n !== this.place) this.store.set(key, undefined);
-        this.talks.restore(entries);
+        const [waiting, refused] = keys.map((key) => this.store.get(key) ?? []);
+        if (n !== this.place) for (const key of keys) this.store.set(key, undefined);
+        this.talks.restore(waiting, refused);
+        this.changed();
       };
       if (n === this.place) take();
       else navigator.locks?.request(`muster-chat.${this.agent}.${n}`, { ifAvailable: true }, (lock) => { if (lock) take(); });
@@ -129,6 +131,7 @@ export class Session {
     await Promise.all([this.#bookmarks(), talks.resume()]);
     rooms.loadMemberships();
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
+    for (const { to } of talks.outbox.refused) if (talks.all.get(to)?.room) rooms.listUnjoined(to);
     this.ready = true;
     if (!stream.online) return;
     people.lookup.flush();

@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict';
+import test, { mock } from 'node:test';
+
+import { Server } from './simulated-server.mjs';
+
+mock.timers.enable({ apis: ['setTimeout'] });
+const passTime = () => mock.timers.tick(10_000);
+
+/** A page whose message the server has refused. */
+async function refuse(options) {
+  const server = new Server(options);
+  server.post({ author: 'ben', text: 'earlier' });
+  server.bounce = () => 'cancel';
+  server.say({ text: 'pump 3 stays off' });
+  await server.settle(passTime);
+  return server;
+}
+
+/** A new page with the browser storage and the archive of another. */
+async function reload({ room, archive, session: { store } }, waiting = store.get('waiting.0') ?? []) {
+  const server = Object.assign(new Server({ room }), { archive });
+  server.talks.restore(...JSON.parse(JSON.stringify([waiting, store.get('refused.0') ?? []])));
+  server.session.open = server.talk;
+  server.connect();
+  await server.settle(passTime);
+  return server;
+}
+
+const states = ({ talk }) => talk.messages.map((m) => [m.text, m.state]);
+
+for (const room of [false, true]) {
+  test(`a refused message in a ${room ? 'room' : 'chat'} stays across reloads, and only the user sends it again`, async () => {
+    const first = await refuse({ room }), { problem } = first.talk.messages.at(-1);
+    assert.equal(first.session.store.get('waiting.0'), undefined, 'an older page would send it');
+    first.post({ author: 'ben', text: 'later' }).time = Date.now() + 1000;
+    const server = await reload(await reload(first)), { talks, talk } = server;
+    assert.deepEqual(states(server), [['earlier', undefined], ['pump 3 stays off', 'failed'], ['later', undefined]]);
+    assert.deepEqual([talk.messages[1].problem, talks.refused(talk.jid), talks.refused('other@example.test'), talks.unsent], [problem, true, false, 1]);
+    assert.equal(server.archive.length, 2);
+
+    server.composed.set(talks.retry(talk, talk.messages[1]).id, { text: 'pump 3 stays off' });
+    await server.settle(passTime);
+    assert.deepEqual([server.archive.length, talks.refused(talk.jid), talks.unsent], [3, false, 0]);
+    assert.deepEqual(states(await reload(server)), [['earlier', undefined], ['later', undefined], ['pump 3 stays off', undefined]]);
+  });
+}
+
+test('a removed message does not return', async () => {
+  const server = await reload(await refuse());
+  server.talks.drop(server.talk, server.talk.messages[1]);
+  assert.deepEqual(states(await reload(server)), [['earlier', undefined]]);
+});
+
+test('a message that is stored as both waiting and refused is not sent', async () => {
+  const first = await refuse(), [{ id, to, text }] = first.session.store.get('refused.0');
+  const server = await reload(first, [{ id, to, text }]);
+  assert.deepEqual([server.archive.length, states(server)[1], server.talks.waiting], [1, ['pump 3 stays off', 'failed'], []]);
+});
+
+test("a refused message that the sender's archive has is displayed once, as not sent", async () => {
+  const first = await refuse();
+  first.post({ author: 'me', id: first.talk.messages.at(-1).id, text: 'pump 3 stays off' }, false);
+  const expected = [['earlier', undefined], ['pump 3 stays off', 'failed']];
+  assert.deepEqual(states(await reload(first)), expected);
+
+  const otherTab = Object.assign(new Server(), { archive: first.archive }); // it has loaded the history when it takes over
+  otherTab.talk.history.catchUp();
+  await otherTab.settle(passTime);
+  otherTab.talks.restore([], first.session.store.get('refused.0'));
+  assert.deepEqual(states(otherTab), expected);
+});
+
+test('a refused message returns when its room is joined again', async () => {
+  const { talks, jid } = await refuse({ room: true });
+  talks.all.delete(jid);
+  assert.deepEqual(states({ talk: talks.get(jid, true) }), [['pump 3 stays off', 'failed']]);
+});
+
+test('a message over the size limit is stored, and a refused reaction is not', async () => {
+  const server = new Server(), target = server.post({ author: 'ben', text: 'earlier' });
+  server.bounce = () => 'cancel';
+  server.say({ kind: 'reaction', text: '👍', target });
+  server.session.stream.limit = 1000;
+  server.say({ text: 'x'.repeat(1000) });
+  await server.settle(passTime);
+  assert.deepEqual(server.session.store.get('refused.0').map(({ problem }) => problem), ['the message is too long. Send it in parts.']);
+});
