@@ -210,7 +210,15 @@ feature/messaging/push -> feature/messaging/rooms/state: clients are woken for w
 feature/messaging/push/web -> feature/messaging/rooms/state: a notification names its room
 feature/messaging/push/web -> feature/messaging/pubsub/state: bookmarks and the stored status decide about notifications
 feature/messaging/push/web -> feature/messaging/mention: browsers are notified of mentions
-feature/messaging/push/web -> feature/messaging/revision: amendments cause no notification
+feature/messaging/push -> feature/messaging/revision: amendments cause no notification
+feature/messaging/push -> feature/messaging/wanted: only wanted messages cause notifications
+feature/messaging/push/web -> feature/messaging/wanted: only wanted messages cause notifications
+feature/messaging/push/web -> feature/messaging/displayed: a read marker withdraws a notification
+feature/messaging/push/alert -> feature/messaging/displayed: read messages cause no notification
+feature/messaging/push/alert -> feature/messaging/message/state: held messages are checked against the archive
+feature/messaging/push/alert -> feature/messaging/revision: held messages may be retracted or corrected
+feature/messaging/wanted -> feature/messaging/pubsub/state: notification levels are PEP items
+feature/messaging/inbox -> feature/messaging/displayed: chat markers and answers mark messages as read
 feature/compliance/abuse -> feature/operations/reports/state: abuse reports are stored beside saved reports
 feature/compliance/abuse -> feature/messaging/message/state: reported messages are in the message log
 feature/contacts/blocking -> feature/operations/reports/state: whoever blocks may report

@@ -45,11 +45,13 @@ type webPushWorld struct {
 	hub *outside.Hub
 	key *ecdh.PrivateKey
 
-	ssoSession string // "": the browser has a login token
+	ssoSession  string // "": the browser has a login token
+	withdrawals bool
 
 	serviceMu sync.Mutex
 	response  int // 0: none
 	payloads  []string
+	topics    []string
 }
 
 // RoundTrip decrypts a notification (RFC 8291).
@@ -73,6 +75,7 @@ func (w *webPushWorld) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.serviceMu.Lock()
 	status := w.response
 	w.payloads = append(w.payloads, string(bytes.TrimRight(plain, "\x00\x02")))
+	w.topics = append(w.topics, r.Header.Get("Topic"))
 	w.serviceMu.Unlock()
 	if status == 0 {
 		<-r.Context().Done()
@@ -108,8 +111,8 @@ func (w *webPushWorld) fromTab(payload string) bool {
 
 func (w *webPushWorld) subscribe(endpoint, auth string) bool {
 	encode := base64.RawURLEncoding.EncodeToString
-	return w.fromTab(fmt.Sprintf("<push xmlns='urn:muster:chat' agent='%s' sso-session='%s' token-age='0' endpoint='%s' p256dh='%s' auth='%s'/>",
-		browserAgent, w.ssoSession, endpoint, encode(w.key.PublicKey().Bytes()), encode([]byte(auth))))
+	return w.fromTab(fmt.Sprintf("<push xmlns='urn:muster:chat' agent='%s' sso-session='%s' token-age='0' endpoint='%s' p256dh='%s' auth='%s' withdrawals='%t'/>",
+		browserAgent, w.ssoSession, endpoint, encode(w.key.PublicKey().Bytes()), encode([]byte(auth)), w.withdrawals))
 }
 
 func (w *webPushWorld) publishItem(node, id, payload string) {
@@ -159,7 +162,7 @@ func TestWebPushMessages(t *testing.T) {
 		}
 		w.revokeTokens(token.DayOf(time.Now())) // as the first use of the token does
 		w.bob.write("secret")
-		w.wantPushed(`{"kind":"chat","jid":"bob@example.com","sender":"Bob Ray"}`)
+		w.wantPushed(`"kind":"chat","jid":"bob@example.com","sender":"Bob Ray"}`)
 		w.mustMessage(message.PutEntry(message.Put{From: "bob@partner.example", To: "alice@example.com", Origin: message.Origin{ID: "x"}, RecipientID: 1, KeepReceived: true,
 			XML: []byte(`<message type="chat" from="bob@partner.example/pc" to="alice@example.com"><body>hello</body></message>`)}))
 		w.wantPushed(`"sender":"bob","external":true,"domain":"partner.example"}`)
@@ -344,6 +347,9 @@ func TestWebPushServiceFailures(t *testing.T) {
 		}
 		w.respond(0)
 		w.step("online alice/phone")
+		w.client("alice/phone").send("<presence><show>away</show></presence>") // else the notifications are held
+		w.settle()
+		w.client("alice/phone").take()
 		for _, text := range []string{"one", "two", "three"} {
 			w.bob.write(text)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/archive"
+	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
@@ -115,10 +116,12 @@ func (s *scan) take(m *message.Message) {
 	e := s.entryOf(p, own, id)
 	// A marker under the room's JID answers an invitation and says nothing about the chat that carried it.
 	marked := slices.ContainsFunc(s.marked[id], func(under string) bool { return !invites || under != in.room.String() })
-	displayed := e.displayed[id] || s.room == nil && !own && e.displayed[p.ID]
-	e.read = e.read || marked || displayed || m.Time.Before(s.unreadSince) || isForeign(m, id)
+	seen := e.displayed[id] || s.room == nil && !own && e.displayed[p.ID]
+	e.read = e.read || marked || seen || m.Time.Before(s.unreadSince) || isForeign(m, id)
 	if own {
-		e.noteDisplayed(p)
+		for _, target := range displayed.Targets(p) {
+			e.displayed[target] = true
+		}
 		e.noteAnswered(p)
 	}
 	if invites && !own {
@@ -131,8 +134,7 @@ func (s *scan) take(m *message.Message) {
 	if e.preview == nil {
 		e.preview = new(*m)
 	}
-	// A reply stands for a read marker only if its client has none (XEP-0333): it may have been written offline.
-	e.read = e.read || own && !p.Has(stanza.NSMarkers, "markable")
+	e.read = e.read || own && displayed.Implied(p)
 	if !e.read && !own && !e.isAnsweredCall(p) {
 		s.unread = append(s.unread, unreadMessage{e, *m, p})
 	} else if e.read && e.readID == "" {
@@ -158,16 +160,6 @@ func (s *scan) entryOf(p *stanza.Packet, own bool, id string) *entry {
 	e := &entry{jid: name, room: s.room, newestID: id, displayed: map[string]bool{}}
 	s.entries = append(s.entries, e)
 	return e
-}
-
-func (e *entry) noteDisplayed(p *stanza.Packet) {
-	for _, ch := range p.Children {
-		if ch.Space == stanza.NSMarkers && (ch.Local == "displayed" || ch.Local == "acknowledged") {
-			if id := p.Element(ch).Attr("id"); id != "" {
-				e.displayed[id] = true
-			}
-		}
-	}
 }
 
 // noteAnswered ignores a rejection as busy, which a client sends without asking its user.

@@ -1,5 +1,5 @@
-// Package mention decides whom a MUC message mentions: by a reference (XEP-0372), an explicit mention (XEP-0513) or a
-// name in its text.
+// Package mention decides whom a MUC message mentions: by a reference (XEP-0372), an explicit mention (XEP-0513), a
+// reply (XEP-0461) or a name in its text.
 //
 // Callers: rooms enforce the permission to mention everybody; the conversation list and push notifications match users.
 // Invariant: only an element that the room has let through mentions everybody, never the text alone.
@@ -20,6 +20,7 @@ import (
 const (
 	nsReference = "urn:xmpp:reference:0"
 	nsMentions  = "urn:xmpp:mentions:0"
+	nsReply     = "urn:xmpp:reply:0"
 	channel     = nsMentions + "#channel"
 )
 
@@ -39,7 +40,7 @@ type Message struct {
 	text     string
 }
 
-// target is a reference or an explicit mention.
+// target is a reference, an explicit mention or the author of the message that is replied to.
 type target struct {
 	jid        jid.JID // real or occupant JID; zero if missing or malformed
 	occupantID string
@@ -68,6 +69,10 @@ func Parse(p *stanza.Packet) *Message {
 			}
 			m.targets = append(m.targets, t)
 		}
+	}
+	if ch, ok := p.Child(nsReply, "reply"); ok { // last, so that a mention with <noping/> overrides it
+		author, _ := jid.Parse(p.Element(ch).Attr("to"))
+		m.targets = append(m.targets, target{jid: author})
 	}
 	return m
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // Only a room's cluster knows the members, and only a user's cluster knows the push registrations. The room's node
-// therefore reports each message to the peers that have members, and they apply their own settings. Like local
-// notifications, reports are not persisted: the next message makes up for a lost one.
+// therefore reports each message to the peers that have members, and they apply their own settings. Reports
+// are not persisted: the next message makes up for a lost one.
 
 const (
 	methodRooms   = "push.rooms" // to a peer, and from there to each of its nodes
@@ -49,6 +49,9 @@ type report struct {
 	XML     []byte
 	Members map[string]string // bare JID → reserved nickname
 }
+
+// size estimates the bytes of memory that a report takes.
+func (r report) size() int { return 2*len(r.XML) + 100*len(r.Members) }
 
 // backlogs has the encoded reports that await a call, by peer ID. Each entry has a goroutine.
 type backlogs struct {
@@ -160,23 +163,28 @@ func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (
 func (f *Feature) notifyReported(body []byte) []byte {
 	all, _ := decodeReports(body) // takeReports has validated it
 	for _, r := range all {
-		members := web.Members{}
-		r.mentions = mention.Parse(r.p)
-		for name, nick := range r.Members {
-			if who, err := jid.Parse(name); err == nil {
-				members[who] = nick
-				f.notifyMember(r.roomMessage, member{who, nick})
-			}
-		}
-		f.browsers.RoomMessage(r.forAbsent(), r.Author, members)
+		r.time, r.mentions = time.Now(), mention.Parse(r.p)
+		f.reports.add(r)
+		f.notifyOf(r)
 	}
 	return nil
 }
 
+func (f *Feature) notifyOf(r report) {
+	members := web.Members{}
+	for name, nick := range r.Members {
+		if who, err := jid.Parse(name); err == nil {
+			members[who] = nick
+			f.notifyMember(r.roomMessage, member{who, nick})
+		}
+	}
+	f.browsers.RoomMessage(r.forBrowsers(r.forAbsent(), members))
+}
+
 // missedOnDelivery reports whether a session is in a peer's room and heard skips a message that concerns its user,
-// because this cluster knows neither the room's configuration nor its reserved nicknames.
+// because this cluster knows neither the room's configuration nor its reserved nicknames, or because it is a replay.
 func (f *Feature) missedOnDelivery(c *router.Ctx, at *router.Attached, m roomMessage) bool {
 	m.MembersOnly = false
 	nick := remoteNick(at, m.p.From)
-	return nick != "" && f.r.IsPeerService(m.p.From) && !f.concerns(m, member{jid: c.User()}, nick)
+	return nick != "" && f.r.IsPeerService(m.p.From) && (m.replayed || !f.concerns(m, member{jid: c.User()}, nick))
 }

@@ -2,8 +2,8 @@
 // user's clients have registered. Package web does the same for browsers.
 //
 // Registrations are stored in the control log. The user's home node follows the message log and sends the
-// notifications; if it fails, its successor makes up for a lost notification with the next message. Each service has at
-// most one notification in flight, and messages that arrive meanwhile are coalesced into the next.
+// notifications when package alert releases them; if it fails, its successor replays the recent messages (replay.go).
+// Each service has at most one notification in flight, and messages that arrive meanwhile are coalesced into the next.
 //
 // Invariants: notifications to a service outside the cluster are sent from the user's domain (sender.go); they include
 // senders and message bodies only if a setting allows it; a registration is deleted only if the service rejects the
@@ -24,9 +24,12 @@ import (
 
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/feature/messaging/push/web"
+	"muster/feature/messaging/revision"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/messaging/wanted"
 	"muster/feature/telephony/calls/jingle"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -56,6 +59,8 @@ const (
 type Feature struct {
 	r                          *router.Router
 	browsers                   *web.Sender
+	gate                       *alert.Gate
+	reports                    retained
 	peers                      Peers
 	backlogs                   backlogs
 	followed                   followed
@@ -81,7 +86,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Metrics implements metric.Source.
 func (f *Feature) Metrics() []metric.Sample {
-	return append(f.browsers.Metrics(),
+	return append(slices.Concat(f.browsers.Metrics(), f.gate.Metrics()),
 		metric.Counter("muster_push_sent_total", "Notifications sent to push services.", float64(f.sent.Load())),
 		metric.Counter("muster_push_refused_total", "Push notifications that were rejected or undeliverable.", float64(f.refused.Load())),
 		metric.Counter("muster_push_switched_off_total", "Push registrations removed because the push service no longer knows them.", float64(f.switchedOff.Load())),
@@ -105,7 +110,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnDomainReply(f.forwardReply)
 	reg.FilterIn(f.answered)
 	f.setupPeers(reg)
-	f.browsers.Setup(reg, f.asleep)
+	f.gate = alert.NewGate(reg, f.asleep, f.handOver)
+	f.browsers.Setup(reg, f.gate, f.asleep)
+	f.setupReplay(reg)
 	reg.Watch(message.Messages, f.arrived)
 	reg.OnMessageIn(f.heard)
 	reg.Watch(state.Services, f.followed.changed)
@@ -162,18 +169,20 @@ func serviceOf(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) (jid.JID, *
 	return service, nil
 }
 
-// arrived looks whether a new message is for somebody whose client is to be woken. Only the user's home does something.
 func (f *Feature) arrived(ch fsm.Change) {
-	m, ok := message.DecodeNew(ch)
-	if !ok {
-		return
+	if m, ok := message.DecodeNew(ch); ok {
+		f.notify(m, false)
 	}
+}
+
+// notify submits the alerts that a message causes for the users whose home node this is.
+func (f *Feature) notify(m *message.Message, replayed bool) {
 	to, err := jid.Parse(m.To)
 	if err != nil || m.From == m.To {
 		return
 	}
 	if class := f.r.Resolve(to).Class; class == router.ServiceJID || class == router.RemoteJID {
-		f.said(m, to)
+		f.said(m, to, replayed)
 		return
 	}
 	if home, ok := f.r.HomeOf(to); !ok || home.Node != f.r.Node() || !f.followed.wakeable(f.r.State(), to) && !f.browsers.Follows(to) {
@@ -183,25 +192,53 @@ func (f *Feature) arrived(ch fsm.Change) {
 	if err != nil || !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
 		return
 	}
-	if jingle.ProposesCall(p) && f.browsers.DoNotDisturb(to) {
+	a := alert.Alert{User: to, ID: m.ID(m.To), Number: m.Number, Time: m.Time, Packet: p, Urgent: jingle.ProposesCall(p), Replayed: replayed}
+	a.Conversation, a.Invitation = f.conversationOf(p)
+	if a.Urgent && f.browsers.DoNotDisturb(to) || replayed && m.ForOtherAccount(f.r.State()) {
 		return
 	}
-	f.browsers.Message(to, p)
-	_ = f.r.RunInActor(to, func(c *router.Ctx) { // else the next message wakes them
-		for _, s := range state.List(c.State(), c.User()) {
-			f.consider(c, s, note{p, m.Number}, false)
+	wants := func(client wanted.Client) bool {
+		return a.Urgent || a.Invitation || wanted.Chat(f.r.State(), to, a.Conversation, client)
+	}
+	if f.browsers.Follows(to) && wants(wanted.Web) {
+		f.browsers.Message(a)
+	}
+	if services := state.List(f.r.State(), to); len(services) > 0 && wants(wanted.Phone) {
+		for _, s := range services {
+			f.submit(a, s)
+		}
+	}
+}
+
+// conversationOf returns the JID under which clients mark a direct message as read. For an invitation, it is the room.
+func (f *Feature) conversationOf(p *stanza.Packet) (conversation string, invitation bool) {
+	if direct, ok := p.Child("jabber:x:conference", "x"); ok {
+		return p.Element(direct).Attr("jid"), true
+	}
+	x, marked := p.Child(stanza.NSMUCUser, "x")
+	switch {
+	case marked && p.Element(x).Find(stanza.NSMUCUser, "invite") != nil:
+		return p.From.Bare().String(), true
+	case marked || f.r.Resolve(p.From).Class == router.ServiceJID || f.r.IsPeerService(p.From):
+		return p.From.String(), false // a private message belongs to the occupant
+	}
+	return p.From.Bare().String(), false
+}
+
+// submit notifies a service when an alert is due, if its client needs that.
+func (f *Feature) submit(a alert.Alert, s state.Service) {
+	f.gate.Submit(a, s, func(a alert.Alert) {
+		if err := f.r.RunInActor(a.User, func(c *router.Ctx) { f.consider(c, s, a, a.Packet.MessageType() == stanza.TypeGroupchat) }); err != nil {
+			f.refused.Add(1)
 		}
 	})
 }
 
-// note is the message of which a service is to be told.
-type note struct {
-	p      *stanza.Packet
-	number uint64
-}
-
 // rings reports whether somebody wants to be woken for a message: there is something to read, or a call to take.
 func rings(p *stanza.Packet) bool {
+	if revision.Amends(p) {
+		return false
+	}
 	if p.Has(stanza.NSClient, "body") || p.Has(stanza.NSMUCUser, "x") || p.Has("jabber:x:conference", "x") || p.Has(stanza.NSJingleMessage, "propose") {
 		return true
 	}
@@ -214,7 +251,7 @@ func encrypted(p *stanza.Packet) bool {
 
 // consider tells a service of a message if its client is away, or sleeps. One that seems to be there is looked at once more:
 // a connection may be dead and nobody knows yet.
-func (f *Feature) consider(c *router.Ctx, s state.Service, n note, again bool) {
+func (f *Feature) consider(c *router.Ctx, s state.Service, n alert.Alert, again bool) {
 	at := c.SessionByResource(s.Resource)
 	if at == nil {
 		f.tell(c, s, n)
@@ -228,7 +265,7 @@ func (f *Feature) consider(c *router.Ctx, s state.Service, n note, again bool) {
 		l.looking = true
 		c.After(lookAgain, func(c *router.Ctx) {
 			l.looking = false
-			if waits := message.Inbox(c.Messages(), c.User().String()); len(waits) > 0 && waits[len(waits)-1] >= n.number {
+			if waits := message.Inbox(c.Messages(), c.User().String()); len(waits) > 0 && waits[len(waits)-1] >= n.Number {
 				f.consider(c, s, n, true)
 			}
 		})
@@ -236,7 +273,7 @@ func (f *Feature) consider(c *router.Ctx, s state.Service, n note, again bool) {
 }
 
 // wake tells a service of a message if its client sleeps; else it calls awake.
-func (f *Feature) wake(c *router.Ctx, s state.Service, at *router.Attached, n note, awake func(c *router.Ctx)) {
+func (f *Feature) wake(c *router.Ctx, s state.Service, at *router.Attached, n alert.Alert, awake func(c *router.Ctx)) {
 	node, id, asleep := at.Node, at.ID, false
 	c.Async(func(ctx context.Context) error {
 		asleep = f.asleep(ctx, node, id)
@@ -270,11 +307,11 @@ func (f *Feature) asleepHere(body []byte) []byte {
 
 // line is what is under way to a service of the user.
 type line struct {
-	asked   time.Time // zero: nothing
-	next    *note     // to be told after that
-	looking bool      // its client will be looked at again
-	last    note      // that was sent
-	retries int       // of last
+	asked   time.Time    // zero: nothing
+	next    *alert.Alert // to be told after that
+	looking bool         // its client will be looked at again
+	last    alert.Alert  // that was sent
+	retries int          // of last
 }
 
 type linesKey struct{}
@@ -289,7 +326,7 @@ func lineTo(c *router.Ctx, s state.Service) *line {
 }
 
 // tell publishes a notification (XEP-0357 section 7).
-func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
+func (f *Feature) tell(c *router.Ctx, s state.Service, n alert.Alert) {
 	l := lineTo(c, s)
 	if !l.asked.IsZero() {
 		l.next = &n
@@ -297,6 +334,9 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
 	}
 	if u, _ := user.Get(c.State(), c.User().String()); !u.Active() || !state.Registered(c.State(), c.User(), s) {
 		return // revoked while the notification was queued
+	}
+	if n.Obsolete(f.r) {
+		return
 	}
 	if !f.reachable(s.JID.Domain) {
 		f.refused.Add(1)
@@ -317,7 +357,7 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
 	})
 	f.sent.Add(1)
 	live := f.r.Live()
-	inner := notification(s, len(message.OwnInbox(c.State(), c.Messages(), c.User().String())), n.p, live.Bool(tellsSender), live.Bool(tellsText))
+	inner := notification(s, len(message.OwnInbox(c.State(), c.Messages(), c.User().String())), n.Packet, live.Bool(tellsSender), live.Bool(tellsText))
 	from, id := f.sender(c.User(), s)
 	c.Route(stanza.WithInner(stanza.KindIQ, stanza.TypeSet, id, from, s.JID, inner))
 }

@@ -3,14 +3,19 @@ package push
 import (
 	"cmp"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/feature/messaging/push/web"
+	"muster/feature/messaging/revision"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/messaging/wanted"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -22,7 +27,7 @@ import (
 // delivered; and those that are gone, if their user belongs to the room, which hear of it where the log's changes come by.
 
 var forRooms = config.Enum("push.rooms", "groups", []string{"none", "mentions", "groups", "all"}, config.Cluster,
-	"Group chat messages that trigger a push notification. mentions: those that mention the user. groups: also all messages in members-only rooms. all: every message.")
+	"Group chat messages that trigger a push notification. mentions: those that mention the user. groups: also all messages in members-only rooms. all: every message. A user's own level for a room replaces groups and all, and can only restrict mentions.")
 
 // followed remembers who is to be looked at for a message to somebody, or to a room: without it each message would cost a look at
 // the services of its reader, or at all members.
@@ -47,13 +52,34 @@ type member struct {
 
 // roomMessage is a persisted message of a room. Peer clusters receive the exported fields as JSON.
 type roomMessage struct {
-	Author      string // real bare JID
-	MembersOnly bool
-	Password    bool // the room requires one
+	Author       string // real bare JID
+	MembersOnly  bool
+	NonAnonymous bool
+	Password     bool   // the room requires one
+	ID           string // in the room's archive
 
 	p        *stanza.Packet
 	number   uint64 // 0 in a peer's room
+	time     time.Time
 	mentions *mention.Message
+	replayed bool
+}
+
+// describe returns a room's message from the message log.
+func (f *Feature) describe(m *message.Message, p *stanza.Packet) roomMessage {
+	stored, _ := rooms.Get(f.r.State(), p.From.Bare())
+	return roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
+		ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: mention.Parse(p)}
+}
+
+// alert returns the message, in the form p, as an alert for a user.
+func (m roomMessage) alert(who jid.JID, p *stanza.Packet) alert.Alert {
+	return alert.Alert{User: who, Conversation: p.From.Bare().String(), ID: m.ID, Number: m.number, Time: m.time, Packet: p, Replayed: m.replayed}
+}
+
+// forBrowsers returns the message in the form p.
+func (m roomMessage) forBrowsers(p *stanza.Packet, members web.Members) web.RoomMessage {
+	return web.RoomMessage{Alert: m.alert(jid.JID{}, p), Author: m.Author, Members: members, Default: wanted.RoomDefault(m.MembersOnly, !m.NonAnonymous)}
 }
 
 // forAbsent returns the message as absent members may see it: they may not know the room's password.
@@ -110,7 +136,7 @@ func (f *followed) remembered(address jid.JID, find func() web.Members) web.Memb
 }
 
 // said looks whose clients are gone and are to be woken for a message of a room. Every node does so for its own users.
-func (f *Feature) said(m *message.Message, room jid.JID) {
+func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
 	members := f.followed.of(f.r.State(), room, f.r.IsPeer)
 	if len(members) == 0 && !f.browsers.Follows(room) {
 		return
@@ -119,15 +145,16 @@ func (f *Feature) said(m *message.Message, room jid.JID) {
 	if err != nil || p.MessageType() != stanza.TypeGroupchat || !readable(p) {
 		return
 	}
-	if p.From.Bare() == room {
-		f.browsers.RoomMessage(p, m.From, members)
+	posted := f.describe(m, p)
+	if posted.replayed = replayed; p.From.Bare() == room {
+		f.browsers.RoomMessage(posted.forBrowsers(p, members))
 	}
-	stored, _ := rooms.Get(f.r.State(), room)
-	posted := roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), Password: stored.Config.GetPassword() != "", p: p, number: m.Number, mentions: mention.Parse(p)}
 	for who, nick := range members {
 		f.notifyMember(posted, member{who, nick})
 	}
-	f.reportToPeers(posted, members)
+	if !replayed {
+		f.reportToPeers(posted, members)
+	}
 }
 
 // mayNotify excludes a message's author, and members whom an ethical wall separates from the author.
@@ -146,13 +173,11 @@ func (f *Feature) notifyMember(m roomMessage, who member) {
 	if !ok || home.Node != f.r.Node() || !f.mayNotify(m, who.jid) || !f.r.FilterPersisted(who.jid, m.p).Passes() || !f.concerns(m, who, "") {
 		return
 	}
-	n := note{m.forAbsent(), m.number}
+	a := m.alert(who.jid, m.forAbsent())
 	_ = f.r.RunInActor(who.jid, func(c *router.Ctx) { // else the next message wakes them
-		for _, s := range state.List(c.State(), c.User()) {
-			if at := c.SessionByResource(s.Resource); at == nil {
-				f.tell(c, s, n)
-			} else if f.missedOnDelivery(c, at, m) {
-				f.wake(c, s, at, n, func(*router.Ctx) {})
+		for _, s := range f.servicesOf(c) {
+			if at := c.SessionByResource(s.Resource); at == nil || f.missedOnDelivery(c, at, m) {
+				f.submit(a, s)
 			}
 		}
 	})
@@ -183,24 +208,38 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	if len(all) == 0 || !readable(p) || p.Has(stanza.NSDelay, "delay") || f.r.Live().String(forRooms) == "none" {
 		return
 	}
-	m, stored := saidAs(c, p) // not stored: the room is remote, or this node has yet to apply the message
+	room := p.From.Bare()
+	posted := roomMessage{ID: archiveID(p), p: p, time: time.Now(), mentions: mention.Parse(p)}
+	m, stored := message.ByID(c.Messages(), room.String(), posted.ID) // not stored: the room is remote, or this node has yet to apply the message
 	if stored && m.From == c.User().String() && !p.Has(stanza.NSBot, "bot") {
 		return
 	}
-	room, _ := rooms.Get(c.State(), p.From.Bare())
-	who := member{c.User(), rooms.PersonOf(c.State(), p.From, c.User()).Nick}
-	posted := roomMessage{MembersOnly: room.Config.GetMembersOnly(), p: p, mentions: mention.Parse(p)}
+	if f.r.Resolve(room).Class == router.ServiceJID {
+		config, _ := rooms.Get(c.State(), room)
+		posted.MembersOnly, posted.number = config.Config.GetMembersOnly(), message.NumberOf(posted.ID)
+	}
 	for _, at := range to {
-		nick := cmp.Or(nickOf(at, p.From), remoteNick(at, p.From))
-		if !stored && (nick == "" || nick == p.From.Resource) || !f.concerns(posted, who, nick) {
-			continue
-		}
-		for _, s := range all {
-			if s.Resource == at.JID.Resource {
-				f.wake(c, s, at, note{p, m.Number}, func(*router.Ctx) {})
-			}
+		if nick := joinedAs(at, p.From); stored || nick != "" && nick != p.From.Resource {
+			f.notifyOccupant(c, at, posted)
 		}
 	}
+}
+
+// notifyOccupant submits the alerts for a session that is in the room.
+func (f *Feature) notifyOccupant(c *router.Ctx, at *router.Attached, m roomMessage) {
+	for _, s := range f.servicesOf(c) {
+		if s.Resource != at.JID.Resource || !f.concerns(m, member{c.User(), rooms.PersonOf(c.State(), m.p.From, c.User()).Nick}, joinedAs(at, m.p.From)) {
+			continue
+		}
+		a := m.alert(c.User(), m.p)
+		a.Urgent = m.number == 0 && !f.r.IsPeerService(m.p.From) // a message from another server could not be replayed
+		f.submit(a, s)
+	}
+}
+
+// joinedAs returns a session's nickname in the room of a message's sender; "" if it has not joined.
+func joinedAs(at *router.Attached, sender jid.JID) string {
+	return cmp.Or(nickOf(at, sender), remoteNick(at, sender))
 }
 
 // remoteNick returns the nickname under which a session joined a room of a component or another server; "" if it did
@@ -215,18 +254,17 @@ func remoteNick(at *router.Attached, sender jid.JID) (nick string) {
 	return nick
 }
 
-// saidAs returns what the log has of a message of a room.
-func saidAs(c *router.Ctx, p *stanza.Packet) (message.Message, bool) {
-	for i := len(p.Children) - 1; i >= 0; i-- { // the room's id comes last
-		ch := p.Children[i]
+// archiveID returns the ID that its room has given a message; "" if there is none.
+func archiveID(p *stanza.Packet) string {
+	for _, ch := range slices.Backward(p.Children) { // the room's ID comes last
 		if ch.Space != stanza.NSStanzaID || ch.Local != "stanza-id" {
 			continue
 		}
 		if el := p.Element(ch); el.Attr("by") == p.From.Bare().String() {
-			return message.ByID(c.Messages(), el.Attr("by"), el.Attr("id"))
+			return el.Attr("id")
 		}
 	}
-	return message.Message{}, false
+	return ""
 }
 
 // nickOf returns the nickname that a session has in a room.
@@ -236,25 +274,23 @@ func nickOf(at *router.Attached, room jid.JID) string {
 
 // readable reports whether there is something to read in a message of a room.
 func readable(p *stanza.Packet) bool {
-	return p.Has(stanza.NSClient, "body") || encrypted(p)
+	return (p.Has(stanza.NSClient, "body") || encrypted(p)) && !revision.Amends(p)
 }
 
 // concerns reports whether a message of a room is to wake a user. Nobody but its readers knows whom an encrypted one mentions.
 func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
-	switch f.r.Live().String(forRooms) {
-	case "none":
+	policy := f.r.Live().String(forRooms)
+	if policy == "none" {
 		return false
-	case "all":
-		return true
-	case "groups":
-		if m.MembersOnly {
-			return true
-		}
 	}
-	if encrypted(m.p) {
-		return true
+	level := wanted.Room(f.r.State(), who.jid, m.p.From.Bare(), wanted.Phone)
+	switch {
+	case level == "" && (policy == "all" || policy == "groups" && m.MembersOnly):
+		level = wanted.Always
+	case level == "", level == wanted.Always && policy == "mentions":
+		level = wanted.OnMention
 	}
-	return mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local))
+	return level.Includes(encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local)))
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.

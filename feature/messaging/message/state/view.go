@@ -215,6 +215,15 @@ func FirstSince(r fsm.Reader, t time.Time) uint64 {
 	return lo
 }
 
+// EachSince calls fn for the messages from a time on, in order, until it returns false. It leaves out imported ones.
+func EachSince(r fsm.Reader, t time.Time, fn func(*Message) bool) {
+	r.Scan(Messages, nil, numberKey(FirstSince(r, t)), func(k, v []byte) bool {
+		var row messagepb.MessageRow
+		fsm.Decode(Messages, v, &row)
+		return fn(new(message(numberOf(k), &row)))
+	})
+}
+
 // next returns the first message at or after a number.
 func next(r fsm.Reader, from uint64) (n uint64, at time.Time, ok bool) {
 	r.Scan(Messages, nil, numberKey(from), func(k, v []byte) bool {

@@ -13,6 +13,9 @@ import (
 // BrowsersSince is the cluster version that introduces Web Push subscriptions.
 const BrowsersSince log.ClusterVersion = 6
 
+// WithdrawalsSince is the cluster version from which a subscription can ask for withdrawals.
+const WithdrawalsSince log.ClusterVersion = 7
+
 // Browser is a Web Push subscription (RFC 8030) and the login that it depends on.
 type Browser = pushpb.Browser
 
@@ -40,6 +43,12 @@ func Each(r fsm.Reader, fn func(u jid.JID, s Service)) {
 		fn(jid.MustParse(fsm.SplitKey(k)[0]), decode(k, v))
 		return true
 	})
+}
+
+// Any reports whether any user has a registration.
+func Any(r fsm.Reader) (found bool) {
+	r.Scan(Services, nil, nil, func(_, _ []byte) bool { found = true; return false })
+	return found
 }
 
 func decode(k, v []byte) Service {

@@ -1,12 +1,13 @@
 package web
 
 import (
-	"cmp"
 	"maps"
 	"sync"
 
+	"muster/feature/messaging/displayed"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/messaging/push/state"
+	"muster/feature/messaging/wanted"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -17,8 +18,7 @@ const nsBookmarks = "urn:xmpp:bookmarks:1"
 // bookmark is a room that the web chat joins at login (XEP-0402), or whose notification level is never.
 type bookmark struct {
 	name, nick, password string
-	always               bool // notify of every message, not only of mentions
-	muted                bool // notify of nothing
+	level                wanted.Level
 }
 
 // index holds the users with a subscription and their rooms, so that other messages cost no read.
@@ -48,7 +48,7 @@ func (x *index) readersOf(room jid.JID, members Members) map[jid.JID]bookmark {
 	all := map[jid.JID]bookmark{}
 	for u, nick := range members {
 		if _, subscribed := x.users[u]; subscribed {
-			all[u] = bookmark{nick: nick}
+			all[u] = bookmark{nick: nick, level: wanted.OnMention} // the web chat does not list the room
 		}
 	}
 	maps.Copy(all, x.rooms[room])
@@ -75,6 +75,8 @@ func (s *Sender) subscriptionChanged(ch fsm.Change) {
 func (s *Sender) itemChanged(ch fsm.Change) {
 	if owner, node, _ := pubsub.DecodeKey(ch); node == nsBookmarks {
 		s.index.update(s.r.State(), owner)
+	} else if user, conversation, ok := displayed.Changed(ch); ok {
+		s.withdraw(user, conversation)
 	}
 }
 
@@ -115,30 +117,10 @@ func bookmarksOf(r fsm.Reader, u jid.JID) map[jid.JID]bookmark {
 		if badJID != nil || err != nil {
 			return true
 		}
-		if level := levelOf(el.Find(nsBookmarks, "extensions")); level == "never" || el.Attr("autojoin") == "true" || el.Attr("autojoin") == "1" {
-			all[room] = bookmark{el.Attr("name"), el.Find(nsBookmarks, "nick").Text(), el.Find(nsBookmarks, "password").Text(), level == "always", level == "never"}
+		if level := wanted.OfBookmark(el, wanted.Web); level == wanted.Never || el.Attr("autojoin") == "true" || el.Attr("autojoin") == "1" {
+			all[room] = bookmark{el.Attr("name"), el.Find(nsBookmarks, "nick").Text(), el.Find(nsBookmarks, "password").Text(), level}
 		}
 		return true
 	})
 	return all
-}
-
-// levelOf returns a bookmark's notification level for web clients (XEP-0492); "" if it has none.
-func levelOf(extensions *stanza.Element) (level string) {
-	notify := cmp.Or(extensions.Find("urn:xmpp:notification-settings:1", "notify"), extensions.Find("urn:xmpp:notification-settings:0", "notify"))
-	if notify == nil {
-		return ""
-	}
-	for _, el := range notify.Elements() {
-		if el.Local != "always" && el.Local != "on-mention" && el.Local != "never" {
-			continue
-		}
-		switch cmp.Or(el.Attr("identity-type"), el.Attr("client-type"), el.Attr("identity-category")) {
-		case "web":
-			return el.Local
-		case "":
-			level = el.Local
-		}
-	}
-	return level
 }

@@ -7,8 +7,10 @@ import (
 	"unicode"
 
 	"muster/feature/messaging/mention"
-	"muster/feature/messaging/revision"
+	"muster/feature/messaging/push/alert"
+	"muster/feature/messaging/push/state"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/messaging/wanted"
 	"muster/feature/telephony/calls/jingle"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -27,8 +29,9 @@ const (
 
 // notification is one message for one user. The exported fields are the payload that the web chat's worker.js reads.
 type notification struct {
-	Kind     string `json:"kind"` // chat, room, invitation or call
-	JID      string `json:"jid"`  // of the conversation
+	ID       string `json:"id,omitempty"` // in the archive
+	Kind     string `json:"kind"`         // chat, room, invitation, call or read
+	JID      string `json:"jid"`          // of the conversation
 	Sender   string `json:"sender"`
 	External bool   `json:"external,omitempty"`
 	Domain   string `json:"domain,omitempty"` // of an external sender, unless a room hides it
@@ -36,36 +39,33 @@ type notification struct {
 	Text     string `json:"text,omitempty"`
 	Language string `json:"language,omitempty"`
 
-	p        *stanza.Packet
+	alert    alert.Alert
 	author   jid.JID // real JID; zero if unknown
 	password string  // of the room, from the user's bookmark
 }
 
 // Message reports a persisted message to a user whose home node this is. It does not block.
-func (s *Sender) Message(to jid.JID, p *stanza.Packet) {
-	if !s.Follows(to) || p.IsError() || revision.Amends(p) {
+func (s *Sender) Message(a alert.Alert) {
+	p := a.Packet
+	if p.IsError() {
 		return
 	}
-	s.post(func() {
-		n := &notification{Kind: "chat", JID: p.From.Bare().String(), Text: bodyOf(p), p: p}
+	s.post(a, func() {
+		n := notification{Kind: "chat", JID: a.Conversation}
 		from, x := p.From, childOf(p, stanza.NSMUCUser, "x")
 		invite, direct := x.Find(stanza.NSMUCUser, "invite"), childOf(p, "jabber:x:conference", "x")
 		switch {
 		case jingle.ProposesCall(p):
-			if n.Kind, n.Text = "call", ""; s.isRoom(from) {
-				n.JID = from.String()
-			}
+			n.Kind = "call"
 		case invite != nil:
-			n.Kind, n.Text = "invitation", ""
+			n.Kind = "invitation"
 			if inviter, err := jid.Parse(invite.Attr("from")); err == nil && s.isRoom(from) { // other senders could name anybody
 				from = inviter
 			}
 		case direct != nil:
-			n.Kind, n.JID, n.Text = "invitation", direct.Attr("jid"), ""
-		case x.Find(stanza.NSMUCUser, "decline") != nil, x != nil && n.Text == "":
+			n.Kind = "invitation"
+		case x.Find(stanza.NSMUCUser, "decline") != nil, x != nil && bodyOf(p) == "":
 			return
-		case s.isRoom(from):
-			n.JID = from.String()
 		}
 		switch account, _ := user.Get(s.r.State(), from.Bare().String()); {
 		case s.isRoom(from):
@@ -75,35 +75,59 @@ func (s *Sender) Message(to jid.JID, p *stanza.Packet) {
 		default:
 			n.Sender = cmp.Or(account.DisplayName, jid.Unescape(from.Local), from.Domain)
 		}
-		s.enqueue(to, n)
+		s.submit(a, n)
 	})
 }
 
 // Members maps the bare JIDs of a room's members to their reserved nicknames. It is shared, and never modified once built.
 type Members map[jid.JID]string
 
+// RoomMessage is a message of a room, for all its readers.
+type RoomMessage struct {
+	alert.Alert        // without a user
+	Author      string // real bare JID
+	Members     Members
+	Default     wanted.Level // for users who have stored no level
+}
+
 // RoomMessage reports a message of a room. In a peer cluster's room, only members may read it. It does not block.
-func (s *Sender) RoomMessage(p *stanza.Packet, author string, members Members) {
-	room := p.From.Bare()
-	if !s.Enabled() || len(members) == 0 && !s.Follows(room) || revision.Amends(p) {
+func (s *Sender) RoomMessage(m RoomMessage) {
+	p, room := m.Packet, m.Packet.From.Bare()
+	if !s.Enabled() || len(m.Members) == 0 && !s.Follows(room) {
 		return
 	}
-	s.post(func() {
+	s.post(m.Alert, func() {
 		stored, _ := rooms.Get(s.r.State(), room)
-		by, _ := jid.Parse(author) // zero: no wall applies
-		text, mentions, local := bodyOf(p), mention.Parse(p), s.r.Resolve(room).Class == router.ServiceJID
-		for u, b := range s.index.readersOf(room, members) {
-			_, member := members[u]
-			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || b.muted || !local && !member {
+		by, _ := jid.Parse(m.Author) // zero: no wall applies
+		mentions, local := mention.Parse(p), s.r.Resolve(room).Class == router.ServiceJID
+		for u, b := range s.index.readersOf(room, m.Members) {
+			_, member := m.Members[u]
+			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
 				continue
 			}
 			account, _ := user.Get(s.r.State(), u.String())
-			if b.always || (mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}).In(mentions) {
-				s.enqueue(u, &notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
-					Room: cmp.Or(stored.Config.GetName(), b.name, room.Local), Text: text, p: p, author: by, password: b.password})
+			if m.User = u; cmp.Or(b.level, m.Default).Includes(mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}.In(mentions)) {
+				s.submit(m.Alert, notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
+					Room: cmp.Or(stored.Config.GetName(), b.name, room.Local), author: by, password: b.password})
 			}
 		}
 	})
+}
+
+// submit queues a notification for each of the user's browsers when it is due there.
+func (s *Sender) submit(a alert.Alert, n notification) {
+	for _, browser := range state.Browsers(s.r.State(), a.User) {
+		s.gate.Submit(a, browser, func(a alert.Alert) {
+			due := n
+			if due.alert = a; n.Kind != "call" {
+				due.ID = a.ID
+			}
+			if n.Kind == "chat" || n.Kind == "room" {
+				due.Text = bodyOf(a.Packet)
+			}
+			s.enqueue(target{a.User, browser.Node}, &due)
+		})
+	}
 }
 
 func (s *Sender) isRoom(j jid.JID) bool {
@@ -131,7 +155,7 @@ func (s *Sender) payload(n notification, language string, withText bool) []byte 
 	}
 	b, _ := json.Marshal(n) // strings always encode
 	if len(b) > maxPayload {
-		n.JID, n.Text = "", ""
+		n.ID, n.JID, n.Text = "", "", ""
 		b, _ = json.Marshal(n)
 	}
 	return b

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	pubsub "muster/feature/messaging/pubsub/state"
+	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -33,8 +33,12 @@ type target struct {
 	node string
 }
 
-// post runs fn off the change feed, after the earlier ones.
-func (s *Sender) post(fn func()) {
+// post runs fn off the change feed, after the earlier ones. A replay has its own goroutine, and would overflow the queue.
+func (s *Sender) post(a alert.Alert, fn func()) {
+	if a.Replayed {
+		fn()
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.events) == maxEvents || s.ctx.Err() != nil {
@@ -57,26 +61,24 @@ func (s *Sender) post(fn func()) {
 	})
 }
 
-// enqueue queues a notification for each of a user's browsers. It replaces a pending one of the same conversation.
-func (s *Sender) enqueue(u jid.JID, n *notification) {
-	browsers := state.Browsers(s.r.State(), u)
+// enqueue queues a notification. It replaces a pending one of the same conversation, unless it is a withdrawal.
+func (s *Sender) enqueue(t target, n *notification) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, b := range browsers {
-		t := target{u, b.Node}
-		queue, running := s.queues[t]
+	queue, running := s.queues[t]
+	if n.Kind != kindRead {
 		queue = slices.DeleteFunc(queue, func(old *notification) bool { return old.JID == n.JID })
-		if len(queue) == maxConversations || !running && len(s.queues) == maxQueues {
-			s.dropped.Add(1)
-			continue
-		}
-		if s.queues[t] = append(queue, n); !running {
-			s.running.Go(func() {
-				for n := s.next(t); n != nil; n = s.next(t) {
-					s.deliver(t, n)
-				}
-			})
-		}
+	}
+	if len(queue) == maxConversations || !running && len(s.queues) == maxQueues || s.ctx.Err() != nil {
+		s.dropped.Add(1)
+		return
+	}
+	if s.queues[t] = append(queue, n); !running {
+		s.running.Go(func() {
+			for n := s.next(t); n != nil; n = s.next(t) {
+				s.deliver(t, n)
+			}
+		})
 	}
 }
 
@@ -100,7 +102,7 @@ func (s *Sender) deliver(t target, n *notification) {
 		if err == nil {
 			return
 		}
-		if attempts == maxAttempts {
+		if attempts == maxAttempts || n.Kind == kindRead { // a withdrawal must not delay new notifications
 			s.dropped.Add(1)
 			return
 		}
@@ -115,7 +117,7 @@ func (s *Sender) deliver(t target, n *notification) {
 // attempt returns nil if the notification was sent or is no longer due.
 func (s *Sender) attempt(t target, n *notification, withText bool) error {
 	sub, host, ok := s.subscription(t)
-	if !ok || s.watching(t.user, sub.Resource) {
+	if !ok || s.watching(t.user, sub) || n.Kind == kindRead && s.withdrawsItself(t.user, sub) {
 		return nil
 	}
 	service := s.services.get(host)
@@ -126,10 +128,10 @@ func (s *Sender) attempt(t target, n *notification, withText bool) error {
 		return nil
 	}
 	sub, _, ok = s.subscription(t) // the wait may have been long
-	if !ok || s.DoNotDisturb(t.user) || s.r.Separated(n.author, t.user) || !s.r.FilterPersisted(t.user, n.p).Passes() {
+	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || s.DoNotDisturb(t.user) || s.r.Separated(n.author, t.user) || !s.r.FilterPersisted(t.user, n.alert.Packet).Passes()) {
 		return nil
 	}
-	if room := n.p.From.Bare(); n.Kind == "room" && s.r.Resolve(room).Class == router.ServiceJID {
+	if room := n.alert.Packet.From.Bare(); n.Kind == "room" && s.r.Resolve(room).Class == router.ServiceJID {
 		ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 		join, read, err := s.rooms.Admits(ctx, room, t.user, n.password)
 		if cancel(); !join {
@@ -137,10 +139,13 @@ func (s *Sender) attempt(t target, n *notification, withText bool) error {
 		}
 		withText = withText && read
 	}
-	err := s.send(service, t.user.Domain, sub.Browser, s.payload(*n, sub.Browser.Language, withText))
+	err := s.send(service, t.user.Domain, sub.Browser, n, s.payload(*n, sub.Browser.Language, withText))
 	if errors.Is(err, errGone) {
 		s.remove(t.user, sub)
 		return nil
+	}
+	if err == nil {
+		s.delivered(t, sub, n)
 	}
 	return err
 }
@@ -167,11 +172,10 @@ func (s *Sender) remove(u jid.JID, sub state.Service) {
 	_ = s.r.Propose(ctx, state.DisableEntry(u, sub.JID, sub.Node)) // on failure, the next notification tries again
 }
 
-// watching reports whether the browser has a connected, visible tab. Its tabs share the end of their resources (XEP-0386).
-func (s *Sender) watching(u jid.JID, resource string) bool {
-	installation := func(resource string) string { return resource[strings.LastIndexByte(resource, '/')+1:] }
+// watching reports whether the browser has a connected, visible tab.
+func (s *Sender) watching(u jid.JID, sub state.Service) bool {
 	for _, row := range s.r.PresenceStore().Rows(u) {
-		if row.Session != 0 && installation(row.Resource) == installation(resource) && !s.asleep(s.ctx, row.Node, row.Session) {
+		if row.Session != 0 && alert.Owns(sub, row.Resource) && !s.asleep(s.ctx, row.Node, row.Session) {
 			return true
 		}
 	}

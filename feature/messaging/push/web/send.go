@@ -82,11 +82,14 @@ func (ss *services) httpClient() *http.Client {
 }
 
 // send makes one request. It ignores the service's backoff, which one user's bad endpoint could otherwise impose on all.
-func (s *Sender) send(to *service, domain string, b *state.Browser, payload []byte) error {
+func (s *Sender) send(to *service, domain string, b *state.Browser, n *notification, payload []byte) error {
 	to.used.Store(time.Now().Unix())
 	subscription := &webpush.Subscription{Endpoint: b.Endpoint, Keys: webpush.Keys{P256dh: encode(b.PublicKey), Auth: encode(b.Auth)}}
 	options := &webpush.Options{HTTPClient: s.services.httpClient(), RecordSize: recordSize, TTL: int(timeToLive.Seconds()), Urgency: webpush.UrgencyHigh,
 		Subscriber: "https://" + domain, VAPIDPrivateKey: encode(s.key.Bytes()), VAPIDPublicKey: encode(s.key.PublicKey().Bytes())}
+	if options.Topic = topic(b, n); n.Kind == kindRead {
+		options.Urgency = webpush.UrgencyNormal
+	}
 	err := to.system.Try(s.ctx, to.host, func(ctx context.Context, _ string) error {
 		res, err := webpush.SendNotificationWithContext(ctx, payload, subscription, options)
 		if withURL, ok := errors.AsType[*url.Error](err); ok {

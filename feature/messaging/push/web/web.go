@@ -1,7 +1,7 @@
 // Package web sends Web Push notifications (RFC 8030, 8291 and 8292) to browsers in which the web chat is closed.
 //
 // Callers: the push feature, whose table stores the subscriptions and which reports new messages. The user's home node
-// sends. Notifications are not persisted: after a node failure, the next message makes up for a lost one.
+// sends a notification when package alert releases it, and withdraws it when the message is read (withdraw.go).
 //
 // Invariants: requests go only to push.web_hosts, over HTTPS, without redirects; a subscription is valid no longer than
 // its browser's login token or single sign-on session, and is no credential; rights are checked before every attempt;
@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 
 	pubsub "muster/feature/messaging/pubsub/state"
+	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -55,16 +56,15 @@ type SingleSignOn interface {
 	RequiredForChat() bool
 }
 
-// Asleep reports whether a session is disconnected or inactive.
-type Asleep func(ctx context.Context, node uint32, session uint64) bool
-
 // Sender sends one node's notifications.
 type Sender struct {
 	r        *router.Router
 	rooms    Rooms
 	presence Presence
 	sso      SingleSignOn
-	asleep   Asleep
+	gate     *alert.Gate
+	asleep   alert.Asleep
+	shown    shown
 	key      *ecdh.PrivateKey // VAPID; nil on a router without a cluster key
 	index    index
 	services services
@@ -75,7 +75,7 @@ type Sender struct {
 	events  []func()                   // the first one is running
 	queues  map[target][]*notification // each entry has a goroutine
 
-	sent, failed, dropped atomic.Uint64
+	sent, failed, dropped, withdrawn atomic.Uint64
 }
 
 // New returns a sender.
@@ -84,9 +84,9 @@ func New(rooms Rooms, presence Presence, sso SingleSignOn) *Sender {
 }
 
 // Setup registers the sender's handlers.
-func (s *Sender) Setup(reg *router.Registry, asleep Asleep) {
+func (s *Sender) Setup(reg *router.Registry, gate *alert.Gate, asleep alert.Asleep) {
 	env := reg.Env()
-	s.r, s.asleep = reg.Router(), asleep
+	s.r, s.gate, s.asleep = reg.Router(), gate, asleep
 	s.services = services{hub: env.Outside, live: s.r.Live, transport: router.Part[http.RoundTripper](env), all: map[string]*service{}}
 	if env.Key != nil {
 		s.key = deriveKey(env.Key("muster web push"))
@@ -125,5 +125,6 @@ func (s *Sender) Metrics() []metric.Sample {
 		metric.Counter("muster_push_web_sent_total", "Web Push notifications that a push service accepted.", float64(s.sent.Load())),
 		metric.Counter("muster_push_web_failed_total", "Web Push requests that failed or timed out.", float64(s.failed.Load())),
 		metric.Counter("muster_push_web_dropped_total", "Web Push notifications discarded after the last attempt or because a queue was full.", float64(s.dropped.Load())),
+		metric.Counter("muster_push_web_withdrawn_total", "Web Push notifications withdrawn because the message was read.", float64(s.withdrawn.Load())),
 	}
 }

@@ -194,6 +194,7 @@ type Browser struct {
 	TokenDay      uint32                 `protobuf:"varint,6,opt,name=token_day,json=tokenDay,proto3" json:"token_day,omitempty"`      // on which the browser's login token was issued
 	Credentials   []byte                 `protobuf:"bytes,7,opt,name=credentials,proto3" json:"credentials,omitempty"`                 // digest of what that token depends on
 	SsoSession    string                 `protobuf:"bytes,8,opt,name=sso_session,json=ssoSession,proto3" json:"sso_session,omitempty"` // ID of the SAML session, which replaces the login token
+	Withdrawals   bool                   `protobuf:"varint,9,opt,name=withdrawals,proto3" json:"withdrawals,omitempty"`                // from cluster version 7: its service worker can withdraw a notification
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +285,13 @@ func (x *Browser) GetSsoSession() string {
 	return ""
 }
 
+func (x *Browser) GetWithdrawals() bool {
+	if x != nil {
+		return x.Withdrawals
+	}
+	return false
+}
+
 var File_feature_messaging_push_state_pushpb_push_proto protoreflect.FileDescriptor
 
 const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
@@ -301,7 +309,7 @@ const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x18\n" +
 	"\aoptions\x18\x02 \x01(\fR\aoptions\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x126\n" +
-	"\abrowser\x18\x04 \x01(\v2\x1c.muster.feature.push.BrowserR\abrowser\"\xea\x01\n" +
+	"\abrowser\x18\x04 \x01(\v2\x1c.muster.feature.push.BrowserR\abrowser\"\x8c\x02\n" +
 	"\aBrowser\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1d\n" +
 	"\n" +
@@ -312,7 +320,8 @@ const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
 	"\ttoken_day\x18\x06 \x01(\rR\btokenDay\x12 \n" +
 	"\vcredentials\x18\a \x01(\fR\vcredentials\x12\x1f\n" +
 	"\vsso_session\x18\b \x01(\tR\n" +
-	"ssoSessionB,Z*muster/feature/messaging/push/state/pushpbb\x06proto3"
+	"ssoSession\x12 \n" +
+	"\vwithdrawals\x18\t \x01(\bR\vwithdrawalsB,Z*muster/feature/messaging/push/state/pushpbb\x06proto3"
 
 var (
 	file_feature_messaging_push_state_pushpb_push_proto_rawDescOnce sync.Once
