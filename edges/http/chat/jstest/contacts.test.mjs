@@ -1,6 +1,7 @@
 import './browser.mjs';
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { Attention } from '../static/attention.ts';
 import { groupChanges } from '../static/contact-groups.js';
 import { isExternalRoom, matches, shortName, unmarked } from '../static/names.js';
 import { People } from '../static/people.js';
@@ -20,7 +21,7 @@ function session() {
     set: (/** @type {object} */ changes) => Object.assign(s.settings, changes),
     publish: async (/** @type {unknown[]} */ ...args) => s.stored.push(String(args[2])),
   };
-  return Object.assign(s, { people: new People(s), status: new Status(s) });
+  return Object.assign(s, { people: new People(s), status: new Status(s), attention: new Attention({ conversation() {}, changed: () => s.status.update() }) });
 }
 
 test('external users are marked, whatever they are called', () => {
@@ -67,7 +68,7 @@ test('an idle tab is away only if no other client is in use', (t) => {
   assert.match(s.sent.at(-1), /^<presence><idle /);
   s.people.presence(parse(`<presence from='${me}/laptop'><idle xmlns='urn:xmpp:idle:1'/></presence>`));
   assert.match(s.sent.at(-1), /^<presence><show>away<\/show><idle /);
-  s.status.touched();
+  s.attention.touched();
   assert.match(s.sent.at(-1), /^<presence><c /);
 });
 

@@ -36,7 +36,7 @@ export class Server {
       me, place: 0, store: new Map(), settings: {}, changed: nothing, watching: () => true, name: (jid) => jid,
       people: { lookup: { request: nothing } },
       uploads: { refused: new Set() },
-      on: { message: nothing, composed: nothing, rejected: (text) => this.rejected.push(text) },
+      on: { composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, nick: () => 'me',
         isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),

@@ -15,6 +15,7 @@ import { Timeline, authorOf, unsent } from './timeline.js';
  * @property {number} requested tick() when the list was requested
  * @property {number} unread
  * @property {boolean} [mentioned]
+ * @property {number} [mentions]
  * @property {boolean} [more] the counts are lower bounds
  * @property {string} [id] the newest archive entry that the counts include
  * @property {string} [read] the newest message that is read
@@ -53,6 +54,10 @@ export class Conversation {
   backlog;
   unread = 0;
   mentioned = false;
+  /** How many unread messages mention the user. */
+  mentions = 0;
+  /** @type {Message[]} the unread messages that are loaded or previewed, newest first */
+  unreadMessages = [];
   /** Whether unread is a lower bound. */
   more = false;
   /** Whether unread includes messages that are not loaded. */
@@ -155,13 +160,17 @@ export class Conversation {
       return { unread, found: false };
     };
     let result = scan(() => history.current || !summary);
+    const loaded = result.unread;
     this.exact = result.found;
     if (summary && !result.found) result = scan((m) => this.#afterSummary(m));
     const summaryRead = [summary?.id, summary?.preview?.sid].some((id) => id && (id === this.seen || read >= (timeline.position(id) ?? Infinity)));
     const base = result.found || summaryRead ? undefined : summary;
     const unread = result.unread.concat(this.#unarchived.filter((m) => !m.sid && !m.gone && !m.handled));
     this.unread = unread.length + (base?.unread ?? 0);
-    this.mentioned = !!base?.mentioned || unread.some((m) => m.mentions);
+    this.mentions = unread.filter((m) => m.mentions).length + (base?.mentions ?? Number(!!base?.mentioned));
+    this.mentioned = this.mentions > 0;
+    const previewed = base?.unread && base.preview && !base.preview.mine && !history.current ? [base.preview] : [];
+    this.unreadMessages = [...new Set([...unread, ...base?.unread ? loaded : [], ...previewed])];
     this.more = summary ? !!base?.more : !result.found && !timeline.ranges.complete;
     this.estimated = !!base?.unread;
     if (this.fresh && history.current) {

@@ -17,7 +17,6 @@ import { child, ns, parse, textOf, xml } from './xml.js';
 
 const typingTimeout = 30_000;
 const retryDelay = 3000; // ms for each consecutive failure of an archive query
-const notifyAge = 60_000; // ms after which a delayed message causes no notification
 const maxCounted = 5000; // messages that are loaded to count a conversation that the server does not list
 
 export class Conversations {
@@ -130,7 +129,6 @@ export class Conversations {
     if (m.wantsReceipt && !m.notice && !group && !carbon && m.id && session.settings.receipts) {
       session.stream.send(xml`<message type='chat' to='${m.from}'><received xmlns='${ns.receipts}' id='${m.id}'/><store xmlns='${ns.hints}'/></message>`);
     }
-    if (!m.gone && !m.call && Date.now() - m.time < notifyAge) session.on.message(talk, m);
   }
 
   /**
@@ -270,14 +268,12 @@ export class Conversations {
    * Takes a read marker from the server.
    * @param {string} jid
    * @param {string} sid
-   * @returns {boolean} whether another device has moved it
    */
   marked(jid, sid) {
     const talk = this.all.get(jid);
-    const moved = this.markers.receive(jid, sid, talk);
+    this.markers.receive(jid, sid, talk);
     if (talk) this.count(talk);
     this.sync.outdated(talk);
-    return moved;
   }
 
   /** @param {Conversation} talk */

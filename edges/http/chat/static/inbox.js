@@ -8,7 +8,7 @@ import { child, children, ns, textOf, xml } from './xml.js';
  * @typedef {object} Entry
  * @property {string} jid
  * @property {boolean} room
- * @property {{id: string, read?: string, unread: number, mentioned: boolean, more: boolean}} counts
+ * @property {{id: string, read?: string, unread: number, mentioned: boolean, mentions: number, more: boolean}} counts
  * @property {{sid: string, time?: number, el: Element}} [last]
  * @property {Invitation[]} invitations
  */
@@ -41,7 +41,7 @@ export class Inbox {
       room: attribute(details, 'type') === 'groupchat',
       counts: {
         id: attribute(entry, 'id'), read: attribute(details, 'read'), unread: Number(attribute(entry, 'unread')) || 0,
-        mentioned: Number(attribute(details, 'mentions')) > 0, more: attribute(details, 'more') === 'true',
+        mentioned: Number(attribute(details, 'mentions')) > 0, mentions: Number(attribute(details, 'mentions')) || 0, more: attribute(details, 'more') === 'true',
       },
       last: forwardedResult(child(el, 'result', ns.mam)),
       invitations: children(entry, 'invitation', ns.inboxDetails).map((i) => ({

@@ -131,8 +131,9 @@ export const mentionPattern = (identity, mentioned) => {
   return new RegExp(`(?<!${letter})(${words.join('|') || '(?!)'})(?!${letter})`, 'iu');
 };
 
-/** @type {(identity: Identity, message: {text?: string, mentioned?: Mentioned, live?: boolean}) => boolean} */
-export const mentionsUser = (identity, { text = '', mentioned, live }) => {
+/** @type {(identity: Identity, message: {text?: string, mentioned?: Mentioned, live?: boolean, reply?: {to?: string}}) => boolean} */
+export const mentionsUser = (identity, { text = '', mentioned, live, reply }) => {
+  if (reply?.to && isReferenced(identity, { users: [reply.to, reply.to.split('/')[0]] })) return true;
   if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned)) return true;
   return mentionPattern(identity, { users: mentioned?.users ?? [] }).test(text.replace(/^>.*/gm, ''));
 };

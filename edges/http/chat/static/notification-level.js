@@ -42,5 +42,12 @@ export const writeExtensions = (extensions, level) => {
   return others.map(serialize);
 };
 
-/** @type {(session: any, jid: string) => Level} Releases up to 1.5 stored the level in the browser. */
-export const notificationLevel = (session, jid) => readLevel(session.rooms.extensions.get(jid)) ?? session.store.get(`notify.${jid}`) ?? 'mention';
+/** @type {(features?: Set<string>) => Level} A private group notifies of every message, as in feature/messaging/wanted. */
+const roomDefault = (features) => (features?.has('muc_membersonly') && features.has('muc_nonanonymous') ? 'all' : 'mention');
+
+/** @type {(session: any, jid: string) => Level} The level of a room or a chat. Releases up to 1.5 stored a room's level in the browser. */
+export const notificationLevel = (session, jid) => {
+  const room = session.rooms.at(jid);
+  if (!room && !session.talks.all.get(jid)?.room) return session.preferences?.muted(jid) ? 'never' : 'all';
+  return readLevel(session.rooms.extensions.get(jid)) ?? session.store.get(`notify.${jid}`) ?? roomDefault(room?.features);
+};

@@ -23,21 +23,18 @@ export class ReadMarkers {
    * @param {string} jid
    * @param {string} sid
    * @param {Conversation} [talk]
-   * @returns {boolean} whether another device has moved it
    */
   receive(jid, sid, talk) {
-    if (this.stored.get(jid) === sid) return false;
+    if (this.stored.get(jid) === sid) return;
     this.stored.set(jid, sid);
-    if (!talk) return true;
+    if (!talk) return;
     if ((talk.timeline.position(sid) ?? Infinity) < (talk.timeline.position(talk.seen) ?? -1)) {
       if (!this.#unconfirmed.has(talk)) this.publish(talk); // a slower device has moved it back
-      return false;
+      return;
     }
     this.#unconfirmed.delete(talk);
     this.#due.delete(talk);
-    const moved = talk.seen !== sid;
     talk.seen = sid;
-    return moved;
   }
 
   /** @param {Conversation} talk */

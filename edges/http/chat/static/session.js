@@ -1,7 +1,9 @@
 // Somebody who is logged in: their stream, and all that comes over it.
 
+import { Alerts } from './alerts.ts';
 import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
+import { Attention } from './attention.ts';
 import { Blocking } from './blocking.js';
 import { Calls, callsSupported } from './calls.js';
 import { Conversations } from './conversations.js';
@@ -29,12 +31,14 @@ export const portraitSide = 256; // px of one's own picture
 const identity = 'client/web//Muster chat';
 
 export class Session {
-  /** on: changed(), message(talk, m), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */
+  /** on: changed(), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */
   constructor(jid, { stay, sso, agent, token, place: n }, nodes, on) {
     Object.assign(this, { on, stay, sso, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, log: {} });
     this.store = new Store(jid, stay);
     this.shared = new Store(jid, stay || !!sso); // by the tabs of this login
-    this.settings = { receipts: true, typing: true, notify: 'all', show: 'auto', line: '', ...this.shared.get('settings') };
+    this.settings = { receipts: true, typing: true, notify: 'all', sound: true, show: 'auto', line: '', ...this.shared.get('settings') };
+    this.attention = new Attention({ conversation: () => (this.stream?.online ? this.open?.jid : undefined), changed: () => this.#attentionChanged() });
+    this.alerts = new Alerts(this);
     this.archive = new Archive(this);
     this.announcements = new Announcements(this);
     this.blocking = new Blocking(this);
@@ -74,7 +78,10 @@ export class Session {
     if (password === undefined) { s.away = Date.now(); s.stream.resume(); } else {
       try { await s.stream.start(); } catch (error) { leave(); throw error; }
     }
-    s.ticker = setInterval(() => { s.status.sync(); s.unjoined.tick(); }, 15_000);
+    s.attention.start(jid);
+    s.alerts.start();
+    document.addEventListener('visibilitychange', s.#visibilityChanged);
+    s.ticker = setInterval(() => { s.attention.refresh(); s.status.sync(); s.unjoined.tick(); }, 15_000);
     return s;
   }
 
@@ -94,10 +101,25 @@ export class Session {
     }
   }
 
-  changed() { this.on.changed(); }
+  changed() {
+    this.alerts.changed();
+    this.on.changed();
+  }
 
-  /** Whether somebody looks at the open conversation. */
-  watching() { return document.visibilityState === 'visible' && document.hasFocus(); }
+  /** Whether the user is reading the open conversation. */
+  watching() { return this.attention.value === 'reading'; }
+
+  #attentionChanged() {
+    this.status.sync();
+    if (this.open && this.watching()) this.talks.look(this.open);
+    this.changed();
+  }
+
+  #visibilityChanged = () => {
+    const visible = document.visibilityState === 'visible';
+    this.stream.look(visible);
+    if (visible) { this.stream.hurry(); this.rooms.refreshMemberships(); }
+  };
 
   async #online(fresh, moved) {
     const { stream, talks, people, rooms } = this;
@@ -107,8 +129,8 @@ export class Session {
     this.since ??= Date.now();
     this.away = this.next = undefined;
     this.changed();
-    if (!fresh) stream.look(document.visibilityState === 'visible');
-    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); talks.resume(); people.lookup.flush(); return; } // else the setup below was interrupted
+    if (!fresh || document.visibilityState !== 'visible') stream.look(document.visibilityState === 'visible');
+    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume()); people.lookup.flush(); return; } // else the setup below was interrupted
     this.me = bare(stream.jid) || this.me;
     if (fresh) talks.outbox.restart();
     rooms.disconnected();
@@ -136,6 +158,7 @@ export class Session {
     if (!stream.online) return;
     people.lookup.flush();
     talks.ready = true;
+    this.alerts.catchUp(Promise.resolve());
     talks.outbox.flush();
     this.calls.ringWaiting();
     this.changed();
@@ -198,7 +221,7 @@ export class Session {
   #mark(item) {
     const jid = item.getAttribute('id'), marker = child(child(item, 'displayed', ns.displayed), 'stanza-id');
     const dismissal = marker?.getAttribute('by') === this.me && !jid.includes('/') && this.rooms.has(jid); // of an invitation
-    return !!marker && this.talks.marked(jid, dismissal ? '' : marker.getAttribute('id'));
+    if (marker) this.talks.marked(jid, dismissal ? '' : marker.getAttribute('id'));
   }
 
   /** Keeps something for all devices, which nobody else may read. */
@@ -222,7 +245,6 @@ export class Session {
       if (!copy) continue;
       const message = child(child(copy, 'forwarded', ns.forward), 'message');
       if (own && message) { // nobody else may tell what one's other devices say
-        if (kind === 'sent') this.elsewhere = Date.now();
         if (!this.rooms.invitation(message)) this.talks.take(message, { carbon: true });
         this.calls.message(message);
         this.changed();
@@ -236,7 +258,7 @@ export class Session {
 
   #event(items) {
     const node = items?.getAttribute('node');
-    if (node === ns.displayed) for (const i of children(items, 'item')) if (this.#mark(i)) this.elsewhere = Date.now(); // somebody reads on another device
+    if (node === ns.displayed) for (const i of children(items, 'item')) this.#mark(i);
     if (node === ns.displayed) for (const i of children(items, 'item')) this.rooms.invitations.delete(i.getAttribute('id')); // answered on some device
     if (node === statusNode) this.status.take(child(items, 'item'));
     if (node === ns.bookmarks) this.rooms.bookmarked(children(items));
@@ -264,8 +286,6 @@ export class Session {
   /** What this page says of its user: free, away or dnd. */
   get mood() { return this.status.mood; }
 
-  touched() { this.status.touched(); }
-
   set(changes) {
     Object.assign(this.settings, changes);
     this.shared.set('settings', { ...this.shared.get('settings'), ...changes }); // other tabs' changes stay
@@ -280,6 +300,9 @@ export class Session {
   #end() {
     this.calls.active?.close();
     clearInterval(this.ticker);
+    this.attention.stop();
+    this.alerts.stop();
+    document.removeEventListener('visibilitychange', this.#visibilityChanged);
     leave();
   }
 
@@ -288,6 +311,7 @@ export class Session {
     this.talks.markers.flush();
     await this.stream.stop();
     this.#end();
+    await this.alerts.clear();
   }
 }
 

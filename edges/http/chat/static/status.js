@@ -6,7 +6,6 @@ import { child, ns, xml } from './xml.js';
 
 export const statusNode = 'urn:muster:chat:status';
 export const idleNamespace = 'urn:xmpp:idle:1'; // XEP-0319
-const idleAfter = 10 * 60_000; // without keyboard or pointer input
 
 /** @type {Choice} */
 const automatic = { show: 'auto', line: '', until: undefined };
@@ -24,7 +23,6 @@ export function endOf(period, now = new Date()) {
 }
 
 export class Status {
-  #lastInput = Date.now();
   #announced = '';
 
   /** @param {any} session */
@@ -36,12 +34,13 @@ export class Status {
     return until && until <= Date.now() ? automatic : { show, line, until };
   }
 
-  get #idle() { return Date.now() - this.#lastInput > idleAfter; }
+  get #idle() { return this.session.attention.value === 'absent'; }
 
-  /** Whether another client is in use. Idle tabs say so even while they are available, so two cannot keep each other available. */
+  /** Whether another device is in use. Idle clients say so even while they are available, so two cannot keep each other available. */
   get #activeElsewhere() {
     const { people, me, stream } = this.session;
-    return [...people.devices.get(me) ?? []].some(([resource, { show, idle }]) => `${me}/${resource}` !== stream.jid
+    const browser = stream.jid?.split('/').pop(); // its tabs share the end of their resources, and their attention
+    return [...people.devices.get(me) ?? []].some(([resource, { show, idle }]) => resource.split('/').pop() !== browser
       && !/^(Status|phone-[0-9a-f]+)$/.test(resource) && !idle && show !== 'away' && show !== 'xa');
   }
 
@@ -57,7 +56,7 @@ export class Status {
       mood !== 'free' && xml`<show>${mood}</show>`,
       line && xml`<status>${line}</status>`,
       until && xml`<expires xmlns='${ns.chat}' at='${stamp(until)}'/>`,
-      show !== 'away' && this.#idle && xml`<idle xmlns='${idleNamespace}' since='${stamp(this.#lastInput)}'/>`,
+      show !== 'away' && this.#idle && xml`<idle xmlns='${idleNamespace}' since='${stamp(this.session.attention.lastInput)}'/>`,
     ]}<c xmlns='${ns.caps}' hash='sha-1' node='urn:muster:chat' ver='${this.session.caps}'/></presence>`);
   }
 
@@ -68,12 +67,6 @@ export class Status {
     if (!this.#announced || !this.session.stream.online || this.#presence() === this.#announced) return;
     this.announce();
     this.session.changed();
-  }
-
-  touched() {
-    const wasIdle = this.#idle;
-    this.#lastInput = Date.now();
-    if (wasIdle) this.update();
   }
 
   /** @param {Partial<Choice>} changes */

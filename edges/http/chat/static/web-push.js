@@ -9,6 +9,9 @@ import { child, ns, xml } from './xml.js';
 /** @type {(bytes: ArrayBuffer | null) => string} */
 const base64url = (bytes) => toBase64(new Uint8Array(bytes ?? [])).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
+/** @type {(endpoint?: string) => boolean} Safari can neither replace nor close a notification, so a withdrawal would be a second one. */
+const isApple = (endpoint = '') => new URL(endpoint).hostname.endsWith('.apple.com');
+
 /** Ends the subscription at the push service, which works even while the server is unreachable. */
 export async function unsubscribe() {
   const registration = await navigator.serviceWorker?.getRegistration('/chat/');
@@ -38,7 +41,7 @@ export class WebPush {
   sync() {
     return this.#queue = this.#queue.then(() => this.#register())
       .catch((error) => tr`You are not notified while the chat is closed: ${error.text || error.message}`)
-      .then((note) => { this.note = note; });
+      .then((note) => { this.note = note; this.session.changed(); });
   }
 
   get #login() { return this.session.sso ?? this.session.agent; }
@@ -72,7 +75,7 @@ export class WebPush {
     const { endpoint, keys } = (await subscribe(key)).toJSON();
     const issued = store.get('token-issued'), age = issued && Math.max(0, Math.round((Date.now() - issued) / 1000));
     await stream.set(xml`<push xmlns='${ns.chat}' agent='${agent}' sso-session='${sso}' token-age='${age}' language='${tongue()}'
-      endpoint='${endpoint}' p256dh='${keys?.p256dh}' auth='${keys?.auth}'/>`);
+      withdrawals='${String(!isApple(endpoint))}' endpoint='${endpoint}' p256dh='${keys?.p256dh}' auth='${keys?.auth}'/>`);
     return tr`You are also notified while the chat is closed.`;
   }
 }

@@ -2,6 +2,7 @@
 // It also displays Web Push notifications.
 
 import { catalogFiles, english, loadCatalog } from './catalog.ts';
+import { closeAlerts, setBadge, showPushed, withdrawPushed } from './notifications.ts';
 
 const root = '/chat/';
 const here = `muster-chat ${location.pathname}`; // changes with the files
@@ -34,24 +35,30 @@ self.addEventListener('fetch', (event) => {
 
 const catalogOf = (language) => loadCatalog(language, async (file) => await caches.match(file) ?? fetch(file)).catch(() => english);
 
-// The payload is the type notification of feature/messaging/push/web. Its tag matches the page's, so a hidden tab's notification is replaced.
+/** The open tabs of the chat. */
+const tabs = async () => (await self.clients.matchAll({ type: 'window', includeUncontrolled: true })).filter(({ url }) => new URL(url).pathname.startsWith(root));
+
+// The payload is the type notification of feature/messaging/push/web.
 self.addEventListener('push', (event) => event.waitUntil((async () => {
-  const { kind, jid, sender, external, domain, room, text, language } = event.data.json();
+  const { id, kind, jid, sender, external, domain, room, group, text, language } = event.data.json();
   const { tr } = await catalogOf(language);
-  const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
-  const tabs = await self.clients.matchAll({ type: 'window' });
-  await self.registration.showNotification(room ? tr`${who} in ${room}` : who, {
-    body: kind === 'invitation' ? tr`Invites you to a room` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`,
-    tag: `#${encodeURIComponent(jid)}`, renotify: !tabs.length, icon: 'mark.svg',
-  });
+  const display = { registration: self.registration, icon: 'mark.svg' }, pageOpen = (await tabs()).length > 0;
+  if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: 'Muster chat', body: tr`Read on another device` });
+  else {
+    const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
+    const body = kind === 'invitation' ? tr`Invites you to a room` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`;
+    await showPushed(display, { kind, jid, id, title: group ? tr`${who} in a group chat` : room ? tr`${who} in ${room}` : who, body }, pageOpen);
+  }
+  if (!pageOpen) setBadge(await closeAlerts(display, () => false)); // an open tab has the exact count
 })()));
 
 self.addEventListener('notificationclick', (event) => {
+  const { tag } = event.notification;
   event.notification.close();
   event.waitUntil((async () => {
-    const [page] = await self.clients.matchAll({ type: 'window' });
-    if (!page) { await self.clients.openWindow(root + event.notification.tag); return; }
+    const [page] = await tabs();
+    if (!page) { await self.clients.openWindow(root + (tag.startsWith('#') ? tag : '')); return; }
+    page.postMessage({ open: tag });
     await page.focus();
-    page.postMessage({ open: event.notification.tag });
   })());
 });

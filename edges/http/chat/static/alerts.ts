@@ -1,0 +1,223 @@
+// Derives alerts from the conversations: a wanted message raises one while it is unread, and the read marker withdraws it.
+// It does not matter whether a message arrived live or was found after a reconnection. Web Push has the same rule.
+
+import { signal } from '@preact/signals';
+import { chime } from './chime.ts';
+import { notificationLevel } from './notification-level.js';
+import { closeAlerts, forgetAlerts, setBadge, setQuiet, showAlert, type Alert, type Display, type Kind, type Subject } from './notifications.ts';
+import { summary } from './summary.ts';
+import { tr } from './texts.ts';
+import type { Message } from './timeline.js';
+import type { Conversation, Session } from './views/store.d.ts';
+
+/** A conversation with unread messages, as of the last update. */
+interface Known {
+  /** The messages that have raised an alert, or never will. */
+  handled: Set<string>;
+  wanted: number;
+  marker: string;
+  /** The inputs of the last update. */
+  unread?: Message[];
+  level?: string;
+  /** Whether the newest messages were requested, to find a mention that the server has counted. */
+  requested?: boolean;
+  /** The message that the notification shows. */
+  shown?: string;
+}
+
+const updateDelay = 50; // ms in which changes are combined, such as a message and the marker that follows it
+const maxCatchUp = 5000; // ms for which alerts wait for the read markers after a reconnection
+const clockSkew = 5 * 60_000; // ms by which the browser's clock may be ahead of the server's
+
+const currentPermission = () => globalThis.Notification?.permission ?? 'unsupported';
+const idOf = (m: Message) => m.sid ?? (m.id || m.key);
+
+/** Whether notifications may include the text of a message (chat.notify_text). */
+export const withText = (): boolean => document.documentElement.hasAttribute('data-preview');
+
+function open(tag: string) {
+  window.focus();
+  if (tag.startsWith('#') && tag !== '#') location.hash = tag;
+}
+
+export class Alerts {
+  /** The browser's permission to display notifications. */
+  readonly permission = signal<NotificationPermission | 'unsupported'>(currentPermission());
+
+  readonly #session: Session;
+  readonly #stopped = new AbortController();
+  readonly #known = new Map<string, Known>();
+  #started?: number;
+  #first = true;
+  #scheduled = false;
+  #catchingUp = 0;
+  #sweep = true; // notifications may be left over, such as pushed ones
+  #invitations = 0;
+  #badge?: number;
+  #asked = false;
+
+  constructor(session: unknown) { this.#session = session as Session; }
+
+  start(): void {
+    const options = { signal: this.#stopped.signal }, follow = () => this.#permissionChanged();
+    this.#started = Date.now();
+    void setQuiet(!this.#session.settings.sound);
+    navigator.serviceWorker?.addEventListener('message', ({ data }) => open(data.open), options);
+    window.addEventListener('focus', () => { this.#sweep = true; follow(); this.changed(); }, options);
+    navigator.permissions?.query({ name: 'notifications' }).then((status) => status.addEventListener('change', follow, options), () => {});
+  }
+
+  stop(): void { this.#stopped.abort(); }
+
+  /** Removes this browser's notifications, badge and ledger at logout. */
+  async clear(): Promise<void> {
+    setBadge(0);
+    await closeAlerts(await this.#display(), () => true);
+    await forgetAlerts();
+  }
+
+  /** The number of conversations and announcements that need attention, for the title and the application badge. */
+  get count(): number {
+    const { talks, announcements, preferences } = this.#session as Session & { preferences?: { markedUnread(jid: string): boolean } };
+    return [...talks.all.values()].filter((talk) => this.#wanted(talk) > 0 || preferences?.markedUnread(talk.jid)).length + announcements.all.length;
+  }
+
+  /** Asks for the permission to display notifications. */
+  async requestPermission(): Promise<void> {
+    this.#asked = true;
+    await Notification.requestPermission();
+    this.#permissionChanged();
+  }
+
+  /** Asks once, when the user does something that makes notifications useful. */
+  suggest(): void {
+    const { notify, alertBannerDismissed } = this.#session.settings;
+    if (currentPermission() === 'default' && !this.#asked && notify !== 'never' && !alertBannerDismissed) this.requestPermission().catch(() => {});
+  }
+
+  #permissionChanged() {
+    if (this.permission.peek() === currentPermission()) return;
+    this.permission.value = currentPermission();
+    void this.#session.push.sync();
+  }
+
+  /** Displays an alert, unless the user has turned them off. A call has its own ringtone. */
+  show(alert: Alert): void {
+    if ((this.#session.shared.get('settings') ?? this.#session.settings).notify === 'never') return; // another tab may have changed it
+    this.#raise(alert).catch(() => {}); // a browser that cannot display it has still played the sound
+  }
+
+  /** Displays a test notification. Fails if the browser refuses. */
+  test(): Promise<void> {
+    return this.#raise({ kind: 'other', title: tr`Test notification`, body: tr`Notifications work on this device.` });
+  }
+
+  /** Closes a conversation's notification of one kind. */
+  close(jid: string, kind: Kind): void { this.#close((subject) => subject.jid === jid && subject.kind === kind); }
+
+  #close(matches: (subject: Subject) => boolean) { void this.#display().then((display) => closeAlerts(display, matches)); }
+
+  async #raise(alert: Alert) {
+    const display = await this.#display();
+    await showAlert(alert.requireInteraction ? { ...display, chime: undefined } : display, alert);
+  }
+
+  async #display(): Promise<Display> {
+    const registration = await navigator.serviceWorker?.getRegistration('/chat/').catch(() => undefined);
+    const systemSound = currentPermission() === 'granted' && matchMedia('(pointer: coarse)').matches; // a phone hides a silent notification
+    return {
+      registration: registration?.active ? registration : undefined,
+      icon: document.querySelector<HTMLLinkElement>('link[rel=icon]')?.href ?? '',
+      chime: systemSound ? undefined : chime,
+      clicked: open,
+    };
+  }
+
+  /** Holds alerts back until the page has caught up, since another device may have read the messages meanwhile. */
+  catchUp(done: Promise<unknown>): void {
+    this.#catchingUp++;
+    void Promise.race([done.catch(() => {}), new Promise((resolve) => { setTimeout(resolve, maxCatchUp); })]).then(() => {
+      this.#catchingUp--;
+      this.#sweep = true;
+      this.changed();
+    });
+  }
+
+  /** Schedules an update. The session calls it at every change. */
+  changed(): void {
+    if (this.#scheduled || this.#started === undefined) return;
+    this.#scheduled = true;
+    setTimeout(() => {
+      this.#scheduled = false;
+      if (!this.#stopped.signal.aborted) this.#update();
+    }, updateDelay);
+  }
+
+  /** Applies the setting for the sound, which Web Push shares. */
+  setSound(on: boolean): Promise<void> {
+    this.#session.set({ sound: on });
+    return setQuiet(!on);
+  }
+
+  #update() {
+    const { talks, rooms, attention } = this.#session;
+    attention.refresh();
+    if (!talks.ready || this.#catchingUp) return;
+    for (const talk of talks.all.values()) if (talk.unread || this.#known.has(talk.jid)) this.#review(talk);
+    this.#first = false;
+    if (this.#sweep && talks.sync.loaded || rooms.invitations.size < this.#invitations) {
+      this.#sweep = false;
+      this.#close((subject) => this.#settled(subject));
+    }
+    this.#invitations = rooms.invitations.size;
+    const { count } = this;
+    if (count !== this.#badge) setBadge(this.#badge = count);
+  }
+
+  /** Whether the page knows that a notification has no reason any more. */
+  #settled({ kind, jid = '' }: Subject) {
+    const { talks, rooms, stream } = this.#session;
+    if (!stream.online || kind === 'other') return false;
+    return kind === 'invitation' ? !rooms.invitations.has(jid) : !talks.all.get(jid)?.unread;
+  }
+
+  #wanted(talk: Conversation) {
+    const level = talk.unread ? notificationLevel(this.#session, talk.jid) : 'never';
+    return level === 'all' ? talk.unread : level === 'mention' ? talk.mentions : 0;
+  }
+
+  #review(talk: Conversation) {
+    const { jid, unreadMessages: unread, seen: marker } = talk, level = notificationLevel(this.#session, jid);
+    const known: Known = this.#known.get(jid) ?? { handled: new Set(), wanted: 0, marker };
+    if (known.unread === unread && known.level === level) return;
+    const wanted = this.#wanted(talk), grown = wanted > 0 && (wanted > known.wanted || marker !== known.marker);
+    const newest = unread.find((m) => !m.call && !known.handled.has(idOf(m)) && (m.live || grown) && (level === 'all' || (level === 'mention' && m.mentions)));
+    const unloaded = !newest && level === 'mention' && wanted > known.wanted && talk.estimated && !this.#first;
+    if (unloaded && !talk.history.current && (!known.requested || talk.history.loading)) {
+      if (!talk.history.loading) void talk.history.catchUp();
+      this.#known.set(jid, Object.assign(known, { requested: true }));
+      return;
+    }
+    if (newest || unloaded) this.#announce(talk, known, newest);
+    else if ((known.wanted > 0 && !wanted) || talk.find(known.shown ?? '')?.gone) {
+      known.shown = undefined;
+      this.#close((subject) => subject.jid === jid && subject.kind !== 'other' && subject.kind !== 'invitation');
+    }
+    const levelKnown = !talk.room || this.#session.rooms.at(jid)?.features;
+    for (const m of unread) if (levelKnown || this.#first || level === 'all' || m.mentions) known.handled.add(idOf(m));
+    if (talk.unread) this.#known.set(jid, Object.assign(known, { wanted, marker, unread, level, requested: false }));
+    else this.#known.delete(jid);
+  }
+
+  #announce(talk: Conversation, known: Known, m?: Message) {
+    const s = this.#session, name = s.name(talk.jid);
+    const beforeLogin = !!m && m.time < (this.#started ?? 0) - (this.#first ? 0 : clockSkew);
+    if (beforeLogin || s.mood === 'dnd' || s.attention.reads(talk.jid)) return;
+    known.shown = m?.key;
+    this.show({
+      kind: talk.room ? 'room' : 'chat', jid: talk.jid, id: m ? idOf(m) : talk.summary?.id,
+      title: m && talk.room ? tr`${s.people.occupantName(m.from, m)} in ${name}` : name,
+      body: !m ? tr`You were mentioned.` : withText() ? summary(m) : tr`New message`,
+    });
+  }
+}

@@ -1,0 +1,33 @@
+// Alerts for events other than messages.
+
+import { withText } from './alerts.ts';
+import { tr } from './texts.ts';
+import { currentSession } from './views/session.ts';
+
+/** The handlers for the session's events. */
+export const alertEvents = {
+  asked(invitation: { room: string, by: string, sid?: string }): void {
+    const s = currentSession.peek();
+    if (s && s.mood !== 'dnd') s.alerts.show({ kind: 'invitation', jid: invitation.room, id: invitation.sid, title: s.people.inviterName(invitation), body: tr`Invites you to a room` });
+  },
+  free(jid: string): void {
+    const s = currentSession.peek();
+    s?.alerts.show({ kind: 'other', jid, title: s.name(jid), body: tr`Available` });
+  },
+  announced({ id, text, subject }: { id: string, text: string, subject: string }): void {
+    currentSession.peek()?.alerts.show({ kind: 'other', id, title: tr`Announcement`, body: withText() ? text || subject : tr`Open the chat to read it.` });
+  },
+};
+
+/** Shows the notification of a ringing or missed call, unless the user is looking at the page. */
+export function notifyCall({ jid, id }: { jid: string, id: string }, step: 'ringing' | 'missed', text: string): void {
+  const s = currentSession.peek();
+  if (s?.watching()) closeCallNotification(jid);
+  else s?.alerts.show({ kind: 'call', jid, id: `${step} ${id}`, title: s.name(jid), body: text, requireInteraction: step === 'ringing' });
+}
+
+export const closeCallNotification = (jid: string): void => currentSession.peek()?.alerts.close(jid, 'call');
+
+/** Call this when the user does something that makes notifications useful, such as sending a message. */
+export const spoke = (): void => currentSession.peek()?.alerts.suggest();
+export const syncPush = (): Promise<void> | undefined => currentSession.peek()?.push.sync();
