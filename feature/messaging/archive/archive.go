@@ -206,21 +206,24 @@ func (f *Feature) read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.C
 // view runs work on one view of the message log, outside the actor: the disk may be slow.
 func (f *Feature) view(c *router.Ctx, work func(ctx context.Context, r fsm.Reader) error, done func(c *router.Ctx, err error)) {
 	messages, owner := c.Messages(), c.User().String()
-	c.Async(func(ctx context.Context) (err error) {
-		r, release, err := fsm.Consistent(messages)
-		if err != nil {
-			return err
+	c.Async(func(ctx context.Context) error { return f.readView(ctx, messages, owner, work) }, done)
+}
+
+// readView runs work on one view of the message log, which continues in the external archive.
+func (f *Feature) readView(ctx context.Context, messages fsm.Reader, owner string, work func(ctx context.Context, r fsm.Reader) error) (err error) {
+	r, release, err := fsm.Consistent(messages)
+	if err != nil {
+		return err
+	}
+	defer func() { // also if work does not return: the store waits for its views
+		if late := release(); err == nil {
+			err = late
 		}
-		defer func() { // also if work does not return: the store waits for its views
-			if late := release(); err == nil {
-				err = late
-			}
-		}()
-		if f.external != nil {
-			return f.external.ReadArchive(ctx, r, owner, work)
-		}
-		return work(ctx, r)
-	}, done)
+	}()
+	if f.external != nil {
+		return f.external.ReadArchive(ctx, r, owner, work)
+	}
+	return work(ctx, r)
 }
 
 func prefs(c *router.Ctx, iq *stanza.Packet) {

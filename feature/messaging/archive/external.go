@@ -3,7 +3,9 @@ package archive
 import (
 	"context"
 
+	message "muster/feature/messaging/message/state"
 	"muster/fsm"
+	"muster/internal/jid"
 )
 
 // External is the archive that old messages move to.
@@ -19,4 +21,14 @@ type External interface {
 func (f *Feature) UseExternal(x External) *Feature {
 	f.external = x
 	return f
+}
+
+// IsEmpty reports whether an archive has no message, neither in the message log nor in the external archive.
+func (f *Feature) IsEmpty(ctx context.Context, messages fsm.Reader, owner jid.JID) (empty bool, err error) {
+	err = f.readView(ctx, messages, owner.String(), func(ctx context.Context, r fsm.Reader) error {
+		_, _, has := message.Ends(r, owner.String())
+		empty = !has
+		return ctx.Err()
+	})
+	return empty && err == nil, err
 }

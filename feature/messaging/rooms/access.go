@@ -155,6 +155,9 @@ func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
 	}
 }
 
+// IsFederated is isRemote for other features.
+func (f *Feature) IsFederated(who jid.JID) bool { return f.isRemote(who) }
+
 // isRemote reports whether a JID belongs to a federated domain. External components and peer clusters count as local.
 func (f *Feature) isRemote(who jid.JID) bool {
 	to := f.r.Resolve(who)

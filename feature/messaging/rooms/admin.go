@@ -69,7 +69,7 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 	if len(kicks) > 0 {
 		r.held++ // the stored versions must remain the latest
 	}
-	r.change(c, state.Change{People: people, Kicks: kicks}, func(c *router.Ctx, err error) {
+	r.change(c, state.Change{People: people, Kicks: kicks, By: iq.From.Bare().String()}, func(c *router.Ctx, err error) {
 		if len(kicks) > 0 {
 			defer r.release(c)
 		}

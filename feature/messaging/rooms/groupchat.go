@@ -299,6 +299,9 @@ func (r *room) change(c *router.Ctx, ch state.Change, done func(c *router.Ctx, e
 		if ch.Config == nil {
 			ch.Config = r.config
 		}
+		if r.isGroupChat(c) && !r.founder.IsZero() {
+			ch.GroupChatCreator, ch.GroupChatLimit = r.founder.String(), int(r.f.r.Live().Int(maxGroupChats))
+		}
 		if ch.Subject == nil && !r.subject.Time.IsZero() {
 			ch.Subject = &r.subject
 		}

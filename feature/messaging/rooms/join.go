@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/feature/presence"
 	"muster/fsm/cluster"
@@ -62,17 +61,19 @@ func (r *room) refuseJoin(c *router.Ctx, q *question, err *stanza.Error) {
 // found makes a new room of somebody who enters one that is not there.
 func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	info, _ := cluster.Get(c.State())
-	switch {
+	switch refusal := r.mayCreate(c, p.From); {
 	case info.Version < roomsSince:
 		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
 	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
 		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
-	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From) && !groups.CreatesRooms(c.State(), p.From.Bare().String()):
-		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
+	case refusal != nil:
+		return refusal
 	case r.f.temporary() >= int(r.f.r.Live().Int(maxTemporary)):
 		return stanza.NewError(stanza.ResourceConstraint, "the limit of temporary rooms is reached: join an existing room, or try again later")
 	}
-	r.config, r.subject = nil, state.Subject{}
+	if r.config, r.subject = nil, (state.Subject{}); r.isGroupChat(c) {
+		r.config = groupChatConfig(r.f.r.Live())
+	}
 	r.load(c)
 	r.founder, r.locked = p.From.Bare(), p.Has(stanza.NSMUC, "x")
 	return nil

@@ -47,6 +47,9 @@ func (r *room) configure(c *router.Ctx, iq *stanza.Packet, x *stanza.Element) {
 	if refusal == nil {
 		ch, refusal = r.read(c, form, iq.From)
 	}
+	if refusal == nil {
+		refusal = r.mayConfigure(c, iq.From, ch.Config)
+	}
 	if refusal != nil {
 		r.refuse(c, iq, refusal)
 		return
@@ -101,7 +104,7 @@ func (r *room) read(c *router.Ctx, form values, by jid.JID) (ch state.Change, re
 		return ch, stanza.NewError(stanza.BadRequest, "the form is not a room configuration form")
 	}
 	cfg := proto.Clone(r.config).(*state.Config)
-	ch.Config = cfg
+	ch.Config, ch.By = cfg, by.Bare().String()
 	if refusal := readTexts(cfg, form); refusal != nil {
 		return ch, refusal
 	}

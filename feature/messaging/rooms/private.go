@@ -155,7 +155,7 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 		r.noteInvitation(r.occupantID(c, to), p.From.Bare())
 		c.Route(out)
 	}
-	var ch state.Change
+	ch := state.Change{By: p.From.Bare().String()}
 	info, _ := cluster.Get(c.State())
 	switch {
 	case state.PersonOf(c.State(), r.jid, to).Affiliation != state.None || to.Bare() == p.From.Bare():

@@ -180,6 +180,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCall(askAdmits, f.answerAdmits)
 	reg.OnCall(askPost, f.takePost)
 	reg.OnCall(askEnd, f.endRoom)
+	reg.OnCall(askExpire, f.expire)
 	reg.OnCall(askClean, f.clean)
 	reg.OnCall(askShow, f.show)
 	reg.OnCall(askWake, func(c *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
@@ -203,6 +204,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRevoke(f.revoked)
 	reg.OnWalls(f.wallsChanged)
 	reg.Schedule(router.Job{Name: "rooms", Every: tidyEvery, Delayed: true, Step: f.tidy})
+	reg.Schedule(router.Job{Name: "group-chat-expiry", Every: expireEvery, Delayed: true, Step: f.expireGroupChats})
 	return nil
 }
 

@@ -19,5 +19,9 @@ func TestGolden(t *testing.T) {
 			Subject: &state.Subject{Text: "Lunch", Nick: "Alice", Time: fsmtest.Start},
 			People:  []state.Person{{JID: alice.String(), Affiliation: state.Owner, Nick: "Alice"}, {JID: "example.org", Affiliation: state.Outcast, Reason: "no"}}})),
 		goldentest.Record(state.DestroyEntry(lobby)),
+		goldentest.Version(state.GroupChatsSince),
+		goldentest.Setup(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{Persistent: true, MembersOnly: true, Hidden: true, OpenInvites: true},
+			GroupChatCreator: alice.String(), GroupChatLimit: 1, By: alice.String(), People: []state.Person{{JID: goldentest.Bob.String(), Affiliation: state.Owner}}})),
+		goldentest.Setup(state.SetEntry(state.Change{Room: lobby, By: goldentest.Bob.String(), People: []state.Person{{JID: alice.String(), Affiliation: state.Member}}})),
 	)
 }

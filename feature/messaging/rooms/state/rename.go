@@ -19,6 +19,8 @@ var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func
 
 // renameUser moves a user's affiliations, reserved nicknames and hats. They replace an affiliation that the new JID had.
 func renameUser(tx *fsm.Tx, from, to string) error {
+	groupChats.move(tx, from, to)
+	inviters.move(tx, from, to)
 	rooms := roomsOf(tx, from)
 	for _, key := range hatWearers.Rows(tx, from) {
 		rooms = append(rooms, string(key))
@@ -31,9 +33,10 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		}
 		var a roomspb.Affiliation
 		if fsm.Load(tx, Affiliations, fsm.Key(room, from), &a) {
+			inviter, _ := inviters.get(tx, fsm.Key(room, from))
 			forgetOne(tx, room, &row, &a)
 			a.Jid = to
-			if err := affiliate(tx, room, &row, &a); err != nil {
+			if err := affiliateBy(tx, room, &row, &a, inviter); err != nil {
 				return err
 			}
 		}

@@ -57,7 +57,7 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
-		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup},
+		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys},
 		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
@@ -142,13 +142,19 @@ type Change struct {
 
 	// From groups.Since on: IDs of user groups.
 	AddGroup, RemoveGroup string
+
+	// From GroupChatsSince on.
+	By               string // bare JID of the user whose client changes People
+	GroupChatCreator string // bare JID; a new room is created as that user's group chat
+	GroupChatLimit   int
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
 // or is to be created and exists; TooLarge; BadRequest.
 func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
-		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup}
+		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup,
+		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit)}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -199,7 +205,7 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		return refuse(fault.TooLarge, text)
 	}
 	if body.Config != nil {
-		if err := countPersistent(tx, row.Config.GetPersistent(), body.Config.Persistent, body.Limit); err != nil {
+		if err := countRoom(tx, row.Config, !have, &body); err != nil {
 			return err
 		}
 		if tx.Version() >= AccessSince && row.Config.GetAnonymous() && !body.Config.Anonymous {
@@ -239,12 +245,15 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	had := row.Owners
 	for _, a := range body.Affiliations {
 		owners := row.Owners
-		if err := affiliate(tx, body.Room, &row, a); err != nil {
+		if err := affiliateBy(tx, body.Room, &row, a, body.By); err != nil {
 			return err
 		}
 		if row.Owners < owners {
 			bots.OwnerRemoved(tx, body.Room, a.Jid)
 		}
+	}
+	if row.Affiliations > MaxGroupChatMembers && IsGroupChat(tx, jid.MustParse(body.Room)) {
+		return refuse(fault.TooLarge, "a group chat is limited to 100 members; give it a name to add more")
 	}
 	if had > 0 && row.Owners == 0 {
 		return refuse(fault.Conflict, "a room needs an owner; name another one first")
@@ -378,6 +387,7 @@ func forgetOne(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	}
 	tx.Delete(Affiliations, fsm.Key(room, a.Jid))
 	tx.Delete(byUser, fsm.Key(a.Jid, room))
+	inviters.delete(tx, fsm.Key(room, a.Jid))
 	if a.Nick != "" {
 		tx.Delete(nicks, fsm.Key(room, a.Nick))
 	}
@@ -400,11 +410,13 @@ func destroy(tx *fsm.Tx, e *log.Entry) error {
 	}
 	tx.Delete(Rooms, []byte(body.Room))
 	bots.TargetDeleted(tx, body.Room)
-	return countPersistent(tx, row.Config.GetPersistent(), false, 0)
+	return uncountRoom(tx, body.Room, row.Config)
 }
 
 // deleteUser takes a user off the lists of all rooms.
 func deleteUser(tx *fsm.Tx, name string) error {
+	groupChats.move(tx, name, "")
+	inviters.move(tx, name, "")
 	for _, room := range roomsOf(tx, name) {
 		var row roomspb.RoomRow
 		var a roomspb.Affiliation

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -64,10 +63,7 @@ func Scan(r fsm.Reader, after string, fn func(Room) bool) {
 
 // Affiliated returns the rooms in which a user is a member, admin or owner by their own JID or a group, in order of JID.
 func Affiliated(r fsm.Reader, who jid.JID) (all []Room) {
-	names := roomsOf(r, who.Bare().String())
-	for _, id := range groups.Of(r, who.Bare().String()) {
-		names = append(names, WithGroup(r, id)...)
-	}
+	names := Listing(r, who.Bare().String())
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if room, ok := Get(r, jid.MustParse(name)); ok && PersonOf(r, room.JID, who).Affiliation >= Member {

@@ -449,10 +449,14 @@ type Set struct {
 	Pin   string   `protobuf:"bytes,11,opt,name=pin,proto3" json:"pin,omitempty"`
 	Unpin []string `protobuf:"bytes,12,rep,name=unpin,proto3" json:"unpin,omitempty"`
 	// From cluster version 7: IDs of user groups whose members are members of the room.
-	AddGroup      string `protobuf:"bytes,13,opt,name=add_group,json=addGroup,proto3" json:"add_group,omitempty"`
-	RemoveGroup   string `protobuf:"bytes,14,opt,name=remove_group,json=removeGroup,proto3" json:"remove_group,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AddGroup    string `protobuf:"bytes,13,opt,name=add_group,json=addGroup,proto3" json:"add_group,omitempty"`
+	RemoveGroup string `protobuf:"bytes,14,opt,name=remove_group,json=removeGroup,proto3" json:"remove_group,omitempty"`
+	// From cluster version 7.
+	By               string `protobuf:"bytes,15,opt,name=by,proto3" json:"by,omitempty"`                                                       // bare JID of the user whose client changes the affiliations
+	GroupChatCreator string `protobuf:"bytes,16,opt,name=group_chat_creator,json=groupChatCreator,proto3" json:"group_chat_creator,omitempty"` // bare JID; a new room is created as that user's group chat
+	GroupChatLimit   uint32 `protobuf:"varint,17,opt,name=group_chat_limit,json=groupChatLimit,proto3" json:"group_chat_limit,omitempty"`      // how many group chats that user may have created
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Set) Reset() {
@@ -581,6 +585,27 @@ func (x *Set) GetRemoveGroup() string {
 		return x.RemoveGroup
 	}
 	return ""
+}
+
+func (x *Set) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Set) GetGroupChatCreator() string {
+	if x != nil {
+		return x.GroupChatCreator
+	}
+	return ""
+}
+
+func (x *Set) GetGroupChatLimit() uint32 {
+	if x != nil {
+		return x.GroupChatLimit
+	}
+	return 0
 }
 
 // Kick voids a session's membership as of a version.
@@ -920,7 +945,7 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x88\x04\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf0\x04\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -936,7 +961,10 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03pin\x18\v \x01(\tR\x03pin\x12\x14\n" +
 	"\x05unpin\x18\f \x03(\tR\x05unpin\x12\x1b\n" +
 	"\tadd_group\x18\r \x01(\tR\baddGroup\x12!\n" +
-	"\fremove_group\x18\x0e \x01(\tR\vremoveGroupB\t\n" +
+	"\fremove_group\x18\x0e \x01(\tR\vremoveGroup\x12\x0e\n" +
+	"\x02by\x18\x0f \x01(\tR\x02by\x12,\n" +
+	"\x12group_chat_creator\x18\x10 \x01(\tR\x10groupChatCreator\x12(\n" +
+	"\x10group_chat_limit\x18\x11 \x01(\rR\x0egroupChatLimitB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
 	"_federated\"b\n" +

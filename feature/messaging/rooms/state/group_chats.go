@@ -1,0 +1,78 @@
+package state
+
+import (
+	"strconv"
+
+	"muster/feature/messaging/rooms/state/roomspb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// A group chat is a room that was created as one and still has its configuration. It is counted against its creator's
+// limit instead of LimitSetting. Any other configuration makes it an ordinary room permanently.
+
+// GroupChatsSince is the cluster version that stores group chats, and who added a member.
+const GroupChatsSince log.ClusterVersion = 7
+
+// MaxGroupChatMembers is the number of affiliations that a group chat may have. Larger teams need a named room.
+const MaxGroupChatMembers = 100
+
+// GroupChatLimitSetting is the name of the setting that Change.GroupChatLimit comes from.
+const GroupChatLimitSetting = "rooms.max_group_chats"
+
+var groupChats = newUserLinks("rooms.group-chats") // room → creator
+
+// IsGroupChatConfig reports whether a group chat may have a configuration.
+func IsGroupChatConfig(c *Config) bool {
+	return c.Name == "" && c.Password == "" && c.Persistent && c.MembersOnly && c.Hidden && c.OpenInvites && !c.Anonymous
+}
+
+// IsGroupChat reports whether a room is a group chat.
+func IsGroupChat(r fsm.Reader, room jid.JID) bool {
+	_, ok := groupChats.get(r, []byte(room.Bare().String()))
+	return ok
+}
+
+// GroupChats returns the JIDs of all group chats.
+func GroupChats(r fsm.Reader) (all []jid.JID) {
+	for _, key := range fsm.Keys(r, groupChats.users, nil) {
+		all = append(all, jid.MustParse(string(key)))
+	}
+	return all
+}
+
+// CheckGroupChatLimit returns a TooLarge fault if a user may create no further group chat.
+func CheckGroupChatLimit(r fsm.Reader, creator string, limit int) error {
+	if len(fsm.Keys(r, groupChats.keys, fsm.Prefix(creator))) < limit {
+		return nil
+	}
+	return fault.New(fault.TooLarge, "room.set", creator, "you have reached the limit of "+strconv.Itoa(limit)+" group chats (setting "+GroupChatLimitSetting+"); delete or name one first")
+}
+
+// countRoom counts a room that gets a configuration, either as a persistent room or as a group chat.
+func countRoom(tx *fsm.Tx, before *Config, isNew bool, body *roomspb.Set) error {
+	key := []byte(body.Room)
+	_, isGroupChat := groupChats.get(tx, key)
+	switch fits := IsGroupChatConfig(body.Config); {
+	case isGroupChat && fits:
+		return nil
+	case isGroupChat:
+		groupChats.delete(tx, key)
+		return countPersistent(tx, false, body.Config.Persistent, body.Limit)
+	case isNew && fits && body.GroupChatCreator != "" && tx.Version() >= GroupChatsSince:
+		if err := CheckGroupChatLimit(tx, body.GroupChatCreator, int(body.GroupChatLimit)); err != nil {
+			return err
+		}
+		groupChats.put(tx, key, body.GroupChatCreator)
+		return nil
+	}
+	return countPersistent(tx, before.GetPersistent(), body.Config.Persistent, body.Limit)
+}
+
+func uncountRoom(tx *fsm.Tx, room string, c *Config) error {
+	_, isGroupChat := groupChats.get(tx, []byte(room))
+	groupChats.delete(tx, []byte(room))
+	return countPersistent(tx, c.GetPersistent() && !isGroupChat, false, 0)
+}

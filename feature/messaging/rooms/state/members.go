@@ -1,0 +1,72 @@
+package state
+
+import (
+	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/rooms/state/roomspb"
+	"muster/fsm"
+	"muster/internal/jid"
+)
+
+var inviters = newUserLinks("rooms.inviters") // room, member → the user whose client granted the membership
+
+// affiliateBy is affiliate at the request of a user's client. by is empty for an administrative operation.
+func affiliateBy(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affiliation, by string) error {
+	var old roomspb.Affiliation
+	key := fsm.Key(room, a.Jid)
+	fsm.Load(tx, Affiliations, key, &old)
+	inviter, invited := inviters.get(tx, key)
+	if Affiliation(old.Affiliation) < Member {
+		inviter, invited = by, by != "" && by != a.Jid && tx.Version() >= GroupChatsSince
+	}
+	if err := affiliate(tx, room, row, a); err != nil {
+		return err
+	}
+	if invited && Affiliation(a.Affiliation) >= Member {
+		inviters.put(tx, key, inviter)
+	}
+	return nil
+}
+
+// Membership reports whether a user is a member, admin or owner by their own JID or through a group, and not only
+// through their domain. inviter is the user whose client granted it; "" if an administrator or a group did.
+func Membership(r fsm.Reader, room, who jid.JID) (member bool, inviter string) {
+	p := PersonOf(r, room, who)
+	switch {
+	case p.Affiliation < Member:
+		return false, ""
+	case p.JID == ByGroup || inGroupOf(r, room, who):
+		return true, ""
+	}
+	inviter, _ = inviters.get(r, fsm.Key(room.Bare().String(), who.Bare().String()))
+	return p.JID == who.Bare().String(), inviter
+}
+
+// Candidates returns every JID or domain that a room or one of its groups lists. It may contain duplicates.
+func Candidates(r fsm.Reader, room jid.JID) []string {
+	all := secondParts(r, Affiliations, room.Bare().String())
+	for _, id := range GroupsOf(r, room) {
+		all = append(all, groups.JIDs(r, id)...)
+	}
+	return all
+}
+
+// Listing returns the rooms that list a user or one of the user's groups. It may contain duplicates.
+func Listing(r fsm.Reader, name string) []string {
+	all := roomsOf(r, name)
+	for _, id := range groups.Of(r, name) {
+		all = append(all, WithGroup(r, id)...)
+	}
+	return all
+}
+
+// ChangesAccess reports whether a change of the table Rooms creates or destroys a room, or changes whether it is
+// persistent or members-only.
+func ChangesAccess(c fsm.Change) bool {
+	if c.Before == nil || c.After == nil {
+		return true
+	}
+	var before, after roomspb.RoomRow
+	fsm.Decode(Rooms, c.Before, &before)
+	fsm.Decode(Rooms, c.After, &after)
+	return before.Config.GetPersistent() != after.Config.GetPersistent() || before.Config.GetMembersOnly() != after.Config.GetMembersOnly()
+}
