@@ -161,6 +161,12 @@ feature/compliance/postgres -> feature/messaging/rooms/state: persistent rooms a
 feature/compliance/postgres -> feature/operations/backups/state: deleted rows stay for the restore window
 feature/operations/migration -> feature/messaging/archive: an export includes the external archive
 feature/messaging/rooms -> feature/messaging/archive: rooms serve their archives
+feature/messaging/membership -> feature/messaging/rooms/state: members of rooms get bookmarks
+feature/messaging/membership -> feature/identity/groups/state: the members of a group are members of its rooms
+feature/messaging/membership -> feature/contacts/blocking/reach: a blocked inviter causes no bookmark
+feature/messaging/membership -> feature/contacts/blocking/state: a blocked inviter causes no bookmark
+feature/messaging/membership -> feature/peering: members on peer clusters get bookmarks there
+feature/messaging/membership/state -> feature/messaging/pubsub/state: a record and its bookmark change in one entry
 feature/messaging/inbox -> feature/messaging/archive: previews are MAM results
 feature/messaging/inbox -> feature/messaging/archive/state: a reused JID's earlier mentions are not counted
 feature/messaging/inbox -> feature/messaging/mention: mentions are counted

@@ -40,6 +40,7 @@ import (
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/inbox"
+	"muster/feature/messaging/membership"
 	"muster/feature/messaging/message"
 	"muster/feature/messaging/multicast"
 	"muster/feature/messaging/offline"
@@ -176,6 +177,7 @@ func Features(release string) []router.Feature {
 		register.New(),
 		history,
 		inbox.New(groups),
+		membership.New(groups, marks, peers, relayed),
 		webhooks,
 		announcements.New(),
 		records,

@@ -47,15 +47,24 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// takeOver makes items of what a client stored before there were nodes.
 func (f *Feature) takeOver(c *router.Ctx) {
-	stored, ok := privatestate.Get(c.State(), c.User(), "storage", storageNS)
-	if _, done := state.GetNode(c.State(), c.User(), node); !ok || done || !state.Usable(c.State()) {
-		return
+	if entries := f.Convert(c.State(), c.User()); entries != nil {
+		c.ProposeSequentially(func(*router.Ctx, fsm.Result) {}, entries...) // else at the next login
 	}
-	if el, err := stanza.ParseElement(stored); err == nil {
-		c.ProposeSequentially(func(*router.Ctx, fsm.Result) {}, f.Write(c.State(), c.User(), el)...) // else at the next login
+}
+
+// Convert returns the entries that make items of what a client stored before there were nodes, to be written in turn;
+// nil if there is nothing to convert. Creating the node without them would hide those bookmarks.
+func (f *Feature) Convert(r fsm.Reader, owner jid.JID) []*log.Entry {
+	stored, ok := privatestate.Get(r, owner, "storage", storageNS)
+	if _, done := state.GetNode(r, owner, node); !ok || done {
+		return nil
 	}
+	el, err := stanza.ParseElement(stored)
+	if err != nil {
+		return nil
+	}
+	return f.Write(r, owner, el)
 }
 
 // Element returns the name and the namespace of the element in private storage.

@@ -49,6 +49,7 @@ type bookmark struct {
 	nick    string
 	time    time.Time
 	tracked bool // the web chat sets a marker when it joins, unless the room is empty
+	added   bool // the server added it, at some time after the user became a member
 }
 
 type marker struct {
@@ -64,7 +65,8 @@ func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 		rooms: map[string]*rooms.Readable{}, bookmarks: map[jid.JID]bookmark{}, formerJID: map[string]bool{}}
 	a.eachItem(nsBookmarks, func(id jid.JID, el *stanza.Element, published time.Time) {
 		if isTrue(el.Attr("autojoin")) {
-			a.bookmarks[id.Bare()] = bookmark{el.Find(nsBookmarks, "nick").Text(), published, el.Find(nsBookmarks, "extensions").Find(nsWebChat, "joined") != nil}
+			extensions := el.Find(nsBookmarks, "extensions")
+			a.bookmarks[id.Bare()] = bookmark{el.Find(nsBookmarks, "nick").Text(), published, extensions.Find(nsWebChat, "joined") != nil, extensions.Find(nsWebChat, "added") != nil}
 		}
 	})
 	for _, room := range muc.Readable(c, slices.Collect(maps.Keys(a.bookmarks))) {
@@ -101,6 +103,8 @@ func (a *account) unreadSince(room jid.JID) time.Time {
 		return a.recent
 	case m.by == room.String():
 		return time.Time{}
+	case b.added:
+		return b.time.Add(-recentPeriod)
 	case marked || b.tracked: // since the invitation was accepted, or else from the start
 		return m.time
 	}

@@ -1,0 +1,263 @@
+package scenarios_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	private "muster/feature/clients/private/state"
+	groups "muster/feature/identity/groups/state"
+	membership "muster/feature/messaging/membership/state"
+	pubsub "muster/feature/messaging/pubsub/state"
+	rooms "muster/feature/messaging/rooms/state"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+const (
+	autojoin     = `autojoin="true"`
+	legacyQuery  = "<iq type='get' id='l'><query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'/></query></iq>"
+	closedOption = "membersonly=1 roomname=Desk"
+)
+
+// bookmarkOf returns the XML of a user's bookmark, or "".
+func (w *world) bookmarkOf(who string, room jid.JID) string {
+	w.settle()
+	item, _ := pubsub.GetItem(w.living().machine, jid.MustParse(at(who)), membership.BookmarksNode, room.String())
+	return string(item.XML)
+}
+
+func (m *mucRig) wantBookmark(who string, want bool) {
+	m.t.Helper()
+	if got := m.bookmarkOf(who, m.room); strings.Contains(got, autojoin) != want || !want && got != "" {
+		m.t.Errorf("the bookmark of %s is %q, want one with autojoin: %v", who, got, want)
+	}
+}
+
+func (m *mucRig) unbookmark(who string) {
+	m.must(pubsub.RetractEntry(jid.MustParse(at(who)), membership.BookmarksNode, true, m.room.String()))
+}
+
+func TestMembersGetBookmarks(t *testing.T) {
+	for name, add := range map[string]func(m *mucRig){
+		"operation":  func(m *mucRig) { m.affiliate(at("bob"), "member") },
+		"invitation": func(m *mucRig) { m.mediate("alice", "invite", at("bob")) },
+		"admin list": func(m *mucRig) { m.admin("alice", "set", "affiliation='admin' jid='"+at("bob")+"'") },
+		"owner form": func(m *mucRig) { m.configure("alice", "roomadmins="+at("bob")) },
+		"import": func(m *mucRig) {
+			m.step(`do room.import rows={"room":"` + m.room.String() + `","members":"bob"}`)
+		},
+		"group added": func(m *mucRig) {
+			m.step("do usergroup.add group=Desk users=bob")
+			m.step("do room.add-group group=Desk room=" + m.room.String())
+		},
+		"added to a group": func(m *mucRig) {
+			m.step("do usergroup.add group=Desk")
+			m.step("do room.add-group group=Desk room=" + m.room.String())
+			m.step("do usergroup.add group=Desk users=bob")
+		},
+	} {
+		withRoom(t, name, closedOption, func(m *mucRig) {
+			m.step("wants bob/pc urn:xmpp:bookmarks:1")
+			add(m)
+			if got := m.received("bob"); strings.Count(got, autojoin) != 1 || !strings.Contains(got, `name="Desk"`) {
+				m.t.Errorf("expected one PEP notification: %s", got)
+			}
+			m.has(m.send("bob", legacyQuery), m.room.String(), autojoin)
+			m.wantBookmark("carol", false)
+		})
+	}
+}
+
+func TestMembershipBookmarks(t *testing.T) {
+	withRoom(t, "leaving lasts", closedOption, func(m *mucRig) {
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", true)
+		m.unbookmark("bob")
+		m.affiliate(at("bob"), "admin")
+		m.configure("alice", "membersonly=0")
+		m.wantBookmark("bob", false)
+		m.must(user.RenameEntry(at("bob"), at("robert")))
+		m.wantBookmark("robert", false)
+		m.affiliate(at("robert"), "none")
+		m.settle()
+		m.affiliate(at("robert"), "member")
+		m.wantBookmark("robert", true)
+	})
+	withRoom(t, "an own bookmark stays", closedOption, func(m *mucRig) {
+		m.publishOwn("bob", membership.BookmarksNode, m.room.String(), "<conference xmlns='urn:xmpp:bookmarks:1' name='Mine'><nick>B</nick></conference>")
+		before := m.bookmarkOf("bob", m.room)
+		m.affiliate(at("bob"), "member")
+		if after := m.bookmarkOf("bob", m.room); after != before {
+			m.t.Errorf("%s became %s", before, after)
+		}
+	})
+	withRoom(t, "legacy bookmarks stay", closedOption, func(m *mucRig) {
+		m.must(private.SetEntry(jid.MustParse(at("bob")), "storage", "storage:bookmarks",
+			[]byte(`<storage xmlns="storage:bookmarks"><conference jid="old@conference.example.com"/></storage>`)))
+		m.affiliate(at("bob"), "member")
+		m.has(m.send("bob", legacyQuery), "old@conference.example.com", m.room.String())
+	})
+	withRoom(t, "password", closedOption+" roomsecret=sesame", func(m *mucRig) {
+		m.affiliate(at("bob"), "member")
+		m.has(m.bookmarkOf("bob", m.room), `autojoin="false"`)
+		m.lacks(m.bookmarkOf("bob", m.room), "sesame")
+	})
+	withRoom(t, "temporary room", closedOption, func(m *mucRig) {
+		m.configure("alice", "persistentroom=0")
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", false)
+		m.configure("alice", "persistentroom=1")
+		m.wantBookmark("bob", true)
+	})
+	withRoom(t, "a federated inviter needs consent", closedOption+" allowinvites=1", func(m *mucRig) {
+		m.affiliate("dan@partner.example", "member")
+		m.has(m.join(remoteUser, ""), selfCode)
+		m.mediate(remoteUser, "invite", at("bob"))
+		m.has(m.received("bob"), "<invite")
+		m.affiliate(at("bob"), "admin")
+		m.wantBookmark("bob", false)
+	})
+	for name, blocked := range map[string]func(*mucRig) string{
+		"blocked inviter": func(*mucRig) string { return at("alice") },
+		"blocked room":    func(m *mucRig) string { return m.room.String() },
+	} {
+		withRoom(t, name, closedOption, func(m *mucRig) {
+			m.has(m.send("bob", "<iq type='set' id='b'><block xmlns='urn:xmpp:blocking'><item jid='%s'/></block></iq>", blocked(m)), iqAccepted)
+			m.has(m.admin("alice", "set", "affiliation='member' jid='"+at("bob")+"'"), iqAccepted)
+			m.wantBookmark("bob", false)
+		})
+	}
+	withRoom(t, "ethical wall", closedOption, func(m *mucRig) {
+		m.separate()
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", false)
+		m.step("do wall.delete name=deal")
+		m.wantBookmark("bob", true)
+		m.separate()
+		m.wantBookmark("bob", false)
+	})
+	withRoom(t, "a new account with the JID starts afresh", closedOption, func(m *mucRig) {
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", true)
+		m.must(user.EraseEntry(at("bob")))
+		m.addUser("bob", false)
+		m.wantBookmark("bob", false)
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", true)
+	})
+	withRoom(t, "a message from before the bookmark is unread", closedOption, func(m *mucRig) {
+		m.post("alice", "1", bodyXML("welcome"))
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", true)
+		m.wantInbox("bob", "room 1/0 welcome")
+	})
+}
+
+func TestLostMembershipRemovesBookmark(t *testing.T) {
+	for name, lose := range map[string]func(m *mucRig){
+		"removed":   func(m *mucRig) { m.step("do usergroup.remove group=Desk users=bob") },
+		"no group":  func(m *mucRig) { m.step("do room.remove-group group=Desk room=" + m.room.String()) },
+		"banned":    func(m *mucRig) { m.affiliate(at("bob"), "outcast") },
+		"destroyed": func(m *mucRig) { m.step("do room.destroy room=" + m.room.String()) },
+		"closed later": func(m *mucRig) {
+			m.configure("alice", "membersonly=0")
+			m.step("do usergroup.remove group=Desk users=bob")
+			m.wantBookmark("bob", true)
+			m.configure("alice", "membersonly=1")
+		},
+	} {
+		withRoom(t, name, closedOption, func(m *mucRig) {
+			m.step("do usergroup.add group=Desk users=bob")
+			m.step("do room.add-group group=Desk room=" + m.room.String())
+			m.wantBookmark("bob", true)
+			m.step("wants bob/pc urn:xmpp:bookmarks:1")
+			lose(m)
+			m.has(m.received("bob"), `<retract id="`+m.room.String())
+			m.wantBookmark("bob", false)
+		})
+	}
+}
+
+func deskWith(people ...rooms.Person) (jid.JID, *log.Entry) {
+	room := jid.MustParse("desk@conference." + domain)
+	return room, rooms.SetEntry(rooms.Change{Room: room, Config: &rooms.Config{Persistent: true, MembersOnly: true}, People: people})
+}
+
+func TestExistingMembersGetBookmarksAtUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newClusterAt(t, membership.Since-1, 1)
+		defer w.close()
+		w.step("users bob")
+		room, entry := deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Owner})
+		w.must(entry)
+		if got := w.bookmarkOf("bob", room); got != "" {
+			t.Errorf("before the upgrade: %s", got)
+		}
+		w.must(cluster.VersionEntry(membership.Since))
+		wantIn(t, w.bookmarkOf("bob", room), autojoin)
+	})
+}
+
+// The node that runs the job dies before it sees the affiliation.
+func TestMembershipBookmarkSurvivesFailover(t *testing.T) {
+	for id := uint32(1); id <= 3; id++ {
+		synctest.Test(t, func(t *testing.T) {
+			w := newCluster(t, 3)
+			defer w.close()
+			w.step("users bob carol")
+			room, entry := deskWith(rooms.Person{JID: at("carol"), Affiliation: rooms.Owner})
+			w.must(entry)
+			wantIn(t, w.bookmarkOf("carol", room), autojoin)
+			w.must(pubsub.RetractEntry(jid.MustParse(at("carol")), membership.BookmarksNode, true, room.String()))
+			w.die(id)
+			_, entry = deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Member})
+			w.must(entry)
+			w.down(id)
+			time.Sleep(10 * time.Second)
+			wantIn(t, w.bookmarkOf("bob", room), autojoin)
+			if got := w.bookmarkOf("carol", room); got != "" {
+				t.Errorf("a deleted bookmark returned: %s", got)
+			}
+		})
+	}
+}
+
+func TestLargeGroupDelaysNoOtherMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.close()
+		w.step("users bob carol")
+		var names []string
+		var entries []*log.Entry
+		for i := range 3 * membership.MaxChanges {
+			names = append(names, at(fmt.Sprint("u", 1000+i)))
+			entries = append(entries, user.CreateEntry(user.User{Name: names[i], IM: true}))
+		}
+		if _, err := w.Propose(t.Context(), entries...); err != nil {
+			t.Fatal(err)
+		}
+		w.must(groups.Update{ID: "local:all", Name: "All", Put: groups.Plain(names...)}.Entry())
+		room, entry := deskWith(rooms.Person{JID: at("carol"), Affiliation: rooms.Owner})
+		w.must(entry)
+		time.Sleep(time.Second)
+		w.must(rooms.SetEntry(rooms.Change{Room: room, AddGroup: "local:all"}))
+		w.settle()
+		_, entry = deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Member})
+		w.must(entry)
+		for w.bookmarkOf("bob", room) == "" && len(membership.Users(w.machine, room.String())) < len(names) {
+			time.Sleep(time.Millisecond)
+		}
+		if done := len(membership.Users(w.machine, room.String())); done > len(names) {
+			t.Errorf("bob waited for the group: %d records", done)
+		}
+		time.Sleep(time.Minute)
+		for _, name := range names {
+			wantIn(t, w.bookmarkOf(strings.TrimSuffix(name, "@"+domain), room), autojoin)
+		}
+	})
+}

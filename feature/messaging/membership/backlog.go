@@ -1,0 +1,159 @@
+package membership
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/membership/state"
+	rooms "muster/feature/messaging/rooms/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router"
+)
+
+// queue is a set in order of insertion. Its urgent part goes first, so that adding a large group delays nobody else.
+type queue[T comparable] struct {
+	mu           sync.Mutex
+	urgent, bulk []T
+	isBulk       map[T]bool // of the queued elements
+}
+
+func (q *queue[T]) add(bulk bool, all ...T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.isBulk == nil {
+		q.isBulk = map[T]bool{}
+	}
+	for _, x := range all {
+		switch wasBulk, queued := q.isBulk[x]; {
+		case bulk && !queued:
+			q.bulk, q.isBulk[x] = append(q.bulk, x), true
+		case !bulk && (!queued || wasBulk):
+			q.urgent, q.isBulk[x] = append(q.urgent, x), false
+		}
+	}
+}
+
+// take removes at most n elements: urgent ones, or else others.
+func (q *queue[T]) take(n int) (taken []T, bulk bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list := &q.urgent
+	if bulk = len(q.urgent) == 0; bulk {
+		list = &q.bulk
+	}
+	n = min(n, len(*list))
+	taken, *list = (*list)[:n:n], (*list)[n:]
+	for _, x := range taken {
+		delete(q.isBulk, x)
+	}
+	if len(q.urgent)+len(q.bulk) == 0 {
+		q.urgent, q.bulk, q.isBulk = nil, nil, nil
+	}
+	return taken, bulk
+}
+
+func (q *queue[T]) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.urgent) + len(q.bulk)
+}
+
+// backlog is what the job has yet to compare. It is not persisted: a new one stands for everything.
+type backlog struct {
+	all          atomic.Bool
+	rooms, users queue[string]
+	pairs        queue[pair]
+	peers        sync.Map // peer ID → *queue[pair]
+}
+
+func newBacklog() *backlog {
+	b := &backlog{}
+	b.all.Store(true)
+	return b
+}
+
+func (b *backlog) peer(id string) *queue[pair] {
+	q, _ := b.peers.LoadOrStore(id, &queue[pair]{})
+	return q.(*queue[pair])
+}
+
+func (b *backlog) empty() bool {
+	return !b.all.Load() && b.rooms.len()+b.users.len()+b.pairs.len() == 0
+}
+
+// next returns the next pairs. It lists the pairs of users and rooms only as they are needed, which bounds the memory.
+func (b *backlog) next(r fsm.Reader) (batch []pair, bulk bool) {
+	if b.all.Swap(false) {
+		for _, key := range fsm.Keys(r, rooms.Rooms, nil) {
+			b.rooms.add(true, string(key))
+		}
+		b.rooms.add(true, state.Rooms(r)...)
+	}
+	names, _ := b.users.take(state.MaxChanges)
+	for _, name := range names {
+		for _, room := range slices.Concat(rooms.Listing(r, name), state.RoomsOf(r, name)) {
+			b.pairs.add(true, pair{room, name})
+		}
+	}
+	for range state.MaxChanges {
+		names, bulk := b.rooms.take(1)
+		if len(names) == 0 {
+			break
+		}
+		for _, name := range slices.Concat(rooms.Candidates(r, jid.MustParse(names[0])), state.Users(r, names[0])) {
+			b.pairs.add(true, pair{names[0], name})
+		}
+		if bulk && b.pairs.len() >= state.MaxChanges {
+			break
+		}
+	}
+	return b.pairs.take(state.MaxChanges)
+}
+
+// watch adds to the backlog whatever a change may have affected.
+func (f *Feature) watch(reg *router.Registry) {
+	note := func(add func(b *backlog)) {
+		if b := f.backlog.Load(); b != nil && f.usable() {
+			add(b)
+			f.wake.Send()
+		}
+	}
+	on := func(t *fsm.Table, add func(b *backlog, ch fsm.Change, key []string)) {
+		reg.Watch(t, func(ch fsm.Change) { note(func(b *backlog) { add(b, ch, fsm.SplitKey(ch.Key)) }) })
+	}
+	on(rooms.Affiliations, func(b *backlog, ch fsm.Change, key []string) {
+		b.pairs.add(false, pair{key[0], key[1]})
+		_, now, _ := rooms.DecodePerson(ch)
+		if isDomain := !strings.Contains(key[1], "@"); isDomain || f.r.Walls() != nil && max(now.Affiliation, rooms.FormerAffiliation(ch)) == rooms.Owner {
+			b.rooms.add(false, key[0])
+		}
+	})
+	on(rooms.Rooms, func(b *backlog, ch fsm.Change, key []string) {
+		if rooms.ChangesAccess(ch) {
+			b.rooms.add(false, key[0])
+		}
+	})
+	on(rooms.MemberGroups, func(b *backlog, _ fsm.Change, key []string) { b.rooms.add(false, key[0]) })
+	on(groups.Members, func(b *backlog, ch fsm.Change, _ []string) {
+		if _, name, changesRights := groups.DecodeMember(ch); changesRights {
+			b.users.add(true, name)
+		}
+	})
+	on(user.Table, func(b *backlog, ch fsm.Change, key []string) {
+		if ch.Before == nil {
+			b.users.add(true, key[0])
+		}
+	})
+	on(user.MoveTable, func(b *backlog, _ fsm.Change, key []string) { b.users.add(true, key[0]) })
+	// A record may have been written on the basis of an older state, or have moved to another JID.
+	on(state.Records, func(b *backlog, _ fsm.Change, key []string) { b.pairs.add(true, pair{key[0], key[1]}) })
+	f.mesh.OnMoved(func(who jid.JID) { note(func(b *backlog) { b.users.add(true, who.String()) }) })
+	everything := func() { note(func(b *backlog) { b.all.Store(true) }) }
+	reg.OnWalls(func(router.Walls) { everything() })
+	reg.OnReload(everything)
+}
