@@ -194,7 +194,8 @@ try {
   await step("the owner removes a member and deletes the room", async () => {
     await press("[data-do=invite]");
     await fill("#seek", ben.jid);
-    await press(`[data-do=invited][data-jid="${ben.jid}"]`);
+    await press(`[data-do=pick][data-jid="${ben.jid}"]`);
+    await press("[data-do=picked]");
     await receives("an invitation", (s) => s.getChild("x", MUC + "#user")?.getChild("invite"));
     await enter(own);
     await press("[data-do=members]");

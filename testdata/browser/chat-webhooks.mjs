@@ -50,7 +50,6 @@ try {
   await page.locator("#name").fill(owner.jid);
   await page.locator("#pass").fill(owner.password);
   await page.keyboard.press("Enter");
-  await click("#sheet [data-do=join]");
   await click("[data-do=webhooks]");
   await page.locator("#webhook-name").fill("Monitoring");
   await page.keyboard.press("Enter");

@@ -238,7 +238,8 @@ try {
     await press("[data-do=create-room] .main");
     await page.waitForFunction(() => document.querySelector("h1.clip")?.textContent === "4 East");
     await press("[data-do=invite]");
-    await press("[data-do=invited]");
+    await press("[data-do=pick]");
+    await press("[data-do=picked]");
     await until("bob is invited", () => room.jid);
     await client.send(xml("presence", { to: `${room.jid}/Bob` }, xml("x", "http://jabber.org/protocol/muc")));
     await page.waitForFunction(() => /Occupants 2/.test(document.querySelector(".card-side").innerText));

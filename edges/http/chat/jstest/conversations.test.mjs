@@ -7,7 +7,6 @@ import { test } from 'node:test';
 
 import { firstUnread } from '../static/first-unread.js';
 import { Rooms } from '../static/rooms.js';
-import { UnjoinedRooms } from '../static/unjoined-rooms.js';
 import { ns, parse } from '../static/xml.js';
 
 const timers = [];
@@ -191,20 +190,13 @@ for (const listed of [true, false]) {
     assert.deepEqual([talk.unread, (await first).text], [0, 'text 7']);
   });
 
-  test(`only a mention lists ${where} that is not joined`, async () => {
-    const server = new Server({ room: true, listed }), { talks, session, jid } = server;
-    const rooms = new Rooms(Object.assign(session, { talks, ready: true, services: { rooms: 'muc', otherRooms: [], peerRooms: [] } }));
-    session.rooms = Object.assign(rooms, { mentions: session.rooms.mentions });
-    rooms.memberships.set(jid, { jid, service: 'muc' });
-    talks.all.clear();
-    const unjoined = new UnjoinedRooms(session);
+  test(`the messages of ${where} are unread for a member whom the server has bookmarked`, async () => {
+    const server = new Server({ room: true, listed }), { talks, talk } = server;
+    Object.assign(talk, { tracked: true, added: true });
+    for (let n = 0; n < 30; n++) server.post({ author: 'ben', text: n === 22 ? '@me look' : 'other' }, false);
     server.connect();
-    for (const [text, expected] of [['hello', []], ['@me look', [jid]]]) {
-      for (let n = 0; n < 30; n++) server.post({ author: 'ben', text: n === 22 ? text : 'other' }, false);
-      unjoined.tick();
-      await server.settle(passTime);
-      assert.deepEqual(talks.recent().map((t) => t.jid), expected);
-    }
+    await server.settle(passTime);
+    assert.deepEqual([talks.recent(), talk.unread, talk.mentioned], [[talk], 30, true]);
   });
 }
 

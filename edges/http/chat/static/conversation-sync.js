@@ -99,7 +99,7 @@ export class ConversationSync {
     if (!counts.unread && (!last || jid !== listed)) return;
     if (!room && !jid.includes('/') && this.session.rooms.has(jid)) return; // it must not replace the room's own entry
     this.#summaries.set(jid, { ...counts, requested, preview: parsed?.m });
-    if (!room || counts.mentioned) talks.get(jid, room); // other rooms are listed once they are joined
+    if (!room) talks.get(jid); // rooms are listed once they are joined
   }
 
   /** Finds conversations and invitations in the archive itself. A rolling upgrade can connect the page to an older node. */

@@ -36,7 +36,7 @@ export const countable = (m) => !m.gone && !m.invites && !m.handled;
  */
 const impliesRead = (m) => !!m.mine && !m.markable && !m.tombstone && !m.replaces && !m.invites;
 
-const unjoinedPeriod = 30 * 86_400_000; // ms for which messages of an unjoined room are unread, as on the server
+const addedPeriod = 30 * 86_400_000; // ms of a room's history that are unread for a new member, as on the server
 
 export class Conversation {
   timeline = new Timeline();
@@ -48,8 +48,8 @@ export class Conversation {
   displayed = '';
   /** Whether a room without a read marker counts its whole history as unread. */
   tracked = false;
-  /** Whether it is an unjoined room, whose archive is polled for mentions. */
-  polled = false;
+  /** Whether the server bookmarked the room when the user became a member. */
+  added = false;
   /** @type {Backlog | undefined} what "Jump to first unread message" refers to */
   backlog;
   unread = 0;
@@ -145,8 +145,8 @@ export class Conversation {
     if (orphan && this.#position(orphan) >= 0 && !this.find(orphan)) timeline.reveal(orphan);
     const points = [this.seen, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
     const read = Math.max(...points.map((id) => this.#position(id || '')));
-    const beforeJoining = this.room && !summary && !this.seen && !this.tracked && !this.polled;
-    const oldest = this.polled ? Date.now() - unjoinedPeriod : -Infinity;
+    const beforeJoining = this.room && !summary && !this.seen && !this.tracked;
+    const oldest = this.added && !this.seen && !summary ? Date.now() - addedPeriod : -Infinity;
     /** @type {(within: (m: Message) => boolean) => {unread: Message[], found: boolean}} */
     const scan = (within) => {
       const { messages } = timeline.newest, unread = [];

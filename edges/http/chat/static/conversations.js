@@ -71,8 +71,7 @@ export class Conversations {
 
   /** Returns the conversations to list, latest first. */
   recent() {
-    const listed = [...this.all.values()].filter((t) => !t.polled || t.mentioned || this.session.rooms.at(t.jid))
-      .filter((t) => t.room || t.since || t.unread || t.messages.length || t.summary?.preview);
+    const listed = [...this.all.values()].filter((t) => t.room || t.since || t.unread || t.messages.length || t.summary?.preview);
     return listed.map((talk) => ({ talk, time: talk.time })).sort((a, b) => b.time - a.time).map(({ talk }) => talk);
   }
 
@@ -176,8 +175,7 @@ export class Conversations {
    * @param {boolean} bookmarked whether the user had joined it before
    */
   async joined(talk, bookmarked) {
-    talk.tracked ||= talk.mentioned; // joining does not read the mention that listed the room
-    talk.polled = false;
+    talk.tracked ||= talk.mentioned; // joining does not read a mention
     talk.summary = this.sync.summary(talk.jid, true);
     talk.history.interrupt();
     await talk.history.catchUp();
@@ -188,19 +186,6 @@ export class Conversations {
       this.markers.flush();
     }
     this.count(talk);
-  }
-
-  /**
-   * Catches up with a room that the user is a member of and has not joined.
-   * @param {string} jid
-   */
-  async poll(jid) {
-    const talk = Object.assign(this.get(jid, true), { room: true, polled: true }), { history, timeline } = talk;
-    history.interrupt();
-    await history.catchUp();
-    while (!talk.summary && talk.more && !talk.mentioned && !history.error && timeline.newest.older && timeline.newest.messages.length < maxCounted) {
-      await history.fill(timeline.newest.older);
-    }
   }
 
   /**

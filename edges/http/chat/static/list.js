@@ -32,8 +32,6 @@ function drawList(s) {
     requests(s),
     recent.length > 0 && [h('h2', { 'data-key': 'recent' }, tr`Recent`), visible.list('ul.talks', 'talks', recent, (t) => row(s, t))],
     s.ready && ownRooms(rooms),
-    s.stream.online && s.unjoined.failed && h('div.empty-list', { 'data-key': 'unreachable', role: 'status' },
-      h('p', null, tr`Some rooms are unreachable, so mentions may be missing. Retrying.`)),
     ...people.groups().map((group) => contactGroup(s, group)),
     people.groups().length > 0 && part('new group', tongue(), () => h('button.new-group', { 'data-do': 'edit-group' }, icon('plus'), tr`New group`)),
     !s.ready && !recent.length && h('ul.talks', { 'data-key': 'blank', 'aria-hidden': 'true' }, ['w80', 'w60', 'w70'].map((w) => h('li.blank-row', null, h('span.ghost', { class: w })))),
@@ -51,7 +49,7 @@ const quiet = (s, t) => t.room && { mention: !t.mentioned, never: true }[notific
 
 /** The rooms that the user is a member of and has not joined, and the way to all others. */
 function ownRooms(rooms) {
-  const all = rooms.unjoined();
+  const all = [];
   return [h('h2', { 'data-key': 'rooms' }, tr`Rooms`), part('own rooms', [tongue(), all.length, all.slice(0, roomsListed)], () => h('ul.roster.rooms', null,
     all.slice(0, roomsListed).map((r) => h('li', { 'data-key': r.jid }, h('a', { href: link(r.jid), 'data-do': 'join', 'data-jid': r.jid, 'data-name': r.name }, icon('people', 'mark'), h('b.clip', null, r.name), h('span', null, tr`Join`)))),
     h('li', { 'data-key': 'directory' }, h('a', { href: '#', 'data-do': 'directory' }, icon('search', 'mark'), h('b.clip', null, tr`Room directory`), all.length > roomsListed && h('span', null, tr`${all.length - roomsListed} more`)))))];

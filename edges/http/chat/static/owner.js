@@ -43,7 +43,12 @@ export async function configuration(s, jid) {
   return { name: value('roomname'), description: value('roomdesc'), closed: ['1', 'true'].includes(value('membersonly')), password: value('roomsecret'), ...readPermissions(query) };
 }
 
-/** Submits the given parts of a configuration and leaves the others unchanged. */
+/**
+ * Submits the given parts of a configuration and leaves the others unchanged.
+ * @param {any} s
+ * @param {string} jid
+ * @param {{name?: string, description?: string, closed?: boolean, password?: string, persistent?: boolean, listed?: boolean, mentionAll?: string, pin?: string}} parts
+ */
 export function configure(s, jid, { name, description, closed, password, persistent, listed, ...permissions }) {
   const fields = { roomname: name, roomdesc: description, persistentroom: persistent, membersonly: closed, publicroom: listed, roomsecret: password, passwordprotectedroom: password === undefined ? undefined : !!password };
   const given = Object.entries(fields).filter(([, v]) => v !== undefined).map(([k, v]) => [`muc#roomconfig_${k}`, typeof v === 'boolean' ? Number(v) : v]);

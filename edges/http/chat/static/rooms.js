@@ -1,5 +1,6 @@
 // Rooms: the bookmarked ones are entered at log-in, others are found, made, or come as an invitation.
 
+import { groupChatTitle, isGroupChatJID } from './group-chats.ts';
 import { bare, invitationIn, local, resource } from './message.js';
 import { mentionsUser, ownIdentity } from './mentions.js';
 import { readLevel, writeExtensions } from './notification-level.js';
@@ -10,12 +11,11 @@ import { loadPins } from './pins.js';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 import { refusal } from './stream.js';
 import { tr } from './texts.js';
-import { unreachable } from './unjoined-rooms.js';
 
 const search = 'urn:xmpp:channel-search:0:search';
 const affiliations = ['owner', 'admin', 'member'];
 const joinTimeout = 10_000; // ms without an answer after which a room is shown as unreachable
-const membershipAge = 60_000; // after which the user's rooms are read again when the page gets the focus
+const pinning = 'urn:xmpp:bookmarks-pinning:0'; // XEP-0469
 
 /** Derives a localpart that stringprep and PRECIS clients normalize alike: "Größe & Co" becomes grosse-co. */
 function roomLocalpart(name) {
@@ -30,15 +30,17 @@ export class Rooms {
     this.all = new Map(); // address → {name, nick, here, people, topic, problem, saved, password}
     this.extensions = new Map(); // JID → the extensions element of its bookmark
     this.invitations = new Map(); // address → {room, by, reason, password}
-    this.unlisted = new Set(); // MUC services that did not answer the request for memberships
-    this.membershipsRead = new Map(); // MUC service → {at} of the latest such request
-    this.memberships = new Map(); // JID → search result, for the rooms in which the user is a member, admin or owner
+    this.sentInvitations = new Map(); // message ID → the invited JID
+    this.membershipsRead = new Map(); // MUC service → the latest request for memberships
+    this.memberships = new Map(); // JID → search result, for the rooms in which the user is a member, admin or owner; read on demand
   }
 
   at(jid) { return this.all.get(jid); }
 
   /** Whether an address is that of a room here, in which one need not be. */
   has(jid) { return this.all.has(jid) || this.memberships.has(jid) || [this.session.services.rooms, ...this.session.services.otherRooms].includes(jid.split('@')[1]); }
+
+  isGroupChat(jid) { return isGroupChatJID(jid) && !this.#givenName(jid); }
 
   joined(jid) { return !!this.all.get(jid)?.here; }
   nick(jid) { return this.all.get(jid)?.nick ?? this.session.name(this.session.me); }
@@ -54,29 +56,42 @@ export class Rooms {
       const jid = item.getAttribute('id');
       const conference = child(item, 'conference', ns.bookmarks);
       this.extensions.set(jid, child(conference, 'extensions'));
-      if (item.localName === 'retract') { if (this.all.get(jid)?.saved) this.leave(jid, true); continue; }
+      if (item.localName === 'retract') { this.#retracted(this.all.get(jid)); continue; }
       if (!conference) continue;
       const known = this.all.get(jid);
       const auto = ['true', '1'].includes(conference.getAttribute('autojoin'));
-      if (known) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name, password: textOf(conference, 'password') || known.password }); if (!auto && known.here) this.leave(jid, true); continue; }
+      const added = !!child(child(conference, 'extensions'), 'added', ns.chat); // by the server, for a new member
+      if (added && !auto) continue; // a password is required; the user may be in the room already
+      if (known && !(added && known.problem)) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name, password: textOf(conference, 'password') || known.password }); if (!auto && known.here) this.leave(jid, true); continue; }
       if (!auto) continue;
       const joined = child(child(conference, 'extensions'), 'joined', ns.chat);
       this.enter(jid, {
         name: conference.getAttribute('name'), nick: textOf(conference, 'nick'), password: textOf(conference, 'password') || undefined, saved: true,
-        tracked: !!joined, persistent: joined?.getAttribute('persistent') === 'true',
+        tracked: !!joined || added, added, persistent: added || joined?.getAttribute('persistent') === 'true',
       }).then(() => this.session.store.get(`notify.${jid}`) && this.save(jid)).catch(() => {}); // the room shows the reason
     }
     this.session.changed();
   }
 
-  /** Enters a room, or makes it. Resolves when one is in. */
-  enter(jid, { name, nick, password, saved = false, make, persistent, tracked } = {}) {
+  /** A room that has removed the user stays in view with its reason, although the server removes the bookmark. */
+  #retracted(room) {
+    if (room?.problem) room.saved = false;
+    else if (room?.saved) this.leave(room.jid, true);
+  }
+
+  /**
+   * Enters a room, or makes it. Resolves when one is in.
+   * @param {string} jid
+   * @param {{name?: string, nick?: string, password?: string, saved?: boolean, make?: object, persistent?: boolean, tracked?: boolean, added?: boolean}} [options]
+   */
+  enter(jid, { name, nick, password, saved = false, make, persistent, tracked, added } = {}) {
     let room = this.all.get(jid);
     if (!room) this.all.set(jid, room = { jid, people: new Map(), topic: '' });
     Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, persistent: persistent ?? room.persistent, make, problem: undefined, deleted: false });
     const talk = this.session.talks.get(jid, true);
     talk.room = true; // also if somebody looked at it before it was known
     talk.tracked ||= tracked;
+    talk.added ||= added;
     talk.since ??= Date.now() * (saved ? 0 : 1);
     return new Promise((resolve, reject) => { Object.assign(room, { resolve, reject }); this.#knock(room); });
   }
@@ -114,7 +129,7 @@ export class Rooms {
     const item = child(x, 'item');
     const type = el.getAttribute('type');
     const [user, affiliation] = [bare(item?.getAttribute('jid')), item?.getAttribute('affiliation')];
-    if (user && affiliations.includes(affiliation)) room.members?.set(user, affiliation); else room.members?.delete(user);
+    this.#affiliated(room, user, affiliation);
     if (type === 'error') this.#refused(room, refusal(el));
     else if (type === 'unavailable') {
       room.people.delete(nick);
@@ -129,6 +144,13 @@ export class Rooms {
     return true;
   }
 
+  #affiliated(room, user, affiliation) {
+    if (!user || !affiliations.includes(affiliation)) { room.members?.delete(user); return; }
+    const unknown = room.members?.has(user) === false;
+    room.members?.set(user, affiliation);
+    if (unknown && this.isGroupChat(room.jid)) this.loadMembers(room); // the title needs the name
+  }
+
   /** A large room has a list, and its members are read only on demand. */
   #sized(room, large) {
     if (large === !!room.list) return;
@@ -140,7 +162,6 @@ export class Rooms {
     if (room.here) return;
     room.me = room.people.get(room.nick).occupant;
     room.problem = undefined;
-    if (room.unreachable) this.loadMemberships([...this.unlisted]);
     try {
       if (created && room.make) await configure(this.session, room.jid, { name: room.name, persistent: true, ...room.make });
       else if (created) { // a persistent room that was deleted meanwhile must not come back: cancelling destroys it again
@@ -193,11 +214,21 @@ export class Rooms {
     this.session.changed();
   }
 
-  /** Handles a room's notice that its configuration changed (status code 104); false for any other message. */
+  /** Handles a room's notice of a changed configuration (status code 104) or affiliation, or of a refused invitation; false for any other message. */
   reconfigured(el) {
-    const room = this.all.get(el.getAttribute('from'));
-    if (!room || child(el, 'body') || !children(child(el, 'x', ns.mucUser), 'status').some((s) => s.getAttribute('code') === '104')) return false;
-    room.described = this.#describe(room);
+    const room = this.all.get(el.getAttribute('from')), x = child(el, 'x', ns.mucUser), item = child(x, 'item');
+    const invited = el.getAttribute('type') === 'error' && this.sentInvitations.get(el.getAttribute('id'));
+    if (!room || child(el, 'body')) return false;
+    if (invited) {
+      const { text } = refusal(el), name = this.session.name(invited);
+      room.asked?.delete(invited);
+      this.session.on.rejected(text ? tr`${name} could not be invited: ${text}` : tr`${name} could not be invited.`);
+    } else if (item?.hasAttribute('affiliation')) {
+      const user = bare(item.getAttribute('jid'));
+      if (this.isGroupChat(room.jid)) room.asked?.delete(user);
+      this.#affiliated(room, user, item.getAttribute('affiliation'));
+    } else if (children(x, 'status').some((s) => s.getAttribute('code') === '104')) room.described = this.#describe(room);
+    else return false;
     return true;
   }
 
@@ -221,7 +252,6 @@ export class Rooms {
       room.problem = reason ? `${why} ${reason}` : why;
       room.people.clear();
       room.reject?.(new Error(room.problem));
-      this.loadMemberships();
     } else if (!room.leaving) setTimeout(() => { if (this.all.has(room.jid) && !room.here && !room.problem) this.#knock(room); }, 2000); // the room's server went away
   }
 
@@ -232,17 +262,22 @@ export class Rooms {
   setTopic(jid, text) { this.session.stream.send(xml`<message type='groupchat' to='${jid}'><subject>${text}</subject></message>`); }
 
   /** Bookmarks a room for all devices. The extension says that its unread messages are tracked, and whether it is persistent. */
-  async save(jid, notificationLevel) {
+  async save(jid, notificationLevel, pinned) {
     const room = this.all.get(jid);
-    await room.described;
-    if (this.all.get(jid) !== room) return; // left meanwhile
+    await room?.described;
+    if (!room || this.all.get(jid) !== room) return; // left meanwhile
     room.saved = true;
-    const extensions = this.extensions.get(jid);
+    const extensions = this.extensions.get(jid)?.cloneNode(true), name = room.title || room.name;
+    const pin = pinned ?? this.pinned(jid), added = child(extensions, 'added', ns.chat);
+    child(extensions, 'pinned', pinning)?.remove();
     const level = notificationLevel ?? (readLevel(extensions) ? undefined : this.session.store.get(`notify.${jid}`)); // as releases up to 1.5 stored it
-    await this.session.publish(ns.bookmarks, jid, xml`<conference xmlns='${ns.bookmarks}' name='${room.title || room.name}' autojoin='true'><nick>${room.nick}</nick>${room.password && xml`<password>${room.password}</password>`
-    }<extensions><joined xmlns='${ns.chat}' persistent='${String(!!room.persistent)}'/>${writeExtensions(extensions, level)}</extensions></conference>`);
+    await this.session.publish(ns.bookmarks, jid, xml`<conference xmlns='${ns.bookmarks}' ${name && xml`name='${name}'`} autojoin='true'><nick>${room.nick}</nick>${room.password && xml`<password>${room.password}</password>`
+    }<extensions><joined xmlns='${ns.chat}' persistent='${String(!!room.persistent)}'/>${added && xml`<added xmlns='${ns.chat}'/>`}${pin ? xml`<pinned xmlns='${pinning}'/>` : ''}${writeExtensions(extensions, level)}</extensions></conference>`);
     this.session.store.set(`notify.${jid}`, undefined);
   }
+
+  pinned(jid) { return !!child(this.extensions.get(jid), 'pinned', pinning); }
+  pin(jid, pinned) { return this.save(jid, undefined, pinned); }
 
   #unsave(room) {
     if (!room.saved) return;
@@ -259,7 +294,6 @@ export class Rooms {
     this.all.delete(jid);
     this.session.talks.all.delete(jid);
     if (this.session.open?.jid === jid) this.session.on.closed();
-    this.loadMemberships();
     this.session.changed();
   }
 
@@ -267,7 +301,9 @@ export class Rooms {
     const room = this.all.get(jid);
     room.asked = new Set([...room.asked ?? [], person]);
     this.session.changed();
-    this.session.stream.send(xml`<message to='${jid}'><x xmlns='${ns.mucUser}'><invite to='${person}'>${reason && xml`<reason>${reason}</reason>`}</invite></x></message>`);
+    const id = crypto.randomUUID();
+    this.sentInvitations.set(id, person);
+    this.session.stream.send(xml`<message to='${jid}' id='${id}'><x xmlns='${ns.mucUser}'><invite to='${person}'>${reason && xml`<reason>${reason}</reason>`}</invite></x></message>`);
   }
 
   /** Offers the invitation in a live message. Returns true if the message is the room's, and so belongs to no conversation. */
@@ -303,15 +339,23 @@ export class Rooms {
     this.session.people.lookup.request(invitation.by);
     if (live) this.session.on.asked(invitation);
     this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room).then((answer) => { // hidden ones do not say
-      invitation.name = child(child(answer, 'query'), 'identity')?.getAttribute('name');
+      const name = child(child(answer, 'query'), 'identity')?.getAttribute('name');
+      invitation.name = name === local(invitation.room) ? undefined : name;
       this.session.changed();
     }, () => {});
     this.session.changed();
   }
 
-  name(jid) { return this.all.get(jid)?.title || this.all.get(jid)?.name || this.memberships.get(jid)?.name || local(jid); }
+  name(jid) { return this.#givenName(jid) ?? (isGroupChatJID(jid) ? groupChatTitle(this.session, jid) : local(jid)); }
 
-  /** Returns a page of listed rooms, the fullest first unless sorted by JID, and the number of all matches. */
+  /** A server reports the localpart for a room without a name. */
+  #givenName(jid) { return [this.all.get(jid)?.title, this.all.get(jid)?.name, this.memberships.get(jid)?.name].find((name) => name && name !== local(jid)); }
+
+  /**
+   * Returns a page of listed rooms, the fullest first unless sorted by JID, and the number of all matches.
+   * @param {string} words
+   * @param {{after?: string, sorted?: boolean}} [options]
+   */
   find(words, { after, sorted } = {}) { return this.#search({ ...(words ? { q: words } : { all: 1 }), ...(sorted && { key: '{urn:xmpp:channel-search:0:order}address' }) }, after); }
 
   /** Returns the first page of listed rooms of each peer cluster that answers. */
@@ -333,13 +377,10 @@ export class Rooms {
   clusterServices() { return [this.session.services.rooms, ...this.session.services.peerRooms]; }
 
   /** Reads the rooms that the user is affiliated with, including unlisted ones. On failure the last list stays. */
-  async loadMemberships(services = this.clusterServices()) {
-    const loads = services.map((service) => this.#loadMemberships(service));
-    await loads[0]; // a peer may be slow
-  }
+  loadMemberships() { for (const service of this.clusterServices()) this.#loadMemberships(service); }
 
   async #loadMemberships(service) {
-    const started = { at: Date.now() };
+    const started = {};
     this.membershipsRead.set(service, started);
     const all = new Map();
     try {
@@ -349,19 +390,11 @@ export class Rooms {
         for (const r of rooms) all.set(after = r.jid, { ...r, service });
         more = all.size > before && all.size < count;
       }
-    } catch (error) {
-      if (unreachable(error) && this.session.stream.online) this.unlisted.add(service); else this.unlisted.delete(service);
-      this.session.changed();
-      return;
-    }
+    } catch { return; }
     if (started !== this.membershipsRead.get(service)) return;
-    this.unlisted.delete(service);
     this.memberships = new Map([...[...this.memberships].filter(([, r]) => r.service !== service), ...all].sort(([a], [b]) => (a < b ? -1 : 1)));
-    if (service !== this.session.services.rooms) this.session.unjoined.discover(service);
     this.session.changed();
   }
-  unjoined() { return [...this.memberships.values()].filter((r) => !this.all.has(r.jid)); }
-  refreshMemberships() { if (Date.now() - this.membershipsRead.get(this.session.services.rooms)?.at > membershipAge) this.loadMemberships(); }
 
   /** Makes a room that stays, and returns its address. */
   async make(name, { closed, password }) {
@@ -372,7 +405,6 @@ export class Rooms {
       if (taken) continue;
       await this.enter(jid, { name, password, make: { closed, password, listed: closed ? false : undefined } });
       await this.save(jid);
-      this.loadMemberships();
       return jid;
     }
   }

@@ -17,7 +17,6 @@ import { publishItem } from './pep.js';
 import { takePinEvent } from './pins.js';
 import { isExternalRoom, markExternal } from './names.js';
 import { Status, statusNode } from './status.js';
-import { UnjoinedRooms } from './unjoined-rooms.js';
 import { WebPush } from './web-push.js';
 import { Rooms } from './rooms.js';
 import { Store, kept, leave, place } from './store.js';
@@ -49,7 +48,6 @@ export class Session {
     this.people = new People(this);
     this.rooms = new Rooms(this);
     this.talks = new Conversations(this);
-    this.unjoined = new UnjoinedRooms(this);
     this.inbox = new Inbox(this);
     this.uploads = new Uploads(this);
     this.services = { rooms: `conference.${this.domain}`, otherRooms: [], peerRooms: [] };
@@ -81,7 +79,7 @@ export class Session {
     s.attention.start(jid);
     s.alerts.start();
     document.addEventListener('visibilitychange', s.#visibilityChanged);
-    s.ticker = setInterval(() => { s.attention.refresh(); s.status.sync(); s.unjoined.tick(); }, 15_000);
+    s.ticker = setInterval(() => { s.attention.refresh(); s.status.sync(); }, 15_000);
     return s;
   }
 
@@ -118,7 +116,7 @@ export class Session {
   #visibilityChanged = () => {
     const visible = document.visibilityState === 'visible';
     this.stream.look(visible);
-    if (visible) { this.stream.hurry(); this.rooms.refreshMemberships(); }
+    if (visible) this.stream.hurry();
   };
 
   async #online(fresh, moved) {
@@ -151,7 +149,6 @@ export class Session {
     if (settled.some((s) => s.status === 'rejected') && !stream.online) return; // it was lost again
     rooms.rejoin();
     await Promise.all([this.#bookmarks(), talks.resume()]);
-    rooms.loadMemberships();
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     for (const { to } of talks.outbox.refused) if (talks.all.get(to)?.room) rooms.listUnjoined(to);
     this.ready = true;
@@ -293,7 +290,7 @@ export class Session {
   }
 
   name(jid) {
-    if (!this.talks.all.get(jid)?.room && !this.rooms.at(jid) && !this.rooms.memberships.has(jid)) return this.people.name(jid);
+    if (!this.talks.all.get(jid)?.room && !this.rooms.at(jid) && !this.rooms.memberships.has(jid) && !this.rooms.isGroupChat(jid)) return this.people.name(jid);
     return isExternalRoom(jid) ? markExternal(this.rooms.name(jid), jid) : this.rooms.name(jid);
   }
 

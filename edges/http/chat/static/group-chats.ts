@@ -1,0 +1,56 @@
+// Group chats: unnamed, members-only MUC rooms. The server recognizes a new one by its JID.
+
+import { compareNames, isExternal } from './names.js';
+import { tr } from './texts.ts';
+import type { Session } from './views/store.d.ts';
+import { ns, xml } from './xml.js';
+
+const namesInTitle = 3;
+
+export const isGroupChatJID = (jid: string): boolean => /^group-chat-[0-9a-f]{24}@/.test(jid);
+
+/** The other members of a room, including those whom the user has just invited. */
+export function otherMembers(s: Session, jid: string): string[] {
+  const room = s.rooms.at(jid);
+  return [...new Set<string>([...room?.members?.keys() ?? [], ...room?.asked ?? []])].filter((member) => member !== s.me);
+}
+
+export function groupChatTitle(s: Session, jid: string): string {
+  const names = otherMembers(s, jid).map((member): string => s.people.name(member)).sort(compareNames);
+  if (!names.length) return tr`Group chat`;
+  const shown = names.slice(0, namesInTitle).join(', '), others = names.length - namesInTitle;
+  return others > 0 ? `${shown} +${others}` : shown;
+}
+
+/** Returns the JID of the group chat with exactly these other members, and creates it if there is none. */
+export async function groupChatWith(s: Session, members: string[]): Promise<string> {
+  const { rooms } = s;
+  const existing = [...rooms.all.keys()].find((jid: string) => {
+    const others = rooms.isGroupChat(jid) && !rooms.at(jid).problem ? otherMembers(s, jid) : [];
+    return others.length === members.length && members.every((member) => others.includes(member));
+  });
+  if (existing) return existing;
+  const id = [...crypto.getRandomValues(new Uint8Array(12))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+  const jid = `group-chat-${id}@${s.services.rooms}`;
+  try {
+    await rooms.enter(jid, { make: { closed: true, listed: false }, tracked: true });
+  } catch (error) {
+    rooms.leave(jid, true);
+    throw error;
+  }
+  for (const member of members) rooms.invite(jid, member);
+  await rooms.save(jid);
+  return jid;
+}
+
+/** Leaves a group chat and ends the membership, so that the others no longer see the user in its title. */
+export async function leaveGroupChat(s: Session, jid: string): Promise<void> {
+  const members = new Map<string, string>(s.rooms.at(jid)?.members);
+  const others = [...members.keys()].filter((member) => member !== s.me);
+  const lastOwner = members.get(s.me) === 'owner' && !others.some((member) => members.get(member) === 'owner');
+  const successor = others.find((member) => !isExternal(member));
+  s.rooms.leave(jid);
+  if (!members.has(s.me) || (lastOwner && !successor)) return; // a room needs an owner
+  if (lastOwner) await s.stream.set(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='owner' jid='${successor}'/></query>`, jid);
+  await s.stream.set(xml`<query xmlns='${ns.register}'><remove/></query>`, jid);
+}
