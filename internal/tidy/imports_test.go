@@ -218,6 +218,7 @@ feature/messaging/push/web -> feature/messaging/pubsub/state: bookmarks and the 
 feature/messaging/push/web -> feature/messaging/mention: browsers are notified of mentions
 feature/messaging/push -> feature/messaging/revision: amendments cause no notification
 feature/messaging/push -> feature/messaging/wanted: only wanted messages cause notifications
+feature/messaging/push/web -> feature/messaging/membership/state: rooms that a member has left send no notification
 feature/messaging/push/web -> feature/messaging/wanted: only wanted messages cause notifications
 feature/messaging/push/web -> feature/messaging/displayed: a read marker withdraws a notification
 feature/messaging/push/alert -> feature/messaging/displayed: read messages cause no notification

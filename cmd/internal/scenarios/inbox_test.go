@@ -195,6 +195,8 @@ func TestInboxRooms(t *testing.T) {
 		m.wantInbox("bob", "")
 		m.affiliate("bob@"+domain, "member")
 		m.wantInbox("bob", "room 5/3 @all")
+		m.post("alice", "11", bodyXML("yes")+"<reply xmlns='urn:xmpp:reply:0' to='"+m.room.String()+"/Bobby Tables' id='question'/>")
+		m.wantInbox("bob", "room 6/4 yes")
 		m.configure("alice", "enablelogging=0")
 		m.wantInbox("bob", "")
 	})

@@ -291,6 +291,25 @@ func TestPushWanted(t *testing.T) {
 			w.post("two", "")
 			w.wantBoth(time.Minute)
 		},
+		"a room that the member has left": func(w alertWorld) {
+			w.createRoom()
+			w.step("wait 10s")
+			w.post("@alice one", "")
+			w.wantPushed("one")
+			w.desk.request(aliceJID, "set", "<pubsub xmlns='http://jabber.org/protocol/pubsub'><retract node='urn:xmpp:bookmarks:1'><item id='"+holdRoom+"'/></retract></pubsub>")
+			w.post("@alice two", "")
+			w.wantPushed()
+		},
+		"group chat": func(w alertWorld) {
+			room := "group-chat-" + strings.Repeat("a", 24) + "@conference.example.com"
+			w.bob.send("<presence to='" + room + "/Bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+			w.bob.request(room, "set", "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>")
+			w.bob.request(room, "set", "<query xmlns='http://jabber.org/protocol/muc#admin'><item jid='"+aliceJID+"' affiliation='member'/></query>")
+			w.step("wait 10s")
+			w.bob.send("<message type='groupchat' to='" + room + "'><body>one</body></message>")
+			w.wantPushed(`"sender":"Bob","group":true,"text":"one"`)
+			w.wantApp("one")
+		},
 		"push.rooms includes anonymous members-only rooms": func(w alertWorld) {
 			w.createRoom("membersonly", "1", "whois", "moderators")
 			w.post("one", "")

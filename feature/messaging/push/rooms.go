@@ -55,6 +55,7 @@ type roomMessage struct {
 	Author       string // real bare JID
 	MembersOnly  bool
 	NonAnonymous bool
+	GroupChat    bool   // the room has no name
 	Password     bool   // the room requires one
 	ID           string // in the room's archive
 
@@ -69,7 +70,7 @@ type roomMessage struct {
 func (f *Feature) describe(m *message.Message, p *stanza.Packet) roomMessage {
 	stored, _ := rooms.Get(f.r.State(), p.From.Bare())
 	return roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
-		ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: mention.Parse(p)}
+		GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: mention.Parse(p)}
 }
 
 // alert returns the message, in the form p, as an alert for a user.
@@ -79,7 +80,7 @@ func (m roomMessage) alert(who jid.JID, p *stanza.Packet) alert.Alert {
 
 // forBrowsers returns the message in the form p.
 func (m roomMessage) forBrowsers(p *stanza.Packet, members web.Members) web.RoomMessage {
-	return web.RoomMessage{Alert: m.alert(jid.JID{}, p), Author: m.Author, Members: members, Default: wanted.RoomDefault(m.MembersOnly, !m.NonAnonymous)}
+	return web.RoomMessage{Alert: m.alert(jid.JID{}, p), Author: m.Author, Members: members, GroupChat: m.GroupChat, Default: wanted.RoomDefault(m.MembersOnly, !m.NonAnonymous)}
 }
 
 // forAbsent returns the message as absent members may see it: they may not know the room's password.

@@ -19,6 +19,7 @@ const nsBookmarks = "urn:xmpp:bookmarks:1"
 type bookmark struct {
 	name, nick, password string
 	level                wanted.Level
+	stored               bool // false for a member without such a bookmark
 }
 
 // index holds the users with a subscription and their rooms, so that other messages cost no read.
@@ -118,7 +119,7 @@ func bookmarksOf(r fsm.Reader, u jid.JID) map[jid.JID]bookmark {
 			return true
 		}
 		if level := wanted.OfBookmark(el, wanted.Web); level == wanted.Never || el.Attr("autojoin") == "true" || el.Attr("autojoin") == "1" {
-			all[room] = bookmark{el.Attr("name"), el.Find(nsBookmarks, "nick").Text(), el.Find(nsBookmarks, "password").Text(), level}
+			all[room] = bookmark{el.Attr("name"), el.Find(nsBookmarks, "nick").Text(), el.Find(nsBookmarks, "password").Text(), level, true}
 		}
 		return true
 	})

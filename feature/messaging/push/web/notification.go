@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	membership "muster/feature/messaging/membership/state"
 	"muster/feature/messaging/mention"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
@@ -36,6 +37,7 @@ type notification struct {
 	External bool   `json:"external,omitempty"`
 	Domain   string `json:"domain,omitempty"` // of an external sender, unless a room hides it
 	Room     string `json:"room,omitempty"`
+	Group    bool   `json:"group,omitempty"` // the room is a group chat, which has no name
 	Text     string `json:"text,omitempty"`
 	Language string `json:"language,omitempty"`
 
@@ -87,6 +89,7 @@ type RoomMessage struct {
 	alert.Alert        // without a user
 	Author      string // real bare JID
 	Members     Members
+	GroupChat   bool
 	Default     wanted.Level // for users who have stored no level
 }
 
@@ -105,10 +108,17 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
 				continue
 			}
+			if !b.stored && membership.Get(s.r.State(), room.String(), u.String()).Status == membership.Member {
+				continue // the user has left the room
+			}
 			account, _ := user.Get(s.r.State(), u.String())
+			name := cmp.Or(stored.Config.GetName(), b.name, room.Local)
+			if m.GroupChat {
+				name = ""
+			}
 			if m.User = u; cmp.Or(b.level, m.Default).Includes(mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}.In(mentions)) {
 				s.submit(m.Alert, notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
-					Room: cmp.Or(stored.Config.GetName(), b.name, room.Local), author: by, password: b.password})
+					Room: name, Group: m.GroupChat, author: by, password: b.password})
 			}
 		}
 	})
