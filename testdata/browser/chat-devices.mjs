@@ -63,14 +63,20 @@ export async function colleague(user) {
   };
 }
 
+/** Runs in a page, whose connections then fail while window.asleep is set. */
+export function interruptible() {
+  const { send } = WebSocket.prototype;
+  WebSocket.prototype.send = function (data) { if (window.asleep) this.close(); else send.call(window.socket = this, data); };
+}
+
 /**
- * Logs in to the web chat in a browser profile of its own.
+ * Logs in to the web chat, by default in a browser profile of its own.
  * @param {import("puppeteer-core").Browser} browser
  * @param {User} user
- * @param {{node?: number, phone?: boolean, prepare?: () => void, complain: (text: string) => void}} options prepare runs before the page's scripts
+ * @param {{node?: number, phone?: boolean, context?: import("puppeteer-core").BrowserContext, prepare?: string | (() => void), complain: (text: string) => void}} options prepare runs before the page's scripts
  */
-export async function device(browser, user, { node = 0, phone = false, prepare, complain }) {
-  const page = await (await browser.createBrowserContext()).newPage(), url = `https://${cluster().nodes[node].addresses.https}/chat/`;
+export async function device(browser, user, { node = 0, phone = false, context, prepare, complain }) {
+  const page = await (context ?? await browser.createBrowserContext()).newPage(), url = `https://${cluster().nodes[node].addresses.https}/chat/`;
   const wait = (fn, ...args) => page.waitForFunction(fn, { polling: 50 }, ...args);
   const click = (selector) => wait((s) => { const el = document.querySelector(s); el?.click(); return !!el; }, selector);
   const shows = (text, selector = ".words") => wait((s, t) => document.querySelector(s)?.textContent.includes(t), selector, text);
@@ -79,10 +85,7 @@ export async function device(browser, user, { node = 0, phone = false, prepare, 
   page.on("console", (m) => { if (m.type() === "error" && !/WebSocket|Failed to load|SSL/.test(m.text())) complain(m.text()); });
   await page.setViewport(phone ? { width: 390, height: 800 } : { width: 1360, height: 900 });
   await page.emulateFocusedPage(true);
-  await page.evaluateOnNewDocument(() => {
-    const { send } = WebSocket.prototype;
-    WebSocket.prototype.send = function (data) { if (window.asleep) this.close(); else send.call(window.socket = this, data); };
-  });
+  await page.evaluateOnNewDocument(interruptible);
   if (prepare) await page.evaluateOnNewDocument(prepare);
   await page.goto(url);
   await page.waitForSelector("#door:not([hidden])");

@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
 
 const require = createRequire(process.env.BROWSER_MODULES + "/");
-const { default: puppeteer } = await import(pathToFileURL(require.resolve("puppeteer-core")));
+export const { default: puppeteer } = await import(pathToFileURL(require.resolve("puppeteer-core")));
 const { client, xml } = await import(pathToFileURL(require.resolve("@xmpp/client")));
 export const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
 

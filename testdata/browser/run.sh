@@ -11,7 +11,7 @@
 #   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
 #
 # API_EXAMPLES is the number of random requests for each REST API operation (default 20).
-# Chromium comes from the system's packages; what drives it goes into .cache/ and is kept.
+# Chromium and Firefox come from the system's packages; what drives them goes into .cache/ and is kept.
 set -euo pipefail
 
 HERE=$(cd "$(dirname "$0")" && pwd)
@@ -44,7 +44,7 @@ install_probe() {
 }
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 if [ "${1:-}" = --install ]; then
-	packages profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"
+	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -137,6 +137,9 @@ node "$HERE/chat-webhooks.mjs"
 node "$HERE/chat-large-room.mjs"
 node "$HERE/chat-basics.mjs"
 node "$HERE/chat-contacts.mjs"
+node "$HERE/chat-alerts.mjs"
+packages firefox-esr
+node "$HERE/chat-firefox.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/chat-day.mjs"
 node "$HERE/sso.mjs"
