@@ -107,6 +107,7 @@ try {
 
   await step("only visible contacts are rendered, and Tab reaches the others", async () => {
     for (const item of [...staff, { jid: "ann@partner.test", name: "Ann Lee" }]) await desk.iqCaller.set(xml("query", "jabber:iq:roster", xml("item", item)));
+    await press("#tab-chats", "ArrowRight");
     await shows(".list-body", "[External] Ann Lee (partner.test)");
     assert.ok(await page.$$eval(".list-body li", (all) => all.length) < 50);
     await page.focus(`.roster [data-key="${staff[0].jid}"] a`);
@@ -140,6 +141,7 @@ try {
     await press('[data-do=toggle-group][data-group="Night shift"]');
     await gone('[data-key="people Night shift"]');
     await page.goto(`${origin}/chat/`);
+    await press("#tab-contacts");
     await shows('[data-group="Night shift"][aria-expanded=false]', "0 of 2");
     assert.equal(await page.$eval('[data-key="people Friends"] b', (el) => el.innerText), "Zo");
     await inspect("list");

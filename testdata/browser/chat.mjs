@@ -84,7 +84,9 @@ try {
     await client.send(xml("presence", { type: "subscribe", to: alice.jid }));
     await press("[data-do=accept]");
     await client.send(xml("presence", { type: "subscribed", to: alice.jid }));
+    await press("#tab-contacts");
     await reads("1 of 1 online");
+    await press("#tab-chats");
   });
   await step("they talk, and markup stays text", async () => {
     await write("<img src=x onerror=alert(1)> & <b>hello</b>");

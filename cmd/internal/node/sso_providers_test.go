@@ -93,7 +93,7 @@ func testChatRequiresSSO(t *testing.T, p *labIdP) {
 		l.set("sso.require_for_chat", fmt.Sprint(required))
 		_, page := p.browser().send("GET", "/chat/", nil)
 		login := l.webChatLogin("PLAIN", "\x00bob\x00"+labPassword)
-		if strings.Contains(page, `id="pass"`) == required || strings.Contains(login, "<success") == required {
+		if strings.Contains(page, "data-password-login") == required || strings.Contains(login, "<success") == required {
 			t.Errorf("required: %v, password login: %s", required, login)
 		}
 		l.expect("single sign-on", l.webChatLogin("OAUTHBEARER", bearer(p.logIn("chat", "bob", "").chatToken())), "<success")

@@ -6,7 +6,7 @@ import { groupChanges } from '../static/contact-groups.js';
 import { isExternalRoom, matches, shortName, unmarked } from '../static/names.js';
 import { People } from '../static/people.js';
 import { Status, endOf } from '../static/status.js';
-import { visibleRange } from '../static/visible-rows.js';
+import { visibleRange } from '../static/views/visible-rows.tsx';
 import { ns, parse } from '../static/xml.js';
 
 const me = 'ann@example.test', room = 'ward@conference.example.test';

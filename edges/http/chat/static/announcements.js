@@ -1,9 +1,6 @@
 // Announcements: messages from the server itself (XEP-0133). They are not archived, so the browser stores them until they are dismissed.
 
-import { $, briefly, exactly, fill, h, icon, iso, put } from './dom.js';
 import { read, stamp } from './message.js';
-import { tr } from './texts.js';
-import { linked } from './styled-text.js';
 
 const maxStored = 20;
 
@@ -38,12 +35,4 @@ export class Announcements {
     this.session.store.set('announcements', all.length ? all : undefined);
     this.session.changed();
   }
-}
-
-export function showAnnouncements({ announcements: { all } }) {
-  put($('.announcements'), { hidden: !all.length });
-  fill($('.announcements'), all.map((a) => h('div', { 'data-key': a.id, role: 'alert' }, icon('bell'),
-    h('div', null, h('b', null, a.subject ? tr`Announcement: ${a.subject}` : tr`Announcement`), ' ', h('time', { datetime: iso(a.time), title: exactly(a.time) }, briefly(a.time)),
-      a.text && h('p', null, linked(a.text))),
-    h('button.button.small', { 'data-do': 'dismiss', 'data-id': a.id }, tr`Dismiss`))));
 }

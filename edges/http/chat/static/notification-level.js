@@ -43,11 +43,11 @@ export const writeExtensions = (extensions, level) => {
 };
 
 /** @type {(features?: Set<string>) => Level} A private group notifies of every message, as in feature/messaging/wanted. */
-const roomDefault = (features) => (features?.has('muc_membersonly') && features.has('muc_nonanonymous') ? 'all' : 'mention');
+export const roomDefault = (features) => (features?.has('muc_membersonly') && features.has('muc_nonanonymous') ? 'all' : 'mention');
 
 /** @type {(session: any, jid: string) => Level} The level of a room or a chat. Releases up to 1.5 stored a room's level in the browser. */
 export const notificationLevel = (session, jid) => {
   const room = session.rooms.at(jid);
-  if (!room && !session.talks.all.get(jid)?.room) return session.preferences?.muted(jid) ? 'never' : 'all';
+  if (!room && !session.talks.all.get(jid)?.room) return session.preferences.muted(jid) ? 'never' : 'all';
   return readLevel(session.rooms.extensions.get(jid)) ?? session.store.get(`notify.${jid}`) ?? roomDefault(room?.features);
 };

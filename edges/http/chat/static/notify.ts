@@ -30,4 +30,3 @@ export const closeCallNotification = (jid: string): void => currentSession.peek(
 
 /** Call this when the user does something that makes notifications useful, such as sending a message. */
 export const spoke = (): void => currentSession.peek()?.alerts.suggest();
-export const syncPush = (): Promise<void> | undefined => currentSession.peek()?.push.sync();

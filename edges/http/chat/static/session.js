@@ -15,6 +15,7 @@ import { jingleFeatures } from './jingle-sdp.js';
 import { People } from './people.js';
 import { publishItem } from './pep.js';
 import { takePinEvent } from './pins.js';
+import { Preferences, preferencesNode } from './preferences.ts';
 import { isExternalRoom, markExternal } from './names.js';
 import { Status, statusNode } from './status.js';
 import { WebPush } from './web-push.js';
@@ -25,7 +26,7 @@ import { toBase64 } from './scram.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
 const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.correct, ns.reactions, ns.reply, ns.retract, ns.invite, ns.ping, 'urn:xmpp:styling:0',
-  `${ns.bookmarks}+notify`, `${ns.displayed}+notify`, `${statusNode}+notify`, ...callsSupported() ? jingleFeatures : []].sort();
+  `${ns.bookmarks}+notify`, `${ns.displayed}+notify`, `${statusNode}+notify`, `${preferencesNode}+notify`, ...callsSupported() ? jingleFeatures : []].sort();
 export const portraitSide = 256; // px of one's own picture
 const identity = 'client/web//Muster chat';
 
@@ -45,6 +46,7 @@ export class Session {
     this.calls = new Calls(this);
     this.status = new Status(this);
     this.push = new WebPush(this);
+    this.preferences = new Preferences(this);
     this.people = new People(this);
     this.rooms = new Rooms(this);
     this.talks = new Conversations(this);
@@ -141,6 +143,7 @@ export class Session {
       this.#items(statusNode).then(([item]) => this.status.take(item)),
       people.load(),
       this.blocking.load(),
+      this.preferences.load(),
       this.inbox.loadFormerJIDs(),
       this.#items(ns.displayed).then((items) => { for (const i of items) this.#mark(i); }),
       people.lookup.flush(),
@@ -257,6 +260,7 @@ export class Session {
     const node = items?.getAttribute('node');
     if (node === ns.displayed) for (const i of children(items, 'item')) this.#mark(i);
     if (node === ns.displayed) for (const i of children(items, 'item')) this.rooms.invitations.delete(i.getAttribute('id')); // answered on some device
+    if (node === preferencesNode) this.preferences.take(children(items));
     if (node === statusNode) this.status.take(child(items, 'item'));
     if (node === ns.bookmarks) this.rooms.bookmarked(children(items));
     this.changed();

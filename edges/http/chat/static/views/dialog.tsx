@@ -32,6 +32,21 @@ export function closeDialog(): void {
   clearDialog();
 }
 
+/** Lets a click on the backdrop close any dialog, and closes all of them at logout. */
+export function startDialogs(): void {
+  document.addEventListener('close', () => { if (!element().open) clearDialog(); }, true);
+  document.addEventListener('click', ({ target, clientX: x, clientY: y }) => {
+    if (!(target instanceof HTMLDialogElement)) return;
+    const { left, right, top, bottom } = target.getBoundingClientRect();
+    if (x < left || x > right || y < top || y > bottom) target.close();
+  });
+  currentSession.subscribe((s) => {
+    if (s) return;
+    for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+    clearDialog();
+  });
+}
+
 export function Dialog({ title, children }: { title: string, children?: ComponentChildren }) {
   return <><h2 id="sheet-title">{title}</h2>{children}</>;
 }

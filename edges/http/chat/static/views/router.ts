@@ -45,6 +45,7 @@ export function route(jumping = false): void {
   s.open = talk;
   if (talk) {
     talk.since ??= 0;
+    s.preferences.opened(talk.jid);
     if (talk.unread) talk.fresh = { count: talk.unread };
   }
   for (const listener of [...listeners]) listener({ talk, jumping, unjoined });

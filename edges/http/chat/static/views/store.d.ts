@@ -23,6 +23,8 @@ export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   domain: string;
   stay: boolean;
   token?: unknown;
+  /** When the session first came online. */
+  since?: number;
   stream: Stream;
   /** The open conversation. Only router.ts changes it. */
   open: Conversation | null;

@@ -1,0 +1,131 @@
+// Starts and ends the session: by password, stored token or single sign-on.
+
+import { signal } from '@preact/signals';
+import { alertEvents } from '../notify.ts';
+import { forgetPage, keepPage } from '../offline.js';
+import { Session as StoreSession } from '../session.js';
+import { ssoLogOut, ssoSession } from '../sso.js';
+import { forget, kept, loggedOut } from '../store.js';
+import { talkEvents } from '../talk-actions.js';
+import { tr } from '../texts.ts';
+import { unsubscribe } from '../web-push.js';
+import { showProblem } from './dialog.tsx';
+import { replaceConversation, route } from './router.ts';
+import { currentSession, storeChanged } from './session.ts';
+import type { Session } from './store.d.ts';
+import { applyTheme } from './theme.ts';
+
+interface Refusal { condition?: string, text?: string, message?: string, home?: string, jid?: string, withToken?: boolean, ended?: boolean }
+interface Credentials { stay: boolean, password?: string, bearer?: string, sso?: string, login?: unknown }
+
+const { dataset } = document.documentElement;
+export const domains = (dataset.domains ?? '').split(' ').filter(Boolean);
+export const methods = { sso: 'sso' in dataset, password: 'passwordLogin' in dataset };
+
+/** What the login form shows; null while it is hidden. redirected: another cluster sent the user here. */
+export const loginPrompt = signal<{ problem?: string, redirected?: boolean } | null>(null);
+
+/** The name in the login form. It stays when a session expires. */
+export const lastName = signal('');
+
+let singleSignOn = false;
+
+function socketURLs(): string[] {
+  const hosts = (dataset.nodes ?? '').split(' ').filter(Boolean), url = (host: string) => `wss://${host}/xmpp-websocket`;
+  return [...new Set([url(location.host), dataset.socket ?? '', ...hosts.map(url)])].filter(Boolean);
+}
+
+/** The JID for a typed name, escaped by XEP-0106. The domain may be omitted if the cluster has only one. */
+export function jidOf(name: string): string {
+  const at = name.lastIndexOf('@'), domain = name.slice(at + 1);
+  const known = at > 0 && domains.includes(domain.toLowerCase());
+  if (!known && domains.length !== 1) {
+    throw new Error(at > 0 ? tr`This server serves ${domains.join(', ')}, not ${domain}.` : tr`Enter your full chat address (JID), such as ${name}@${domains[0]}.`);
+  }
+  const escaped = (known ? name.slice(0, at) : name).toLowerCase().replace(/^sips?:/, '').replace(/[ "&'/:<>@]/g, (c) => `\\${c.charCodeAt(0).toString(16)}`);
+  return `${escaped}@${known ? domain.toLowerCase() : domains[0]}`;
+}
+
+function explain({ condition, text, message, withToken, ended }: Refusal): string | undefined {
+  if (withToken || condition === 'credentials-expired') return tr`Your session on this device has expired. Please log in again.`;
+  if (ended) return text ? tr`You were logged out: ${text.replace(/^ended by/, 'by')}.` : tr`You were logged out.`;
+  if (condition === 'not-authorized') return tr`Incorrect username or password.`;
+  if (condition === 'account-disabled') return tr`This account is disabled. Contact your administrator.`;
+  return text || message;
+}
+
+/** Shows the reason in the login form, or opens the web chat of the cluster that the server redirected the login to. */
+function refused(refusal: Refusal) {
+  if (refusal.home) location.assign(`https://${new URL(refusal.home).host}/chat/#login=${encodeURIComponent(refusal.jid ?? '')}`);
+  currentSession.value = null;
+  loginPrompt.value = { ...loginPrompt.value, problem: explain(refusal) };
+}
+
+function ended(reason: Refusal) {
+  currentSession.value?.push.end().catch(() => {});
+  if (reason.condition === 'not-authorized' || reason.condition === 'credentials-expired') kept.set(undefined);
+  refused(reason);
+}
+
+async function begin(jid: string, { stay, password, bearer, sso, login }: Credentials) {
+  const events = { changed: storeChanged, closed: replaceConversation, ended, ...alertEvents, ...talkEvents };
+  const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login }, socketURLs(), events) as unknown as Session;
+  singleSignOn = !!bearer;
+  if (stay) keepPage();
+  loginPrompt.value = null;
+  currentSession.value = s;
+  route();
+  return s;
+}
+
+export async function logIn(name: string, password: string, stay: boolean): Promise<void> {
+  lastName.value = name;
+  loginPrompt.value = { redirected: loginPrompt.value?.redirected };
+  try {
+    const s = await begin(jidOf(name), { password, stay });
+    if (stay && !s.token) showProblem(tr`The server issued no login token for your account. You will need your password again when you reload this page.`, tr`Cannot stay logged in`);
+  } catch (error) {
+    refused(error as Refusal);
+  }
+}
+
+async function resumeSingleSignOn() {
+  const found = await ssoSession();
+  if (found) { await begin(found.jid, { bearer: found.token, sso: found.session, stay: false }); return; }
+  loginPrompt.value = {};
+  await unsubscribe().catch(() => {}); // the cookie ended with the browser, which another user may have opened
+}
+
+export async function logOut(): Promise<void> {
+  const s = currentSession.value;
+  if (!s) return;
+  currentSession.value = null;
+  await Promise.all([s.leave(), unsubscribe().catch(() => {})]);
+  forget();
+  await forgetPage().catch(() => {});
+  history.replaceState(null, '', location.pathname);
+  applyTheme();
+  for (const field of document.querySelectorAll<HTMLInputElement>('input, textarea')) field.value = '';
+  lastName.value = '';
+  loginPrompt.value = {};
+  if (singleSignOn) await ssoLogOut().catch(() => { loginPrompt.value = { problem: tr`The single sign-on session could not be ended. Close the browser to log out.` }; });
+}
+
+const wouldLoseData = (s: Session) => s.calls.active?.since || s.uploads.all.size || (!s.stay && s.talks.unsent);
+
+export function startLogin(): void {
+  window.addEventListener('storage', (e) => { if (loggedOut(e) && currentSession.value?.stay) logOut(); }); // in another tab
+  window.addEventListener('online', () => currentSession.value?.stream.hurry());
+  window.addEventListener('pagehide', () => { currentSession.value?.calls.leave(); currentSession.value?.talks.markers.flush(); });
+  window.addEventListener('beforeunload', (e) => { if (currentSession.value && wouldLoseData(currentSession.value)) e.preventDefault(); });
+
+  const login = methods.password && kept.get();
+  const redirected = new URLSearchParams(location.hash.slice(1)).get('login');
+  if (redirected) {
+    history.replaceState(null, '', location.pathname);
+    lastName.value = redirected;
+    loginPrompt.value = { redirected: true };
+  } else if (login) begin(login.jid, { stay: true, login }).catch(refused);
+  else if (methods.sso) resumeSingleSignOn().catch(refused);
+  else loginPrompt.value = {};
+}

@@ -1,0 +1,101 @@
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { isUnread, listedChats } from '../chat-order.ts';
+import { tr, trn } from '../texts.ts';
+import { AlertBanner } from './alert-banner.tsx';
+import { isMuted } from './chat-actions.ts';
+import { ChatList } from './chat-list.tsx';
+import { ContactList } from './contact-list.tsx';
+import { action, openDialog } from './dialog.tsx';
+import { Face } from './face.tsx';
+import { openSearch } from './finder.tsx';
+import { Icon, Tool } from './icon.tsx';
+import { useContainer } from './mount.tsx';
+import { newConversation } from './new-conversation.tsx';
+import { ownPresence } from './person.tsx';
+import { Requests } from './requests.tsx';
+import { openDirectory } from './room-directory.tsx';
+import { useSession } from './session.ts';
+import { SettingsDialog } from './settings-dialog.tsx';
+import { StatusDialog } from './status-dialog.tsx';
+import { toggleTheme } from './theme.ts';
+import { useVisibleRanges } from './visible-rows.tsx';
+
+type Tab = 'chats' | 'contacts';
+
+function Tabs({ selected, unread, onSelect }: { selected: Tab, unread: number, onSelect: (tab: Tab) => void }) {
+  function navigate(e: KeyboardEvent) {
+    if (e.altKey || (e.key !== 'ArrowLeft' && e.key !== 'ArrowRight')) return;
+    const other = selected === 'chats' ? 'contacts' : 'chats';
+    onSelect(other);
+    document.getElementById(`tab-${other}`)?.focus();
+  }
+
+  const attributes = (tab: Tab) => ({ id: `tab-${tab}`, 'aria-selected': tab === selected, 'aria-controls': 'list-body', tabIndex: tab === selected ? 0 : -1, onClick: () => onSelect(tab) });
+  return (
+    <div class="list-tabs" role="tablist" onKeyDown={navigate}>
+      <button role="tab" {...attributes('chats')}>
+        {tr`Chats`}
+        {unread > 0 && <span class="count"><span aria-hidden="true">{unread}</span><span class="sr">{trn(unread, '{} unread chat', '{} unread chats')}</span></span>}
+      </button>
+      <button role="tab" {...attributes('contacts')}>{tr`Contacts`}</button>
+    </div>
+  );
+}
+
+function Lists() {
+  const s = useSession(), ranges = useVisibleRanges('.list-body'), chats = listedChats(s);
+  const [tab, setTab] = useState<Tab>('chats');
+  const unread = [...chats.favorite, ...chats.recent].filter((jid) => isUnread(s, jid) && !isMuted(s, jid)).length;
+
+  useLayoutEffect(() => { (document.querySelector('.list-body') as HTMLElement).scrollTop = 0; }, [tab]);
+  useLayoutEffect(() => {
+    const displayed = [...document.querySelectorAll<HTMLElement>('.talks [aria-posinset]')].map((li) => li.dataset.key ?? '');
+    s.people.temporary.watch('list', [...s.open ? [s.open.jid] : [], ...s.people.awaited, ...displayed]);
+  });
+
+  return <>
+    <Tabs selected={tab} unread={unread} onSelect={setTab} />
+    <div class="list-body" id="list-body" role="tabpanel" aria-labelledby={`tab-${tab}`} tabIndex={-1}>
+      <Requests />
+      {tab === 'chats' ? <ChatList {...chats} ranges={ranges} /> : <ContactList ranges={ranges} />}
+    </div>
+  </>;
+}
+
+function OwnStatus() {
+  const s = useSession(), name = s.name(s.me), state = s.stream.online ? ownPresence(s) : undefined;
+  return (
+    <footer class="me">
+      <button data-do="presence" aria-haspopup="dialog" onClick={() => openDialog(<StatusDialog />)}>
+        <Face jid={s.me} name={name} state={state} picture={s.people.picture(s.me)} />
+        <span><b class="clip">{name}</b><small class="clip">{state ? s.status.choice.line || state.word : tr`Not connected`}</small></span>
+      </button>
+      <Tool icon="theme" label={tr`Switch light or dark theme`} data-do="theme" onClick={toggleTheme} />
+      <Tool icon="sliders" label={tr`Settings`} data-do="settings" onClick={() => openDialog(<SettingsDialog />)} />
+    </footer>
+  );
+}
+
+function PageTitle() {
+  const s = useSession(), unread = s.alerts.count;
+  const title = `${unread ? `(${unread}) ` : ''}${s.open ? `${s.name(s.open.jid)} · Muster` : tr`Muster chat`}`;
+  useLayoutEffect(() => { document.title = title; }, [title]);
+  return null;
+}
+
+export function Sidebar() {
+  const s = useSession();
+  useContainer({ ariaLabel: tr`Conversations and contacts` });
+  return <>
+    <PageTitle />
+    <header>
+      <a class="brand" href="#"><Icon name="tally" />Muster <small id="house">{s.domain.split('.')[0]}</small></a>
+      <Tool icon="pen" label={tr`New conversation`} data-do="new-conversation" onClick={action(newConversation)} />
+    </header>
+    <button class="jump" data-do="leap" onClick={action(openSearch)}><Icon name="search" />{tr`Search`}<kbd>Ctrl K</kbd></button>
+    <Lists />
+    {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
+    <AlertBanner />
+    <OwnStatus />
+  </>;
+}

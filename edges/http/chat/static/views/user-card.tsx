@@ -1,0 +1,103 @@
+import { isAlias } from '../names.js';
+import { spoke } from '../notify.ts';
+import { tr } from '../texts.ts';
+import { CardButton, ChatButtons, Files } from './card-parts.tsx';
+import { ContactDialog } from './contact-dialogs.tsx';
+import { attempt, confirmAction, openDialog, showProblem } from './dialog.tsx';
+import { Face } from './face.tsx';
+import { Icon } from './icon.tsx';
+import { confirmBlock } from './person.tsx';
+import { useSession } from './session.ts';
+import type { Conversation, Presence, Session } from './store.d.ts';
+
+interface VCard { title?: string, phones?: { number: string, cell: boolean }[], mails?: string[] }
+
+let dialing = false; // a double click places one call
+
+async function callFromDeskPhone(s: Session, number: string) {
+  if (dialing) return;
+  dialing = true;
+  await attempt(async () => {
+    await s.commands.callFromDeskPhone(number);
+    showProblem(tr`Answer your desk phone when it rings. It then calls ${number}.`, tr`Calling your desk phone`);
+  }, tr`The call could not be placed`);
+  dialing = false;
+}
+
+function Availability({ jid, state }: { jid: string, state: Presence }) {
+  const { people } = useSession(), awaited = people.awaited.has(jid);
+
+  function toggle() {
+    if (!people.awaited.delete(jid)) people.awaited.add(jid);
+    spoke();
+    people.changed();
+  }
+
+  return (
+    <section class="reach" data-key="presence">
+      <h3>{state.line}</h3>
+      {state.told && <p>{tr`Composed from clients, phones, calendar and manual status.`}</p>}
+      {state.look !== 'free' && (
+        <CardButton name="await" icon={awaited ? 'check' : 'bell'} data-jid={jid} aria-pressed={awaited} run={toggle}>{awaited ? tr`You will be notified` : tr`Notify me when available`}</CardButton>
+      )}
+    </section>
+  );
+}
+
+function ContactDetails({ jid, card: { phones = [], mails = [] } }: { jid: string, card: VCard }) {
+  const s = useSession();
+  return (
+    <section aria-labelledby="ways">
+      <h3 id="ways">{tr`Contact details`}</h3>
+      <ul class="ways">
+        {phones.map(({ number, cell }) => (
+          <li>
+            <a href={`tel:${number.replace(/[^\d+*#]/g, '')}`}><Icon name="phone" /><span>{cell ? tr`Mobile phone` : tr`Phone`}</span><small>{number}</small></a>
+            {s.commands.offers('callcontrol.call') && (
+              <CardButton name="desk-call" icon="phone" data-number={number} aria-label={tr`Call from my desk phone: ${number}`} run={() => callFromDeskPhone(s, number)}>{tr`Call from my desk phone`}</CardButton>
+            )}
+          </li>
+        ))}
+        {mails.map((mail) => <li><a href={`mailto:${mail}`}><Icon name="mail" /><span class="clip">{mail}</span></a></li>)}
+        {!mails.includes(jid) && <li><span><Icon name="tally" /><span class="clip">{jid}</span></span></li>}
+      </ul>
+    </section>
+  );
+}
+
+function RosterButtons({ jid }: { jid: string }) {
+  const s = useSession(), entry = s.people.roster.get(jid), blocked = s.blocking.entry(jid);
+  const addable = !entry || s.people.onlyWatches(jid) || (entry.subscription === 'none' && !entry.ask);
+  const remove = () => confirmAction({
+    title: tr`Remove ${s.name(jid)} from your contacts?`,
+    text: tr`You will no longer see each other’s presence. The message history is kept.`,
+    label: tr`Remove from contacts`,
+    name: 'unfriend-now',
+    run: () => s.people.remove(jid),
+  });
+  return <>
+    {addable && <CardButton name="add" icon="plus" data-jid={jid} run={() => s.people.add(jid)}>{tr`Add to contacts`}</CardButton>}
+    {entry ? <>
+      <CardButton name="edit-contact" icon="pen" data-jid={jid} run={() => openDialog(<ContactDialog jid={jid} />)}>{tr`Edit name and groups`}</CardButton>
+      <CardButton name="unfriend" data-jid={jid} run={remove}>{tr`Remove from contacts`}</CardButton>
+    </> : <p class="note">{tr`Once ${s.name(jid)} accepts, you see each other’s presence.`}</p>}
+    {s.blocking.supported && (blocked
+      ? <CardButton name="unblock" data-jid={blocked} run={() => s.blocking.set(blocked, false)}>{tr`Unblock`}</CardButton>
+      : <CardButton name="block" icon="dnd" data-jid={jid} run={() => confirmBlock(s, jid)}>{tr`Block`}</CardButton>)}
+  </>;
+}
+
+export function UserCard({ talk }: { talk: Conversation }) {
+  const s = useSession(), { jid } = talk;
+  const name = s.name(jid), card: VCard = s.people.card(jid) ?? {}, state = s.people.state(jid);
+  return <>
+    <header class="who">
+      <Face jid={jid} name={name} picture={s.people.picture(jid)} class="large" />
+      <div><h2>{name}</h2>{card.title && <p>{card.title}</p>}</div>
+    </header>
+    {state && <Availability jid={jid} state={state} />}
+    <ContactDetails jid={jid} card={card} />
+    <Files talk={talk} />
+    {!isAlias(jid) && <><section><ChatButtons jid={jid} names={['favorite', 'mute']} /></section><section><RosterButtons jid={jid} /></section></>}
+  </>;
+}
