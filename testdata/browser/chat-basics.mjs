@@ -109,8 +109,9 @@ try {
     await press("[data-do=dismiss]");
     await gone(".announcements");
   });
-  await step("a member finds an unlisted room, and its history is not unread", async () => {
-    await press(`.rooms [data-jid="${board}"]`);
+  await step("a member has an unlisted room without joining it", async () => {
+    await shows(`${row(board)} .unread`, "1");
+    await press(`${row(board)} a`);
     await shows(".words", "Ann missed this");
     assert.equal(await page.$("[data-do=room-settings], [data-do=members]"), null, "a member has no owner actions");
     await open("");

@@ -35,7 +35,6 @@ try {
   await page.locator("#name").fill(owner.jid);
   await page.locator("#pass").fill(password);
   await page.keyboard.press("Enter");
-  await page.locator("#sheet [data-do=join]").click();
   await shows("#here", String(GUESTS + 1));
   await lists(50);
 

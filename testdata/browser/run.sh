@@ -136,6 +136,7 @@ node "$HERE/chat-compose.mjs"
 node "$HERE/chat-webhooks.mjs"
 node "$HERE/chat-large-room.mjs"
 node "$HERE/chat-basics.mjs"
+node "$HERE/chat-membership.mjs"
 node "$HERE/chat-contacts.mjs"
 node "$HERE/chat-alerts.mjs"
 packages firefox-esr

@@ -96,7 +96,6 @@ await page.type("#pass", password);
 await page.keyboard.press("Enter");
 await page.waitForSelector(".hello h1");
 await turn(room);
-await page.locator("#sheet [data-do=join]").click();
 await page.waitForFunction(() => document.querySelector(".words").innerText.includes("Two slots overlap"));
 await turn(at("henrike"));
 await page.waitForFunction(() => document.querySelector(".words").innerText.includes("seminar room 2"));

@@ -77,7 +77,7 @@ function Section({ title, rooms, listed }: { title: string, rooms: ListedRoom[],
   const s = useSession();
   if (!rooms.length) return null;
   return (
-    <section>
+    <section data-key={listed ? 'listed' : 'own'}>
       <h3>{title}</h3>
       <ul class="found">
         {rooms.map(({ jid, name, description, people, open }) => {
