@@ -129,6 +129,9 @@ try {
     await page.keyboard.press("ArrowUp");
     await page.waitForFunction(() => document.activeElement.closest(".msg"));
     await press(".acts [data-do=retract]");
+    await reads("Delete this message for everyone?");
+    await inspect("the question before deleting a message");
+    await press("#sheet [data-do=retract-now]");
     await told("a message that is taken back", (s) => s.getChild("retract", retract)?.attrs.id === id);
     await reads("You deleted this message.");
     client.off("stanza", look);

@@ -12,6 +12,10 @@ for (const name of ['window', 'document', 'location', 'history', 'navigator', 'l
 
 // jsdom has no layout and no modal dialogs.
 globalThis.ResizeObserver = class { observe() {} disconnect() {} };
+globalThis.requestAnimationFrame = (callback) => setTimeout(callback);
+globalThis.cancelAnimationFrame = clearTimeout;
+window.Element.prototype.scrollIntoView = () => {};
+window.document.execCommand = () => false;
 globalThis.matchMedia = () => ({ matches: false, addEventListener() {} });
 Object.assign(window.HTMLDialogElement.prototype, {
   showModal() { this.open = true; },

@@ -1,15 +1,14 @@
 import './browser.mjs';
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { $ } from '../static/dom.js';
-import { link } from '../static/list.js';
 import { isAlias, unmarked } from '../static/names.js';
 import { Session } from '../static/session.js';
-import { showTalk } from '../static/talk.js';
 import { speak } from '../static/texts.js';
+import { link } from '../static/views/router.ts';
+import { Talk } from '../static/views/talk.tsx';
+import { offlineSession, show } from './render.mjs';
 
 const alias = 'a#berg#deleted-7f3a09c1@example.test';
 const session = () => Object.assign(new Session('me@example.test', { place: 0 }, [], { changed() {} }), { stream: {} });
@@ -25,13 +24,14 @@ test('an alias is named after its original localpart, and survives in a link', a
 });
 
 test('a chat with an alias shows its stored draft instead of the composer and call buttons', () => {
-  document.body.innerHTML = readFileSync(new URL('../page.html', import.meta.url), 'utf8');
+  let pane;
+  const $ = (selector) => pane.querySelector(selector);
   globalThis.RTCPeerConnection = navigator.mediaDevices = {};
   for (const jid of ['aberg@example.test', alias]) {
-    const closed = session(), s = session();
+    const closed = session(), s = offlineSession();
     closed.talks.draft(closed.talks.get(jid), 'for Anna');
     s.open = s.talks.get(jid);
-    showTalk(s);
+    pane = show(Talk);
     assert.deepEqual([$('.write').hidden, !$('[data-do=call-voice]')], [jid === alias, jid === alias]);
   }
   assert.match($('.barred').textContent, /was deleted.*Draft: for Anna/);

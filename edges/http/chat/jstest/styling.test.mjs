@@ -1,15 +1,19 @@
 import './browser.mjs';
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { h, render as renderInto } from 'preact';
 
-import { h } from '../static/dom.js';
 import { continueList, inCodeBlock, toStyling, toggleCodeBlock, toggleLines, toggleSpan } from '../static/formatting.js';
 import { pastedText } from '../static/paste.js';
-import { styledText } from '../static/styled-text.js';
 import { parseStyling } from '../static/styling.js';
+import { StyledText } from '../static/views/styled-text.tsx';
 
 /** @type {(text: string) => HTMLElement} */
-const render = (text) => h('div', null, styledText({ text }, (t) => [t]));
+const render = (text) => {
+  const el = document.createElement('div');
+  renderInto(h(StyledText, { text }), el);
+  return el;
+};
 
 /** @type {(seed: number, pieces: string[]) => string} */
 const randomText = (seed, pieces) => {

@@ -63,7 +63,7 @@ export const findMentions = (text, members) => {
   /** @type {Map<string, Set<string>>} */
   const names = new Map();
   for (const { name, jid, target } of members) {
-    const aliases = target === jid ? [name, firstName(name), jid.split('@')[0]] : [name, firstName(name)];
+    const aliases = target === jid ? [name, firstName(name), jid.split('@')[0], jid] : [name, firstName(name)];
     for (const alias of aliases.map(fold)) names.set(alias, (names.get(alias) ?? new Set()).add(target));
   }
   for (const group of ['all', 'here']) names.set(group, new Set([group]));

@@ -11,18 +11,3 @@ export async function forgetPage() {
   for (const r of await mine()) await r.unregister();
   for (const name of await globalThis.caches?.keys() ?? []) if (name.startsWith('muster-chat')) await caches.delete(name);
 }
-
-/** Shows a notification. open(to) is called when it is pressed. The result can close it. */
-export async function pop(title, body, to, open, more = {}) {
-  if (globalThis.Notification?.permission !== 'granted') return;
-  const options = { body, tag: to, icon: document.querySelector('link[rel=icon]').href, ...more };
-  try {
-    const n = new Notification(title, options);
-    n.onclick = () => { window.focus(); open(to); n.close(); };
-    return n;
-  } catch { // phones want the worker to show them
-    const [registration] = await mine();
-    await registration?.showNotification(title, options);
-    return (await registration?.getNotifications({ tag: to }))?.[0];
-  }
-}

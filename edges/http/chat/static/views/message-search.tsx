@@ -4,11 +4,11 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { briefly } from '../format.ts';
 import { MessageSearch, type Hit } from '../message-search.ts';
 import { compareNames } from '../names.js';
-import { showMessage } from '../talk-actions.js';
 import { tr } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Combobox, closeFinder, command, openFinder, type Option } from './finder-dialog.tsx';
+import { showMessage } from './message-window.ts';
 import { useSession } from './session.ts';
 import type { Session } from './store.d.ts';
 

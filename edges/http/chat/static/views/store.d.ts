@@ -11,11 +11,11 @@ export interface Conversation extends InferredConversation {
   jid: string;
   room: boolean;
   draft: string;
-  since?: number;
+  since: number | undefined;
   /** The unread messages at the time of opening. */
-  fresh?: { count: number };
+  fresh: InferredConversation['fresh'];
   /** The key of the message that a search jumped to. */
-  found?: string;
+  found: string | undefined;
 }
 
 export interface Session extends Omit<InferredSession, 'open' | 'services'> {
@@ -28,6 +28,10 @@ export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   stream: Stream;
   /** The open conversation. Only router.ts changes it. */
   open: Conversation | null;
+  /** Whether the open conversation's newest message is out of view. */
+  up?: boolean;
+  /** When the session first connected. */
+  since?: number;
   services: { rooms: string, otherRooms: string[], peerRooms: string[], passwords?: boolean, upload?: { jid: string, max: number } };
   log: { moved?: { at: number, took: number } };
 }

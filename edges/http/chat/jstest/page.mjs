@@ -1,0 +1,5 @@
+// Import this before modules that mount panes into page.html.
+
+import { loadPage } from './render.mjs';
+
+loadPage();

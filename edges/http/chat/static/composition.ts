@@ -1,0 +1,120 @@
+// What the user is writing in one conversation: the draft or an edit, the message it replies to, and attachments.
+// It is sent only to that conversation.
+
+import { signal } from '@preact/signals';
+import { visible } from './files.js';
+import { toStyling } from './formatting.js';
+import { mentionElements, roomMembers } from './mentions.js';
+import { referenceID } from './message-facts.ts';
+import { permitted } from './owner.js';
+import { summary } from './summary.ts';
+import type { Message } from './timeline.js';
+import type { Conversation, Session } from './views/store.d.ts';
+
+export interface Attachment { file: File, preview?: string, tooLarge: boolean }
+
+const typingPause = 4000; // ms without input after which the user no longer counts as typing
+
+const compositions = new WeakMap<Conversation, Composition>();
+
+export class Composition {
+  readonly reply = signal<Message>();
+  /** The draft is kept during an edit. */
+  readonly edit = signal<{ message: Message, text: string }>();
+  readonly attachments = signal<Attachment[]>([]);
+  /** Counts the changes of the draft, which the store owns. */
+  readonly #revision = signal(0);
+  #typingTimer = 0;
+
+  constructor(readonly s: Session, readonly talk: Conversation) {}
+
+  get text(): string {
+    void this.#revision.value;
+    return this.edit.value?.text ?? this.talk.draft;
+  }
+
+  get sendable(): boolean { return !!this.text.trim() || (!this.edit.value && this.attachments.value.some((a) => !a.tooLarge)); }
+
+  /** Takes the text of the message field. */
+  type(text: string): void {
+    const { s: { talks }, talk, edit } = this;
+    if (edit.value) edit.value = { ...edit.value, text }; else this.#setDraft(text);
+    talks.writing(talk, !!text.trim());
+    clearTimeout(this.#typingTimer);
+    this.#typingTimer = setTimeout(() => talks.writing(talk, false), typingPause);
+  }
+
+  /** Returns the text of a message that was not sent to the draft. */
+  restore(text: string): void { this.#setDraft([this.talk.draft, text].filter(Boolean).join('\n')); }
+
+  #setDraft(text: string) {
+    this.s.talks.draft(this.talk, text);
+    this.#revision.value++;
+  }
+
+  startReply(message: Message): void {
+    this.edit.value = undefined;
+    this.reply.value = message;
+  }
+
+  startEdit(message: Message): void {
+    this.reply.value = undefined;
+    this.edit.value = { message, text: (message.text ?? '').replace(/\r\n?/g, '\n') }; // as a textarea returns it
+  }
+
+  /** Ends a reply or an edit. */
+  cancel(): void { this.reply.value = this.edit.value = undefined; }
+
+  attach(files: Iterable<File>): void {
+    const max = this.s.services.upload?.max ?? 0;
+    const added = [...files].map((file) => ({ file, preview: visible.test(file.type) ? URL.createObjectURL(file) : undefined, tooLarge: file.size > max }));
+    this.attachments.value = [...this.attachments.value, ...added];
+  }
+
+  detach(attachment: Attachment): void {
+    if (attachment.preview) URL.revokeObjectURL(attachment.preview);
+    this.attachments.value = this.attachments.value.filter((other) => other !== attachment);
+  }
+
+  send(): void {
+    if (!this.sendable) return;
+    const { s, talk, reply: { value: reply }, edit: { value: edit } } = this, room = s.rooms.at(talk.jid);
+    const text = toStyling(this.text.replace(/^[ \n]+/, '').trimEnd()); // a leading tab is an empty table cell
+    const extra = room && mentionElements(text, roomMembers(s, room), permitted(room, 'mentionAll'));
+    clearTimeout(this.#typingTimer);
+    talk.wrote = false; // the message carries the chat state
+    talk.fresh = undefined;
+    this.cancel();
+    if (edit) {
+      if (text !== edit.message.text) s.talks.say(talk, { text, extra, replaces: edit.message.origin || edit.message.id });
+      return;
+    }
+    const message = text ? { text, extra, reply: reply && { id: referenceID(talk, reply), to: reply.from ?? s.me, text: summary(reply) } } : undefined;
+    const files = this.attachments.value.filter((a) => !a.tooLarge);
+    files.forEach(({ file }, n) => s.uploads.add(talk, file, n === files.length - 1 ? message : undefined)); // the text follows the last file
+    if (message && !files.length) s.talks.say(talk, message);
+    this.#setDraft('');
+    for (const attachment of this.attachments.value) this.detach(attachment);
+  }
+}
+
+export function compositionOf(s: Session, talk: Conversation): Composition {
+  const composition = compositions.get(talk) ?? new Composition(s, talk);
+  compositions.set(talk, composition);
+  return composition;
+}
+
+/** Follows renamed chat partners, all at once, because two users may have swapped JIDs. The store moves the drafts. */
+export function moveCompositions(s: Session, moves: Map<Conversation, Conversation>): void {
+  const moved = [...moves].map(([from, to]) => {
+    const old = compositionOf(s, from), content = { to, reply: old.reply.value, edit: old.edit.value, attachments: old.attachments.value };
+    old.cancel();
+    old.attachments.value = [];
+    return content;
+  });
+  for (const { to, reply, edit, attachments } of moved) {
+    const composition = compositionOf(s, to);
+    if (reply || edit) [composition.reply.value, composition.edit.value] = [reply, edit];
+    composition.attachments.value = [...composition.attachments.value, ...attachments];
+  }
+}

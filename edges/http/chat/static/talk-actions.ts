@@ -1,0 +1,51 @@
+// Mounts the open conversation and the call panel, and connects them to the router and the session's events.
+
+import { moveCompositions } from './composition.ts';
+import { CallPanel } from './views/call-panel.tsx';
+import { showProblem } from './views/dialog.tsx';
+import { startFileDrop } from './views/file-drop.ts';
+import { fieldOf } from './views/message-field.ts';
+import { selection, windowOf } from './views/message-window.ts';
+import { mount } from './views/mount.tsx';
+import { onRoute, replaceConversation } from './views/router.ts';
+import { currentSession, session } from './views/session.ts';
+import type { Conversation } from './views/store.d.ts';
+import { Talk } from './views/talk.tsx';
+
+mount('#call', CallPanel);
+mount('#talk', Talk);
+startFileDrop();
+onRoute(({ talk, jumping }) => {
+  selection.value = undefined;
+  if (!talk) return;
+  windowOf(session(), talk).toEnd(jumping);
+  if (matchMedia('(pointer: fine)').matches) focusComposer();
+});
+
+export function focusComposer(): void {
+  const s = session();
+  selection.value = undefined;
+  if (s.open) fieldOf(s, s.open).focus();
+}
+
+/** Keeps what is being written, and the cursor, when chat partners are renamed. */
+function renamed(moves: Map<Conversation, Conversation>) {
+  const s = currentSession.peek();
+  if (!s) return;
+  const to = s.open && moves.get(s.open), old = s.open && fieldOf(s, s.open);
+  const cursor = old?.focused ? [old.selectionStart, old.selectionEnd] : undefined;
+  moveCompositions(s, moves);
+  if (!to) return;
+  replaceConversation(to.jid);
+  if (cursor) fieldOf(s, to).focus(...cursor);
+}
+
+/** The session's events that concern the open conversation. */
+export const talkEvents = {
+  composed(talk: Conversation): void {
+    const s = currentSession.peek();
+    if (s?.open === talk) windowOf(s, talk).toEnd();
+  },
+  rejected: (text: string): void => showProblem(text),
+  renamed,
+};

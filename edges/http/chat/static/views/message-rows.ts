@@ -1,0 +1,38 @@
+// Groups the rendered messages into dates, the unread divider and turns.
+
+import { dayOf } from '../format.ts';
+import { isPending } from '../message-facts.ts';
+import type { Message } from '../timeline.js';
+import type { Conversation, Session } from './store.d.ts';
+
+/** Consecutive messages of one author. */
+export interface Turn { type: 'turn', key: string, pending: boolean, messages: Message[] }
+export type Row = Turn | { type: 'date' | 'unread', key: string, time: number };
+
+const turnLength = 5 * 60_000; // ms between two messages of a turn
+
+let turns = 0;
+
+/** A turn keeps its key in `previous` while any of its messages stays, and with it focus, selection and playing media. */
+export function groupMessages(s: Session, talk: Conversation, messages: Message[], previous: Row[]): Row[] {
+  const rows: Row[] = [], keys = new Set<string>(), dates = messages.map((m) => dayOf(m.time));
+  let turn: Turn | undefined;
+  messages.forEach((m, n) => {
+    const before = messages[n - 1], pending = isPending(s, m);
+    if (dates[n - 1] !== dates[n]) {
+      const key = keys.has(`day ${dates[n]}`) ? `day ${m.key}` : `day ${dates[n]}`; // timestamps need not ascend
+      keys.add(key);
+      rows.push({ type: 'date', key, time: m.time });
+    }
+    if (m === talk.fresh?.first) rows.push({ type: 'unread', key: 'since', time: m.time });
+    if (!turn || turn !== rows.at(-1) || talk.author(before) !== talk.author(m) || m.time - before.time > turnLength || pending !== turn.pending) {
+      rows.push(turn = { type: 'turn', key: '', pending, messages: [] });
+    }
+    turn.messages.push(m);
+  });
+  const known = new Map(previous.flatMap((row) => (row.type === 'turn' ? row.messages.map((m) => [m, row.key] as const) : [])));
+  for (const row of rows) {
+    if (row.type === 'turn') keys.add(row.key = row.messages.map((m) => known.get(m)).find((key) => key && !keys.has(key)) ?? `turn ${++turns}`);
+  }
+  return rows;
+}

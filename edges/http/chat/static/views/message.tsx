@@ -1,0 +1,153 @@
+// One message of the list.
+
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { near } from '../files.js';
+import { clock, exactly, iso } from '../format.ts';
+import { mentionPattern, ownIdentity } from '../mentions.js';
+import { authorName, isPending, isPinned, reactionsOf, type Reaction } from '../message-facts.ts';
+import { summary } from '../summary.ts';
+import { tr } from '../texts.ts';
+import { Attachment, mediaType, type SharedFile } from './attachment.tsx';
+import { action } from './dialog.tsx';
+import { Icon, Tool } from './icon.tsx';
+import { actionsOf, discard, reactWithAny, resend, toggleReaction, type MessageAction, type Target } from './message-actions.tsx';
+import { selection, windowOf } from './message-window.ts';
+import { moveFocus } from './move-focus.ts';
+import { link } from './router.ts';
+import { StyledText } from './styled-text.tsx';
+
+const namesInTooltip = 10;
+const reactionIcons = new Map([['👍', 'thumb'], ['❤️', 'heart'], ['✅', 'check']]);
+const quickReactions = ['👍', '❤️', '✅', '😂', '😮', '🙏'];
+const onlyEmoji = /^(?:\p{Extended_Pictographic}(?:\p{Emoji_Modifier}|\uFE0F|\u200D)*){1,3}$/u;
+
+/** Everything that a message displays, as plain data. `latest`: it is the user's latest message, which shows its delivery state. */
+function describe(target: Target, latest: boolean) {
+  const { s, talk, m } = target, quoted = m.reply && talk.find(m.reply.id), selected = selection.value?.key === m.key ? selection.value : undefined;
+  const file: SharedFile | undefined = m.file && { ...m.file, near: m.file.url && near(m.file.url, s) };
+  return {
+    key: m.key, text: m.text, unstyled: m.unstyled, time: m.time, file,
+    notice: noticeOf(target),
+    call: m.call && !m.gone && { video: m.call.media.includes('video'), missed: !m.mine && (m.outcome === 'missed' || m.outcome === 'busy') },
+    mentions: m.mentions ? mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned) : undefined,
+    quote: quoted && { key: quoted.key, author: authorName(s, talk, quoted), text: summary(quoted) },
+    unloadedQuote: !quoted && !m.gone ? m.reply?.id : undefined,
+    edited: !!m.edited && !m.gone,
+    pinned: isPinned(s, talk, m),
+    found: m.key === talk.found,
+    reactions: reactionsOf(s, talk, m),
+    actions: selected ? actionsOf(target) : [],
+    reacting: !!selected?.reacting,
+    sending: m.state === 'sending',
+    problem: m.state === 'failed' ? m.problem ?? '' : undefined,
+    delivery: latest && !m.call ? (isPending(s, m) ? 'pending' : m.state) : undefined,
+    readAt: m.when,
+  };
+}
+
+interface Props { target: Target, view: ReturnType<typeof describe> }
+
+/** The text that replaces a message's content. */
+function noticeOf({ s, talk, m }: Target): string | undefined {
+  if (m.moderation) return m.moderation.reason ? tr`A moderator removed this message. Reason: ${m.moderation.reason}` : tr`A moderator removed this message.`;
+  if (m.gone) return m.mine ? tr`You deleted this message.` : tr`${authorName(s, talk, m)} deleted this message.`;
+  return m.notice && !m.call ? m.text : undefined;
+}
+
+function Quote({ target: { s, talk }, view: { quote, unloadedQuote } }: Props) {
+  const jump = (id: string) => ({ 'data-do': 'show', 'data-id': id, onClick: action(() => windowOf(s, talk).jump(id)) });
+  if (quote) return <blockquote><cite>{quote.author}</cite><a class="clip" href={link(talk.jid)} {...jump(quote.key)}>{quote.text || tr`Deleted message`}</a></blockquote>;
+  const text = tr`Reply to an earlier message`; // only in rooms is its ID an archive ID
+  return <blockquote>{talk.room ? <button type="button" class="link" {...jump(unloadedQuote ?? '')}>{text}</button> : text}</blockquote>;
+}
+
+function content({ target, view: { notice, call, file, text, unstyled, mentions, sending } }: Props) {
+  if (notice) return <p class="mute">{notice}</p>;
+  if (call) return <p class={call.missed ? 'call-entry missed' : 'call-entry'}><Icon name={call.video ? 'camera' : 'phone'} />{text}</p>;
+  const loaded = (facts: Partial<SharedFile>) => { Object.assign(target.m.file ?? {}, facts); target.s.changed(); };
+  return <>
+    {file && <Attachment file={file} sending={sending} onStop={() => discard(target)} onLoaded={loaded} />}
+    <StyledText text={text} unstyled={unstyled} mentions={mentions} />
+  </>;
+}
+
+function emojiView(emoji: string) {
+  const icon = reactionIcons.get(emoji);
+  return icon ? <Icon name={icon} /> : emoji;
+}
+
+function ActionBar({ target, actions, reacting }: { target: Target, actions: MessageAction[], reacting: boolean }) {
+  const bar = useRef<HTMLSpanElement>(null);
+  useLayoutEffect(() => { if (reacting) bar.current?.querySelector('button')?.focus({ preventScroll: true }); }, [reacting]);
+  return (
+    <span ref={bar} class="acts" role="group" aria-label={reacting ? tr`React` : tr`Message actions`} aria-live="off" onKeyDown={moveFocus}>
+      {reacting ? <>
+        {quickReactions.map((emoji) => (
+          <button type="button" class="tool" data-do="mark" data-with={emoji} aria-label={emoji} onClick={action(() => toggleReaction(target, emoji))}>{emojiView(emoji)}</button>
+        ))}
+        <Tool icon="plus" label={tr`More emoji`} data-do="react-any" onClick={action(() => reactWithAny(target))} />
+      </> : actions.map(({ name, label, icon, run }) => <Tool key={name} icon={icon} label={label} data-do={name} onClick={action(() => run(target))} />)}
+    </span>
+  );
+}
+
+function Reactions({ target, reactions }: { target: Target, reactions: Reaction[] }) {
+  return (
+    <div class="marks">
+      {reactions.map(({ emoji, names, own }) => {
+        const more = names.length - namesInTooltip, title = [...names.slice(0, namesInTooltip), ...more > 0 ? [tr`${more} more`] : []].join(', ');
+        return (
+          <button type="button" key={emoji} data-do="mark" data-with={emoji} aria-pressed={own} aria-label={`${emoji} ${names.length}`} title={title}
+            onClick={action(() => toggleReaction(target, emoji))}>
+            {emojiView(emoji)}{names.length > 1 && <span>{names.length}</span>}
+          </button>
+        );
+      })}
+    </div>
+  );
+}
+
+function deliveryState({ target, view: { call, problem, delivery, readAt } }: Props) {
+  if (problem !== undefined) {
+    return call ? <p class="far">{tr`The call could not be placed`}</p> : (
+      <p class="far">
+        <span class="state bad"><Icon name="bad" /><b>{tr`Not sent: ${problem}`}</b></span>{' '}
+        <span class="nowrap">
+          <button type="button" class="link" data-do="retry" onClick={action(() => resend(target))}>{tr`Try again`}</button>
+          <button type="button" class="link" data-do="drop" onClick={action(() => discard(target))}>{tr`Remove`}</button>
+        </span>
+      </p>
+    );
+  }
+  if (delivery === 'pending') return <p class="far"><Icon name="away" />{tr`Pending, will be sent automatically`}</p>;
+  if (delivery === 'read') return <p class="far">{tr`Read ${clock(readAt ?? 0)}`}</p>;
+  return delivery === 'delivered' && <p class="far">{tr`Delivered`}</p>;
+}
+
+function Body({ target, view }: Props) {
+  const { key, time, edited, pinned, actions, reactions } = view, media = mediaType(view.file);
+  const shortcut = (e: KeyboardEvent) => {
+    const offer = e.target === e.currentTarget && !e.ctrlKey && !e.metaKey && !e.altKey && actionsOf(target).find((a) => a.key === e.key.toLowerCase());
+    if (offer) action(() => offer.run(target))(e);
+  };
+  return (
+    <li class={view.found ? 'msg found-here' : 'msg'} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
+      <div class={media === 'image' || media === 'video' ? 'say shot' : onlyEmoji.test(view.text ?? '') ? 'say large' : 'say'}>
+        {(view.quote || view.unloadedQuote !== undefined) && <Quote target={target} view={view} />}
+        {content({ target, view })}
+        {actions.length > 0 && <ActionBar target={target} actions={actions} reacting={view.reacting} />}
+      </div>
+      <time dateTime={iso(time)} title={exactly(time)} class={edited || pinned ? 'annotated' : undefined}>
+        {clock(time)}{edited && <> {tr`edited`}</>}{pinned && <span class="pinned"> <Icon name="pin" />{tr`Pinned`}</span>}
+      </time>
+      {reactions.length > 0 && <Reactions target={target} reactions={reactions} />}
+      {deliveryState({ target, view })}
+    </li>
+  );
+}
+
+/** The store changes messages in place, so the description decides whether the body is rendered again. */
+export function MessageItem({ latest, ...target }: Target & { latest: boolean }) {
+  const view = describe(target, latest);
+  return useMemo(() => <Body target={target} view={view} />, [target.m, JSON.stringify(view), view.mentions?.source]);
+}

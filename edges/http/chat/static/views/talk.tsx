@@ -1,0 +1,104 @@
+// The open conversation: its header, its messages and its composer.
+
+import { useLayoutEffect } from 'preact/hooks';
+import { isAlias } from '../names.js';
+import { tr, trn } from '../texts.ts';
+import { Composer } from './composer.tsx';
+import { ConnectionBand } from './connection-band.tsx';
+import { action } from './dialog.tsx';
+import { Face } from './face.tsx';
+import { openSearch } from './finder.tsx';
+import { useTick } from './hooks.ts';
+import { Icon } from './icon.tsx';
+import { joinRoom } from './join-room.tsx';
+import { MessageList } from './message-list.tsx';
+import { windowOf } from './message-window.ts';
+import { link } from './router.ts';
+import { useSession } from './session.ts';
+import type { Conversation, Session } from './store.d.ts';
+import { TalkHeader } from './talk-header.tsx';
+
+interface Props { s: Session, talk: Conversation }
+
+function Welcome({ s }: { s: Session }) {
+  const available: string[] = [...s.people.roster.keys()].filter((jid) => s.people.state(jid)?.look === 'free');
+  return <>
+    {available.length > 0 && (
+      <div class="row faces">
+        {available.slice(0, 5).map((jid) => (
+          <a key={jid} href={link(jid)} aria-label={tr`Message ${s.name(jid)}`}>
+            <Face jid={jid} name={s.name(jid)} state={s.people.state(jid)} picture={s.people.picture(jid)} />
+          </a>
+        ))}
+      </div>
+    )}
+    <h1>{tr`Start a conversation`}</h1>
+    <p class="sub">
+      {available.length > 0 && trn(available.length, '{} contact is available.', '{} contacts are available.')} {tr`Your message history is available on all your devices.`}
+    </p>
+    <p><button type="button" class="button main" data-do="leap" onClick={action(openSearch)}>{tr`Find a colleague`}</button></p>
+  </>;
+}
+
+function BacklogButtons({ s, talk }: Props) {
+  const view = windowOf(s, talk);
+  const dismiss = () => { talk.backlog = undefined; view.focus(); s.changed(); };
+  return <>
+    <button type="button" class="button small" data-do="first-unread" onClick={action(() => view.jumpToFirstUnread())}>{tr`Jump to first unread message`}</button>
+    <button type="button" class="button quiet small" data-do="dismiss-unread" onClick={action(dismiss)}>{tr`Dismiss`}</button>
+  </>;
+}
+
+/** Returns to the newest message, and counts those that arrived while it was out of view. */
+function LatestButton({ s, talk }: Props) {
+  const view = windowOf(s, talk), label = tr`Jump to latest messages`;
+  const unread = talk.unread > 0 && trn(talk.unread, 'One new message', '{} new messages');
+  return (
+    <button type="button" class="latest" data-do="latest" hidden={!s.up} aria-label={unread || label} title={label} onClick={action(() => { view.toEnd(); view.focus(); })}>
+      <Icon name="latest" />{unread}
+    </button>
+  );
+}
+
+/** Why the user cannot write in a conversation, and the remedy. It replaces the composer. */
+function barrier({ s, talk }: Props) {
+  const { jid, draft } = talk;
+  const button = (name: string, label: string, run: () => unknown) => (
+    <button type="button" key={name} class="button small" data-do={name} data-jid={jid} onClick={action(run)}>{label}</button>);
+  if (isAlias(jid)) {
+    const discard = () => { s.talks.draft(talk, ''); windowOf(s, talk).focus(); s.changed(); };
+    return <>
+      <span>{tr`This user was deleted and cannot receive messages or calls.`}</span>
+      {!!draft && <><span class="draft" tabIndex={0}><em>{tr`Draft:`}</em> {draft}</span>{button('discard-draft', tr`Discard draft`, discard)}</>}
+    </>;
+  }
+  const room = talk.room ? s.rooms.at(jid) : undefined;
+  if (room?.problem) {
+    return <>
+      <span>{room.problem}</span>
+      {!room.deleted && button('join', tr`Join again`, () => joinRoom(jid))}
+      {!s.talks.refused(jid) && button('leave-now', tr`Remove from list`, () => s.rooms.leave(jid))}
+    </>;
+  }
+  const entry = s.blocking.entry(jid);
+  return entry ? <><span>{tr`You blocked ${s.name(entry)}.`}</span>{button('unblock', tr`Unblock`, () => s.blocking.set(entry, false))}</> : null;
+}
+
+export function Talk() {
+  const s = useSession(), talk = s.open, barred = talk && barrier({ s, talk });
+  useTick(s.away || s.talks.waiting.length ? 1000 : undefined);
+  useLayoutEffect(() => { document.querySelector('#talk')?.classList.toggle('idle', !talk); }, [talk]);
+  // The keys give each conversation its own elements, so that no undo history, IME input or open file chooser reaches another.
+  return <>
+    <header hidden={!talk}>{talk && <TalkHeader s={s} talk={talk} />}</header>
+    <div class="bands">
+      <ConnectionBand s={s} />
+      <div class="first-unread" hidden={!talk?.backlog}>{talk?.backlog && <BacklogButtons s={s} talk={talk} />}</div>
+    </div>
+    <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>
+    {talk ? <MessageList key={`messages ${talk.jid}`} s={s} talk={talk} /> : <div class="stream" hidden><ol class="words" /></div>}
+    {talk && <LatestButton s={s} talk={talk} />}
+    <p class="barred" role="status" hidden={!barred}>{barred}</p>
+    {talk && <Composer key={`composer ${talk.jid}`} s={s} talk={talk} hidden={!!barred} />}
+  </>;
+}
