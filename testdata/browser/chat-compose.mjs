@@ -114,7 +114,8 @@ try {
     await shows(".hello h1");
     await keys("Control+k");
     await type(`Release ${tag}`);
-    await page.locator(`[data-do=make-room][data-words="Release ${tag}"]`).click();
+    await shows("[data-do=make-room]", `Release ${tag}`);
+    await page.locator("[data-do=make-room]").click();
     await inspect("new-room", "Create room");
     await keys("Enter");
     await shows("#talk h1", "Release");
