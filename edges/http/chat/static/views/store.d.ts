@@ -30,8 +30,6 @@ export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   open: Conversation | null;
   /** Whether the open conversation's newest message is out of view. */
   up?: boolean;
-  /** When the session first connected. */
-  since?: number;
   services: { rooms: string, otherRooms: string[], peerRooms: string[], passwords?: boolean, upload?: { jid: string, max: number } };
   log: { moved?: { at: number, took: number } };
 }
