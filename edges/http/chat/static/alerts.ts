@@ -78,8 +78,8 @@ export class Alerts {
 
   /** The number of conversations and announcements that need attention, for the title and the application badge. */
   get count(): number {
-    const { talks, announcements, preferences } = this.#session as Session & { preferences?: { markedUnread(jid: string): boolean } };
-    return [...talks.all.values()].filter((talk) => this.#wanted(talk) > 0 || preferences?.markedUnread(talk.jid)).length + announcements.all.length;
+    const { talks, announcements, preferences } = this.#session;
+    return [...talks.all.values()].filter((talk) => this.#wanted(talk) > 0 || preferences.markedUnread(talk.jid)).length + announcements.all.length;
   }
 
   /** Asks for the permission to display notifications. */

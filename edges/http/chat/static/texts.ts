@@ -36,7 +36,6 @@ async function use(language: string) {
   if (language !== requested) return;
   catalog.value = loaded;
   document.documentElement.lang = loaded.language;
-  translatePage();
 }
 
 /** Loads the stored language, or else the browser's. The page stays in English if that fails. */
@@ -46,17 +45,4 @@ export const loadLanguage = (): Promise<void> => use(Object.hasOwn(languages, st
 export async function speak(language: string): Promise<void> {
   await use(language).catch(() => { throw new Error(tr`The language could not be loaded. Check your connection and try again.`); });
   stored.set(requested);
-}
-
-/** The texts of page.html, collected before anything is rendered. */
-const fixed: { node: Node, text: string }[] = [];
-const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_ELEMENT | NodeFilter.SHOW_TEXT);
-while (walker.nextNode()) {
-  const at = walker.currentNode;
-  const nodes = at instanceof Element ? ['aria-label', 'title', 'placeholder'].map((name) => at.getAttributeNode(name)) : at.parentElement?.closest('footer') ? [] : [at];
-  for (const node of nodes) if (node?.nodeValue?.trim()) fixed.push({ node, text: node.nodeValue });
-}
-
-function translatePage() {
-  for (const { node, text } of fixed) node.nodeValue = text.replace(text.trim(), () => catalog.value.text(text.trim()));
 }

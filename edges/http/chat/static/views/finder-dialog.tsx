@@ -15,6 +15,7 @@ export const finderIsOpen = (): boolean => element().open;
 
 /** Opens a component that renders a Combobox, in place of any open one. */
 export function openFinder(content: VNode): void {
+  element().ariaLabel = tr`Search`;
   const el = element();
   render(null, el);
   render(content, el);

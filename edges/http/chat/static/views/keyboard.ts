@@ -1,7 +1,7 @@
 // The keyboard shortcuts that apply to the whole page.
 
 import { isUnread, listedChats } from '../chat-order.ts';
-import { focusComposer } from '../talk-actions.js';
+import { focusComposer } from '../talk-actions.ts';
 import { uncoverConversation } from './card-state.ts';
 import { toggleSearch } from './finder.tsx';
 import { openConversation } from './router.ts';

@@ -6,7 +6,7 @@ import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
 import { ssoLogOut, ssoSession } from '../sso.js';
 import { forget, kept, loggedOut } from '../store.js';
-import { talkEvents } from '../talk-actions.js';
+import { talkEvents } from '../talk-actions.ts';
 import { tr } from '../texts.ts';
 import { unsubscribe } from '../web-push.js';
 import { showProblem } from './dialog.tsx';
@@ -105,7 +105,6 @@ export async function logOut(): Promise<void> {
   await forgetPage().catch(() => {});
   history.replaceState(null, '', location.pathname);
   applyTheme();
-  for (const field of document.querySelectorAll<HTMLInputElement>('input, textarea')) field.value = '';
   lastName.value = '';
   loginPrompt.value = {};
   if (singleSignOn) await ssoLogOut().catch(() => { loginPrompt.value = { problem: tr`The single sign-on session could not be ended. Close the browser to log out.` }; });
