@@ -165,6 +165,7 @@ feature/messaging/membership -> feature/messaging/rooms/state: members of rooms 
 feature/messaging/membership -> feature/identity/groups/state: the members of a group are members of its rooms
 feature/messaging/membership -> feature/contacts/blocking/reach: a blocked inviter causes no bookmark
 feature/messaging/membership -> feature/contacts/blocking/state: a blocked inviter causes no bookmark
+feature/messaging/membership -> feature/messaging/pubsub/state: bookmarks are PEP items
 feature/messaging/membership -> feature/peering: members on peer clusters get bookmarks there
 feature/messaging/membership/state -> feature/messaging/pubsub/state: a record and its bookmark change in one entry
 feature/messaging/inbox -> feature/messaging/archive: previews are MAM results

@@ -36,7 +36,7 @@ func testMembersOnPeersGetBookmarks(t *testing.T) {
 			People: []rooms.Person{{JID: user(name).String(), Affiliation: is}}, By: user("ann").String()})))
 	}
 	has := func(p peerNode, name, room string) bool {
-		item, _ := pubsub.GetItem(p.machine, user(name), membership.BookmarksNode, room)
+		item, _ := pubsub.GetItem(p.machine, user(name), pubsub.BookmarksNode, room)
 		return strings.Contains(string(item.XML), `autojoin="true"`)
 	}
 	set("ann", rooms.Owner)
@@ -48,7 +48,7 @@ func testMembersOnPeersGetBookmarks(t *testing.T) {
 	// The room's cluster has lost the confirmation, and bob has left meanwhile.
 	recorded := func() bool { return membership.Get(a.machine, local, "bob@x.test").Status == membership.Member }
 	a.await("the record", recorded)
-	b.check(b.router.Propose(t.Context(), pubsub.RetractEntry(user("bob"), membership.BookmarksNode, true, alias)))
+	b.check(b.router.Propose(t.Context(), pubsub.RetractEntry(user("bob"), pubsub.BookmarksNode, true, alias)))
 	a.check(a.router.Propose(t.Context(), membership.UpdateEntry(membership.Change{Room: local, User: "bob@x.test"})))
 	a.await("the repeated call", recorded)
 	if has(b, "bob", alias) || has(b, "bea", alias) {

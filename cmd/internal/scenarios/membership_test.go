@@ -27,7 +27,7 @@ const (
 // bookmarkOf returns the XML of a user's bookmark, or "".
 func (w *world) bookmarkOf(who string, room jid.JID) string {
 	w.settle()
-	item, _ := pubsub.GetItem(w.living().machine, jid.MustParse(at(who)), membership.BookmarksNode, room.String())
+	item, _ := pubsub.GetItem(w.living().machine, jid.MustParse(at(who)), pubsub.BookmarksNode, room.String())
 	return string(item.XML)
 }
 
@@ -39,7 +39,7 @@ func (m *mucRig) wantBookmark(who string, want bool) {
 }
 
 func (m *mucRig) unbookmark(who string) {
-	m.must(pubsub.RetractEntry(jid.MustParse(at(who)), membership.BookmarksNode, true, m.room.String()))
+	m.must(pubsub.RetractEntry(jid.MustParse(at(who)), pubsub.BookmarksNode, true, m.room.String()))
 }
 
 func TestMembersGetBookmarks(t *testing.T) {
@@ -89,7 +89,7 @@ func TestMembershipBookmarks(t *testing.T) {
 		m.wantBookmark("robert", true)
 	})
 	withRoom(t, "an own bookmark stays", closedOption, func(m *mucRig) {
-		m.publishOwn("bob", membership.BookmarksNode, m.room.String(), "<conference xmlns='urn:xmpp:bookmarks:1' name='Mine'><nick>B</nick></conference>")
+		m.publishOwn("bob", pubsub.BookmarksNode, m.room.String(), "<conference xmlns='urn:xmpp:bookmarks:1' name='Mine'><nick>B</nick></conference>")
 		before := m.bookmarkOf("bob", m.room)
 		m.affiliate(at("bob"), "member")
 		if after := m.bookmarkOf("bob", m.room); after != before {
@@ -102,6 +102,23 @@ func TestMembershipBookmarks(t *testing.T) {
 		m.affiliate(at("bob"), "member")
 		m.has(m.send("bob", legacyQuery), "old@conference.example.com", m.room.String())
 	})
+	for format, xml := range map[string]string{
+		"PEP": "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:bookmarks:1'><item id='%s'>" +
+			"<conference xmlns='urn:xmpp:bookmarks:1'><nick>Imported</nick></conference></item></items></pubsub>",
+		"legacy": "<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'><conference jid='%s'><nick>Imported</nick></conference></storage></query>",
+	} {
+		withRoom(t, "an imported "+format+" bookmark replaces the server's", closedOption, func(m *mucRig) {
+			other, entry := deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Owner})
+			m.must(entry)
+			m.affiliate(at("bob"), "member")
+			m.wantBookmark("bob", true)
+			if err := m.call("cisco.import", map[string]any{"user": at("bob"), "xml": fmt.Sprintf(xml, m.room)}, nil); err != nil {
+				m.t.Fatal(err)
+			}
+			m.has(m.bookmarkOf("bob", m.room), "Imported")
+			m.has(m.bookmarkOf("bob", other), autojoin)
+		})
+	}
 	withRoom(t, "password", closedOption+" roomsecret=sesame", func(m *mucRig) {
 		m.affiliate(at("bob"), "member")
 		m.has(m.bookmarkOf("bob", m.room), `autojoin="false"`)
@@ -213,7 +230,7 @@ func TestMembershipBookmarkSurvivesFailover(t *testing.T) {
 			room, entry := deskWith(rooms.Person{JID: at("carol"), Affiliation: rooms.Owner})
 			w.must(entry)
 			wantIn(t, w.bookmarkOf("carol", room), autojoin)
-			w.must(pubsub.RetractEntry(jid.MustParse(at("carol")), membership.BookmarksNode, true, room.String()))
+			w.must(pubsub.RetractEntry(jid.MustParse(at("carol")), pubsub.BookmarksNode, true, room.String()))
 			w.die(id)
 			_, entry = deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Member})
 			w.must(entry)

@@ -11,6 +11,7 @@ package bookmarks
 
 import (
 	"bytes"
+	"slices"
 
 	privatestate "muster/feature/clients/private/state"
 	"muster/feature/messaging/pubsub/state"
@@ -24,7 +25,7 @@ import (
 // The element of older clients, and the node with an item for each room.
 const (
 	storageNS = "storage:bookmarks"
-	node      = "urn:xmpp:bookmarks:1"
+	node      = state.BookmarksNode
 )
 
 // Feature keeps the forms of bookmarks the same.
@@ -142,6 +143,16 @@ func (*Feature) Write(r fsm.Reader, owner jid.JID, storage *stanza.Element) []*l
 	return append(state.PublishEntries(r, owner, node, options, items...),
 		state.RetractEntry(owner, node, true, gone...),
 		privatestate.SetEntry(owner, "storage", storageNS, others))
+}
+
+// Import returns the entries that import the element. Bookmarks that the server has added do not count as present:
+// the element's replace them, and the others stay.
+func (f *Feature) Import(r fsm.Reader, owner jid.JID, storage *stanza.Element) (entries []*log.Entry, present bool) {
+	_, converted := state.GetNode(r, owner, node)
+	if _, others := privatestate.Get(r, owner, "storage", storageNS); converted && (others || state.HasOwnBookmarks(r, owner)) {
+		return nil, true
+	}
+	return slices.DeleteFunc(f.Write(r, owner, storage), func(e *log.Entry) bool { return e.Kind == log.PubSubRetract }), false
 }
 
 // private is the configuration of the node (XEP-0402 section 3.3), besides the enforced options.

@@ -23,6 +23,8 @@ type Shared interface {
 	Read(r fsm.Reader, owner jid.JID) ([]byte, bool)
 	// Write returns the entries that store it; none: it goes into private storage like all others.
 	Write(r fsm.Reader, owner jid.JID, el *stanza.Element) []*log.Entry
+	// Import is Write for an import, which deletes nothing. present: the user has such data, and it stays as it is.
+	Import(r fsm.Reader, owner jid.JID, el *stanza.Element) (entries []*log.Entry, present bool)
 }
 
 // Feature serves private storage.

@@ -45,11 +45,12 @@ func (f *Feature) importElement(im *userdata.Import, kind migrate.Kind, el *stan
 		if el.Local != local || el.Space != ns {
 			continue
 		}
-		if have, ok := shared.Read(im.State, im.User); ok && len(have) > 0 || im.Notes["private "+ns] > 0 {
+		entries, present := shared.Import(im.State, im.User, el)
+		if present || im.Notes["private "+ns] > 0 {
 			im.Add(it)
 			return
 		}
-		if entries := shared.Write(im.State, im.User, el); len(entries) > 0 {
+		if len(entries) > 0 {
 			im.Notes["private "+ns]++
 			im.Add(it, entries...)
 			return

@@ -20,6 +20,7 @@ import (
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/messaging/membership/state"
+	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -200,8 +201,8 @@ func (f *Feature) blocks(u update) bool {
 
 // bookmark returns the item for a new member. Its extension tells the conversation list that messages from before the bookmark may be unread.
 func (u update) bookmark() []byte {
-	b := stanza.NewBuilder("").Open("conference", state.BookmarksNode, "name", u.Name, "autojoin", strconv.FormatBool(u.Autojoin))
-	return b.Open("extensions", "").Leaf("added", "urn:muster:chat").Bytes()
+	b := stanza.NewBuilder("").Open("conference", pubsub.BookmarksNode, "name", u.Name, "autojoin", strconv.FormatBool(u.Autojoin))
+	return b.Raw([]byte(pubsub.AddedExtensions)).Bytes()
 }
 
 // settled reports whether a user has an account here that is not being moved, so that a bookmark cannot get lost.

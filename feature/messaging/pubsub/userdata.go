@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -119,7 +120,11 @@ func (f *Feature) importNode(im *userdata.Import, el *stanza.Element) {
 	if !ok {
 		return
 	}
-	if _, have := state.GetNode(im.State, im.User, node); have || slices.ContainsFunc(f.views, func(v View) bool { name, _ := v.Names(); return name == node }) {
+	_, have := state.GetNode(im.State, im.User, node)
+	if node == state.BookmarksNode {
+		have = state.HasOwnBookmarks(im.State, im.User)
+	}
+	if have || slices.ContainsFunc(f.views, func(v View) bool { name, _ := v.Names(); return name == node }) {
 		im.Add(it)
 		return
 	}
@@ -145,6 +150,10 @@ func (f *Feature) importNode(im *userdata.Import, el *stanza.Element) {
 		given = append(given, g)
 	}
 	im.Notes[spaceNote+node] = math.MaxInt
+	if node == state.BookmarksNode { // the server may create it at any moment, for the member of an imported room
+		im.Add(it, state.PublishEntry(im.User, node, nil), state.ConfigureEntry(im.User, node, state.Enforce(node, given)))
+		return
+	}
 	im.Add(it, state.CreateEntry(im.User, node, state.Enforce(node, given)))
 }
 
@@ -209,8 +218,8 @@ func importItem(im *userdata.Import, node string, options []state.Given, el *sta
 		}
 	}
 	author, err := jid.Parse(el.Attr("publisher"))
-	switch _, have := state.GetItem(im.State, im.User, node, published.ID); {
-	case have:
+	switch stored, have := state.GetItem(im.State, im.User, node, published.ID); {
+	case have && (!state.IsAdded(node, stored) || bytes.Equal(stored.XML, published.XML)):
 	case im.Notes[spaceNote+node] <= 0:
 		im.Skip(it, "the PEP node is full, and its items are retained")
 		return

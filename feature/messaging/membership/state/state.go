@@ -22,9 +22,6 @@ const Since log.ClusterVersion = 7
 // MaxChanges is the number of changes in one entry. It keeps the entry from delaying others.
 const MaxChanges = 250
 
-// BookmarksNode is the PEP node of XEP-0402.
-const BookmarksNode = "urn:xmpp:bookmarks:1"
-
 // Tables of this module.
 var (
 	Records = fsm.NewTable("membership.records").Since(Since) // room, user → Row
@@ -115,7 +112,7 @@ func apply(tx *fsm.Tx, c *membershippb.Change) bool {
 	if status == Excluded {
 		remove(tx, c.Room, c.User)
 		if local && (old.Status != Excluded || c.Row.Remote) { // a user who has moved here has the bookmark without a record
-			pubsub.RemoveItem(tx, c.User, BookmarksNode, c.Room)
+			pubsub.RemoveItem(tx, c.User, pubsub.BookmarksNode, c.Room)
 		}
 		return true
 	}
@@ -126,7 +123,7 @@ func apply(tx *fsm.Tx, c *membershippb.Change) bool {
 	if joined := status == Member && (old.Status != Member || old.Created != c.Row.Created); !joined || !local || len(c.Bookmark) == 0 {
 		return true
 	}
-	return pubsub.AddPrivateItem(tx, c.User, BookmarksNode, c.Room, c.Bookmark)
+	return pubsub.AddPrivateItem(tx, c.User, pubsub.BookmarksNode, c.Room, c.Bookmark)
 }
 
 func put(tx *fsm.Tx, room, name string, row []byte) {

@@ -42,13 +42,13 @@ func TestOneBookmarkPerMembership(t *testing.T) {
 		want  bool
 	}{
 		{"member", joins(desk, 1), true},
-		{"left", pubsub.RetractEntry(alice, state.BookmarksNode, true, desk), false},
+		{"left", pubsub.RetractEntry(alice, pubsub.BookmarksNode, true, desk), false},
 		{"repeated entry", joins(desk, 1), false},
 		{"new room with the JID", joins(desk, 2), true},
 		{"excluded", state.UpdateEntry(state.Change{Room: desk, User: alice.String()}), false},
 	} {
 		r.Must(step.entry)
-		if _, has := pubsub.GetItem(r.M, alice, state.BookmarksNode, desk); has != step.want {
+		if _, has := pubsub.GetItem(r.M, alice, pubsub.BookmarksNode, desk); has != step.want {
 			t.Errorf("%s: bookmark %v, want %v", step.name, has, step.want)
 		}
 	}
@@ -59,15 +59,15 @@ func TestOneBookmarkPerMembership(t *testing.T) {
 // A node of an earlier release may be open to contacts and limited to one item.
 func TestBookmarkDisplacesNothing(t *testing.T) {
 	r := rig(t)
-	r.Must(config.SetEntry("pubsub.max_items", "10", 0), pubsub.PublishEntry(alice, state.BookmarksNode, nil, pubsub.Item{ID: "own", XML: conference}))
+	r.Must(config.SetEntry("pubsub.max_items", "10", 0), pubsub.PublishEntry(alice, pubsub.BookmarksNode, nil, pubsub.Item{ID: "own", XML: conference}))
 	for i := range 9 {
 		if refused := state.Refused(r.Must(joins(fmt.Sprint(i, desk), 1)).Value); refused != nil {
 			t.Fatalf("bookmark %d was refused", i)
 		}
 	}
 	refused := state.Refused(r.Must(joins(desk, 1)).Value)
-	node, _ := pubsub.GetNode(r.M, alice, state.BookmarksNode)
-	if _, kept := pubsub.GetItem(r.M, alice, state.BookmarksNode, "own"); !kept || node.Items != 10 || !slices.Equal(refused, []string{alice.String()}) ||
+	node, _ := pubsub.GetNode(r.M, alice, pubsub.BookmarksNode)
+	if _, kept := pubsub.GetItem(r.M, alice, pubsub.BookmarksNode, "own"); !kept || node.Items != 10 || !slices.Equal(refused, []string{alice.String()}) ||
 		node.Config.Get(pubsub.AccessModel) != "whitelist" {
 		t.Errorf("own bookmark kept: %v; node %+v; refused %v", kept, node, refused)
 	}

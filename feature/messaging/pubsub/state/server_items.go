@@ -1,9 +1,32 @@
 package state
 
 import (
+	"bytes"
+
 	"muster/feature/messaging/pubsub/state/pubsubpb"
 	"muster/fsm"
+	"muster/internal/jid"
 )
+
+// BookmarksNode is the PEP node of XEP-0402.
+const BookmarksNode = "urn:xmpp:bookmarks:1"
+
+// AddedExtensions is the whole content of a bookmark that the server has added for a room's member.
+const AddedExtensions = `<extensions><added xmlns="urn:muster:chat"/></extensions>`
+
+// IsAdded reports whether an item is a bookmark as the server has added it. It holds nothing of the user's, so an import replaces it.
+func IsAdded(node string, it Item) bool {
+	return node == BookmarksNode && bytes.HasSuffix(it.XML, []byte(`">`+AddedExtensions+"</conference>"))
+}
+
+// HasOwnBookmarks reports whether a user has a bookmark that the server has not added.
+func HasOwnBookmarks(r fsm.Reader, owner jid.JID) (has bool) {
+	Newest(r, owner, BookmarksNode, 0, func(it Item) bool {
+		has = !IsAdded(BookmarksNode, it)
+		return !has
+	})
+	return has
+}
 
 // AddPrivateItem publishes an item to a user's private node within another module's entry, unless the node has an item
 // with that ID. It displaces nothing: if the item exceeds a limit, it changes nothing and returns false.
