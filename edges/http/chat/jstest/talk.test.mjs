@@ -205,3 +205,17 @@ test('a message is rendered again when the store changes it in place', async () 
   assert.deepEqual(texts('.say strong'), ['*nine*']);
   assert.match($('.msg time').textContent, / edited$/);
 });
+
+test('the header offers "Add people" in chats and group chats', async () => {
+  const groupChat = `group-chat-${'a'.repeat(24)}@conference.example.test`, offered = [];
+  for (const jid of [room, groupChat]) {
+    s.rooms.all.set(jid, { jid, nick: 'me', here: true, people: new Map() });
+    s.talks.get(jid, true);
+  }
+  s.talks.get(`${room}/Ben`);
+  for (const jid of [ben, groupChat, room, `${room}/Ben`, 'ben#deleted-7f3a09c1@example.test']) {
+    await open(jid);
+    if ($('#talk > header [data-do=add-people]')) offered.push(s.open.jid);
+  }
+  assert.deepEqual(offered, [ben, groupChat]);
+});
