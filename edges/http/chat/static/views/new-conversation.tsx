@@ -68,7 +68,7 @@ function UserPicker({ label, note, exclude = [], submit, onSubmit, commands }: P
   if (typedJID && eligible({ jid: typedJID }) && !shown.some(({ jid }) => jid === typedJID)) shown.push({ jid: typedJID });
   useListedPresence(shown.map(({ jid }) => jid));
 
-  const pick = (jid: string) => { setPicked([...picked, jid]); setText(''); };
+  const pick = (jid: string) => { setPicked([...picked, jid]); setText(''); s.people.lookup.request(jid); };
   const unpick = (jid: string) => { setPicked(picked.filter((other) => other !== jid)); document.getElementById('seek')?.focus(); };
   const finish = () => { closeFinder(); return onSubmit(picked); };
   function onKey(key: string, navigated: boolean) {
