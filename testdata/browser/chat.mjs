@@ -144,7 +144,7 @@ try {
   });
   await step("a notification says who wrote", async () => {
     await page.evaluate(() => {
-      window.Notification = class { static permission = "granted"; constructor(title, { body }) { (window.popped ??= []).push(`${title}: ${body}`); } };
+      window.Notification = class { static permission = "granted"; constructor(title, { body }) { (window.popped ??= []).push(`${title}: ${body}`); } close() {} };
       location.hash = "";
     });
     await page.waitForFunction(() => !document.querySelector(".talks [aria-current]"));
