@@ -181,6 +181,30 @@ func TestReusedJIDLeavesARoomThatFailsOver(t *testing.T) {
 	})
 }
 
+func TestMutingFollowsARename(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		a.CreateUsers("anne")
+		alice, readers := a.Login("alice", "desk", nil), []*simnode.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
+		const request = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><%s node='urn:muster:chat:conversations'>%s</%[1]s></pubsub>"
+		for _, cl := range readers {
+			chatTo(alice, cl.User.Local, "hello")
+			cl.Expect("<body>hello<")
+			askIQ(cl, "set", cl.User.String(), fmt.Sprintf(request, "publish", "<item id='"+mover+"'><conversation xmlns='urn:muster:chat'>"+
+				"<notify xmlns='urn:xmpp:notification-settings:1'><never/></notify></conversation></item>"))
+		}
+		renameAndSettle(a, mover, "alicia@sim.test")
+		awaitPeerRenames(a, c)
+		for _, cl := range readers {
+			items := askIQ(cl, "get", cl.User.String(), fmt.Sprintf(request, "items", ""))
+			mustContain(t, "the preferences", items, `id="alicia@sim.test"`, "<never")
+			if strings.Contains(items, `id="`+mover+`"`) {
+				t.Errorf("the next holder of %s is muted: %s", mover, items)
+			}
+		}
+	})
+}
+
 func TestReadMarkersFollowARename(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)

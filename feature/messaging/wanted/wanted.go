@@ -11,10 +11,7 @@ import (
 	"muster/router/stanza"
 )
 
-const (
-	nsBookmarks       = "urn:xmpp:bookmarks:1"
-	conversationsNode = "urn:muster:chat:conversations"
-)
+const nsBookmarks = "urn:xmpp:bookmarks:1"
 
 var namespaces = []string{"urn:xmpp:notification-settings:1", "urn:xmpp:notification-settings:0"}
 
@@ -50,7 +47,7 @@ func RoomDefault(membersOnly, anonymous bool) Level {
 
 // Chat reports whether a user wants the messages of a one-to-one chat. Each of them addresses the user.
 func Chat(r fsm.Reader, user jid.JID, conversation string, client Client) bool {
-	return Read(item(r, user, conversationsNode, conversation), client) != Never
+	return Read(item(r, user, pubsub.ConversationsNode, conversation), client) != Never
 }
 
 // Room returns the level that a user has stored for a room.

@@ -123,7 +123,7 @@ func (f *Feature) mapProfile(outward bool) func(*stanza.Element) {
 		f.aliases.MapElement(profile, outward)
 		for _, pubsub := range profile.All(stanza.NSPubSub, "pubsub") {
 			for _, items := range pubsub.All(stanza.NSPubSub, "items") {
-				if node := items.Attr("node"); node == bookmarksNode || node == displayedNode {
+				if node := items.Attr("node"); node == bookmarksNode || node == displayedNode || node == conversationsNode {
 					f.mapItemIDs(items, outward)
 				}
 			}
@@ -131,8 +131,11 @@ func (f *Feature) mapProfile(outward bool) func(*stanza.Element) {
 	}
 }
 
-// displayedNode has the read state (XEP-0490). As with bookmarks, its item IDs are JIDs.
-const displayedNode = "urn:xmpp:mds:displayed:0"
+// As with bookmarks, the item IDs of these nodes are JIDs.
+const (
+	displayedNode     = "urn:xmpp:mds:displayed:0"      // the read state (XEP-0490)
+	conversationsNode = "urn:muster:chat:conversations" // the web chat's muted, closed and unread conversations
+)
 
 func (f *Feature) mapItemIDs(items *stanza.Element, outward bool) {
 	for _, item := range items.Elements() {

@@ -11,6 +11,10 @@ import (
 	"muster/log"
 )
 
+// ConversationsNode is the PEP node in which the web chat stores that a conversation is muted, closed or marked as unread.
+// Its item IDs are JIDs.
+const ConversationsNode = "urn:muster:chat:conversations"
+
 // Private reports whether only its owner may read a node, whatever its configuration says.
 // These nodes hold bookmarks, which include room passwords, and read markers (XEP-0490).
 func Private(node string) bool {
