@@ -59,6 +59,7 @@ const contactsIn = (group) => `.roster[data-key="people ${group}"] b`;
  * @param {string[]} messages
  */
 async function reads(tab, jid, messages) {
+  await tab.$eval("#tab-chats", (button) => button.click());
   // Not with the mouse: rows move while the list loads.
   await until(jid + " is listed", () => tab.$eval(`.list-body [data-key="${jid}"] a`, (link) => { link.click(); return true; }));
   await shows(tab, MESSAGES, messages);
@@ -81,6 +82,7 @@ async function openChat({ uid, password }, node) {
   await tab.locator("#pass").fill(password);
   await tab.keyboard.press("Enter");
   await tab.waitForSelector("#chat:not([hidden]) .rooms");
+  await tab.$eval("#tab-contacts", (button) => button.click());
   return tab;
 }
 
@@ -181,6 +183,7 @@ secrets:
   await step("Carol finds only the public room", async () => {
     const tab = await openChat(carol, 2);
     await shows(tab, contactsIn("Reception"), [alice.name]);
+    await tab.$eval("#tab-chats", (button) => button.click());
     await tab.$eval(".rooms [data-do=directory]", (link) => link.click());
     await tab.waitForSelector(`.directory [data-jid="${lobby}"]`);
     assert.doesNotMatch(await tab.$eval("body", (el) => el.innerText), /Board|legacy|on Cisco/);

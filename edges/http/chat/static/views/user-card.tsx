@@ -76,7 +76,7 @@ function RosterButtons({ jid }: { jid: string }) {
     run: () => s.people.remove(jid),
   });
   return <>
-    {addable && <CardButton name="add" icon="plus" data-jid={jid} run={() => s.people.add(jid)}>{tr`Add to contacts`}</CardButton>}
+    {addable && <CardButton name="add" icon="plus" data-jid={jid} run={() => s.people.add(jid)}>{entry && !s.people.onlyWatches(jid) ? tr`Request presence` : tr`Add to contacts`}</CardButton>}
     {entry ? <>
       <CardButton name="edit-contact" icon="pen" data-jid={jid} run={() => openDialog(<ContactDialog jid={jid} />)}>{tr`Edit name and groups`}</CardButton>
       <CardButton name="unfriend" data-jid={jid} run={remove}>{tr`Remove from contacts`}</CardButton>
