@@ -110,7 +110,7 @@ try {
     await gone(".announcements");
   });
   await step("a member has an unlisted room without joining it", async () => {
-    await shows(`${row(board)} .unread`, "1");
+    await shows(`${row(board)} .unread`, "@"); // the unread message names her
     await press(`${row(board)} a`);
     await shows(".words", "Ann missed this");
     assert.equal(await page.$("[data-do=room-settings], [data-do=members]"), null, "a member has no owner actions");

@@ -110,7 +110,7 @@ try {
     await screenshots(ben, "ringing");
     assert.deepEqual(await ben.page.evaluate(() => ["connections", "tracks", "tones"].map((name) => window.probe[name].length)), [0, 0, 1]);
     await hangUp(ann, ...bens);
-    assert.deepEqual(await tablet.page.evaluate(() => window.probe.notifications), ["Incoming video call", "Video call · Missed"]);
+    await eventually(async () => assert.deepEqual(await tablet.page.evaluate(() => window.probe.notifications), ["Incoming video call", "Video call · Missed"]));
     await ring();
     await ben.inject({ deviceError: "NotAllowedError" });
     await ben.press("answer");
