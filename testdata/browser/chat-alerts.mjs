@@ -87,10 +87,13 @@ const step = async (name, fn) => { await fn(); console.log(`ok   alerts: ${name}
 const [laptop, phone] = [await computer(services[0], false), await computer(services[1], true)];
 const presences = new Map(), displayed = new Set();
 ben.client.on("stanza", (s) => {
-  if (s.is("presence") && s.attrs.from.startsWith(`${ann.jid}/`)) presences.set(s.attrs.from, s.attrs.type ?? s.getChildText("show") ?? "available");
+  if (s.is("presence") && s.attrs.from.startsWith(`${ann.jid}/`)) presences.set(s.attrs.from, s.attrs.type ?? s.getChildText("show") ?? (s.getChild("idle") ? "idle" : "available"));
   displayed.add(s.getChild("displayed")?.attrs.id);
 });
-const status = (...want) => eventually(async () => assert.deepEqual([...presences].filter(([from, show]) => from.includes("/chat") && show !== "unavailable").map(([, show]) => show), want));
+/** Waits for the presence of the open tabs. The session of the phone's closed tab is idle until it expires. */
+const status = (...want) => eventually(async () => {
+  assert.deepEqual([...presences].filter(([from, show]) => from.includes("/chat") && show !== "unavailable" && show !== "idle").map(([, show]) => show), want);
+});
 const write = (sender, text) => sender.post(ann.jid, [text], xml("markable", "urn:xmpp:chat-markers:0"));
 const system = async (state) => { for (const tab of laptop.tabs) await tab.emulateIdleState({ isUserActive: true, isScreenUnlocked: true, ...state }); };
 const sounds = async () => (await Promise.all(laptop.tabs.map((tab) => tab.evaluate(() => window.sounds)))).reduce((a, b) => a + b);

@@ -6,6 +6,7 @@ import test from 'node:test';
 
 import { Alerts } from '../static/alerts.ts';
 import { forgetAlerts, setQuiet, showAlert, showPushed, withdrawPushed } from '../static/notifications.ts';
+import { ns, parse } from '../static/xml.js';
 
 globalThis.AbortController = window.AbortController;
 globalThis.Notification = { permission: 'granted' };
@@ -91,6 +92,22 @@ test('a mention during a disconnection alerts, although other messages follow it
   await connect();
   await post('lunch');
   assert.deepEqual(registration.raised, ['@me urgent']);
+});
+
+test('a call that was missed during a disconnection alerts once', async (t) => {
+  const { server, registration, connect } = await page(t);
+  server.session.watching = () => false;
+  server.disconnect();
+  const [propose] = ['propose', 'retract'].map((action) => {
+    const row = server.post({ author: 'ben', kind: action === 'propose' ? 'message' : 'reaction', text: '' });
+    row.el.firstElementChild.replaceWith(parse(`<${action} xmlns='${ns.calls}' id='c1'/>`));
+    return row;
+  });
+  server.replay = () => [{ row: propose, text: '' }];
+  await connect();
+  server.disconnect();
+  await connect();
+  assert.deepEqual(registration.raised, ['Voice call · Missed']);
 });
 
 test('messages from before the login count for the badge, and do not alert', async (t) => {

@@ -203,16 +203,29 @@ export class Alerts {
       known.shown = undefined;
       this.#close((subject) => subject.jid === jid && subject.kind !== 'other' && subject.kind !== 'invitation');
     }
+    this.#announceMissedCall(talk, known);
     const levelKnown = !talk.room || this.#session.rooms.at(jid)?.features;
     for (const m of unread) if (levelKnown || this.#first || level === 'all' || m.mentions) known.handled.add(idOf(m));
     if (talk.unread) this.#known.set(jid, Object.assign(known, { wanted, marker, unread, level, requested: false }));
     else this.#known.delete(jid);
   }
 
+  #suppressed(talk: Conversation, m?: Message) {
+    const beforeLogin = !!m && m.time < (this.#started ?? 0) - (this.#first ? 0 : clockSkew);
+    return beforeLogin || this.#session.mood === 'dnd' || this.#session.attention.reads(talk.jid);
+  }
+
+  /** Covers a call that never rang here, because the page was disconnected. The ID is the one that notifyCall uses. */
+  #announceMissedCall(talk: Conversation, known: Known) {
+    const m = talk.unreadMessages.find(({ outcome }) => outcome === 'missed'), id = `missed ${m?.call?.id}`;
+    if (!m || known.handled.has(id)) return;
+    known.handled.add(id);
+    if (!this.#suppressed(talk, m) && !this.#session.watching()) this.show({ kind: 'call', jid: talk.jid, id, title: this.#session.name(talk.jid), body: m.text ?? '' });
+  }
+
   #announce(talk: Conversation, known: Known, m?: Message) {
     const s = this.#session, name = s.name(talk.jid);
-    const beforeLogin = !!m && m.time < (this.#started ?? 0) - (this.#first ? 0 : clockSkew);
-    if (beforeLogin || s.mood === 'dnd' || s.attention.reads(talk.jid)) return;
+    if (this.#suppressed(talk, m)) return;
     known.shown = m?.key;
     this.show({
       kind: talk.room ? 'room' : 'chat', jid: talk.jid, id: m ? idOf(m) : talk.summary?.id,

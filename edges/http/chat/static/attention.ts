@@ -32,6 +32,9 @@ export class Attention {
   /** Whether the browser reports system-wide input and the screen lock. */
   readonly detection = signal<PermissionState | 'unsupported'>('unsupported');
 
+  /** Whether the page is being closed or reloaded. Its session outlives it for a while, and must not pass for one in use. */
+  closed = false;
+
   readonly #host: Host;
   readonly #tab = crypto.randomUUID();
   readonly #stopped = new AbortController();
@@ -54,7 +57,8 @@ export class Attention {
 
   get value(): Level {
     if (this.#detector?.screenState === 'locked' || Date.now() - this.lastInput > presentFor) return 'absent';
-    return document.visibilityState === 'visible' && document.hasFocus() && Date.now() - this.#ownInput <= readingFor ? 'reading' : 'present';
+    const inFront = !this.closed && document.visibilityState === 'visible' && document.hasFocus();
+    return inFront && Date.now() - this.#ownInput <= readingFor ? 'reading' : 'present';
   }
 
   /** Whether the user is reading a conversation, in any tab. */
@@ -76,7 +80,13 @@ export class Attention {
     const ownEvents = { signal: options.signal };
     window.addEventListener('focus', () => this.touched(), ownEvents);
     window.addEventListener('blur', () => this.refresh(), ownEvents);
-    window.addEventListener('pagehide', () => this.#report(undefined), ownEvents);
+    for (const type of ['pagehide', 'pageshow']) {
+      window.addEventListener(type, () => {
+        this.closed = type === 'pagehide';
+        this.#level = undefined;
+        this.refresh();
+      }, ownEvents);
+    }
     document.addEventListener('visibilitychange', () => (document.visibilityState === 'visible' ? this.touched() : this.refresh()), ownEvents);
     this.#channel = new BroadcastChannel(`muster-chat attention ${user}`);
     this.#channel.onmessage = ({ data }: MessageEvent<Report>) => {

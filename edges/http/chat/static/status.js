@@ -56,7 +56,7 @@ export class Status {
       mood !== 'free' && xml`<show>${mood}</show>`,
       line && xml`<status>${line}</status>`,
       until && xml`<expires xmlns='${ns.chat}' at='${stamp(until)}'/>`,
-      show !== 'away' && this.#idle && xml`<idle xmlns='${idleNamespace}' since='${stamp(this.session.attention.lastInput)}'/>`,
+      show !== 'away' && (this.#idle || this.session.attention.closed) && xml`<idle xmlns='${idleNamespace}' since='${stamp(this.session.attention.lastInput)}'/>`,
     ]}<c xmlns='${ns.caps}' hash='sha-1' node='urn:muster:chat' ver='${this.session.caps}'/></presence>`);
   }
 
