@@ -26,6 +26,14 @@ function record() {
   };
 }
 
+/** Runs in a service worker. Chromium forgets a notification if the list is read while it is being displayed. */
+function listDisplayed() {
+  return navigator.locks.request("muster-alerts", async () => {
+    await new Promise((resolve) => { setTimeout(resolve, 1000); });
+    return (await self.registration.getNotifications()).map(({ body }) => body).sort();
+  });
+}
+
 /** Runs in a tab. The browser must not contact its vendor's push service. */
 function instrument(subscription) {
   Object.assign(window, { sounds: 0, skipped: 0, hiddenTab: false });
@@ -77,7 +85,7 @@ async function computer(service, phone) {
     /** Waits until exactly these notifications are displayed. */
     displays: (...texts) => eventually(async () => {
       await receive();
-      assert.deepEqual(await worker.evaluate(async () => (await self.registration.getNotifications()).map(({ body }) => body).sort()), texts.toSorted());
+      assert.deepEqual(await worker.evaluate(listDisplayed), texts.toSorted());
     }),
   };
 }
@@ -141,9 +149,10 @@ try {
     await write(carla, "are you there?");
     await eventually(async () => assert.equal(await sounds(), 1));
     await laptop.alerts("are you there?");
+    await laptop.displays("are you there?");
     await phone.alerts("are you there?"); // the first message's 30 seconds have ended earlier
     assert.deepEqual(phone.pushed(), ["are you there?"]);
-    await laptop.displays("are you there?");
+    await phone.displays("are you there?");
     assert.equal(await sounds(), 1);
     await laptop.wait(() => window.badge === 1);
   });

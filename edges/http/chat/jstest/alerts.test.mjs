@@ -29,6 +29,8 @@ class Registration {
 
 async function browser(t) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
+  let now = Date.now();
+  t.mock.method(Date, 'now', () => now += 1000); // no notification is too new to be listed
   t.mock.method(crypto.subtle, 'digest', async (_, bytes) => new Uint8Array(createHash('sha256').update(bytes).digest()).buffer); // without a thread
   await forgetAlerts();
   const registration = new Registration();
@@ -39,7 +41,7 @@ async function browser(t) {
 
 /** A page in the background. before fills the archive before it logs in. */
 async function page(t, options, before = () => {}) {
-  const registration = await browser(t), server = new Server({ skew: 60_000, ...options }), { session, talks } = server;
+  const registration = await browser(t), server = new Server({ skew: 3_600_000, ...options }), { session, talks } = server;
   const alerts = new Alerts(session), settle = () => server.settle(() => t.mock.timers.tick(1000));
   Object.assign(session, {
     talks, shared: new Map(), mood: 'free', announcements: { all: [] }, preferences: { muted: () => false, markedUnread: () => false },
@@ -111,7 +113,7 @@ test('a call that was missed during a disconnection alerts once', async (t) => {
 });
 
 test('messages from before the login count for the badge, and do not alert', async (t) => {
-  const { registration } = await page(t, { skew: -1000 }, (server) => server.post({ author: 'ben', text: 'old' }, false));
+  const { registration } = await page(t, { skew: -60_000 }, (server) => server.post({ author: 'ben', text: 'old' }, false));
   assert.deepEqual([registration.raised, registration.badge], [[], 1]);
 });
 

@@ -28,11 +28,12 @@ export interface Display {
   clicked?: (tag: string) => void;
 }
 
-interface Ledger { alerted: string[], quiet?: boolean }
+interface Ledger { alerted: string[], quiet?: boolean, displayedAt?: number }
 
 const ledgerName = 'muster-alerts', ledgerURL = '/chat/alerts';
 const maxLedger = 500; // alerts
-const lockTimeout = 3000; // ms, after which an alert is displayed at the risk of a duplicate
+const lockTimeout = 5000; // ms, after which an alert is displayed at the risk of a duplicate
+const settleTime = 1000; // ms; Chromium forgets a notification if the list is read before the system displays it
 const briefly = 5000; // ms; browsers look for the notification of a push within three seconds
 
 let ledger: Ledger = { alerted: [] }; // the only copy where storage is unavailable
@@ -94,6 +95,9 @@ export const forgetAlerts = (): Promise<void> => exclusively(async () => {
 });
 
 async function displayed({ registration }: Display) {
+  await loadLedger();
+  const age = Date.now() - (ledger.displayedAt ?? 0);
+  if (registration && Math.abs(age) < settleTime) await new Promise((resolve) => { setTimeout(resolve, settleTime - Math.max(age, 0)); });
   return [...await registration?.getNotifications().catch(() => []) ?? [], ...ownNotifications.values()];
 }
 
@@ -101,7 +105,11 @@ async function display(where: Display, alert: Omit<Alert, keyof Subject>, data: 
   const tag = tagOf(data);
   const options = { body: alert.body, requireInteraction: alert.requireInteraction, tag, data, icon: where.icon, ...sound };
   try {
-    if (where.registration) return await where.registration.showNotification(alert.title, options);
+    if (where.registration) {
+      await where.registration.showNotification(alert.title, options);
+      ledger.displayedAt = Date.now();
+      return await saveLedger();
+    }
   } catch (error) {
     if (!where.clicked) throw error; // a page can still display it, for example while its worker is being replaced
   }
