@@ -71,7 +71,7 @@ export async function receives({ page }, width) {
 export async function callDevice(browser, user, options) {
   const d = await device(browser, user, { ...options, prepare: instrument });
   const press = (action) => d.click(`[data-do=call-${action}]`);
-  const state = (name) => d.wait((s) => document.querySelector(".call").dataset.state === s, name);
+  const state = (name) => d.wait((s) => (document.querySelector(".call")?.dataset.state ?? "ended") === s, name); // a logout removes the panel
   return {
     ...d, press, state,
     inject: (faults) => d.page.evaluate((f) => { Object.assign(window.probe, f); }, faults),
