@@ -140,6 +140,7 @@ node "$HERE/chat-basics.mjs"
 node "$HERE/chat-membership.mjs"
 node "$HERE/chat-contacts.mjs"
 node "$HERE/chat-sidebar.mjs"
+node "$HERE/chat-languages.mjs"
 node "$HERE/chat-alerts.mjs"
 packages firefox-esr
 node "$HERE/chat-firefox.mjs"

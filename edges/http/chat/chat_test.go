@@ -2,7 +2,6 @@ package chat
 
 import (
 	"compress/gzip"
-	"encoding/json"
 	"io"
 	"io/fs"
 	nethttp "net/http"
@@ -172,33 +171,6 @@ func TestNoMarkupFromData(t *testing.T) {
 		for _, sink := range []string{"innerHTML", "dangerouslySetInnerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", "javascript:"} {
 			if strings.Contains(text, sink) {
 				t.Errorf("%s uses %s", name, sink)
-			}
-		}
-	}
-}
-
-// TestTexts: each catalog translates every text of the scripts.
-func TestTexts(t *testing.T) {
-	plain := regexp.MustCompile("\\btr`((?:[^`$]|\\$\\{[^`}]*\\})*)`")
-	plural := regexp.MustCompile(`\btrn\([^']+, '[^']*',\s+'([^']*)'`)
-	value := regexp.MustCompile(`\$\{[^}]*\}`)
-	texts := map[string]string{}
-	for name, text := range scripts(t) {
-		for _, m := range slices.Concat(plain.FindAllStringSubmatch(text, -1), plural.FindAllStringSubmatch(text, -1)) {
-			texts[value.ReplaceAllString(m[1], "{}")] = name
-		}
-	}
-	if len(texts) < 200 {
-		t.Errorf("only %d texts were found", len(texts))
-	}
-	for _, file := range glob("static/locales/*.json") {
-		var catalog map[string]any
-		if err := json.Unmarshal(source(file), &catalog); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		for text, name := range texts {
-			if catalog[text] == nil {
-				t.Errorf("%s lacks %q of %s", file, text, name)
 			}
 		}
 	}

@@ -10,10 +10,16 @@ const explain = (source, { name, message }) => {
     const cancelled = name === 'NotAllowedError' && !/system/i.test(message);
     return cancelled ? '' : tr`The screen could not be shared. Allow screen recording for this browser in the system settings.`;
   }
-  const device = source === 'camera' ? tr`camera` : tr`microphone`;
-  if (name === 'NotAllowedError') return tr`Access to the ${device} is blocked. Allow it in the browser’s site settings and try again.`;
-  if (['NotFoundError', 'OverconstrainedError'].includes(name)) return tr`No ${device} was found. Connect one and try again.`;
-  return tr`The ${device} could not be started. Close other applications that use it and try again.`;
+  const camera = source === 'camera';
+  if (name === 'NotAllowedError') {
+    return camera ? tr`Access to the camera is blocked. Allow it in the browser’s site settings and try again.`
+      : tr`Access to the microphone is blocked. Allow it in the browser’s site settings and try again.`;
+  }
+  if (['NotFoundError', 'OverconstrainedError'].includes(name)) {
+    return camera ? tr`No camera was found. Connect one and try again.` : tr`No microphone was found. Connect one and try again.`;
+  }
+  return camera ? tr`The camera could not be started. Close other applications that use it and try again.`
+    : tr`The microphone could not be started. Close other applications that use it and try again.`;
 };
 
 export class CallDevices {

@@ -1,7 +1,15 @@
 // Translation catalogs, for the page and the service worker. A catalog, locales/LANGUAGE.json, maps English texts to
 // translations. {} stands for the next value, and {0}, {1} for a value by its position.
 
-export const languages: Record<string, string> = { en: 'English', 'zh-CN': '简体中文' };
+/** The entries of the language menu. A catalog is marked as machine-translated until a native speaker has reviewed it. */
+export const languages: Record<string, string> = {
+  en: 'English',
+  de: 'Deutsch (maschinell übersetzt)',
+  es: 'Español (traducción automática)',
+  fr: 'Français (traduction automatique)',
+  ja: '日本語（機械翻訳）',
+  'zh-CN': '简体中文',
+};
 
 type PluralForms = Partial<Record<Intl.LDMLPluralRule, string>>;
 

@@ -33,6 +33,6 @@ export function day(time: number): string {
 export function size(bytes?: number): string {
   if (!bytes) return '';
   const [unit, factor] = bytes < 1e6 ? ['KB', 1e3] : bytes < 1e9 ? ['MB', 1e6] : ['GB', 1e9];
-  const n = bytes / factor;
-  return `${n < 10 && factor > 1e3 ? n.toFixed(1) : Math.max(1, Math.round(n))} ${unit}`;
+  const n = Math.max(1, bytes / factor), digits = n < 10 && factor > 1e3 ? 1 : 0;
+  return `${n.toLocaleString(locale(), { minimumFractionDigits: digits, maximumFractionDigits: digits, useGrouping: false })} ${unit}`;
 }

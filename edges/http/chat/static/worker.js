@@ -43,7 +43,7 @@ self.addEventListener('push', (event) => event.waitUntil((async () => {
   const { id, kind, jid, sender, external, domain, room, group, text, language } = event.data.json();
   const { tr } = await catalogOf(language);
   const display = { registration: self.registration, icon: 'mark.svg' }, pageOpen = (await tabs()).length > 0;
-  if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: 'Muster chat', body: tr`Read on another device` });
+  if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: tr`Muster chat`, body: tr`Read on another device` });
   else {
     const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
     const body = kind === 'invitation' ? tr`Invites you to a room` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`;

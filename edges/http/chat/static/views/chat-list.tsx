@@ -5,7 +5,7 @@ import { isUnread, keepOrder } from '../chat-order.ts';
 import { briefly, iso } from '../format.ts';
 import { shortName } from '../names.js';
 import { summary } from '../summary.ts';
-import { tr } from '../texts.ts';
+import { tr, trn } from '../texts.ts';
 import { isMuted } from './chat-actions.ts';
 import { ChatMenu, type MenuTarget } from './chat-menu.tsx';
 import { action } from './dialog.tsx';
@@ -55,17 +55,17 @@ function Preview({ jid, talk }: { jid: string, talk?: Conversation }) {
     const warning = tr`Room unreachable. Messages may be missing. Retrying.`;
     return <span class="last clip" title={warning}><em>{warning}</em></span>;
   }
-  if (talk?.draft && talk !== s.open) return <span class="last clip"><em>{tr`Draft: `}</em>{talk.draft}</span>;
+  if (talk?.draft && talk !== s.open) return <span class="last clip"><em>{tr`Draft:`} </em>{talk.draft}</span>;
   const joining = room && !room.here && s.stream.online ? tr`Joining…` : undefined;
   return <span class="last clip">{(talk && lastMessage(s, talk)) ?? room?.problem ?? joining ?? room?.topic}</span>;
 }
 
 function Badge({ talk }: { talk?: Conversation }) {
   if (!talk?.unread) return <span class="unread marked" title={tr`Marked as unread`}><span class="sr">{tr`Marked as unread`}</span></span>;
-  const count = `${talk.unread}${talk.more ? '+' : ''}`;
+  const count = `${talk.unread}${talk.more ? '+' : ''}`, unit = trn(talk.unread, ' new', ' new');
   return (
-    <span class="unread" title={`${count}${tr` new`}`}>
-      {talk.mentioned ? <><span class="sr">{tr`you are mentioned: `}</span>@</> : <>{talk.unread > 99 ? '99+' : count}<span class="sr">{tr` new`}</span></>}
+    <span class="unread" title={count + unit}>
+      {talk.mentioned ? <><span class="sr">{tr`you are mentioned: `}</span>@</> : <>{talk.unread > 99 ? '99+' : count}<span class="sr">{unit}</span></>}
     </span>
   );
 }

@@ -38,7 +38,7 @@ export function ContactList({ ranges }: { ranges: Ranges }) {
   const s = useSession();
   const groups = (s.people.groups() as RosterGroup[]).toSorted((a, b) => Number(b.group === favoritesGroup) - Number(a.group === favoritesGroup));
   if (!groups.length) {
-    return s.ready && <div class="empty-list"><p>{tr`Contacts that you add appear here with their presence. `}</p><button class="button small" data-do="leap" onClick={action(openSearch)}>{tr`Find a colleague`}</button></div>;
+    return s.ready && <div class="empty-list"><p>{tr`Contacts that you add appear here with their presence.`}</p><button class="button small" data-do="leap" onClick={action(openSearch)}>{tr`Find a colleague`}</button></div>;
   }
   return <>
     {groups.map((group) => <Group key={group.group} {...group} ranges={ranges} />)}
