@@ -146,7 +146,7 @@ try {
     await shows(`${row(lobby)} .unread`, "1");
     await post(lobby, "Annual review: @Ann please call");
     await shows(`${row(lobby)} .unread`, "@");
-    assert.match(await page.title(), /^\(1\)/);
+    assert.match(await page.title(), /^\(2\)/); // also the board, a private group, where every message alerts
     await reload();
     await shows(`${row(lobby)} .unread`, "@");
     await shows(row(board), "Agenda");
