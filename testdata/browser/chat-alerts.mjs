@@ -52,7 +52,7 @@ function instrument(subscription) {
 /** A browser that is logged in, and receives what its push service accepts. */
 async function computer(service, phone) {
   const { browser, page: idle } = await browse(complain, ["--ignore-certificate-errors"]), context = browser.defaultBrowserContext();
-  const prepare = `(${record})(); (${instrument})(${JSON.stringify(service.subscription)})`;
+  const prepare = `if (location.origin === "${origin}") { (${record})(); (${instrument})(${JSON.stringify(service.subscription)}); }`;
   const first = await device(browser, ann, { context, phone, prepare, complain }), tabs = [first.page];
   const worker = await (await browser.waitForTarget((target) => target.type() === "service_worker")).worker();
   const devtools = await idle.createCDPSession();
