@@ -17,7 +17,7 @@ export function loadPage() {
 export function offlineSession(jid = 'me@example.test') {
   const s = new Session(jid, { place: 0 }, [], { changed: storeChanged });
   const request = (stanza) => new Promise(() => { s.stream.sent.push(String(stanza)); });
-  s.stream = { online: true, sent: [], send: request, get: request, set: request };
+  s.stream = { online: true, sent: [], id: () => crypto.randomUUID(), send: request, get: request, set: request };
   currentSession.value = s;
   return s;
 }
