@@ -17,12 +17,20 @@ const (
 
 // Figures of the busiest node in make scale, as docs/chaos.md has them. A test compares the two.
 const (
-	scaleClients     = 12_500 // per node before the failure
-	scaleContacts    = 50     // online, per user
-	scaleMessageCPU  = 1.5    // ms per message sent anywhere in the cluster
-	scaleFailoverCPU = 32     // s until the failed node's clients have resumed
-	scaleSteadyMiB   = 1035
-	scalePeakMiB     = 1554
+	scaleClients    = 12_500 // per node before the failure
+	scaleMessageCPU = 1.5    // ms per message sent anywhere in the cluster
+)
+
+// clientCosts are those of its figures that depend on the type of client.
+type clientCosts struct {
+	contacts           int // online, per user
+	failoverCPU        int // s until the failed node's clients have resumed
+	steadyMiB, peakMiB int
+}
+
+var (
+	minimalClients = clientCosts{contacts: 50, failoverCPU: 32, steadyMiB: 1035, peakMiB: 1554}
+	webChatClients = clientCosts{contacts: 69, failoverCPU: 94, steadyMiB: 2047, peakMiB: 2935}
 )
 
 // What is assumed where nobody says otherwise.
@@ -50,6 +58,7 @@ type sizeCmd struct {
 	ClientsPerUser float64      `default:"1.5" help:"Concurrent clients per user."`
 	Contacts       int          `default:"75" help:"Roster contacts per user."`
 	MessagesPer    float64      `name:"messages-per-hour" default:"25" help:"Messages per user in the busiest hour."`
+	WebChat        bool         `help:"Plan for web chat users who are in several MUC rooms each. Default: clients that use only a roster and presence."`
 	Witness        bool         `help:"Plan for two data centers, and a witness (a node that only votes) at a third site."`
 	Storage        storageFlags `embed:""`
 	JSON           bool         `help:"Print JSON."`
@@ -138,12 +147,16 @@ func (c *sizeCmd) size() size {
 	sessions, left := float64(s.Sessions), float64(s.Nodes-1)
 	reached := sessions * presenceAnHour / 3600 * float64(c.Contacts) * c.ClientsPerUser
 	busy := s.Messages*scaleMessageCPU/1000 + reached*costPresence/left
-	clients := sessions / float64(s.Nodes) / scaleClients                  // relative to the measurement
-	contacts := max(1, float64(c.Contacts)*c.ClientsPerUser/scaleContacts) // likewise; TLS and the log cost the same with fewer
-	s.FailoverCores = int(math.Ceil(clients * contacts * scaleFailoverCPU / stormTime))
+	costs := minimalClients
+	if c.WebChat {
+		costs = webChatClients
+	}
+	clients := sessions / float64(s.Nodes) / scaleClients                            // relative to the measurement
+	contacts := max(1, float64(c.Contacts)*c.ClientsPerUser/float64(costs.contacts)) // likewise; TLS and the log cost the same with fewer
+	s.FailoverCores = int(math.Ceil(clients * contacts * float64(costs.failoverCPU) / stormTime))
 	s.Cores = max(1, int(math.Ceil(busy/headroom))) + s.FailoverCores
-	s.FailoverMemoryBytes = int64(clients * ((scalePeakMiB - scaleSteadyMiB) << 20))
-	memory := baseMemory + clients*(scalePeakMiB<<20) + users*float64(c.Contacts)*contactMemory
+	s.FailoverMemoryBytes = int64(clients * float64(costs.peakMiB-costs.steadyMiB) * (1 << 20))
+	memory := baseMemory + clients*float64(costs.peakMiB)*(1<<20) + users*float64(c.Contacts)*contactMemory
 	s.MemoryBytes = int64(math.Ceil(memory/(1<<30))) << 30
 	s.DiskBytes = int64(min(users*c.MessagesPer*busyHours*messageBytes*costText, maxSizeResult))
 	s.storageSize = c.Storage.storage(s.DiskBytes)

@@ -51,14 +51,21 @@ func TestSizeCoversTheMeasuredFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, figure := range []string{fmt.Sprint(scaleMessageCPU, " ms"), fmt.Sprint(scaleFailoverCPU, " s"), thousands(scaleSteadyMiB) + " MiB", thousands(scalePeakMiB) + " MiB"} {
-		if !strings.Contains(string(text), " "+figure) {
-			t.Errorf("docs/chaos.md does not state %s: change both", figure)
+	for _, tc := range []struct {
+		webChat              bool
+		costs                clientCosts
+		failoverCores, cores int
+		failoverMiB          int64
+	}{{false, minimalClients, 2, 3, 519}, {true, webChatClients, 4, 5, 888}} {
+		for _, figure := range []string{fmt.Sprint(scaleMessageCPU, " ms"), fmt.Sprint(tc.costs.failoverCPU, " s"), thousands(tc.costs.steadyMiB) + " MiB", thousands(tc.costs.peakMiB) + " MiB"} {
+			if !strings.Contains(string(text), " "+figure) {
+				t.Errorf("docs/chaos.md does not state %s: change both", figure)
+			}
 		}
-	}
-	s := (&sizeCmd{Users: 25_000, ClientsPerUser: 1.5, Contacts: 33, MessagesPer: 25}).size() // the measured clients per node
-	if s.FailoverCores != 2 || s.Cores != 3 || s.FailoverMemoryBytes != 519<<20 || s.MemoryBytes < scalePeakMiB<<20 {
-		t.Errorf("%+v", s)
+		s := (&sizeCmd{Users: 25_000, ClientsPerUser: 1.5, Contacts: 33, MessagesPer: 25, WebChat: tc.webChat}).size() // the measured clients per node
+		if s.FailoverCores != tc.failoverCores || s.Cores != tc.cores || s.FailoverMemoryBytes != tc.failoverMiB<<20 || s.MemoryBytes < int64(tc.costs.peakMiB)<<20 {
+			t.Errorf("%+v", s)
+		}
 	}
 }
 
