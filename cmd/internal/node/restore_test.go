@@ -98,8 +98,9 @@ func firstMatch(pattern string, read func(*lab) string) func(*lab) string {
 }
 
 const (
-	labRoom   = "team@conference.x.test"
-	pubsubGet = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:test:notes'/></pubsub>"
+	labGroupChat = "group-chat-0123456789abcdef01234567@conference.x.test"
+	labRoom      = "team@conference.x.test"
+	pubsubGet    = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:test:notes'/></pubsub>"
 )
 
 var restoredViews = map[string]restoredView{
@@ -140,6 +141,8 @@ var restoredViews = map[string]restoredView{
 	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
 	"bots":             {"bots.accounts bots.credentials bots.jids message.keys message.key-order", viaOperation("webhook.list", "{}"), "ci-bot@x.test"},
 	"announcements":    {"announcements.items announcements.received announcements.counters", viaOperation("announcement.list", "{}"), "Maintenance"},
+	"group chats": {"rooms.group-chats rooms.group-chats-by-user rooms.inviters rooms.inviters-by-user membership.records membership.users",
+		only(`group-chat-[^'"]*`, viaIQ("bob", "type='get'", "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:bookmarks:1'/></pubsub>")), labGroupChat},
 	"abuse reports":    {"reports.reports", viaOperation("report.list", "{}"), "spam@peer.test"},
 	"saved reports":    {"reports.kept reports.contents", viaOperation("report.saved", "{}"), "overview"},
 	"LDAP groups":      {"directory.groups directory.people directory.head", only(`(?s)"groups".*`, viaOperation("directory.groups", "{}")), "Sales"},
@@ -260,6 +263,14 @@ func (l *lab) seedAnnouncement() {
 	l.check(l.router.Propose(l.t.Context(), announcements.DeliveredEntry(receipts...)))
 }
 
+// seedGroupChat has alice add bob to a group chat, which gives him a bookmark.
+func (l *lab) seedGroupChat() {
+	const creator = "alice@x.test"
+	l.commit(rooms.SetEntry(rooms.Change{Room: jid.MustParse(labGroupChat), Create: true, By: creator, GroupChatCreator: creator, GroupChatLimit: 1,
+		Config: &rooms.Config{Persistent: true, MembersOnly: true, Hidden: true, OpenInvites: true},
+		People: []rooms.Person{{JID: creator, Affiliation: rooms.Owner}, {JID: "bob@x.test", Affiliation: rooms.Member}}}))
+}
+
 // TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
 func TestRestoreGivesBackTheService(t *testing.T) { nodetest.Run(t, testRestoreGivesBackTheService) }
 
@@ -268,6 +279,7 @@ func testRestoreGivesBackTheService(t *testing.T) {
 	probes := l.fill()
 	l.seedBot()
 	l.seedAnnouncement()
+	l.seedGroupChat()
 	before := map[string]string{}
 	for name, view := range restoredViews {
 		if before[name] = view.await(l, func(got string) bool { return strings.Contains(got, view.want) }); !strings.Contains(before[name], view.want) {
