@@ -112,8 +112,8 @@ func (f *Feature) begin(c *router.Ctx) {
 		r.departed = departed
 		r.restoreNumbering(copies, found)
 		r.seat(c, found, heard, changed, copies)
-		r.resumePresence(c)
-		r.repeatPresence(c, changed, unsure, handedOver)
+		r.resumePresence(c, unsure)
+		r.repeatPresence(c, changed, handedOver)
 		r.missing(c, nicks, copies)
 		r.release(c)
 		r.emptied(c)

@@ -1,6 +1,8 @@
 package rooms
 
 import (
+	"slices"
+
 	"muster/feature/messaging/rooms/state"
 	"muster/router"
 )
@@ -95,10 +97,11 @@ func (r *room) numberUncopied() {
 	}
 }
 
-// resumePresence completes the announcements that the room's previous node had pending.
-func (r *room) resumePresence(c *router.Ctx) {
+// resumePresence completes the announcements that the room's previous node had pending, or made around a partition
+// (unsure, by full JID). Those get new numbers, because a client in the other partition can have a higher position without them.
+func (r *room) resumePresence(c *router.Ctx, unsure map[string]bool) {
 	for _, o := range r.occupants {
-		if o.delayed {
+		if o.delayed || slices.ContainsFunc(o.seats, func(s *seat) bool { return unsure[s.jid.String()] }) {
 			r.show(c, o, event{}, nil)
 		}
 	}

@@ -98,7 +98,7 @@ const flightWindow = 8 * time.Second
 // repeatPresence broadcasts the changes again that may have been lost with the room's previous node. Sessions that keep
 // their home do not resynchronize. changed has the backup's dates; a seat that it lacks is newer than the copy.
 // After an orderly handover nothing was lost, but a lost session's record may have been committed after its removal.
-func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, unsure map[string]bool, handedOver bool) {
+func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, handedOver bool) {
 	failed := !handedOver && len(changed) > 0
 	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
 		left, o := r.departed[nick], r.nicks[nick]
@@ -112,7 +112,7 @@ func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, unsur
 	}
 	recent := func(s *seat) bool {
 		at, copied := changed[s.jid.String()]
-		return unsure[s.jid.String()] || failed && (!copied || time.Since(at) < flightWindow) ||
+		return failed && (!copied || time.Since(at) < flightWindow) ||
 			s.away && (!copied || r.departed[s.who.nick].Time.After(at))
 	}
 	for _, o := range r.occupants {
