@@ -118,7 +118,7 @@ func (m *callManager) publish(ctx context.Context, activities []string, expires 
 		case res.StatusCode == sip.StatusNotFound:
 			return fault.New(fault.NotFound, "demo.phone", m.user.User, "there is no user "+m.user.User+"@"+m.user.Host)
 		case res.StatusCode != 200 && !(res.StatusCode == 412 && expires == 0):
-			return fault.New(fault.NotAcceptable, "demo.phone", m.user.User, fmt.Sprintf("%s answers: %d %s", m.nodes[0], res.StatusCode, res.Reason))
+			return fault.New(fault.NotAcceptable, "demo.phone", m.user.User, fmt.Sprintf("%s rejected the simulated phone's SIP request: %d %s", m.nodes[0], res.StatusCode, res.Reason))
 		default:
 			if h := res.GetHeader("SIP-ETag"); h != nil {
 				m.tag = h.Value()

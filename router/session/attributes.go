@@ -69,7 +69,7 @@ func (m *Attrs) Set(key, value string) error {
 		size += len(key)
 	}
 	if size > MaxAttrBytes || !had && len(m.m) >= MaxAttrs {
-		return fault.New(fault.TooLarge, "session.mark", key, "the server's memory limit for this client session is reached: the session has too many attributes")
+		return fault.New(fault.TooLarge, "session.mark", key, "the request was refused, because this client session has reached its limit of server-side state, such as joined rooms; leave some rooms, or log in again")
 	}
 	if m.m == nil {
 		m.m = map[string]string{}

@@ -116,7 +116,7 @@ func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
 	}
 	target := name
 	if in.Delete && !user.Exists(r.State(), name) { // a repetition must not erase an earlier holder
-		return nil, fault.New(fault.NotFound, "user.purge", name, "no user "+name+"; muster user purge erases one that is already deleted")
+		return nil, fault.New(fault.NotFound, "user.purge", name, "no user "+name+"; if the user is already deleted, erase the retained data with muster user purge "+name)
 	}
 	if !in.Delete {
 		d, err := findDeleted(r.State(), "user.purge", name)

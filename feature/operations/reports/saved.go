@@ -40,7 +40,7 @@ func (s *Shelf) allow(ctx context.Context, kind string) error {
 	i := slices.IndexFunc(s.Kinds, func(k report.Kind) bool { return k.Name == kind })
 	switch {
 	case i < 0:
-		return fault.New(fault.NotFound, "report.make", kind, "there is no report "+kind)
+		return fault.New(fault.NotFound, "report.make", kind, "there is no report of the type "+kind+"; see muster report --help")
 	case !operation.CallerOf(ctx).May(s.Kinds[i].Role):
 		return fault.New(fault.Forbidden, "report.make", kind, "this report requires the role "+string(s.Kinds[i].Role))
 	}

@@ -63,7 +63,7 @@ func (o *Operator) Report(ctx context.Context, kind string) (report.Report, erro
 	t := &table{report.Report{Kind: kind, Time: time.Now().UTC().Truncate(time.Second), Node: o.p.Name, By: operation.CallerOf(ctx).Name, Rows: [][]string{}}}
 	do := makers[kind]
 	if do == nil {
-		return t.Report, fault.New(fault.NotFound, "report.make", kind, "there is no report "+kind)
+		return t.Report, fault.New(fault.NotFound, "report.make", kind, "there is no report of the type "+kind+"; see muster report --help")
 	}
 	err := do(ctx, t)
 	return t.Report, err
