@@ -33,4 +33,7 @@ func (s Status) String() string {
 func (u User) Active() bool { return u.Status() == StatusActive }
 
 // Live reports whether the user can log in, at the latest when a move has ended. Only live accounts are offered to others.
-func (u User) Live() bool { return u.Status() <= StatusMoving }
+func (u User) Live() bool { return u.Status().Live() }
+
+// Live is User.Live.
+func (s Status) Live() bool { return s <= StatusMoving }

@@ -1,6 +1,9 @@
 package user
 
-import "muster/fsm"
+import (
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+)
 
 // Summary is the part of an account that a login reads for each contact.
 type Summary struct {
@@ -11,9 +14,12 @@ type Summary struct {
 
 // Field numbers of userpb.UserRow.
 const (
+	imField          = 1
 	presenceField    = 2
 	displayNameField = 4
 	revisionField    = 9
+	directoryField   = 13
+	lockedField      = 21
 )
 
 // Summarize is a cheaper Get, which skips the password verifiers and all other fields.
@@ -30,4 +36,23 @@ func Summarize(r fsm.Reader, bare string) (s Summary, ok bool) {
 		}
 	})
 	return s, ok
+}
+
+// StatusOf is a cheaper Get and User.Status, for the path of every message.
+func StatusOf(r fsm.Reader, bare string) (_ Status, ok bool) {
+	var u User
+	row, ok := r.Get(Table, []byte(bare))
+	fsm.EachField(Table, row, func(f fsm.Field) {
+		switch f.Number {
+		case imField:
+			u.IM = f.Varint != 0
+		case directoryField:
+			var d userpb.Directory
+			fsm.Decode(Table, row[f.Start:f.End], &d)
+			u.Directory = decodeDirectory(&d)
+		case lockedField:
+			u.Locked = f.Varint != 0
+		}
+	})
+	return u.Status(), ok
 }

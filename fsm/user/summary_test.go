@@ -16,5 +16,8 @@ func TestSummarizeAgreesWithGet(t *testing.T) {
 		if got, ok := user.Summarize(r.M, name); got != want || ok != exists {
 			t.Errorf("%s: %+v, %v; want %+v, %v", name, got, ok, want, exists)
 		}
+		if got, ok := user.StatusOf(r.M, name); got != u.Status() || ok != exists {
+			t.Errorf("%s: the status is %v, %v; want %v", name, got, ok, u.Status())
+		}
 	}
 }

@@ -21,13 +21,14 @@ func (f *Feature) refuseInactive(r fsm.Reader, to jid.JID, p *stanza.Packet) rou
 	if t := p.MessageType(); t != stanza.TypeChat && t != stanza.TypeNormal || !p.Has(stanza.NSClient, "body") {
 		return router.Pass
 	}
-	u, ok := user.Get(r, to.String())
-	if !ok || u.Live() || user.Moving(r, u.Name) {
+	name := to.String()
+	status, ok := user.StatusOf(r, name)
+	if !ok || status.Live() || user.Moving(r, name) {
 		return router.Pass
 	}
 	var reason string
 	if f.reg.Router().IsMeshUser(p.From.Bare()) { // others get the same answer as for an unknown user
-		reason = "the account " + u.Name + " is " + u.Status().String()
+		reason = "the account " + name + " is " + status.String()
 	}
 	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, reason))
 }
