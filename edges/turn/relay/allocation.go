@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"muster/internal/network/rawudp"
 )
 
 // minCharge is what a packet costs at least, in bytes, so that the bandwidth quotas also bound the packet rate.
@@ -19,7 +21,7 @@ const minCharge = 64
 // allocation is a relay port. Pion uses it as a net.PacketConn for Send and Data indications.
 type allocation struct {
 	net.PacketConn
-	socket        socket
+	socket        rawudp.Socket
 	transport     *transport
 	client, local netip.AddrPort
 	credential    credential
@@ -55,7 +57,7 @@ func (a *allocation) sendToPeer(payload []byte, peer netip.AddrPort) {
 	if to, _, ok := s.policy.Load().route(peer, s.allocated); !ok {
 		s.o.Counters.Guarded.Add(1)
 	} else if a.charge(len(payload)) {
-		a.socket.write(payload, to)
+		a.socket.Write(payload, to)
 	}
 }
 
@@ -78,7 +80,7 @@ func (a *allocation) WriteTo(payload []byte, peer net.Addr) (int, error) {
 func (a *allocation) ReadFrom(b []byte) (int, net.Addr, error) {
 	s, payload := a.transport.server, a.frame[channelHeader:]
 	for {
-		n, from, err := a.socket.read(payload)
+		n, from, err := a.socket.Read(payload)
 		if errors.Is(err, net.ErrClosed) && a.deleted.Load() {
 			// On an error, pion deletes by client address, which by now may belong to the client's next allocation.
 			runtime.Goexit()

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"muster/internal/network/rawudp"
 	"muster/internal/network/sockets"
 )
 
@@ -80,7 +81,7 @@ func (s *Server) register(a *allocation, ip netip.Addr, wanted int) (err error) 
 	if s.owners[name] == nil {
 		s.owners[name] = &owner{bandwidth: newBandwidth(s.policy.Load().UserRate)}
 	}
-	a.PacketConn, a.socket, a.local, a.owner = conn, newSocket(conn), addrPort(conn.LocalAddr()), s.owners[name]
+	a.PacketConn, a.socket, a.local, a.owner = conn, rawudp.Wrap(conn), addrPort(conn.LocalAddr()), s.owners[name]
 	a.owner.count++
 	s.count++
 	s.o.Counters.Allocations.Add(1)

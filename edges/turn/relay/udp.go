@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"muster/internal/network/rawudp"
 	"muster/internal/network/sockets"
 )
 
@@ -34,19 +35,19 @@ func (s *Server) listenUDP(address netip.AddrPort) error {
 }
 
 type udpLink struct {
-	socket
+	socket rawudp.Socket
 	logger *slog.Logger
 	logged *rate.Sometimes
 }
 
 func newUDPLink(conn sockets.UDPConn, logger *slog.Logger) udpLink {
-	return udpLink{newSocket(conn), logger.With("address", conn.LocalAddr().String()), &rate.Sometimes{Interval: errorLogInterval}}
+	return udpLink{rawudp.Wrap(conn), logger.With("address", conn.LocalAddr().String()), &rate.Sometimes{Interval: errorLogInterval}}
 }
 
 // read retries after temporary errors, on which pion would stop serving.
 func (l udpLink) read(b []byte) (int, netip.AddrPort, error) {
 	for {
-		n, from, err := l.socket.read(b)
+		n, from, err := l.socket.Read(b)
 		if err == nil || errors.Is(err, net.ErrClosed) {
 			return n, from, err
 		}
@@ -54,5 +55,7 @@ func (l udpLink) read(b []byte) (int, netip.AddrPort, error) {
 		time.Sleep(errorPause)
 	}
 }
+
+func (l udpLink) write(b []byte, to netip.AddrPort) { l.socket.Write(b, to) }
 
 func (udpLink) setAllocated(bool) {}

@@ -1,6 +1,6 @@
 //go:build (amd64 || arm64) && !race
 
-package relay
+package rawudp
 
 import (
 	"encoding/binary"
@@ -52,7 +52,8 @@ func sockaddrOf(to netip.AddrPort) (a sockaddr) {
 	return a
 }
 
-func newSocket(conn sockets.UDPConn) socket {
+// Wrap returns the socket of conn. Closing conn ends a Read.
+func Wrap(conn sockets.UDPConn) Socket {
 	udp, ok := conn.(*net.UDPConn)
 	if !ok {
 		return portableSocket{conn}
@@ -78,7 +79,7 @@ func (d *datagram) send(fd uintptr) bool {
 	return true
 }
 
-func (s *rawSocket) read(b []byte) (int, netip.AddrPort, error) {
+func (s *rawSocket) Read(b []byte) (int, netip.AddrPort, error) {
 	s.in.buf = b
 	if err := s.raw.Read(s.in.try); err != nil {
 		return 0, netip.AddrPort{}, err
@@ -89,8 +90,8 @@ func (s *rawSocket) read(b []byte) (int, netip.AddrPort, error) {
 	return int(s.in.n), s.in.address.get(), nil
 }
 
-// write drops the packet on an error or a full buffer. Waiting for one unreachable peer would stall all UDP clients.
-func (s *rawSocket) write(b []byte, to netip.AddrPort) {
+// Write drops the packet on an error or a full buffer. Waiting for one unreachable peer would stall all UDP clients.
+func (s *rawSocket) Write(b []byte, to netip.AddrPort) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.out.buf, s.out.address = b, sockaddrOf(to)
