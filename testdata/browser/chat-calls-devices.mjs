@@ -1,17 +1,30 @@
-// Web chat devices with fake cameras and microphones, and checks of their WebRTC statistics, for chat-calls.mjs.
+// Web chat devices with fake cameras and microphones, and checks of their WebRTC statistics, for the call tests.
 
 import assert from "node:assert/strict";
 
+import { jingleViolations } from "../../edges/http/chat/jstest/jingle-rules.mjs";
 import { device, eventually } from "./chat-devices.mjs";
 
 export const CAMERA = 160, SCREEN = 320; // widths in px, by which the receiver tells them apart
 export const FAKE_DEVICES = ["--use-fake-device-for-media-stream=device-count=2,fps=5", "--use-fake-ui-for-media-stream",
   "--allow-loopback-in-peer-connection", "--disable-audio-output", "--disable-gpu"];
 
+export const FIREFOX_FAKE_DEVICES = {
+  "media.navigator.streams.fake": true, "media.navigator.permission.disabled": true, "media.autoplay.default": 0,
+  "media.peerconnection.ice.loopback": true, "media.peerconnection.ice.obfuscate_host_addresses": false,
+  "media.navigator.video.default_width": CAMERA, "media.navigator.video.default_height": 120, "media.navigator.video.default_fps": 5,
+};
+/** As probe.strip, it makes a web chat look like another client, to which video is added with a content-add. */
+export const IDENTITY = "<identity [^>]*>";
+
 /** Runs in the page. It records connections, tracks and stanzas in window.probe, whose other fields inject faults. */
 export function instrument() {
-  const probe = window.probe = { connections: [], tracks: [], sent: [], held: [], notifications: [], tones: [] };
+  if (!navigator.mediaDevices) return; // Firefox's first, blank document
+  const probe = window.probe = { connections: [], tracks: [], sent: [], jingle: [], held: [], notifications: [], tones: [] };
   const offered = (options) => (probe.direct ? { ...options, iceServers: [] } : options);
+  const { get: connectionState } = Object.getOwnPropertyDescriptor(RTCPeerConnection.prototype, "connectionState");
+  // On the prototype, because Firefox ignores the members of a subclass.
+  Object.defineProperty(RTCPeerConnection.prototype, "connectionState", { get() { return probe.state ?? connectionState.call(this); } });
   window.RTCPeerConnection = class extends RTCPeerConnection {
     constructor(options) {
       // With a single relay, only an ICE restart can replace it.
@@ -19,7 +32,6 @@ export function instrument() {
       probe.connections.push(probe.pc = this);
     }
     setConfiguration(options) { super.setConfiguration(offered(options)); }
-    get connectionState() { return probe.state ?? super.connectionState; }
   };
   window.AudioContext = class extends AudioContext { constructor() { super(); probe.tones.push(this); } };
   window.Notification = class {
@@ -43,6 +55,7 @@ export function instrument() {
   WebSocket.prototype.send = function (original) {
     const data = probe.strip ? original.replace(new RegExp(probe.strip, "g"), "") : original;
     probe.sent.push(data);
+    if (data === original && data.includes("urn:xmpp:jingle")) probe.jingle.push(data);
     if (probe.hold && data.includes(probe.hold)) probe.held.push(() => send.call(this, data)); else send.call(this, data);
   };
 }
@@ -51,7 +64,7 @@ export function instrument() {
 export const statistics = (page) => page.evaluate(async () => {
   const report = await window.probe.pc.getStats(), all = [...report.values()];
   const [audio, video] = ["audio", "video"].map((kind) => all.find((s) => s.type === "inbound-rtp" && s.kind === kind));
-  const pair = report.get(all.find((s) => s.type === "transport").selectedCandidatePairId), local = report.get(pair?.localCandidateId);
+  const pair = report.get(all.find((s) => s.type === "transport")?.selectedCandidatePairId), local = report.get(pair?.localCandidateId);
   return {
     packets: audio?.packetsReceived ?? 0, energy: audio?.totalAudioEnergy ?? 0, frames: video?.framesDecoded ?? 0, width: video?.frameWidth,
     relay: local?.relayProtocol && local.url, transports: all.filter((s) => s.type === "transport").length,
@@ -72,8 +85,21 @@ export async function callDevice(browser, user, options) {
   const d = await device(browser, user, { ...options, prepare: instrument });
   const press = (action) => d.click(`[data-do=call-${action}]`);
   const state = (name) => d.wait((s) => (document.querySelector(".call")?.dataset.state ?? "ended") === s, name); // a logout removes the panel
+  /** @param {string | null} reported replaces the connection's state */
+  const reportState = (reported) => d.page.evaluate((s) => {
+    window.probe.state = s;
+    window.probe.pc.dispatchEvent(new Event("connectionstatechange"));
+  }, reported);
+  d.page.on("console", (m) => { if (m.text().includes("negotiation failed")) options.complain(m.text()); });
   return {
-    ...d, press, state,
+    ...d, press, state, reportState,
+    /** Reports a lost connection until the page restarts ICE. */
+    async loseConnectivity() {
+      const before = await d.page.evaluate(() => /ice-ufrag:.*/.exec(window.probe.pc.localDescription.sdp)[0]);
+      await reportState("disconnected");
+      await d.wait((ufrag) => !window.probe.pc.localDescription.sdp.includes(ufrag), before);
+      await reportState(null);
+    },
     inject: (faults) => d.page.evaluate((f) => { Object.assign(window.probe, f); }, faults),
     async call(other, kind = "voice") {
       await d.open(other.jid);
@@ -85,6 +111,13 @@ export async function callDevice(browser, user, options) {
       await state("ended");
       await d.wait(() => window.probe.tracks.every((t) => t.readyState === "ended") && window.probe.tones.every((t) => t.state === "closed")
         && window.probe.connections.every((c) => c.signalingState === "closed"));
+    },
+    /** What the page has sent against the rules of the Jingle XEPs. Its content security policy admits no second parser, so a blank page reads it. */
+    async violations() {
+      const sent = await d.page.evaluate(() => window.probe.jingle), blank = await browser.newPage();
+      const found = await blank.evaluate(`${JSON.stringify(sent)}.flatMap((s) => (${jingleViolations})(new DOMParser().parseFromString(s, "text/xml").documentElement))`);
+      await blank.close();
+      return sent.length ? found : ["no Jingle stanza was sent"];
     },
     entries: () => d.page.$$eval(".call-entry", (all) => all.map((el) => el.textContent)),
   };
@@ -101,3 +134,15 @@ export async function simultaneously(devices, text, act) {
     window.socket.send("<r xmlns='urn:xmpp:sm:3'/>");
   })));
 }
+
+/** @type {(parties: object[], restart: () => Promise<unknown>) => Promise<void>} Checks that both agree on new ICE credentials. */
+export const restartsICE = async (parties, restart) => {
+  const ufrags = () => Promise.all(parties.map((d) => d.page.evaluate(() => (
+    ["currentLocalDescription", "currentRemoteDescription"].map((side) => /ice-ufrag:(.*)/.exec(window.probe.pc[side].sdp)[1])))));
+  const [before] = await ufrags();
+  await restart();
+  await eventually(async () => {
+    const [first, second] = await ufrags();
+    assert.deepEqual(first.filter((ufrag) => !before.includes(ufrag)), second.reverse());
+  });
+};

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { CAMERA, FAKE_DEVICES, SCREEN, callDevice, receives, simultaneously, statistics } from "./chat-calls-devices.mjs";
+import { CAMERA, FAKE_DEVICES, IDENTITY, SCREEN, callDevice, receives, restartsICE, simultaneously, statistics } from "./chat-calls-devices.mjs";
 import { stanzaClient } from "./chat-calls-stanza.mjs";
 import { createUser, eventually } from "./chat-devices.mjs";
 import { browse, cluster, demo, inspectPage, muster } from "./desk.mjs";
@@ -22,7 +22,6 @@ const step = async (name, fn) => {
 /** @type {(instance: number, user: object, node: number) => Promise<object>} */
 const logIn = async (instance, user, node) => {
   const d = await callDevice(browsers[instance], user, { node: node % 3, phone: true, complain });
-  d.page.on("console", (m) => { if (m.text().includes("negotiation failed")) complain(m.text()); });
   devices.push(d);
   return d;
 };
@@ -46,16 +45,9 @@ const shareScreen = async (from, to) => {
   await from.press("screen");
   await talking([to], CAMERA);
 };
-/** @type {(parties: object[], restart: () => Promise<unknown>) => Promise<void>} Checks that both agree on new ICE credentials. */
-const restartsICE = async (parties, restart) => {
-  const ufrags = () => each(parties, (d) => d.page.evaluate(() => (
-    ["currentLocalDescription", "currentRemoteDescription"].map((side) => /ice-ufrag:(.*)/.exec(window.probe.pc[side].sdp)[1]))));
-  const [before] = await ufrags();
-  await restart();
-  await eventually(async () => {
-    const [first, second] = await ufrags();
-    assert.deepEqual(first.filter((ufrag) => !before.includes(ufrag)), second.reverse());
-  });
+/** @type {typeof restartsICE} */
+const survivesRestart = async (parties, restart) => {
+  await restartsICE(parties, restart);
   await talking(parties, CAMERA);
 };
 /** @type {(d: object) => Promise<number>} The index of the node that relays a device's media; -1 if none does. */
@@ -63,11 +55,6 @@ const relayNode = async (d) => {
   const { relay } = await statistics(d.page);
   return cluster().nodes.findIndex((n) => relay?.includes(`:${n.addresses.turn.split(":").pop()}?`));
 };
-/** @type {(d: object, state: string | null) => Promise<void>} */
-const reportState = (d, state) => d.page.evaluate((s) => {
-  window.probe.state = s;
-  window.probe.pc.dispatchEvent(new Event("connectionstatechange"));
-}, state);
 /** @type {(d: object, name: string) => Promise<void>} */
 const screenshots = async ({ page }, name) => {
   for (const [width, value] of process.env.SHOTS ? [[1360, "light"], [1360, "dark"], [390, "dark"], [390, "light"]] : []) {
@@ -144,7 +131,7 @@ try {
     await tablet.idle();
   });
   await step("video is added without BUNDLE and SSRCs, as with Dino; closing the tab ends the call", async () => {
-    await each([ann, tablet], (d) => d.inject({ strip: "<group .*</group>|<ssrc-group .*?</ssrc-group>|<source .*?</source>" }));
+    await each([ann, tablet], (d) => d.inject({ strip: `${IDENTITY}|<group .*</group>|<ssrc-group .*?</ssrc-group>|<source .*?</source>` }));
     await ring();
     await tablet.press("answer");
     await talking([ann, tablet]);
@@ -173,24 +160,24 @@ try {
     assert.equal(await ann.page.evaluate(() => window.probe.connections.length + window.probe.tracks.length), 0);
     await ann.press("answer-video");
     await talking([ann, other], CAMERA);
-    await restartsICE([ann, other], () => other.page.evaluate(() => window.session.restartIce()));
+    await survivesRestart([ann, other], () => other.page.evaluate(() => window.session.restartIce()));
     await other.page.evaluate(() => window.session.end("success"));
     await ann.idle();
     await eventually(async () => assert.match((await ann.entries()).join(), /^(Video call · \d+:\d\d,?){2}$/));
     await other.page.close();
   });
   await step("both call, add video and restart ICE at the same time", async () => {
-    await each(pair, (d) => d.inject({ direct: true })); // after an ICE restart, Chromium may select a relay although the direct path works
+    await each(pair, (d) => d.inject({ direct: true, strip: IDENTITY })); // after an ICE restart, Chromium may select a relay although the direct path works
     await simultaneously(pair, "<propose", (d) => d.call(d === ann ? benUser : ann.user));
     await talking(pair);
     await simultaneously(pair, "content-add", (d) => d.press("camera"));
     await talking(pair, CAMERA);
-    await restartsICE(pair, async () => {
+    await survivesRestart(pair, async () => {
       await simultaneously(pair, "transport-info", async (d) => {
-        await reportState(d, "disconnected");
+        await d.reportState("disconnected");
         await d.wait(() => window.probe.pc.signalingState === "have-local-offer");
       });
-      await each(pair, (d) => reportState(d, null));
+      await each(pair, (d) => d.reportState(null));
     });
   });
   await step("a direct call has screen sharing, mute, device choice and presence", async () => {
@@ -229,7 +216,7 @@ try {
     await talking(relayed, CAMERA);
   });
   await step("kill -9 of the node that signals one call and relays the other", async () => {
-    await restartsICE(relayed, async () => {
+    await survivesRestart(relayed, async () => {
       killed = process.kill(cluster().nodes[victim].pid, "SIGKILL");
       await talking(pair, CAMERA);
     });
@@ -239,6 +226,9 @@ try {
     await ben.shows("microphone is muted", ".call");
     killed = false;
     demo("node", String(victim + 1));
+  });
+  await step("all stanzas follow the XEPs", async () => {
+    for (const d of [...pair, ...relayed]) assert.deepEqual(await d.violations(), []);
   });
   await step("logout and revocation end a call; screen sharing can be turned off", async () => {
     await eventually(async () => muster("settings", "set", "calls.screen_sharing", "false"));

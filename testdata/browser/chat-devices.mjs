@@ -84,7 +84,7 @@ export async function device(browser, user, { node = 0, phone = false, context, 
   page.on("pageerror", (e) => complain(e.stack));
   page.on("console", (m) => { if (m.type() === "error" && !/WebSocket|Failed to load|SSL/.test(m.text())) complain(m.text()); });
   await page.setViewport(phone ? { width: 390, height: 800 } : { width: 1360, height: 900 });
-  await page.emulateFocusedPage(true);
+  if (!(await browser.version()).includes("firefox")) await page.emulateFocusedPage(true);
   await page.evaluateOnNewDocument(interruptible);
   if (prepare) await page.evaluateOnNewDocument(prepare);
   await page.goto(url);

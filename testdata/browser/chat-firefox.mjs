@@ -3,17 +3,11 @@
 import assert from "node:assert/strict";
 
 import { colleague, createUser, eventually } from "./chat-devices.mjs";
-import { PATIENCE, cluster, puppeteer } from "./desk.mjs";
+import { PATIENCE, cluster, firefox } from "./desk.mjs";
 
 const problems = [], [ann, carla] = ["Ann", "Carla"].map(createUser), peer = await colleague(carla), received = [];
 peer.client.on("stanza", (s) => received.push(s.getChildText("body")));
-const browser = await puppeteer.launch({
-  browser: "firefox", executablePath: process.env.FIREFOX ?? "/usr/bin/firefox-esr", acceptInsecureCerts: true, timeout: 2 * PATIENCE, protocolTimeout: PATIENCE,
-  extraPrefsFirefox: {
-    "network.dns.disabled": true, "network.proxy.type": 0, "network.manage-offline-status": false, // only loopback is reachable
-    "permissions.default.desktop-notification": 1, "alerts.useSystemBackend": false, "focusmanager.testmode": true,
-  },
-});
+const browser = await firefox({ "permissions.default.desktop-notification": 1, "alerts.useSystemBackend": false });
 
 try {
   const page = await browser.newPage();

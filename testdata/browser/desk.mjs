@@ -30,6 +30,12 @@ export async function browse(complain, args = []) {
   return { browser, page };
 }
 
+/** Starts Firefox, which reaches only loopback. preferences: further ones. */
+export const firefox = (preferences) => puppeteer.launch({
+  browser: "firefox", executablePath: process.env.FIREFOX ?? "/usr/bin/firefox-esr", acceptInsecureCerts: true, timeout: 2 * PATIENCE, protocolTimeout: PATIENCE,
+  extraPrefsFirefox: { "network.dns.disabled": true, "network.proxy.type": 0, "network.manage-offline-status": false, "focusmanager.testmode": true, ...preferences },
+});
+
 /** Holds a page to what all of them promise. */
 export async function inspectPage(page, path, problems) {
   await page.evaluate(axe);

@@ -4,15 +4,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { iceServers } from '../static/ice-servers.js';
-import { fromSDP, isBundled, readContents, toSDP, writeBundle, writeContent, writeTransport } from '../static/jingle-sdp.js';
+import { answerTo, fromSDP, isBundled, readContents, toSDP, writeBundle, writeContent, writeTransport } from '../static/jingle-sdp.js';
 import { unacceptable } from '../static/jingle-session.js';
 import { ns, parse, xml } from '../static/xml.js';
+import { jingleViolations } from './jingle-rules.mjs';
 
 const transport = { ufrag: 'a+/b', pwd: 'p'.repeat(24), fingerprint: `sha-256 ${Array(32).fill('0F').join(':')}`, setup: 'actpass' };
 const common = { creator: 'initiator', senders: 'both', transport, candidates: [] };
 const contents = [
   { ...common, name: 'voice', media: 'audio', formats: ['111', '126', '0'],
-    attributes: ['rtpmap:111 opus/48000/2', 'fmtp:111 minptime=10;useinbandfec=1', 'rtpmap:126 telephone-event/8000', 'fmtp:126 0-15'] },
+    attributes: ['rtpmap:111 opus/48000/2', 'fmtp:111 minptime=10;useinbandfec=1', 'rtpmap:126 telephone-event/8000'] },
   { ...common, name: '1', media: 'video', formats: ['96'],
     attributes: ['rtpmap:96 VP8/90000', 'rtcp-fb:96 nack', 'rtcp-fb:96 nack pli', 'extmap:3 urn:3gpp:video-orientation', 'ssrc-group:FID 1 12',
       'ssrc:1 cname:c', 'ssrc:1 msid:s t', 'ssrc:12 cname:c', 'ssrc:12 msid:s t'] },
@@ -26,6 +27,27 @@ test('contents and candidates survive SDP and Jingle', () => {
   const el = jingle(fromSDP(toSDP(contents, true, 1)).map(writeContent), writeBundle(contents));
   assert.deepEqual([readContents(el), isBundled(el)], [contents, true]);
   assert.deepEqual(readContents(jingle(writeTransport(contents[0], candidates)))[0].candidates, candidates);
+});
+
+test('a nameless parameter is read, but never written', () => {
+  const attributes = ['rtpmap:111 opus/48000/2', 'rtpmap:63 red/48000/2', 'fmtp:63 111/111', 'rtpmap:126 telephone-event/8000', 'fmtp:126 0-15'];
+  const offer = writeContent({ ...contents[0], formats: ['111', '63', '126'], attributes });
+  const iq = (content) => parse(`<iq><jingle xmlns='${ns.jingle}' action='session-initiate' sid='s' initiator='a@b/c'>${content}</jingle></iq>`);
+  assert.deepEqual(jingleViolations(iq(offer)), []);
+  assert.deepEqual(readContents(jingle(offer))[0].attributes, ['rtpmap:111 opus/48000/2', 'rtpmap:126 telephone-event/8000']);
+
+  const released = iq(String(offer).replace("clockrate='8000'>", "$&<parameter value='0-15'/>"));
+  assert.deepEqual(jingleViolations(released), ['<parameter>: name is null']);
+  assert.equal(readContents(released.firstChild)[0].attributes.at(-1), 'fmtp:126 0-15');
+});
+
+test('an answer has only the codecs and header extensions of the current offer, and a DTLS role', () => {
+  const vp8 = ['rtpmap:96 VP8/90000', 'rtpmap:97 rtx/90000', 'fmtp:97 apt=96', 'extmap:3 urn:a'];
+  const offer = fromSDP(toSDP([{ ...contents[1], formats: ['96', '97'], attributes: [...vp8, 'extmap:4 urn:b', 'extmap:6/recvonly urn:d'] }], true, 1));
+  const peer = { ...contents[1], formats: ['96', '97', '45', '46'],
+    attributes: [...vp8, 'rtpmap:45 AV1/90000', 'rtcp-fb:45 nack', 'rtpmap:46 rtx/90000', 'fmtp:46 apt=45', 'extmap:5 urn:b', 'extmap:6 urn:d', 'ssrc:1 cname:c'] };
+  assert.deepEqual(answerTo(offer, [contents[0], peer]),
+    [{ ...peer, formats: ['96', '97'], attributes: [...vp8, 'ssrc:1 cname:c'], transport: { ...transport, setup: 'active' } }]);
 });
 
 test('a session without DTLS, ICE or RTP is refused', () => {

@@ -11,13 +11,17 @@ import { readContents } from './jingle-sdp.js';
 import { JingleSession, unacceptable } from './jingle-session.js';
 import { bare, resource } from './message.js';
 import { tr } from './texts.js';
-import { ns, parse, xml } from './xml.js';
+import { child, children, ns, parse, xml } from './xml.js';
 
 /** @import { CallSignal } from './call-log.js' */
 /** @typedef {'starting' | 'calling' | 'ringing' | 'connecting' | 'connected' | 'reconnecting' | 'ended'} State */
 
 const connectTimeout = 90_000; // ms to connect or reconnect
 const probeInterval = 3000;
+const identityTimeout = 3000; // ms; without an answer, video is added as for any other client
+
+/** The web chat's name in service discovery. */
+export const clientName = 'Muster chat';
 
 /** @type {(reason: string) => unknown} */
 const because = (reason) => (reason === 'tie-break' ? [because('expired'), xml`<tie-break/>`] : xml`<reason xmlns='${ns.jingle}'><${reason}/></reason>`);
@@ -165,7 +169,7 @@ export class Call {
       if (action !== 'proceed' || !resource(from)) return;
       this.channel.peer = from;
       this.#connect();
-      this.media?.initiate(this.video);
+      this.media?.initiate(this.video, !this.video && this.#peerIsWebChat());
     } else if (from === this.channel.peer && (action === 'finish' || (action === 'retract' && !this.outgoing))) {
       this.close(action === 'finish' && this.state !== 'ringing' ? explain(reason) : '');
     }
@@ -223,6 +227,11 @@ export class Call {
     this.#enter('connecting', connectTimeout, () => this.end('failed-transport'));
     this.#createMedia();
     this.#tracksChanged();
+  }
+
+  async #peerIsWebChat() {
+    const answer = await this.session.stream.request('get', xml`<query xmlns='${ns.info}'/>`, this.channel.peer, identityTimeout).catch(() => undefined);
+    return children(child(answer, 'query'), 'identity').some((el) => el.getAttribute('name') === clientName);
   }
 
   /** No message tells a device that another one answered first, so it asks the caller. */

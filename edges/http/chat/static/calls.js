@@ -113,7 +113,8 @@ export class Calls {
     else {
       reply();
       const contents = readContents(jingle), reason = unacceptable(contents) || (this.#known(from, id) && 'cancel');
-      if (reason) new JingleChannel(stream, id, from).terminate(reason); else this.#incoming(from, id, contents.some((c) => c.media === 'video'), jingle);
+      if (reason) new JingleChannel(stream, id, from).terminate(reason);
+      else this.#incoming(from, id, contents.some((c) => c.media === 'video' && c.senders !== 'none'), jingle);
     }
   }
 

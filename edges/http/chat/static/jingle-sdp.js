@@ -124,7 +124,7 @@ export const toSDP = (contents, bundled, version) => [
 /** @type {(lines: string[], prefix: string) => string[]} */
 const after = (lines, prefix) => lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
 
-/** @type {(sdp: string) => Content[]} Reads the browser's own SDP. */
+/** @type {(sdp: string) => Content[]} Reads the browser's own SDP, without header extensions that work in one direction only. */
 export const fromSDP = (sdp) => {
   const [session, ...sections] = sdp.split('\r\nm=').map((section) => section.split('\r\n'));
   return sections.map((lines) => {
@@ -132,35 +132,67 @@ export const fromSDP = (sdp) => {
     const first = (/** @type {string} */ name) => after([...lines, ...session], `a=${name}:`)[0] ?? '';
     return {
       name: first('mid'), creator: 'initiator', senders: 'both', media: port === '0' && !lines.includes('a=bundle-only') ? '' : media, formats,
-      attributes: after(lines, 'a=').filter((a) => /^(rtpmap|rtcp-fb|fmtp|extmap|ssrc|ssrc-group):/.test(a)),
+      attributes: after(lines, 'a=').filter((a) => /^((rtpmap|rtcp-fb|fmtp|ssrc|ssrc-group):|extmap:\d+ )/.test(a)),
       transport: { ufrag: first('ice-ufrag'), pwd: first('ice-pwd'), fingerprint: first('fingerprint'), setup: first('setup') },
       candidates: [],
     };
   });
 };
 
+/** @type {(content: Content, id: string) => string} The name and clock rate of a payload type. A static one may have neither. */
+const codecOf = ({ attributes }, id) => after(attributes, `rtpmap:${id} `)[0]?.toLowerCase().split('/', 2).join('/') ?? '';
+
+/** @type {(content: Content, id: string) => string[]} */
+const parametersOf = ({ attributes }, id) => after(attributes, `fmtp:${id} `).flatMap((list) => list.split(';'));
+
+/** @type {(content: Content, keep: (id: string) => boolean) => Content} Removes payload types, and the retransmission types that refer to them. */
+const withFormats = (content, keep) => {
+  const kept = content.formats.filter(keep), formats = kept.filter((id) => after(parametersOf(content, id), 'apt=').every((apt) => kept.includes(apt)));
+  const attributes = content.attributes.filter((a) => [undefined, ...formats].includes(/^(?:rtpmap|rtcp-fb|fmtp):(\d+) /.exec(a)?.[1]));
+  return { ...content, formats, attributes };
+};
+
+/**
+ * Derives the answer to the browser's current offer. Jingle describes a content once, but the browser offers all contents
+ * again at each change, and refuses an answer that has anything which that offer lacks (RFC 3264, section 6.1).
+ * @param {Content[]} offer
+ * @param {Content[]} peer what the peer has described
+ * @returns {Content[]}
+ */
+export const answerTo = (offer, peer) => offer.flatMap((offered) => peer.filter((c) => c.name === offered.name).map((described) => {
+  const codecs = offered.formats.map((id) => codecOf(offered, id));
+  const answer = withFormats(described, (id) => (codecOf(described, id) ? codecs.includes(codecOf(described, id)) : offered.formats.includes(id)));
+  return {
+    ...answer,
+    attributes: answer.attributes.filter((a) => !a.startsWith('extmap:') || offered.attributes.includes(a)),
+    transport: { ...answer.transport, setup: answer.transport.setup === 'passive' ? 'passive' : 'active' },
+  };
+}));
+
 /** @type {(name: string, attributes: Record<string, string | undefined>, ...content: unknown[]) => unknown} */
 const element = (name, attributes, ...content) => (
   xml`<${name}${Object.entries(attributes).map(([key, value]) => value !== undefined && xml` ${key}='${value}'`)}>${content}</${name}>`);
 
-/** @type {(text: string, separator: string) => unknown} A parameter without a name, such as "0-15", is all value. */
+/** @type {(text: string, separator: string) => unknown} XEP-0167 requires a name. The events of DTMF, "0-15", have none and are the default. */
 const writeParameter = (text, separator) => {
   const at = text.indexOf(separator);
-  return element('parameter', { name: at < 0 ? undefined : text.slice(0, at).trim(), value: text.slice(at + 1) });
+  return at > 0 && element('parameter', { name: text.slice(0, at).trim(), value: text.slice(at + 1) });
 };
 
 /** @type {(content: Content) => unknown} */
-const writeDescription = ({ media, formats, attributes }) => {
+const writeDescription = (content) => {
+  // Redundant encoding (RFC 2198) does not work without its nameless parameter.
+  const { media, formats, attributes } = withFormats(content, (id) => !codecOf(content, id).startsWith('red/') || !parametersOf(content, id).length);
   const fields = (/** @type {string} */ prefix) => after(attributes, prefix).map((value) => value.split(' '));
   const sources = [...new Set(fields('ssrc:').map(([ssrc]) => ssrc))];
   return element('description', { xmlns: ns.rtp, media, ssrc: sources[0] },
     formats.map((id) => {
       const [name, clockrate, channels] = after(attributes, `rtpmap:${id} `)[0]?.split('/') ?? [];
       return element('payload-type', { id, name, clockrate, channels },
-        after(attributes, `fmtp:${id} `).flatMap((list) => list.split(';')).map((p) => writeParameter(p, '=')),
+        parametersOf(content, id).map((p) => writeParameter(p, '=')),
         fields(`rtcp-fb:${id} `).map(([type, subtype]) => element('rtcp-fb', { xmlns: nsFeedback, type, subtype })));
     }),
-    fields('extmap:').map(([id, uri]) => element('rtp-hdrext', { xmlns: nsExtension, id: id.split('/')[0], uri })),
+    fields('extmap:').map(([id, uri]) => element('rtp-hdrext', { xmlns: nsExtension, id, uri })),
     fields('ssrc-group:').map(([semantics, ...all]) => element('ssrc-group', { xmlns: nsSource, semantics }, all.map((ssrc) => element('source', { ssrc })))),
     sources.map((ssrc) => element('source', { xmlns: nsSource, ssrc }, after(attributes, `ssrc:${ssrc} `).map((p) => writeParameter(p, ':')))),
     element('rtcp-mux', {}));

@@ -1,10 +1,13 @@
 // Negotiates the media of a call: one RTCPeerConnection with an audio content and at most one video content.
 // A shared screen replaces the camera in the video content, because Dino and Conversations display only one.
 //
+// A voice call between web chats reserves the video content with senders='none', so that a camera only replaces a track.
+// Other clients would take that for a video call, so they get a content-add when the camera is turned on.
+//
 // ICE restart: a transport-info with new credentials and no candidates is an offer, and the first one with candidates answers it.
 // Only an offer changes the receiver's credentials, so repeated and simultaneous restarts converge.
 
-import { fromSDP, isBundled, readContents, toSDP, writeBundle, writeContent, writeTransport } from './jingle-sdp.js';
+import { answerTo, fromSDP, isBundled, readContents, toSDP, writeBundle, writeContent, writeTransport } from './jingle-sdp.js';
 import { children, ns, xml } from './xml.js';
 
 /** @import { JingleChannel } from './jingle-channel.js' */
@@ -43,6 +46,8 @@ export class JingleSession {
   #adding = '';
   /** The name of the content to accept once its content-add is acknowledged. */
   #accepting = '';
+  /** The name of the video content that was reserved at the start. */
+  #reserved = '';
   #bundled = true;
   #established = false;
   #restarting = false;
@@ -83,12 +88,16 @@ export class JingleSession {
     return silent ? undefined : this.#transceiver(content.name)?.receiver.track;
   }
 
-  /** @param {boolean} video */
-  initiate(video) {
+  /**
+   * @param {boolean} video
+   * @param {Promise<boolean> | boolean} reserveVideo
+   */
+  initiate(video, reserveVideo) {
     this.#run(async () => {
-      const pc = await this.#open();
-      for (const media of video ? allMedia : ['audio']) pc.addTransceiver(media, { streams: [this.#localStream] });
+      const [pc, reserve] = await Promise.all([this.#open(), reserveVideo]);
+      for (const media of video || reserve ? allMedia : ['audio']) pc.addTransceiver(media, { streams: [this.#localStream] });
       await pc.setLocalDescription();
+      if (reserve) this.#reserved = this.#local()[1].name;
       this.#describe('session-initiate');
     });
   }
@@ -99,6 +108,7 @@ export class JingleSession {
       await this.#open();
       this.#bundled = isBundled(jingle);
       for (const content of readContents(jingle)) this.#store(content);
+      this.#reserved = this.#remote.find((c) => c.media === 'video' && c.senders === 'none')?.name ?? '';
       await this.#applyOffer();
       const unusable = this.#local().find((c) => !c.media);
       if (unusable) throw new Error(`no common codec for content ${unusable.name}`);
@@ -191,7 +201,7 @@ export class JingleSession {
   /** @returns {Content[]} */
   #local() {
     return fromSDP(this.#pc?.localDescription?.sdp ?? '').map((content) => {
-      const { creator, senders } = this.#named(content.name) ?? content;
+      const { creator, senders } = this.#named(content.name) ?? { ...content, senders: content.name === this.#reserved ? 'none' : content.senders };
       return { ...content, creator, senders };
     });
   }
@@ -236,8 +246,7 @@ export class JingleSession {
   async #applyAnswer() {
     const pc = this.#connection;
     if (pc.signalingState === 'stable') await pc.setLocalDescription();
-    for (const { transport } of this.#remote) if (transport.setup !== 'passive') transport.setup = 'active';
-    await pc.setRemoteDescription({ type: 'answer', sdp: toSDP(this.#remote, this.#bundled, ++this.#version) });
+    await pc.setRemoteDescription({ type: 'answer', sdp: toSDP(answerTo(this.#local(), this.#remote), this.#bundled, ++this.#version) });
   }
 
   async #settleOffer() { if (this.#connection.signalingState !== 'stable') await this.#applyAnswer(); }
@@ -260,6 +269,7 @@ export class JingleSession {
       const known = this.#named(content.name);
       if (action === 'content-add') await this.#added(content);
       else if (!known) return 'bad-request';
+      else if (action === 'content-modify' && known.name === this.#reserved && content.senders !== 'none') this.#useReserved(known);
       else if (action === 'content-modify') known.senders = content.senders;
       else if (action === 'content-reject' || action === 'content-remove') await this.#removed(content.name);
       else if (action === 'content-accept' && content.name === this.#adding) {
@@ -299,6 +309,7 @@ export class JingleSession {
       if (!content) continue;
       const id = xml`creator='${content.creator}' name='${content.name}'`, sender = this.#transceiver(content.name)?.sender;
       const allowed = () => ['both', this.role].includes(content.senders);
+      if (track && content.name === this.#reserved) this.#useReserved(content);
       if (track && !allowed() && media === 'video' && this.#announcedMute.video) { // the user has just turned it on
         content.senders = content.senders === 'none' ? this.role : 'both';
         this.channel.send('content-modify', () => xml`<content ${id} senders='${content.senders}'/>`);
@@ -309,6 +320,17 @@ export class JingleSession {
       this.#announcedMute[media] = !track?.enabled;
       this.channel.send('session-info', () => xml`<${this.#announcedMute[media] ? 'mute' : 'unmute'} xmlns='${ns.rtpInfo}' ${id}/>`);
     }
+  }
+
+  /**
+   * Opens the reserved content in both directions, so that simultaneous changes agree. The description makes the server record video.
+   * @param {Content} content
+   */
+  #useReserved(content) {
+    if (content.senders === 'both') return;
+    content.senders = 'both';
+    const description = xml`<description xmlns='${ns.rtp}' media='video'/>`;
+    this.channel.send('content-modify', () => xml`<content creator='${content.creator}' name='${content.name}' senders='both'>${description}</content>`);
   }
 
   /** @param {Element} jingle */

@@ -5,6 +5,7 @@ import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
 import { Attention } from './attention.ts';
 import { Blocking } from './blocking.js';
+import { clientName } from './call.js';
 import { Calls, callsSupported } from './calls.js';
 import { Conversations } from './conversations.js';
 import { Commands } from './commands.js';
@@ -28,7 +29,7 @@ import { child, children, ns, textOf, xml } from './xml.js';
 const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.correct, ns.reactions, ns.reply, ns.retract, ns.invite, ns.ping, 'urn:xmpp:styling:0',
   `${ns.bookmarks}+notify`, `${ns.displayed}+notify`, `${statusNode}+notify`, `${preferencesNode}+notify`, ...callsSupported() ? jingleFeatures : []].sort();
 export const portraitSide = 256; // px of one's own picture
-const identity = 'client/web//Muster chat';
+const identity = `client/web//${clientName}`;
 
 export class Session {
   /** on: changed(), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */

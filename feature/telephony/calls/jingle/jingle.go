@@ -88,11 +88,17 @@ func readIQ(el *stanza.Element) Signal {
 		}
 	case "session-initiate", "session-accept", "content-add", "content-accept", "content-modify", "description-info":
 		for _, content := range el.All(stanza.NSJingle, "content") {
+			media, idle := mediaOf(content), content.Attr("senders") == "none"
 			switch {
+			case action != "content-modify" && idle && media == state.Video: // reserved by a voice call, to which the policy still applies
+				s.Media |= state.Audio
 			case action != "content-modify":
-				s.Media |= mediaOf(content)
-			case (isScreen(content) || mediaOf(content)&state.Screen != 0) && content.Attr("senders") != "none":
+				s.Media |= media
+			case idle:
+			case isScreen(content):
 				s.Media |= state.Screen
+			default:
+				s.Media |= media
 			}
 		}
 	}

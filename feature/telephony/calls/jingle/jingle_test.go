@@ -25,6 +25,8 @@ var signals = []struct {
 	{iq("session-initiate", "<content name='screenshot'><description xmlns='urn:xmpp:jingle:apps:file-transfer:5'/></content>"), Signal{}},
 	{iq("content-add", "<content name='screen'>"+video+"</content>"), Signal{state.Update, "s", state.Screen, ""}},
 	{iq("content-modify", "<content name='screen' senders='none'/>"), Signal{state.Update, "s", 0, ""}},
+	{iq("session-initiate", "<content name='1' senders='none'>"+video+"</content>"), Signal{state.Initiate, "s", state.Audio, ""}},
+	{iq("content-modify", "<content name='1' senders='both'>"+video+"</content>"), Signal{state.Update, "s", state.Video, ""}},
 	{iq("session-info", "<active xmlns='urn:xmpp:jingle:apps:rtp:info:1'/>"), Signal{}},
 	{iq("session-terminate", "<reason><ethical-wall/><busy/></reason>"), Signal{state.End, "s", 0, "busy"}},
 }
