@@ -88,7 +88,7 @@ export async function callDevice(browser, user, options) {
   /** @param {string | null} reported replaces the connection's state */
   const reportState = (reported) => d.page.evaluate((s) => {
     window.probe.state = s;
-    window.probe.pc.dispatchEvent(new Event("connectionstatechange"));
+    window.probe.pc.onconnectionstatechange();
   }, reported);
   d.page.on("console", (m) => { if (m.text().includes("negotiation failed")) options.complain(m.text()); });
   return {
@@ -119,6 +119,9 @@ export async function callDevice(browser, user, options) {
       await blank.close();
       return sent.length ? found : ["no Jingle stanza was sent"];
     },
+    /** The page's text, connection state and latest signaling, for a failure report. */
+    describe: () => d.page.evaluate((jid) => [`${jid}:`, document.body.innerText.replace(/\n+/g, " | ").slice(0, 400), window.probe.pc?.connectionState,
+      ...window.probe.sent.flatMap((s) => /action='.*?'|<error.*?\/>|<\w+(?= xmlns='urn:xmpp:jingle-m)/.exec(s) ?? []).slice(-25)].join(" "), user.jid).catch(String),
     entries: () => d.page.$$eval(".call-entry", (all) => all.map((el) => el.textContent)),
   };
 }

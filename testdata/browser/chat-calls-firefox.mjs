@@ -6,7 +6,7 @@ import { CAMERA, FAKE_DEVICES, FIREFOX_FAKE_DEVICES, IDENTITY, callDevice, recei
 import { createUser } from "./chat-devices.mjs";
 import { browse, firefox } from "./desk.mjs";
 
-const problems = [], complain = (text) => problems.push(text);
+const problems = [], devices = [], complain = (text) => problems.push(text);
 const browsers = await Promise.all([browse(complain, FAKE_DEVICES).then((b) => b.browser), firefox(FIREFOX_FAKE_DEVICES)]);
 
 /** @type {(all: object[], fn: (d: object) => Promise<unknown>) => Promise<unknown[]>} */
@@ -28,8 +28,8 @@ async function voiceCall(caller, callee, strip, during) {
 }
 
 try {
-  const chris = await callDevice(browsers[0], createUser("Chris"), { complain });
-  const finn = await callDevice(browsers[1], createUser("Finn"), { complain }), fay = await callDevice(browsers[1], createUser("Fay"), { complain });
+  for (const [name, n] of [["Chris", 0], ["Finn", 1], ["Fay", 1]]) devices.push(await callDevice(browsers[n], createUser(name), { complain }));
+  const [chris, finn, fay] = devices;
   for (const [name, caller, callee] of [["Chromium calls Firefox", chris, finn], ["Firefox calls Chromium", finn, chris], ["Firefox calls Firefox", finn, fay]]) {
     await voiceCall(caller, callee, "", async (pair) => {
       await simultaneously(pair, "content-modify", (d) => d.press("camera"));
@@ -49,9 +49,9 @@ try {
     });
     console.log(`ok   calls: ${name}, with cameras and an ICE restart, as web chats and as other clients`);
   }
-  for (const d of [chris, finn, fay]) assert.deepEqual(await d.violations(), []);
+  for (const d of devices) assert.deepEqual(await d.violations(), []);
 } catch (e) {
-  problems.push(e.stack);
+  problems.push(e.stack, ...await each(devices, (d) => d.describe()));
 }
 await each(browsers, (b) => b.close());
 for (const p of new Set(problems)) console.log("FAIL " + p);

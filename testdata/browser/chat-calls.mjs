@@ -244,10 +244,7 @@ try {
   });
 } catch (e) {
   problems.push(e.stack);
-  for (const { page, user } of devices.filter((d) => !d.page.isClosed())) {
-    problems.push(`${user.jid}: ` + await page.evaluate(() => [document.body.innerText.replace(/\n+/g, " | ").slice(0, 400), window.probe.pc?.connectionState,
-      ...window.probe.sent.flatMap((s) => /action='.*?'|<error.*?\/>|<\w+(?= xmlns='urn:xmpp:jingle-m)/.exec(s) ?? []).slice(-25)].join(" ")).catch(String));
-  }
+  for (const d of devices) if (!d.page.isClosed()) problems.push(await d.describe());
 }
 await each(browsers, (b) => b.close());
 for (const p of new Set(problems)) console.log("FAIL " + p);

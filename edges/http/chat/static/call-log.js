@@ -1,25 +1,48 @@
 // Call messages (XEP-0353), and the conversation entry that results from those of one call.
 
+import { isPhone } from './phone-numbers.ts';
 import { tr } from './texts.js';
-import { child, children, ns } from './xml.js';
+import { child, children, ns, textOf } from './xml.js';
 
 /** @import { Message } from './timeline.js' */
-/** @typedef {{action: string, id: string, media: string[], reason: string}} CallSignal */
+/** @typedef {{code: string, text: string}} Failure The softphone gateway's reason, and its English text. */
+/**
+ * @typedef {object} CallSignal
+ * @property {string} action
+ * @property {string} id
+ * @property {string[]} media
+ * @property {string} reason
+ * @property {Failure} [failure]
+ * @property {string} [name] the caller's (XEP-0172)
+ * @property {number} [seconds] the duration of a telephone call; NaN if it is not given
+ */
 /** @typedef {'ringing' | 'answered' | 'ended' | 'failed' | 'declined' | 'busy' | 'missed' | 'crossed'} Outcome */
 
 export const ringTimeout = 60_000;
 const abandoned = 3 * ringTimeout; // ms after which a call is missed although its caller never retracted it
+const maxName = 64; // characters
 const failures = /^(failed-|unsupported-|security-error|general-error|incompatible-parameters|media-error)/;
 
 /** @type {(el: Element) => string} The condition in the reason of a Jingle action or a call message. */
 export const reasonOf = (el) => children(child(el, 'reason', ns.jingle), null, ns.jingle).find((c) => c.localName !== 'text')?.localName ?? '';
+
+/** @type {(parent: Element | null | undefined) => Failure | undefined} Reads a reason, a stanza error or a session-info. */
+export const failureOf = (parent) => {
+  const el = child(parent, 'failure', ns.softphone);
+  if (el) return { code: el.getAttribute('code') ?? '', text: textOf(parent, 'text') || el.textContent };
+  return child(parent, 'transferred', ns.transfer) ? { code: 'transferred', text: '' } : undefined;
+};
 
 /** @type {(message: Element) => CallSignal | undefined} */
 export const readCall = (message) => {
   const [el] = children(message, null, ns.calls), id = el?.getAttribute('id');
   if (!id || ['groupchat', 'error'].includes(message.getAttribute('type') ?? '')) return undefined;
   const media = children(el, 'description', ns.rtp).map((d) => d.getAttribute('media'));
-  return { action: el.localName, id, media, reason: child(el, 'tie-break') ? 'tie-break' : reasonOf(el) };
+  return {
+    action: el.localName, id, media, reason: child(el, 'tie-break') ? 'tie-break' : reasonOf(el), failure: failureOf(child(el, 'reason', ns.jingle)),
+    name: textOf(message, 'nick', ns.nick).replace(/\p{Bidi_Control}/gu, '').trim().slice(0, maxName),
+    seconds: Number(child(el, 'duration', ns.softphone)?.getAttribute('seconds') ?? NaN),
+  };
 };
 
 /** @type {(ms: number) => string} */
@@ -31,18 +54,36 @@ export const duration = (ms) => {
 /** @type {(call: CallSignal) => string} */
 export const callName = ({ media }) => (media.includes('video') ? tr`Video call` : tr`Voice call`);
 
+/** @type {(m: Message) => boolean} */
+export const isMissed = ({ mine, outcome }) => !mine && (outcome === 'missed' || outcome === 'busy');
+
+/**
+ * The outcome of a call to a number. The gateway proceeds before the number rings, so only a finish means that it was answered.
+ * @type {(updates: Message[]) => [Outcome, string?]}
+ */
+const dialed = (updates) => {
+  const calls = updates.flatMap((m) => m.call ?? []), end = calls.find((c) => c.action === 'reject') ?? calls.find((c) => c.action === 'retract');
+  const { seconds } = calls.find((c) => c.action === 'finish' && Number.isFinite(c.seconds)) ?? {};
+  if (calls.some((c) => c.action === 'finish')) return ['ended', seconds === undefined ? tr`Answered` : duration(1000 * seconds)];
+  if (!end) return ['ringing'];
+  if (end.reason === 'busy') return ['busy', tr`Busy`];
+  if (end.reason === 'decline') return ['declined', tr`Declined`];
+  return ['', 'cancel', 'timeout', 'success'].includes(end.reason) ? ['missed', tr`No answer`] : ['failed', tr`Failed`];
+};
+
 /**
  * @param {Message} propose
  * @param {Message[]} updates in archive order
- * @returns {{outcome: Outcome, text: string, handled: boolean}} handled: the user answered or declined, so it is not unread
+ * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean}} handled: the user answered or declined, so it is not unread
  */
-export function summarizeCall({ call, mine, time }, updates) {
+export function summarizeCall({ call, mine, time, to }, updates) {
   const answers = updates.filter((m) => !m.mine !== !mine && ['proceed', 'reject'].includes(m.call?.action ?? ''));
   const proceed = answers.find((m) => m.call?.action === 'proceed'), finish = updates.find((m) => m.call?.action === 'finish');
   const retracted = updates.some((m) => !m.mine === !mine && m.call?.action === 'retract');
-  /** @type {(outcome: Outcome, detail?: string) => {outcome: Outcome, text: string, handled: boolean}} */
+  /** @type {(outcome: Outcome, detail?: string) => {outcome: Outcome, detail?: string, text: string, handled: boolean}} */
   const entry = (outcome, detail) => (
-    { outcome, text: [call && callName(call), detail].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
+    { outcome, detail, text: [call && callName(call), detail].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
+  if (mine && isPhone(to ?? '')) return entry(...dialed(updates));
   if (proceed && finish) return failures.test(finish.call?.reason ?? '') ? entry('failed', tr`Failed`) : entry('ended', duration(finish.time - proceed.time));
   if (updates.some((m) => m.call?.reason === 'tie-break')) return entry('crossed', tr`You called each other at the same time`);
   if (answers[0] !== proceed) return answers[0].call?.reason === 'busy' ? entry('busy', mine ? tr`Busy` : tr`Missed`) : entry('declined', tr`Declined`);

@@ -4,7 +4,7 @@
 // The page's proceed names no OMEMO device, so Conversations sends its DTLS fingerprint unencrypted.
 
 import { CallDevices } from './call-devices.js';
-import { reasonOf, ringTimeout } from './call-log.js';
+import { failureOf, reasonOf, ringTimeout } from './call-log.js';
 import { iceServers } from './ice-servers.js';
 import { JingleChannel } from './jingle-channel.js';
 import { readContents } from './jingle-sdp.js';
@@ -13,10 +13,9 @@ import { bare, resource } from './message.js';
 import { tr } from './texts.js';
 import { child, children, ns, parse, xml } from './xml.js';
 
-/** @import { CallSignal } from './call-log.js' */
+/** @import { CallSignal, Failure } from './call-log.js' */
 /** @typedef {'starting' | 'calling' | 'ringing' | 'connecting' | 'connected' | 'reconnecting' | 'ended'} State */
 
-const connectTimeout = 90_000; // ms to connect or reconnect
 const probeInterval = 3000;
 const identityTimeout = 3000; // ms; without an answer, video is added as for any other client
 
@@ -26,24 +25,18 @@ export const clientName = 'Muster chat';
 /** @type {(reason: string) => unknown} */
 const because = (reason) => (reason === 'tie-break' ? [because('expired'), xml`<tie-break/>`] : xml`<reason xmlns='${ns.jingle}'><${reason}/></reason>`);
 
-/** @type {(reason: string) => string} */
-const explain = (reason) => {
-  if (['', 'success', 'cancel', 'tie-break'].includes(reason)) return '';
-  if (reason === 'busy') return tr`Busy`;
-  if (reason === 'decline') return tr`Declined`;
-  if (reason === 'timeout' || reason === 'expired') return tr`No answer`;
-  if (reason === 'gone') return tr`The server ended the call, or the other user is no longer available.`;
-  if (reason === 'connectivity-error') return tr`The call ended because the connection was lost.`;
-  if (reason === 'failed-transport') return tr`No network path to the other user was found. Ask your administrator to check the TURN server.`;
-  return tr`The call failed (${reason}).`;
-};
-
 export class Call {
   /** @type {State} */
   state = 'starting';
   /** @type {JingleSession | undefined} */
   media;
-  /** When media first connected. */
+  /** Whether the other party is the softphone gateway. */
+  gateway = false;
+  /** False until the number that the gateway calls has answered. */
+  answered = true;
+  connectTimeout = 90_000;
+  reconnectTimeout = 90_000;
+  /** When media first connected after the answer. */
   since = 0;
   /** Whether a device of the other user is ringing. */
   alerting = false;
@@ -77,6 +70,32 @@ export class Call {
   }
 
   get ended() { return this.state === 'ended'; }
+
+  /** @returns {string} the other party's */
+  get name() { return this.session.name(this.jid); }
+
+  /** The state as the user sees it. */
+  get phase() { return this.state; }
+
+  get ringback() { return this.state === 'calling'; }
+
+  /**
+   * Why the call ended, if the user should be told.
+   * @type {(reason: string, failure?: Failure) => string}
+   */
+  explain(reason) {
+    if (['', 'success', 'cancel', 'tie-break'].includes(reason)) return '';
+    if (reason === 'busy') return tr`Busy`;
+    if (reason === 'decline') return tr`Declined`;
+    if (reason === 'timeout' || reason === 'expired') return tr`No answer`;
+    if (reason === 'gone') return tr`The server ended the call, or the other user is no longer available.`;
+    if (reason === 'connectivity-error') return tr`The call ended because the connection was lost.`;
+    if (reason === 'failed-transport') return tr`No network path to the other user was found. Ask your administrator to check the TURN server.`;
+    return tr`The call failed (${reason}).`;
+  }
+
+  /** @type {(action: string) => unknown} Further content of a call message. */
+  extras() { return ''; }
 
   async place() {
     if (!await this.devices.start('microphone')) { this.close(this.devices.problem); return; }
@@ -129,18 +148,18 @@ export class Call {
     this.#tracksChanged();
   }
 
-  hangUp() { this.end(this.state === 'ringing' ? 'decline' : this.state === 'calling' ? 'cancel' : 'success'); }
+  hangUp() { this.end(this.state === 'ringing' ? 'decline' : this.phase === 'calling' ? 'cancel' : 'success'); }
 
   /**
    * Ends the call and tells the other side.
    * @param {string} reason a Jingle reason
    */
-  end(reason, note = this.state === 'ringing' ? '' : explain(reason)) {
+  end(reason, note = this.state === 'ringing' ? '' : this.explain(reason)) {
     if (this.ended) return;
     if (this.#offer || (this.outgoing && this.media)) this.channel.terminate(reason);
     if (this.state === 'calling' || (this.state === 'ringing' && reason === 'timeout')) this.#signal('retract', because(reason));
     else if (this.state === 'ringing') this.#signal('reject', because(reason));
-    else if (this.state !== 'starting' && (this.#offer || !this.#contested)) this.#signal('finish', because(reason));
+    else if (this.state !== 'starting' && (this.#offer || !this.#contested)) this.#signalEnd(reason);
     this.close(note);
   }
 
@@ -159,19 +178,19 @@ export class Call {
    * @param {string} from
    * @param {CallSignal} signal
    */
-  signalled(from, { action, reason }) {
+  signalled(from, { action, reason, failure }) {
     if (bare(from) === this.session.me) {
       if (this.outgoing || from === this.session.stream.jid || !['accept', 'proceed', 'reject'].includes(action)) return;
       if (this.state === 'ringing') this.close(); else this.#contested = true;
     } else if (this.state === 'calling' && bare(from) === this.jid) {
       if (action === 'ringing') this.alerting = true;
-      if (action === 'reject') this.close(explain(reason || 'decline'));
+      if (action === 'reject') this.close(this.explain(reason || 'decline'));
       if (action !== 'proceed' || !resource(from)) return;
       this.channel.peer = from;
       this.#connect();
-      this.media?.initiate(this.video, !this.video && this.#peerIsWebChat());
+      this.media?.initiate(this.video, !this.video && !this.gateway && this.#peerIsWebChat());
     } else if (from === this.channel.peer && (action === 'finish' || (action === 'retract' && !this.outgoing))) {
-      this.close(action === 'finish' && this.state !== 'ringing' ? explain(reason) : '');
+      this.close(action === 'finish' && this.state !== 'ringing' ? this.explain(reason, failure) : '');
     }
   }
 
@@ -190,10 +209,10 @@ export class Call {
     const action = jingle.getAttribute('action');
     if (action === 'session-terminate') {
       reply();
-      const reason = /^[a-z-]{1,32}$/.exec(reasonOf(jingle))?.[0] ?? 'success', answered = !['ringing', 'calling'].includes(this.state);
-      if (answered && (this.#offer || this.outgoing)) this.#signal('finish', because(reason)); // Dino sends none
+      const reason = /^[a-z-]{1,32}$/.exec(reasonOf(jingle))?.[0] ?? 'success', proceeded = !['ringing', 'calling'].includes(this.state);
+      if (proceeded && (this.#offer || this.outgoing)) this.#signalEnd(reason); // Dino sends none
       else if (this.#direct) this.#signal('retract');
-      this.close(this.state === 'ringing' ? '' : explain(reason));
+      this.close(this.state === 'ringing' ? '' : this.explain(reason, failureOf(child(jingle, 'reason', ns.jingle))));
     } else if (!this.media) reply('out-of-order');
     else if (action !== 'session-initiate') this.media.receive(jingle, reply);
     else if (this.outgoing) reply('out-of-order');
@@ -209,7 +228,8 @@ export class Call {
   /** Tells the server that a new XMPP session continues the call, and finds out whether the other side has ended it. */
   async reconnected() {
     if (!this.#offer && !(this.outgoing && this.media)) return;
-    if ((await this.channel.send('session-info', () => ''))?.condition === 'item-not-found' && this.since) this.end('success');
+    if ((await this.channel.send('session-info', () => ''))?.condition !== 'item-not-found') return;
+    if (this.gateway) this.end('gone'); else if (this.since) this.end('success');
   }
 
   /**
@@ -224,7 +244,7 @@ export class Call {
   }
 
   #connect() {
-    this.#enter('connecting', connectTimeout, () => this.end('failed-transport'));
+    this.#enter('connecting', this.connectTimeout, () => this.end('failed-transport'));
     this.#createMedia();
     this.#tracksChanged();
   }
@@ -250,16 +270,19 @@ export class Call {
       changed: () => {
         if (this.ended) return;
         if (this.media?.connected) {
-          this.since ||= Date.now();
+          if (this.answered) this.since ||= Date.now();
           this.#enter('connected');
-        } else if (this.state === 'connected') this.#enter('reconnecting', connectTimeout, () => this.end('connectivity-error'));
+        } else if (this.state === 'connected') {
+          this.#enter('reconnecting', this.reconnectTimeout, () => this.end('connectivity-error'));
+          if (this.gateway) this.reconnected(); // its node may have stopped
+        } else this.session.changed();
       },
       videoRejected: () => {
         if (this.devices.tracks.camera || this.devices.tracks.screen) this.devices.problem = tr`The other user did not accept video.`;
         this.devices.stop('camera');
         this.devices.stop('screen');
       },
-    });
+    }, this.gateway);
   }
 
   #tracksChanged() {
@@ -274,6 +297,9 @@ export class Call {
 
   #propose() { return this.#signal('propose', ['audio', this.video && 'video'].map((m) => m && xml`<description xmlns='${ns.rtp}' media='${m}'/>`)); }
 
+  /** @param {string} reason */
+  #signalEnd(reason) { this.#signal(this.answered ? 'finish' : 'retract', because(reason)); }
+
   /**
    * Sends a call message. Dino accepts a proceed only at its full JID.
    * @param {string} action
@@ -281,7 +307,7 @@ export class Call {
    * @returns {string} its ID
    */
   #signal(action, content) {
-    const { talks, me } = this.session, id = crypto.randomUUID(), body = xml`<${action} xmlns='${ns.calls}' id='${this.id}'>${content}</${action}>`;
+    const { talks, me } = this.session, id = crypto.randomUUID(), body = xml`<${action} xmlns='${ns.calls}' id='${this.id}'>${content}${this.extras(action)}</${action}>`;
     if (this.#direct) {
       const [from, to] = action === 'propose' || action === 'retract' ? [this.jid, me] : [me, this.jid];
       talks.take(parse(String(xml`<message xmlns='${ns.client}' type='chat' from='${from}' to='${to}' id='${id}'>${body}</message>`)));

@@ -7,6 +7,9 @@ import { readContents } from './jingle-sdp.js';
 import { unacceptable } from './jingle-session.js';
 import { bare, resource, stamp } from './message.js';
 import { isAlias, isExternal } from './names.js';
+import { PhoneCall } from './phone-call.ts';
+import { isPhone, numberOf } from './phone-numbers.ts';
+import { Softphone } from './softphone.ts';
 import { tr } from './texts.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
@@ -28,12 +31,19 @@ export class Calls {
   #connectedAt = -Infinity;
 
   /** @param {any} session */
-  constructor(session) { this.session = session; }
+  constructor(session) {
+    this.session = session;
+    /** @type {Softphone} */
+    this.softphone = new Softphone(session);
+  }
 
   get active() { return this.latest?.ended ? undefined : this.latest; }
 
+  /** @type {(jid: string) => boolean} */
+  canCall(jid) { return this.#canRing(jid) && (!isPhone(jid) || (this.softphone.usable && !!numberOf(jid))); }
+
   /** @param {string} jid */
-  canCall(jid) { return this.enabled && this.#isUser(jid) && !isAlias(jid) && !this.session.blocking.entry(jid); }
+  #canRing(jid) { return this.enabled && this.#isUser(jid) && !isAlias(jid) && !this.session.blocking.entry(jid); }
 
   /** Reads the administrator's switches. The server enforces them. */
   async loadPolicy() {
@@ -49,14 +59,17 @@ export class Calls {
   /**
    * @param {string} jid
    * @param {boolean} video
+   * @param {string} [name] of the user who has a telephone number
    */
-  async place(jid, video) {
+  async place(jid, video, name = '') {
     if (this.active) return;
-    const call = this.latest = new Call(this.session, { id: crypto.randomUUID(), peer: jid, outgoing: true, video });
+    const call = this.latest = this.#create({ id: crypto.randomUUID(), peer: jid, outgoing: true, video });
+    if (call instanceof PhoneCall) call.calleeName = name;
     this.session.changed();
-    await this.loadPolicy();
+    await Promise.all([this.loadPolicy(), call.gateway && this.softphone.load()]);
     if (!this.session.stream.online) call.close(tr`Not connected to the server.`);
     else if (!this.enabled) call.close(tr`Your administrator has turned off calls.`);
+    else if (call.gateway && !this.softphone.usable) call.close(tr`The softphone is no longer available to you. Contact your administrator.`);
     else await call.place();
   }
 
@@ -68,6 +81,7 @@ export class Calls {
     this.#connectedAt = Date.now();
     call?.reconnected();
     this.loadPolicy();
+    if (callsSupported()) this.softphone.load();
     if (call?.state !== 'ringing') return;
     const entry = await this.#archived(call.jid, call.id); // carbon copies may have been missed
     if (entry && entry.outcome !== 'ringing' && call.state === 'ringing') call.close();
@@ -78,7 +92,7 @@ export class Calls {
     const { talks, people, me } = this.session;
     // The archive also has the proposals that the server withholds during do-not-disturb.
     if ([...people.devices.get(me)?.values() ?? []].some((device) => device.show === 'dnd')) return;
-    await Promise.all([...talks.all.values()].filter((talk) => !talk.room && this.canCall(talk.jid)).map((talk) => {
+    await Promise.all([...talks.all.values()].filter((talk) => !talk.room && this.#canRing(talk.jid)).map((talk) => {
       const m = [...talk.messages, talk.summary?.preview].findLast((entry) => entry?.call && !entry.mine);
       return m && !this.#known(m.from, m.call.id) && this.#proposed(m.from, m.call, m.time);
     }));
@@ -88,6 +102,7 @@ export class Calls {
   async message(el) {
     const from = el.getAttribute('from') ?? this.session.me, signal = readCall(el), error = child(el, 'error');
     if (error && error.getAttribute('type') !== 'wait') this.active?.bounced(el.getAttribute('id'), textOf(error, 'text', ns.stanzas));
+    this.softphone.message(el);
     if (!signal) return;
     if (signal.action === 'propose') {
       if (!child(el, 'x', ns.mucUser)) await this.#proposed(from, signal, stamp(el));
@@ -117,6 +132,9 @@ export class Calls {
       else this.#incoming(from, id, contents.some((c) => c.media === 'video' && c.senders !== 'none'), jingle);
     }
   }
+
+  /** @type {(options: ConstructorParameters<typeof Call>[1]) => Call} */
+  #create(options) { return new (isPhone(options.peer) ? PhoneCall : Call)(this.session, options); }
 
   /** @param {string} jid */
   #isUser(jid) { return callsSupported() && jid !== this.session.me && !resource(jid) && !this.session.rooms.has(jid); }
@@ -162,10 +180,10 @@ export class Calls {
 
   /** @type {(from: string, id: string, video: boolean, offer?: Element) => void} */
   #incoming(from, id, video, offer) {
-    const { session, active: own } = this, call = new Call(session, { id, peer: from, outgoing: false, video });
-    const crossed = !!own && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
+    const { session, active: own } = this, call = this.#create({ id, peer: from, outgoing: false, video });
+    const crossed = !!own && !call.gateway && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
     // An automatic response would tell a stranger that the user is online.
-    const trusted = !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
+    const trusted = call.gateway || !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
     this.#remember(from, id);
     call.ring(offer);
     if (crossed && own.state === 'calling' && own.id < id && !offer) { call.end('tie-break'); return; }

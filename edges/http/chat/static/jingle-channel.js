@@ -34,7 +34,7 @@ export class JingleChannel {
   /**
    * @param {string} action
    * @param {() => unknown} body called for each attempt; false if the action has become obsolete
-   * @returns {Promise<{condition: string, text?: string} | undefined>} the error, if there is one
+   * @returns {Promise<{condition: string, text?: string, element?: Element} | undefined>} the error, if there is one
    */
   async send(action, body, attempts = maxAttempts) {
     const role = action === 'session-initiate' ? 'initiator' : action === 'session-accept' && 'responder';

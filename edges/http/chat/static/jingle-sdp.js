@@ -108,10 +108,11 @@ export const isBundled = (jingle) => children(jingle, 'group', nsGroup).some((g)
 
 /**
  * Every section is sendrecv: the session obeys `senders` by withholding its track, which needs no renegotiation.
- * @type {(contents: Content[], bundled: boolean, version: number) => string}
+ * @type {(contents: Content[], bundled: boolean, version: number, iceLite?: boolean) => string}
  */
-export const toSDP = (contents, bundled, version) => [
+export const toSDP = (contents, bundled, version, iceLite) => [
   'v=0', `o=- 1 ${version} IN IP4 0.0.0.0`, 's=-', 't=0 0',
+  ...iceLite ? ['a=ice-lite'] : [],
   ...bundled ? [`a=group:BUNDLE ${contents.map((c) => c.name).join(' ')}`] : [],
   ...contents.flatMap(({ name, media, formats, attributes, transport: { ufrag, pwd, fingerprint, setup } }) => [
     `m=${media} 9 UDP/TLS/RTP/SAVPF ${formats.join(' ')}`, 'c=IN IP4 0.0.0.0',

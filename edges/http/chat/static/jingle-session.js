@@ -26,6 +26,7 @@ const allMedia = ['audio', 'video'];
 const maxCandidates = 200; // that wait for their content's description
 const restartDelay = { initiator: 1000, responder: 5000 }; // ms without connectivity; some clients accept a restart only from the initiator
 const restartInterval = 10_000; // ms until the second attempt; it doubles
+const toneLength = 160; // ms
 const closeDelay = 3000; // ms for the session-terminate to follow the end of DTLS
 
 /** @type {(contents: Content[]) => string} Returns the Jingle reason for which a session is refused, if there is one. */
@@ -68,11 +69,13 @@ export class JingleSession {
    * @param {JingleChannel} channel
    * @param {'initiator' | 'responder'} role
    * @param {Events} on
+   * @param {boolean} gateway whether the peer is the softphone gateway, which uses ICE lite, cannot restart ICE, and may change the codec
    */
-  constructor(channel, role, on) {
+  constructor(channel, role, on, gateway) {
     this.channel = channel;
     this.role = role;
     this.on = on;
+    this.gateway = gateway;
   }
 
   get connected() {
@@ -122,6 +125,18 @@ export class JingleSession {
   setTracks(tracks) {
     this.#tracks = tracks;
     this.#run(() => this.#sendTracks());
+  }
+
+  /**
+   * Queues DTMF tones (RFC 4733).
+   * @param {string} tones a comma is a pause
+   * @returns {boolean} whether the peer has negotiated them
+   */
+  sendTones(tones) {
+    const content = this.#content('audio'), dtmf = content && this.#transceiver(content.name)?.sender.dtmf;
+    if (!dtmf || dtmf.canInsertDTMF === false || !content.attributes.some((a) => / telephone-event\//i.test(a))) return false;
+    dtmf.insertDTMF(dtmf.toneBuffer + tones, toneLength);
+    return true;
   }
 
   /**
@@ -181,7 +196,7 @@ export class JingleSession {
       if (this.connected) {
         clearTimeout(this.#restartTimer);
         this.#restartTimer = 0;
-      } else if (['disconnected', 'failed'].includes(pc.connectionState) && !this.#restartTimer) this.#restartAfter(restartDelay[this.role]);
+      } else if (['disconnected', 'failed'].includes(pc.connectionState) && !this.#restartTimer && !this.gateway) this.#restartAfter(restartDelay[this.role]);
       this.on.changed();
     };
     return pc;
@@ -229,11 +244,14 @@ export class JingleSession {
     this.#queueCandidates(content);
   }
 
+  /** @param {Content[]} contents */
+  #toSDP(contents) { return toSDP(contents, this.#bundled, ++this.#version, this.gateway); }
+
   /** Applies the peer's side as an offer, and answers it. */
   async #applyOffer() {
     const pc = this.#connection;
     const offer = this.#remote.map((c) => ({ ...c, transport: { ...c.transport, setup: (!this.#established && c.transport.setup) || 'actpass' } }));
-    await pc.setRemoteDescription({ type: 'offer', sdp: toSDP(offer, this.#bundled, ++this.#version) });
+    await pc.setRemoteDescription({ type: 'offer', sdp: this.#toSDP(offer) });
     for (const transceiver of pc.getTransceivers().filter((t) => t.direction === 'recvonly')) {
       transceiver.direction = 'sendrecv';
       transceiver.sender.setStreams?.(this.#localStream);
@@ -246,7 +264,7 @@ export class JingleSession {
   async #applyAnswer() {
     const pc = this.#connection;
     if (pc.signalingState === 'stable') await pc.setLocalDescription();
-    await pc.setRemoteDescription({ type: 'answer', sdp: toSDP(answerTo(this.#local(), this.#remote), this.#bundled, ++this.#version) });
+    await pc.setRemoteDescription({ type: 'answer', sdp: this.#toSDP(answerTo(this.#local(), this.#remote)) });
   }
 
   async #settleOffer() { if (this.#connection.signalingState !== 'stable') await this.#applyAnswer(); }
@@ -261,7 +279,7 @@ export class JingleSession {
     if (action === 'session-accept') return this.role === 'initiator' ? this.#accepted(contents, isBundled(jingle)) : 'out-of-order';
     if (action === 'session-info') return this.#info(jingle);
     if (action === 'transport-info') return this.#transportInfo(contents);
-    if (action === 'description-info') return undefined;
+    if (action === 'description-info') return this.gateway ? this.#codecChanged(contents) : undefined;
     if (!action?.startsWith('content-')) return 'feature-not-implemented';
     if (!this.#established) return action === 'content-modify' ? undefined : 'out-of-order'; // the session-accept repeats the senders
     if (action === 'content-add' && this.#adding && this.role === 'initiator') return 'tie-break';
@@ -297,6 +315,14 @@ export class JingleSession {
     await this.#applyAnswer();
     this.#established = true;
     if (this.#unaccepted.size) this.on.videoRejected();
+  }
+
+  /** @param {Content[]} contents */
+  async #codecChanged([content]) {
+    const known = content?.media && this.#named(content.name);
+    if (!known || !this.#established) return;
+    Object.assign(known, { formats: content.formats, attributes: content.attributes });
+    await this.#applyOffer();
   }
 
   // ---- tracks and the video content

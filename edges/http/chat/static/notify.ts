@@ -20,10 +20,10 @@ export const alertEvents = {
 };
 
 /** Shows the notification of a ringing or missed call, unless the user is looking at the page. */
-export function notifyCall({ jid, id }: { jid: string, id: string }, step: 'ringing' | 'missed', text: string): void {
+export function notifyCall({ jid, id, name }: { jid: string, id: string, name: string }, step: 'ringing' | 'missed', text: string): void {
   const s = currentSession.peek();
   if (s?.watching()) closeCallNotification(jid);
-  else s?.alerts.show({ kind: 'call', jid, id: `${step} ${id}`, title: s.name(jid), body: text, requireInteraction: step === 'ringing' });
+  else s?.alerts.show({ kind: 'call', jid, id: `${step} ${id}`, title: name, body: text, requireInteraction: step === 'ringing' });
 }
 
 export const closeCallNotification = (jid: string): void => currentSession.peek()?.alerts.close(jid, 'call');

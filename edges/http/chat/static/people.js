@@ -3,6 +3,7 @@
 import { bare, local, resource } from './message.js';
 import { NameLookup } from './name-lookup.js';
 import { compareNames, isAlias, isExternal, isExternalRoom, markExternal } from './names.js';
+import { isPhone } from './phone-numbers.ts';
 import { idleNamespace } from './status.js';
 import { TemporaryPresence } from './temporary-presence.js';
 import { tr } from './texts.js';
@@ -146,6 +147,7 @@ export class People {
   /** A user's name, marked if the user is external. A JID with a resource is a room's occupant. */
   name(jid) {
     if (resource(jid)) return this.occupantName(jid);
+    if (isPhone(jid)) return this.session.calls.softphone.label(jid);
     if (isAlias(jid)) return tr`${local(jid).slice(0, local(jid).lastIndexOf('#'))} (deleted)`;
     const external = isExternal(jid) && (!this.session.rooms.has(jid) || isExternalRoom(jid));
     return external && jid !== this.session.me ? markExternal(this.#plainName(jid), jid) : this.#plainName(jid);

@@ -23,7 +23,7 @@ export class Refused extends Error {
 export function refusal(el) {
   const error = child(el, 'error');
   const condition = children(error, null, ns.stanzas).find((c) => c.localName !== 'text')?.localName ?? 'undefined-condition';
-  return new Refused(condition, textOf(error, 'text', ns.stanzas), { type: error?.getAttribute('type') });
+  return new Refused(condition, textOf(error, 'text', ns.stanzas), { type: error?.getAttribute('type'), element: error });
 }
 
 /**

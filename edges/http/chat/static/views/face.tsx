@@ -1,4 +1,5 @@
 import { unmarked } from '../names.js';
+import { isPhone } from '../phone-numbers.ts';
 import { Icon } from './icon.tsx';
 import type { Presence } from './store.d.ts';
 
@@ -18,7 +19,7 @@ interface Props { jid: string, name: string, room?: boolean, state?: Presence, p
 export function Face({ jid, name, room, state, picture, class: classes }: Props) {
   return (
     <span class={['face', faceColor(jid), room && 'room', classes].filter(Boolean).join(' ')} aria-hidden="true">
-      {picture ? <img src={picture} alt="" /> : initials(name)}
+      {picture ? <img src={picture} alt="" /> : isPhone(jid) ? <Icon name="phone" /> : initials(name)}
       {state && <Icon name={state.icon} class={`mark ${state.look}`} />}
     </span>
   );

@@ -1,6 +1,7 @@
 // One message of the list.
 
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { isMissed } from '../call-log.js';
 import { near } from '../files.js';
 import { clock, exactly, iso } from '../format.ts';
 import { mentionPattern, ownIdentity } from '../mentions.js';
@@ -28,7 +29,7 @@ function describe(target: Target, latest: boolean) {
   return {
     key: m.key, text: m.text, unstyled: m.unstyled, time: m.time, file,
     notice: noticeOf(target),
-    call: m.call && !m.gone && { video: m.call.media.includes('video'), missed: !m.mine && (m.outcome === 'missed' || m.outcome === 'busy') },
+    call: m.call && !m.gone && { video: m.call.media.includes('video'), missed: isMissed(m) },
     mentions: m.mentions ? mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned) : undefined,
     quote: quoted && { key: quoted.key, author: authorName(s, talk, quoted), text: summary(quoted) },
     unloadedQuote: !quoted && !m.gone ? m.reply?.id : undefined,

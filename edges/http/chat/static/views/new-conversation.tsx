@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { groupChatWith, otherMembers } from '../group-chats.ts';
 import { isAlias } from '../names.js';
+import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
 import { action, attempt } from './dialog.tsx';
 import { Combobox, closeFinder, command, openFinder, type Option } from './finder-dialog.tsx';
@@ -63,7 +64,7 @@ function UserPicker({ label, note, exclude = [], submit, onSubmit, commands }: P
   const [text, setText] = useState('');
   const [picked, setPicked] = useState<string[]>([]);
   const words = text.trim(), results = useUserResults(words);
-  const eligible = ({ jid }: FoundUser) => !picked.includes(jid) && !exclude.includes(jid) && !jid.includes('/') && !isAlias(jid) && !s.rooms.has(jid);
+  const eligible = ({ jid }: FoundUser) => !picked.includes(jid) && !exclude.includes(jid) && !jid.includes('/') && !isAlias(jid) && !isPhone(jid) && !s.rooms.has(jid);
   const all = results.users.filter(eligible), shown = all.slice(0, results.limit), { typedJID } = results;
   if (typedJID && eligible({ jid: typedJID }) && !shown.some(({ jid }) => jid === typedJID)) shown.push({ jid: typedJID });
   useListedPresence(shown.map(({ jid }) => jid));

@@ -5,6 +5,7 @@ import { AlertBanner } from './alert-banner.tsx';
 import { isMuted } from './chat-actions.ts';
 import { ChatList } from './chat-list.tsx';
 import { ContactList } from './contact-list.tsx';
+import { DialPadButton } from './dial-pad.tsx';
 import { action, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
@@ -95,6 +96,7 @@ export function Sidebar() {
     <button class="jump" data-do="leap" onClick={action(openSearch)}><Icon name="search" />{tr`Search`}<kbd>Ctrl K</kbd></button>
     <Lists />
     {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
+    <DialPadButton />
     <AlertBanner />
     <OwnStatus />
   </>;

@@ -2,6 +2,7 @@
 
 import { useLayoutEffect } from 'preact/hooks';
 import { isAlias } from '../names.js';
+import { isPhone } from '../phone-numbers.ts';
 import { tr, trn } from '../texts.ts';
 import { Composer } from './composer.tsx';
 import { ConnectionBand } from './connection-band.tsx';
@@ -65,6 +66,7 @@ function barrier({ s, talk }: Props) {
   const { jid, draft } = talk;
   const button = (name: string, label: string, run: () => unknown) => (
     <button type="button" key={name} class="button small" data-do={name} data-jid={jid} onClick={action(run)}>{label}</button>);
+  if (isPhone(jid)) return <span>{tr`A phone number cannot receive messages.`}</span>;
   if (isAlias(jid)) {
     const discard = () => { s.talks.draft(talk, ''); windowOf(s, talk).focus(); s.changed(); };
     return <>

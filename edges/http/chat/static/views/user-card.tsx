@@ -1,28 +1,18 @@
 import { isAlias } from '../names.js';
 import { spoke } from '../notify.ts';
+import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
+import { callFromDeskPhone, offerCall, telURL } from './call-number.tsx';
 import { CardButton, ChatButtons, Files } from './card-parts.tsx';
 import { ContactDialog } from './contact-dialogs.tsx';
-import { attempt, confirmAction, openDialog, showProblem } from './dialog.tsx';
+import { confirmAction, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import { confirmBlock } from './person.tsx';
 import { useSession } from './session.ts';
-import type { Conversation, Presence, Session } from './store.d.ts';
+import type { Conversation, Presence } from './store.d.ts';
 
 interface VCard { title?: string, phones?: { number: string, cell: boolean }[], mails?: string[] }
-
-let dialing = false; // a double click places one call
-
-async function callFromDeskPhone(s: Session, number: string) {
-  if (dialing) return;
-  dialing = true;
-  await attempt(async () => {
-    await s.commands.callFromDeskPhone(number);
-    showProblem(tr`Answer your desk phone when it rings. It then calls ${number}.`, tr`Calling your desk phone`);
-  }, tr`The call could not be placed`);
-  dialing = false;
-}
 
 function Availability({ jid, state }: { jid: string, state: Presence }) {
   const { people } = useSession(), awaited = people.awaited.has(jid);
@@ -52,7 +42,7 @@ function ContactDetails({ jid, card: { phones = [], mails = [] } }: { jid: strin
       <ul class="ways">
         {phones.map(({ number, cell }) => (
           <li>
-            <a href={`tel:${number.replace(/[^\d+*#]/g, '')}`}><Icon name="phone" /><span>{cell ? tr`Mobile phone` : tr`Phone`}</span><small>{number}</small></a>
+            <a href={telURL(number)} onClick={offerCall(s, number, s.name(jid))}><Icon name="phone" /><span>{cell ? tr`Mobile phone` : tr`Phone`}</span><small>{number}</small></a>
             {s.commands.offers('callcontrol.call') && (
               <CardButton name="desk-call" icon="phone" data-number={number} aria-label={tr`Call from my desk phone: ${number}`} run={() => callFromDeskPhone(s, number)}>{tr`Call from my desk phone`}</CardButton>
             )}
@@ -89,15 +79,15 @@ function RosterButtons({ jid }: { jid: string }) {
 
 export function UserCard({ talk }: { talk: Conversation }) {
   const s = useSession(), { jid } = talk;
-  const name = s.name(jid), card: VCard = s.people.card(jid) ?? {}, state = s.people.state(jid);
+  const name = s.name(jid), phone = isPhone(jid), card: VCard = (!phone && s.people.card(jid)) || {}, state = s.people.state(jid);
   return <>
     <header class="who">
       <Face jid={jid} name={name} picture={s.people.picture(jid)} class="large" />
       <div><h2>{name}</h2>{card.title && <p>{card.title}</p>}</div>
     </header>
     {state && <Availability jid={jid} state={state} />}
-    <ContactDetails jid={jid} card={card} />
+    {!phone && <ContactDetails jid={jid} card={card} />}
     <Files talk={talk} />
-    {!isAlias(jid) && <><section><ChatButtons jid={jid} names={['favorite', 'mute']} /></section><section><RosterButtons jid={jid} /></section></>}
+    {!isAlias(jid) && <><section><ChatButtons jid={jid} names={['favorite', 'mute']} /></section>{!phone && <section><RosterButtons jid={jid} /></section>}</>}
   </>;
 }

@@ -1,0 +1,92 @@
+// What the softphone gateway offers to this user: the right to call, emergency numbers and voice messages.
+
+import { dialable, gatewayOf, isPhone, numberOf, phoneLabel } from './phone-numbers.ts';
+import type { Message } from './timeline.js';
+import type { Conversation, Session } from './views/store.d.ts';
+import { child, children, ns, xml } from './xml.js';
+
+const maxAge = 300_000; // ms after which the offer is requested again
+const maxRecent = 30; // calls in the list, and conversations that are loaded for it
+
+export interface Voicemail { waiting: boolean, count: number }
+
+const isTrue = (value?: string | null) => value === '1' || value === 'true';
+
+export class Softphone {
+  /** The user's own number. */
+  number = '';
+  emergencyRouted = false;
+  voicemailPilot = '';
+  /** count is 0 if the phone system reports only that messages are waiting. */
+  voicemail: Voicemail = { waiting: false, count: 0 };
+  #allowed = false;
+  #emergencyNumbers: string[] = [];
+  #requested = 0;
+  #session: Session;
+
+  constructor(session: Session) { this.#session = session; }
+
+  get #gateway() { return gatewayOf(this.#session.domain); }
+
+  /** Whether the user may place calls. The page is rendered again when that changes. */
+  get usable(): boolean {
+    if (this.#requested && Date.now() - this.#requested > maxAge && this.#session.stream.online) void this.load();
+    return this.#allowed && this.#session.calls.enabled;
+  }
+
+  /** Never rejects. After a failure, the previous offer stays; the server enforces the current one. */
+  async load(): Promise<void> {
+    const { stream, domain } = this.#session;
+    this.#requested = Date.now();
+    try {
+      const items: Element[] = children(child(await stream.get(xml`<query xmlns='${ns.items}'/>`, domain), 'query'), 'item');
+      const listed = items.some((item) => item.getAttribute('jid') === this.#gateway); // else the server would look for a remote domain
+      this.#take(listed ? child(await stream.get(xml`<query xmlns='${ns.info}'/>`, this.#gateway), 'query') : null);
+    } catch (error) {
+      if (error instanceof TypeError) reportError(error);
+    }
+  }
+
+  #take(info: Element | null) {
+    const fields: Element[] = children(child(info, 'x', ns.data), 'field');
+    const values = (name: string): string[] => children(fields.find((f) => f.getAttribute('var') === name), 'value').map((v: Element) => v.textContent);
+    this.#allowed = isTrue(values('allowed')[0]);
+    this.number = values('number')[0] ?? '';
+    this.#emergencyNumbers = values('emergency-numbers');
+    this.emergencyRouted = isTrue(values('emergency-routed')[0]);
+    this.voicemailPilot = dialable(values('voicemail-pilot')[0] ?? '');
+    this.voicemail = { waiting: isTrue(values('voicemail-waiting')[0]), count: Number(values('voicemail-new')[0]) || 0 };
+    this.#session.changed();
+  }
+
+  /** Takes a live message, which may report voice messages. */
+  message(el: Element): void {
+    const report: Element | null = child(el, 'voicemail', ns.softphone);
+    if (!report || el.getAttribute('from') !== this.#gateway) return;
+    this.voicemail = { waiting: isTrue(report.getAttribute('waiting')), count: Number(report.getAttribute('new')) || 0 };
+  }
+
+  jidOf(number: string): string { return `${number}@${this.#gateway}`; }
+
+  /** Whether the gateway will refuse a number as an emergency number. It knows further spellings. */
+  refusesEmergency(number: string): boolean { return !this.emergencyRouted && this.#emergencyNumbers.includes(number.replace(/#$/, '')); }
+
+  /** The name that a number's owner sent with one call, or by default with the latest. */
+  callerName(jid: string, id?: string): string {
+    const talk = this.#session.talks.all.get(jid);
+    const named = (m?: Message) => !!m?.call?.name && !m.mine && (!id || m.call.id === id);
+    return (talk?.messages.findLast(named) ?? [talk?.summary?.preview].find(named))?.call?.name ?? '';
+  }
+
+  /** All callers without a number share one JID, so it takes none of their names. */
+  label(jid: string, id?: string): string { return phoneLabel(jid, id || numberOf(jid) ? this.callerName(jid, id) : ''); }
+
+  /** The conversations with numbers, latest first. */
+  conversations(): Conversation[] { return (this.#session.talks.recent() as Conversation[]).filter((talk) => isPhone(talk.jid)).slice(0, maxRecent); }
+
+  /** The latest calls in those conversations that are loaded, latest first. */
+  recentCalls(): { jid: string, m: Message }[] {
+    const all = this.conversations().flatMap(({ jid, messages }) => messages.filter((m) => m.call && !m.gone).map((m) => ({ jid, m })));
+    return all.sort((a, b) => b.m.time - a.m.time).slice(0, maxRecent);
+  }
+}
