@@ -249,24 +249,10 @@ func TestCiscoRepairExposesNothing(t *testing.T) {
 func TestCiscoDeletedBookmarkStaysDeleted(t *testing.T) {
 	withCiscoSite(t, func(s *ciscoSite) {
 		const node = "urn:xmpp:bookmarks:1"
-		bookmarked := func() bool {
-			_, has := pubsub.GetItem(s.node.State(), jid.MustParse(alice), node, ciscoDesk)
-			return has
-		}
-		asRelease16 := func(attributes string) {
-			s.must("cisco.import", object{"user": alice, "xml": "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='" + node + "'><item id='" + ciscoDesk +
-				"'><conference xmlns='" + node + "' " + attributes + "/></item></items></pubsub>"})
-		}
-		s.cisco(0, "import", s.formerUsers())
-		s.await("the bookmark", bookmarked)
-		asRelease16("autojoin='true'")
+		s.must("cisco.import", object{"user": alice, "xml": "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='" + node + "'><item id='" + ciscoDesk +
+			"'><conference xmlns='" + node + "' autojoin='true'/></item></items></pubsub>"})
 		s.check(s.node.Router().Propose(s.t.Context(), pubsub.RetractEntry(jid.MustParse(alice), node, false, ciscoDesk)))
-		s.cisco(0, "import", s.formerUsers())
-		asRelease16("name='Desk' autojoin='false'")
-		time.Sleep(time.Minute) // virtual
-		if bookmarked() {
-			s.t.Error("the deleted bookmark has returned")
-		}
+		contains(s.t, s.cisco(0, "import", s.formerUsers()), "Room bookmarks 4 2 1 1")
 	})
 }
 

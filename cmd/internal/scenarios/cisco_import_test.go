@@ -123,7 +123,7 @@ func (r *ciscoRig) wantArchive(owner, want string) []message.Message {
 }
 
 const (
-	ciscoItems = 19 // 3 rooms, 6 affiliations, 2 contacts, 3 room messages and 5 messages
+	ciscoItems = 24 // 3 rooms, 6 affiliations, 5 bookmarks, 2 contacts, 3 room messages and 5 messages
 	ciscoChat  = "Lunch at noon?|ok|ok|See you tomorrow"
 )
 
@@ -167,7 +167,7 @@ func (r *ciscoRig) cutover() {
 	r.run(&cisco.Import{Since: since}, 1, 4)
 	r.wantArchive("bob@", ciscoChat+"|ok")
 	r.wantArchive("board@conference.", "The budget is approved") // bob could still read it
-	r.run(&cisco.Import{Since: since, UpdateRooms: true}, 3, 0)
+	r.run(&cisco.Import{Since: since, UpdateRooms: true}, 4, 0)
 	r.wantArchive("board@conference.", "The budget is approved|Bob has left")
 	if p := rooms.PersonOf(r.machine, jid.MustParse("board@conference."+domain), jid.MustParse("bob@"+domain)); p.Affiliation != rooms.None {
 		r.t.Errorf("bob is still %v", p.Affiliation)

@@ -87,41 +87,26 @@ func (b *ciscoBatch) countUsers(ctx context.Context, list string) (*Taken, error
 	return b.commit(ctx)
 }
 
-// recognizeBookmarks gives a bookmark from the CLI of release 1.6 the form in which an earlier import had it, so that one
-// that the user has deleted stays deleted.
+// recognizeBookmarks gives a bookmark the form in which an earlier import had it, so that one that the user has deleted stays deleted.
+// Release 1.6 imported bookmarks without a derived name, and misread which rooms have a password.
 func (im *imported) recognizeBookmarks() {
-	for _, item := range im.el.Find(stanza.NSPubSub, "pubsub").Find(stanza.NSPubSub, "items").Elements() {
-		if conference := item.Find(nsBookmarks, "conference"); conference != nil {
-			if earlier := importedBookmark(im.Earlier, item.Attr("id"), conference.Attr("name")); earlier != nil {
-				*item = *earlier
+	const pubsub, node = "http://jabber.org/protocol/pubsub", "urn:xmpp:bookmarks:1"
+	for _, item := range im.el.Find(pubsub, "pubsub").Find(pubsub, "items").Elements() {
+		conference := item.Find(node, "conference")
+		if conference == nil {
+			continue
+		}
+		for _, name := range []string{"", conference.Attr("name")} {
+			for _, autojoin := range []string{"true", "false"} {
+				b := stanza.NewBuilder("").Open("item", pubsub, "id", item.Attr("id")).Open("conference", node)
+				if name != "" {
+					b.Attr("name", name)
+				}
+				earlier, err := stanza.ParseElement(b.Attr("autojoin", autojoin).Bytes())
+				if err == nil && slices.Contains(im.Earlier, userdata.Fingerprint(migrate.Items, "item of "+node, earlier.Append(nil))) {
+					*item = *earlier
+				}
 			}
 		}
 	}
-}
-
-const nsBookmarks = "urn:xmpp:bookmarks:1"
-
-// importedBookmark returns the bookmark of a room that is among a user's fingerprints, or nil. Release 1.6 imported
-// bookmarks without a derived name, and misread which rooms have a password.
-func importedBookmark(fingerprints []uint64, room, roomName string) *stanza.Element {
-	for _, name := range []string{"", roomName} {
-		for _, autojoin := range []string{"true", "false"} {
-			if item, fingerprint := bookmarkItem(room, name, autojoin); slices.Contains(fingerprints, fingerprint) {
-				return item
-			}
-		}
-	}
-	return nil
-}
-
-func bookmarkItem(room, name, autojoin string) (item *stanza.Element, fingerprint uint64) {
-	b := stanza.NewBuilder("").Open("item", stanza.NSPubSub, "id", room).Open("conference", nsBookmarks)
-	if name != "" {
-		b.Attr("name", name)
-	}
-	item, err := stanza.ParseElement(b.Attr("autojoin", autojoin).Bytes())
-	if err != nil {
-		return nil, 0
-	}
-	return item, userdata.Fingerprint(migrate.Items, "item of "+nsBookmarks, item.Append(nil))
 }

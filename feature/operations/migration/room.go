@@ -66,11 +66,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 	for _, result := range im.el.Find(nsArchive, "archive").Elements() {
 		im.said(result)
 	}
-	taken, err := im.write(ctx)
-	if err != nil || !im.itemized {
-		return taken, err
-	}
-	return taken, im.recordLateAccounts(ctx, rooms.People(im.State, room))
+	return im.write(ctx)
 }
 
 // room creates a room with all its affiliations in one entry. An existing room stays as it is, unless it is to be updated.

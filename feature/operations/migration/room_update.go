@@ -101,31 +101,9 @@ func (im *imported) noteAccessDifference(have, source *rooms.Config) {
 }
 
 // isLateAccount reports whether a user lacks an affiliation only because the account is newer than the room. An account
-// that an import has seen with the affiliation may have lost it on purpose.
+// with imported data, such as bookmarks, has had its affiliations, and may have lost this one on purpose.
 func (im *imported) isLateAccount(room rooms.Room, who jid.JID) bool {
-	return im.awaitsAffiliation(room, who) && rooms.PersonOf(im.State, im.User, who).Affiliation == rooms.None &&
-		im.f.roomAudit.of(im.State, room).accessSet.Before(room.Created)
-}
-
-func (im *imported) awaitsAffiliation(room rooms.Room, who jid.JID) bool {
 	u, exists := user.Get(im.State, who.String())
-	return exists && u.ExistsSince().After(room.Created) && importedBookmark(state.Imported(im.State, who), room.JID.String(), room.Config.Name) == nil
-}
-
-// recordLateAccounts records the accounts that are newer than the room and have their affiliation now. The fingerprint
-// is that of the room's bookmark, which is what release 1.6 recorded for every member.
-func (im *imported) recordLateAccounts(ctx context.Context, people []rooms.Person) error {
-	room, exists := rooms.Get(im.State, im.User)
-	if !exists || im.DryRun || im.Version() < state.Since {
-		return nil
-	}
-	_, fingerprint := bookmarkItem(room.JID.String(), "", "true")
-	for _, p := range people {
-		if who := jid.MustParse(p.JID); im.awaitsAffiliation(room, who) && rooms.PersonOf(im.State, room.JID, who).Affiliation != rooms.None {
-			if err := im.f.r.Propose(ctx, state.RecordEntry(who, []uint64{fingerprint})); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return exists && u.ExistsSince().After(room.Created) && len(state.Imported(im.State, who)) <= 1 &&
+		rooms.PersonOf(im.State, im.User, who).Affiliation == rooms.None && im.f.roomAudit.of(im.State, room).accessSet.Before(room.Created)
 }

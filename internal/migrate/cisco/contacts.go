@@ -54,7 +54,7 @@ func (im *Import) importContacts(ctx context.Context) error {
 		for _, c := range contacts {
 			names = append(names, cmp.Or(c.Value("display-name"), c.Attr("id")))
 		}
-		return im.sendUserData(ctx, user, string(xml), names, migrate.NonPresence)
+		return im.sendUserData(ctx, user, string(xml), names, migrate.NonPresence, migrate.NonPresence)
 	})
 }
 

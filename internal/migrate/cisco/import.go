@@ -55,14 +55,14 @@ type response struct {
 
 // Run imports the sources. After an error, Status tells what was imported until then.
 func (im *Import) Run(ctx context.Context) (err error) {
-	im.users = users{map[string]bool{}, map[string]bool{}}
+	im.users = users{map[string]bool{}, map[string]bool{}, map[string]bool{}}
 	im.beginReport()
 	for _, step := range []struct {
 		stage string
 		run   func(context.Context) error
 	}{
 		{"sources", im.check}, {"sources", im.readTransfers}, {"sources", im.readRooms}, {"users", im.checkUsers},
-		{"contacts", im.importRosters}, {"rooms", im.createRooms}, {"contacts", im.importContacts},
+		{"contacts", im.importRosters}, {"rooms", im.createRooms}, {"rooms", im.importBookmarks}, {"contacts", im.importContacts},
 		{"messages", im.importMessages}, {"messages", im.reportUnlocated}, {"users", im.checkUsers},
 	} {
 		im.results.mu.Lock()
@@ -107,18 +107,26 @@ func (im *Import) call(ctx context.Context, name string, in map[string]string) (
 	return out, err
 }
 
-// sendUserData imports the named items of a kind into an account.
-func (im *Import) sendUserData(ctx context.Context, user, xml string, items []string, kind migrate.Kind) error {
+// sendUserData imports the named items into an account. The cluster counts them as the kind counted.
+func (im *Import) sendUserData(ctx context.Context, user, xml string, items []string, kind, counted migrate.Kind) error {
 	out, err := im.call(ctx, operation, map[string]string{"user": user, "xml": xml})
 	if err != nil && migrate.IsRefusal(err) {
 		for _, item := range items {
-			im.skip(kind, user+" ("+item+")", fault.Public(err), im.users.absentAmong(user)...)
+			if label := user + " (" + item + ")"; kind == migrate.Bookmarks && im.users.remote[user] {
+				im.ignore(kind, label, "the member is not in a domain of this cluster")
+			} else {
+				im.skip(kind, label, fault.Public(err), im.users.absentAmong(user)...)
+			}
 		}
 		return nil
 	}
-	tally := out.Kinds.Of(kind)
+	tally := out.Kinds.Of(counted)
 	tally.Kind = kind
-	im.add(response{Kinds: migrate.Report{tally}, Findings: slices.DeleteFunc(out.Findings, func(f migrate.Finding) bool { return f.Kind != kind })})
+	findings := slices.DeleteFunc(out.Findings, func(f migrate.Finding) bool { return f.Kind != counted })
+	for i := range findings {
+		findings[i].Kind = kind
+	}
+	im.add(response{Kinds: migrate.Report{tally}, Findings: findings})
 	return err
 }
 

@@ -18,6 +18,7 @@ const usersPerRequest = 1000
 type users struct {
 	unchecked map[string]bool
 	absent    map[string]bool // of the checked ones
+	remote    map[string]bool // of other domains or clusters
 }
 
 func (u *users) add(all ...jid.JID) {
@@ -50,7 +51,7 @@ func (im *Import) checkUsers(ctx context.Context) error {
 			im.users.absent[name] = false
 		}
 		for _, f := range out.Findings {
-			im.users.absent[f.Item] = f.Result == migrate.Skipped
+			im.users.absent[f.Item], im.users.remote[f.Item] = f.Result == migrate.Skipped, f.Result == migrate.Ignored
 		}
 		im.add(out)
 	}
