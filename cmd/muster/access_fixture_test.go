@@ -139,12 +139,17 @@ func (r *accessRig) lastEntry() (last audit.Event) {
 	return last
 }
 
+// jobDelay is the virtual time in which a job reacts to a change, such as the one that updates members' bookmarks.
+const jobDelay = 50 * time.Millisecond
+
 // observe returns the replicated tables that do changed, and the audit entries that it wrote.
 func (r *accessRig) observe(do func()) (tables []string, entries []audit.Event) {
+	time.Sleep(jobDelay)
 	last := r.lastEntry().Number
 	_, before, err := r.node.State().Digests()
 	r.check(err)
 	do()
+	time.Sleep(jobDelay)
 	_, after, err := r.node.State().Digests()
 	r.check(err)
 	for i, d := range after {

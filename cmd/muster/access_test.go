@@ -88,11 +88,6 @@ func (r *accessRig) attempt(a *actor, via adminInterface, o operation.Operation,
 	tables = slices.DeleteFunc(tables, func(name string) bool {
 		return name == c.unstable || name == "compliance.limits" || name == "compliance.facts"
 	}) // a job writes these two
-	if !strings.HasPrefix(o.Name, "pubsub.") { // a job updates the bookmarks of a room's members, before or after the answer
-		tables = slices.DeleteFunc(tables, func(name string) bool {
-			return strings.HasPrefix(name, "membership.") || strings.HasPrefix(name, "pubsub.")
-		})
-	}
 	want := succeeded
 	if !permits(a.role, o) {
 		want = forbidden
