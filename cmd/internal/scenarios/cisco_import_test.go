@@ -38,7 +38,6 @@ type ciscoRig struct {
 
 func TestCiscoImport(t *testing.T) {
 	server := postgrestest.Start(t, freeport.Address(t))
-	db := server.Connect(t, postgrestest.Name)
 	fixture := func(name string) string {
 		text, err := os.ReadFile("../../../testdata/cisco/" + name)
 		if err != nil {
@@ -67,6 +66,7 @@ func TestCiscoImport(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
+				db := server.Connect(t, postgrestest.Name) // a connection from outside the bubble would start its goroutines there
 				r := &ciscoRig{world: w, exec: func(sql string) {
 					if _, err := db.Exec(context.Background(), sql); err != nil {
 						t.Fatal(err)
