@@ -91,7 +91,7 @@ func Changes() []Change {
 		{7, "Messages to a renamed user's old JID bounce with <gone/>, and muster config apply refuses to pass rights to the JID's next holder."},
 		{7, "An imported account keeps its LDAP entry and suspension."},
 		{7, "Roster groups and wall groups become user groups of any size. They can hold roles, room memberships and legal holds, and keep users who move to a peer."},
-		{7, "Members of persistent MUC rooms get a bookmark that joins the room automatically. Existing members get theirs when the version is raised."},
+		{7, "Members of persistent MUC rooms get a bookmark that joins the room automatically, once rooms.member_bookmarks is enabled."},
 		{7, "Users can create group chats, which are counted separately from persistent MUC rooms (rooms.max_group_chats)."},
 		{7, "Deleted users can be restored, once account.deleted_retention is set."},
 		{7, "When a deleted user's JID is reused, that user's messages in other users' archives move to an alias such as aberg#deleted-7f3a09c1@example.com."},

@@ -170,6 +170,7 @@ feature/messaging/membership -> feature/peering: members on peer clusters get bo
 feature/messaging/membership/state -> feature/messaging/pubsub/state: a record and its bookmark change in one entry
 feature/messaging/inbox -> feature/messaging/archive: previews are MAM results
 feature/messaging/inbox -> feature/messaging/archive/state: a reused JID's earlier mentions are not counted
+feature/messaging/inbox -> feature/messaging/membership/state: rooms that a member has left are not listed
 feature/messaging/inbox -> feature/messaging/mention: mentions are counted
 feature/messaging/inbox -> feature/messaging/message/state: the list is derived from the archives
 feature/messaging/inbox -> feature/messaging/pubsub/state: read markers and bookmarks are PEP items

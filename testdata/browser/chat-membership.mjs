@@ -15,7 +15,7 @@ const [ann, ben, carla, dan] = ["Ann", "Ben", "Carla", "Dan"].map((name) => {
   execFileSync(process.env.BIN + "/muster", ["--data", nodes[0].data, "user", "create", user.jid, "--name", name, "--stdin"], { input: user.password + "\n", stdio: "pipe" });
   return user;
 });
-const [desk, lobby] = ["desk", "lobby"].map((name) => `${name}-${tag}@conference.${domain}`);
+const [desk, lobby, ward] = ["desk", "lobby", "ward"].map((name) => `${name}-${tag}@conference.${domain}`);
 
 const { browser, page } = await browse((text) => problems.push(text));
 const step = async (name, fn) => {
@@ -188,8 +188,27 @@ try {
     await page.waitForSelector(row(ben.jid));
     assert.equal(await page.$(`${row(desk)}, ${row(group)}, [data-do=refuse]`), null);
   });
+
+  await step("without members' bookmarks, a mention lists the room until the member joins", async () => {
+    muster("settings", "set", "rooms.member_bookmarks", "false");
+    muster("room", "create", ward, "--owner", ben.jid, "--name", "Ward", "--members-only");
+    muster("room", "affiliation", ward, ann.jid, "member");
+    await enter(ward);
+    await post(ward, "@Ann bed 4");
+    await receives("bed 4");
+    await page.reload();
+    await shows(row(ward), "bed 4");
+    await open(ward);
+    await opened("Ward");
+    await shows(".words", "bed 4");
+    await press(".barred [data-do=join]");
+    await say("On my way");
+    await receives("On my way");
+    muster("room", "destroy", ward);
+  });
   assert.deepEqual(problems, []);
 } finally {
+  muster("settings", "set", "rooms.member_bookmarks", "true");
   await Promise.all([browser.close(), benClient.stop(), danClient.stop()]);
   for (const room of [desk, lobby]) muster("room", "destroy", room);
 }

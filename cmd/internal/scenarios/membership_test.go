@@ -13,6 +13,7 @@ import (
 	pubsub "muster/feature/messaging/pubsub/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
@@ -205,18 +206,37 @@ func deskWith(people ...rooms.Person) (jid.JID, *log.Entry) {
 	return room, rooms.SetEntry(rooms.Change{Room: room, Config: &rooms.Config{Persistent: true, MembersOnly: true}, People: people})
 }
 
-func TestExistingMembersGetBookmarksAtUpgrade(t *testing.T) {
+func TestUpgradedClusterAddsBookmarksOnceEnabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newClusterAt(t, membership.Since-1, 1)
 		defer w.close()
 		w.step("users bob")
 		room, entry := deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Owner})
 		w.must(entry)
-		if got := w.bookmarkOf("bob", room); got != "" {
-			t.Errorf("before the upgrade: %s", got)
-		}
 		w.must(cluster.VersionEntry(membership.Since))
+		if got := w.bookmarkOf("bob", room); got != "" {
+			t.Errorf("the upgrade alone added %s", got)
+		}
+		w.must(config.SetEntry("rooms.member_bookmarks", "true", 0))
 		wantIn(t, w.bookmarkOf("bob", room), autojoin)
+	})
+}
+
+func TestMemberBookmarksOff(t *testing.T) {
+	withRoom(t, "off", closedOption, func(m *mucRig) {
+		m.affiliate(at("bob"), "member")
+		m.wantBookmark("bob", true)
+		m.must(config.SetEntry("rooms.member_bookmarks", "false", 0))
+		m.affiliate(at("carol"), "member")
+		m.wantBookmark("carol", false)
+		m.wantBookmark("bob", true)
+		m.unbookmark("bob")
+		m.post("alice", "1", bodyXML("hello"))
+		m.wantInbox("bob", "")
+		m.wantInbox("carol", "room 1/0 hello")
+		m.must(config.SetEntry("rooms.member_bookmarks", "true", 0))
+		m.wantBookmark("carol", true)
+		m.wantBookmark("bob", false)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/archive"
+	membership "muster/feature/messaging/membership/state"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
@@ -70,7 +71,10 @@ func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 		}
 	})
 	for _, room := range muc.Readable(c, slices.Collect(maps.Keys(a.bookmarks))) {
-		a.rooms[room.JID.String()] = &room
+		_, autojoin := a.bookmarks[room.JID]
+		if left := !autojoin && !room.Joined && membership.Bookmarked(c.State(), room.JID.String(), name); !left {
+			a.rooms[room.JID.String()] = &room
+		}
 	}
 	return a
 }

@@ -10,6 +10,7 @@ import (
 	"muster/feature/messaging/membership/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -152,6 +153,11 @@ func (f *Feature) watch(reg *router.Registry) {
 	on(user.MoveTable, func(b *backlog, _ fsm.Change, key []string) { b.users.add(true, key[0]) })
 	// A record may have been written on the basis of an older state, or have moved to another JID.
 	on(state.Records, func(b *backlog, _ fsm.Change, key []string) { b.pairs.add(true, pair{key[0], key[1]}) })
+	on(config.SettingTable, func(b *backlog, _ fsm.Change, key []string) {
+		if key[0] == bookmarkMembers.Name() {
+			b.all.Store(true)
+		}
+	})
 	f.mesh.OnMoved(func(who jid.JID) { note(func(b *backlog) { b.users.add(true, who.String()) }) })
 	everything := func() { note(func(b *backlog) { b.all.Store(true) }) }
 	reg.OnWalls(func(router.Walls) { everything() })

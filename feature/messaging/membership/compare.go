@@ -32,12 +32,14 @@ type update struct {
 type room struct {
 	rooms.Room
 	exists bool
+	adds   bool // new members get a bookmark
 	owners func() []jid.JID
 }
 
 func (f *Feature) loadRoom(where jid.JID) *room {
 	stored, exists := rooms.Get(f.r.State(), where)
-	return &room{stored, exists, sync.OnceValue(func() (owners []jid.JID) {
+	adds := bookmarkMembers.Get(f.r.State(), 0) || rooms.IsGroupChat(f.r.State(), where)
+	return &room{stored, exists, adds, sync.OnceValue(func() (owners []jid.JID) {
 		for _, p := range rooms.People(f.r.State(), where) {
 			if p.Affiliation == rooms.Owner {
 				owners = append(owners, jid.MustParse(p.JID))
@@ -74,9 +76,9 @@ func (f *Feature) comparePair(p pair, in *room) (u update, differs bool) {
 	u = update{pair: p, peer: f.routes.PeerID(who)}
 	if in.exists && f.admits(in, who) {
 		member, inviter := rooms.Membership(r, in.JID, who)
-		switch {
-		case member && in.Config.Persistent: // joining a temporary room would create it again
-			u.Record = state.Record{Status: state.Member, Created: in.Created.UnixNano()}
+		switch bookmarked := (state.Record{Status: state.Member, Created: in.Created.UnixNano()}); {
+		case member && in.Config.Persistent && (in.adds || have == bookmarked): // joining a temporary room would create it again
+			u.Record = bookmarked
 			u.Name, u.Autojoin, u.Inviter = in.Config.Name, in.Config.Password == "", inviter
 			u.Federated = inviter != "" && f.rooms.IsFederated(jid.MustParse(inviter))
 		case have.Status != state.Excluded:

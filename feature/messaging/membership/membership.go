@@ -24,6 +24,7 @@ import (
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
@@ -33,6 +34,9 @@ import (
 	"muster/router/stanza"
 	"muster/router/userdata"
 )
+
+var bookmarkMembers = config.Bool("rooms.member_bookmarks", true, config.Cluster,
+	"Give each member of a persistent MUC room a bookmark, so that all clients join the room. Enabling it includes existing members. Group chats always get one. Off by default on clusters created before release 1.7.").OnUpgrade(false)
 
 // bulkPause separates the steps of a large comparison, so that it leaves the CPU and the control log to other work.
 const bulkPause = 10 * time.Millisecond

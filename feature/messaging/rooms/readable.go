@@ -19,6 +19,7 @@ type Readable struct {
 	OccupantID string
 	Nicks      []string // reserved or in use; some may be empty
 	Authors    archive.Authors
+	Joined     bool // by one of the user's sessions
 }
 
 // Readable returns the readable rooms among those that c's user has bookmarked, has joined or is affiliated with.
@@ -47,7 +48,7 @@ func (f *Feature) Readable(c *router.Ctx, bookmarked []jid.JID) (all []Readable)
 		r.load(c)
 		who := r.access(c, c.User())
 		if who.role = joined.role; (r.row || who.role != noRole) && who.may(toReadArchive) {
-			all = append(all, Readable{where, r.occupantID(c, c.User()), []string{joined.nick, state.PersonOf(c.State(), where, c.User()).Nick}, r.authors(c, who)})
+			all = append(all, Readable{where, r.occupantID(c, c.User()), []string{joined.nick, state.PersonOf(c.State(), where, c.User()).Nick}, r.authors(c, who), joined.nick != ""})
 		}
 	}
 	return all

@@ -24,6 +24,8 @@ export class ConversationSync {
   #summaries = new Map();
   /** @type {Summary | undefined} for chats that the list omits */
   #nothingUnread;
+  /** @type {string[]} */
+  #mentioning = [];
   #requested = 0;
   #running = 0;
   #scheduled = false;
@@ -41,6 +43,9 @@ export class ConversationSync {
    * @returns {Summary | undefined} undefined if the page must count, as for a room on another server
    */
   summary(jid, room) { return this.#summaries.get(jid) ?? (room ? undefined : this.#nothingUnread); }
+
+  /** Returns the rooms in which an unread message mentions the user. */
+  mentioningRooms() { return this.#mentioning; }
 
   /**
    * Reads the list again if a correction, retraction or read marker may have changed a count that comes from it.
@@ -71,6 +76,7 @@ export class ConversationSync {
       this.#summaries.clear();
       this.#nothingUnread = entries && { requested, unread: 0 };
       for (const entry of entries ?? []) this.#take(entry, requested);
+      this.#mentioning = (entries ?? []).filter((e) => e.room && e.counts.mentioned).map((e) => e.jid);
       if (entries) session.rooms.listedInvitations(entries.flatMap((e) => e.invitations), offered);
       Object.assign(this, { loaded: true, failed: false });
       for (const talk of talks.all.values()) {

@@ -155,6 +155,7 @@ export class Session {
     await Promise.all([this.#bookmarks(), talks.resume()]);
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     for (const { to } of talks.outbox.refused) if (talks.all.get(to)?.room) rooms.listUnjoined(to);
+    for (const jid of talks.sync.mentioningRooms()) if (!rooms.at(jid)) { rooms.listUnjoined(jid); talks.count(talks.get(jid, true)); } // of a member who got no bookmark
     this.ready = true;
     if (!stream.online) return;
     people.lookup.flush();

@@ -143,6 +143,9 @@ func Get(r fsm.Reader, room, name string) Record {
 	return Record{Status(row.Status), row.Created, row.Remote}
 }
 
+// Bookmarked reports whether a member was given a room's bookmark. One who lacks it now has left the room.
+func Bookmarked(r fsm.Reader, room, name string) bool { return Get(r, room, name).Status == Member }
+
 // Users returns the users who have a record for a room.
 func Users(r fsm.Reader, room string) []string { return secondParts(r, Records, room) }
 

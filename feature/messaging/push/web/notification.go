@@ -108,7 +108,7 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
 				continue
 			}
-			if !b.stored && membership.Get(s.r.State(), room.String(), u.String()).Status == membership.Member {
+			if !b.stored && membership.Bookmarked(s.r.State(), room.String(), u.String()) {
 				continue // the user has left the room
 			}
 			account, _ := user.Get(s.r.State(), u.String())
