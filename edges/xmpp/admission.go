@@ -228,13 +228,21 @@ func (t *turn) acquire() bool {
 		return true
 	}
 	now := time.Now()
-	if now.Sub(came) > hangUpAfter && st.wire.hungUp() {
-		st.run.srv.counters.refuse(refusedGone)
+	if st.run.srv.gaveUp(st.wire, now.Sub(came)) {
 		t.drop()
 		return false
 	}
 	st.began = now // its time runs from here
 	st.postpone(now.Add(st.run.srv.o.Live.Duration(setHeaderTimeout)))
+	return true
+}
+
+// gaveUp reports whether a client closed its connection while it waited for its first turn, and counts that.
+func (s *Server) gaveUp(w *wire, waited time.Duration) bool {
+	if waited <= hangUpAfter || !w.hungUp() {
+		return false
+	}
+	s.counters.refuse(refusedGone)
 	return true
 }
 

@@ -85,7 +85,9 @@ func (w *wire) Write(b []byte) (int, error) {
 	if w.quick.Load() {
 		return w.writeNow(b)
 	}
-	w.hello.Swap(nil).drop()
+	if w.hello.Load() != nil { // this is the answer to the ClientHello
+		w.hello.Swap(nil).drop()
+	}
 	return w.writeAll(b)
 }
 

@@ -56,8 +56,7 @@ func (t *helloTurn) acquire(w *wire) bool {
 	}
 	t.held.Store(true)
 	if waited := time.Since(came); first && waited > hangUpAfter {
-		if w.hungUp() {
-			s.counters.refuse(refusedGone)
+		if s.gaveUp(w, waited) {
 			t.drop()
 			return false
 		}
