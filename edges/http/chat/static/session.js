@@ -155,7 +155,9 @@ export class Session {
     await Promise.all([this.#bookmarks(), talks.resume()]);
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     for (const { to } of talks.outbox.refused) if (talks.all.get(to)?.room) rooms.listUnjoined(to);
-    for (const jid of talks.sync.mentioningRooms()) if (!rooms.at(jid)) { rooms.listUnjoined(jid); talks.count(talks.get(jid, true)); } // of a member who got no bookmark
+    const unjoined = talks.sync.mentioningRooms().filter((jid) => !rooms.at(jid)); // the member got no bookmark for them
+    for (const jid of unjoined) { rooms.listUnjoined(jid); talks.count(talks.get(jid, true)); }
+    if (unjoined.length) rooms.loadMemberships(); // for their names
     this.ready = true;
     if (!stream.online) return;
     people.lookup.flush();
