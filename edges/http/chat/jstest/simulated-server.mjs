@@ -38,7 +38,7 @@ export class Server {
       uploads: { refused: new Set() },
       on: { composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
-        invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, nick: () => 'me',
+        invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, readable: () => true, nick: () => 'me',
         isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),
       },
       stream: { online: true, send: (text, attempt) => this.session.stream.online && this.up.push(() => this.#receive(text, attempt)) > 0 },

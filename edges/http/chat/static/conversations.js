@@ -204,7 +204,7 @@ export class Conversations {
     const { stream, rooms, open } = this.session;
     if (needed) this.#needed.add(talk);
     if (history.current) this.#needed.delete(talk);
-    if (!stream.online || history.loading || this.#paused.has(talk) || (talk.room && !rooms.joined(talk.jid))) return;
+    if (!stream.online || history.loading || this.#paused.has(talk) || (talk.room && !rooms.readable(talk.jid))) return;
     const counting = this.sync.loaded && !talk.summary;
     if (!history.current) {
       const missedCall = talk.unread && talk.summary?.preview?.call; // the preview lacks its outcome
@@ -273,7 +273,7 @@ export class Conversations {
    * @param {Conversation} talk
    */
   look(talk) {
-    const excluded = this.session.rooms.at(talk.jid)?.problem; // from a room, which then cannot catch up
+    const excluded = this.session.rooms.at(talk.jid)?.problem && !this.session.rooms.readable(talk.jid); // from a room, which then cannot catch up
     if (!(talk.history.current || excluded) || this.session.up || !talk.unread) return;
     talk.backlog ??= backlogOf(talk);
     if (talk.markRead()) this.markers.publish(talk);

@@ -87,7 +87,7 @@ export class Rooms {
   enter(jid, { name, nick, password, saved = false, make, persistent, tracked, added } = {}) {
     let room = this.all.get(jid);
     if (!room) this.all.set(jid, room = { jid, people: new Map(), topic: '' });
-    Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, persistent: persistent ?? room.persistent, make, problem: undefined, deleted: false });
+    Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, persistent: persistent ?? room.persistent, make, problem: undefined, deleted: false, unjoined: false });
     const talk = this.session.talks.get(jid, true);
     talk.room = true; // also if somebody looked at it before it was known
     talk.tracked ||= tracked;
@@ -98,8 +98,11 @@ export class Rooms {
 
   /** Lists a room that the user is not in, so that a refused message in it can be read and removed. */
   listUnjoined(jid) {
-    if (!this.all.has(jid)) this.all.set(jid, { jid, people: new Map(), topic: '', nick: this.nick(jid), problem: tr`You are not in this room.` });
+    if (!this.all.has(jid)) this.all.set(jid, { jid, people: new Map(), topic: '', nick: this.nick(jid), problem: tr`You are not in this room.`, unjoined: true });
   }
+
+  /** Whether a room's archive can be queried: the user is in the room, or has not tried to join it. */
+  readable(jid) { return this.joined(jid) || !!this.all.get(jid)?.unjoined; }
 
   /** Whether a room's messages are missing because it does not answer. */
   unreachable(jid) {
