@@ -15,6 +15,8 @@ type Guard struct {
 	Nodes      map[netip.Addr]bool // all IP addresses of all nodes
 	Services   map[uint16]bool     // ports of the nodes' listeners
 	Broadcasts []netip.Addr        // of the attached subnets
+	// Softphone recognizes the ports at which the nodes exchange softphone audio with clients, by IP address.
+	Softphone map[netip.Addr][]func(port uint16) bool
 
 	Allowed, Denied []netip.Prefix // Allowed takes precedence
 }
@@ -57,7 +59,7 @@ func (g *Guard) allows(ip netip.Addr, port uint16) bool {
 	switch {
 	case !ip.IsValid(), !ip.IsLoopback() && contains(neverPeers, ip), slices.Contains(g.Broadcasts, ip), node && g.Services[port]:
 		return false
-	case contains(g.Allowed, ip):
+	case contains(g.Allowed, ip), slices.ContainsFunc(g.Softphone[ip], func(serves func(uint16) bool) bool { return serves(port) }):
 		return true
 	}
 	return !node && !ip.IsLinkLocalUnicast() && !contains(g.Denied, ip)
