@@ -107,6 +107,10 @@ bench-turn: build ## CPU per Mbit/s of the TURN relay, beside coturn (installs i
 	bash -c 'fail() { echo "$$*" >&2; exit 1; }; . testdata/packages.sh; packages coturn'
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -run '^$$' -bench Coturn -benchtime 1x ./edges/turn/relay
 
+bench-softphone: ## CPU and memory per call of the softphone's media bridge, beside rtpengine (installs it)
+	bash -c 'fail() { echo "$$*" >&2; exit 1; }; . testdata/packages.sh; packages rtpengine-daemon'
+	MUSTER_BENCH_SOFTPHONE=1 $(GO) test -vet=off -run '^$$' -bench Calls -benchtime 1x ./internal/sip/media
+
 bench-peers: build ## Compare with ejabberd and Prosody, which are installed as packages
 	testdata/peers/run.sh
 
@@ -118,6 +122,9 @@ browser-test: build ## Test the console and web chat in headless Chromium (insta
 
 call-test: build ## Test web chat calls between two Chromium instances: direct, relayed and through kill -9
 	ONLY=chat-calls testdata/browser/run.sh
+
+softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
+	SOFTPHONE=only testdata/browser/run.sh
 
 keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
 	SSO=keycloak testdata/browser/run.sh

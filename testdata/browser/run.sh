@@ -6,6 +6,7 @@
 #   OTHERS=yes testdata/browser/run.sh  tries another web client, converse.js, instead, and kills its node
 #   SSO=only testdata/browser/run.sh    tests only single sign-on, with SimpleSAMLphp; SSO=keycloak: with Keycloak (needs Java and Maven)
 #   RESTORE=only testdata/browser/run.sh  tests only a legal hold across a restore, with PostgreSQL
+#   SOFTPHONE=only testdata/browser/run.sh  tests the softphone instead, with Kamailio and baresip
 #   CISCO=only testdata/browser/run.sh  tests only the migration from Cisco IM and Presence; DEB=FILE installs that package for it
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
 #   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
@@ -43,6 +44,11 @@ install_probe() {
 	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
 }
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
+if [ "${SOFTPHONE:-}" = only ]; then
+	packages kamailio kamailio-tls-modules baresip-core
+	[ "${1:-}" != --install ] || exit 0
+	ONLY=softphone
+fi
 if [ "${1:-}" = --install ]; then
 	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"
 	install_probe
