@@ -1,4 +1,4 @@
-"""Fills a real ejabberd and a real Prosody, migrates them as docs/operator/import.md says, and compares what slixmpp sees before and after.
+"""Fills a real ejabberd and a real Prosody, migrates them as docs/operator/migration.md says, and compares what slixmpp sees before and after.
 
 migration.py CLUSTER.JSON      MIGRATION_PORTS moves the old servers' ports; KEEP=DIR saves their exports there
 """
