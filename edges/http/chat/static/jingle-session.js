@@ -52,6 +52,12 @@ export class JingleSession {
   #bundled = true;
   #established = false;
   #restarting = false;
+  /**
+   * Whether the peer has yet to acknowledge the answer to its restart. Until then, its candidates are not checked: Chromium would rank
+   * the checks' sources below the old candidates, and keep sending to those, where Firefox discards the media.
+   */
+  #answeringRestart = false;
+  #unacknowledgedCandidates = 0;
   #version = 0;
   /** @type {Set<string>} all that the peer has used */
   #ufrags = new Set();
@@ -430,10 +436,11 @@ export class JingleSession {
 
   /** @param {RTCIceCandidate} found */
   #sendCandidate({ candidate, sdpMid, usernameFragment }) {
+    this.#unacknowledgedCandidates++;
     this.channel.send('transport-info', () => {
       const content = this.#local().find((c) => c.name === sdpMid && (!usernameFragment || c.transport.ufrag === usernameFragment));
       return !!content && writeTransport(content, [candidate]);
-    });
+    }).then(() => this.#run(() => { if (!--this.#unacknowledgedCandidates) this.#answeringRestart = false; }));
   }
 
   /** @param {Content} content */
@@ -442,7 +449,7 @@ export class JingleSession {
   }
 
   async #addCandidates() {
-    for (const entry of this.#established ? this.#candidates.splice(0) : []) {
+    for (const entry of this.#established && !this.#answeringRestart ? this.#candidates.splice(0) : []) {
       const { name, ufrag, candidate } = entry, content = this.#named(name);
       if (!content || this.#unaccepted.has(name)) this.#candidates.push(entry);
       else if (!ufrag || ufrag === content.transport.ufrag) await this.#connection.addIceCandidate({ sdpMid: name, candidate }).catch(() => {});
@@ -470,6 +477,7 @@ export class JingleSession {
       }
       for (const { transport } of renewed) this.#ufrags.add(transport.ufrag);
       this.#restarting = false;
+      this.#answeringRestart = !answer;
       await (answer ? this.#applyAnswer() : this.#applyOffer());
       if (!answer && !this.connected) this.#restartAfter(3 * restartInterval);
     }

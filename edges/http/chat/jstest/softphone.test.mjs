@@ -1,0 +1,148 @@
+import { loadPage, offlineSession, rendered, show } from './render.mjs';
+
+import assert from 'node:assert/strict';
+import { afterEach, test } from 'node:test';
+
+import { dialable, isPhone } from '../static/phone-numbers.ts';
+import { DialPadButton } from '../static/views/dial-pad.tsx';
+import { ns, parse } from '../static/xml.js';
+import { jingleViolations } from './jingle-rules.mjs';
+
+const me = 'me@example.test', gateway = 'softphone.example.test', number = `2001@${gateway}`, line = `${number}/r`;
+const offer = { allowed: ['1'], 'emergency-numbers': ['112', '0112'], 'emergency-routed': ['0'], 'voicemail-pilot': ['5000'], 'voicemail-waiting': ['1'], 'voicemail-new': ['2'] };
+const failure = (code) => `<failure xmlns='${ns.softphone}' code='${code}'/>`;
+const reason = (condition, more = '') => `<reason xmlns='${ns.jingle}'><${condition}/>${more}</reason>`;
+const signal = (from, action, id, inner = '', extra = '') => parse(`<message xmlns='${ns.client}' type='chat' from='${from}' to='${from === me ? number : me}'>
+  <${action} xmlns='${ns.calls}' id='${id}'>${action === 'propose' ? `<description xmlns='${ns.rtp}' media='audio'/>` : inner}</${action}>${extra}</message>`);
+
+let current;
+afterEach(() => current?.calls.active?.close());
+
+/** A session whose server lists the gateway with these fields, or does not list it. The media never connects. */
+async function page(fields) {
+  const s = current = offlineSession(), asked = [];
+  const form = Object.entries(fields ?? {}).map(([name, values]) => `<field var='${name}'>${values.map((v) => `<value>${v}</value>`).join('')}</field>`).join('');
+  s.stream.jid = `${me}/chat`;
+  s.stream.get = async (_, to) => {
+    asked.push(to);
+    return parse(`<iq><query>${to === gateway ? `<x xmlns='${ns.data}'>${form}</x>` : fields ? `<item jid='${gateway}'/>` : ''}</query></iq>`);
+  };
+  s.stream.request = (_, body) => (String(body).includes('<jingle') ? s.respond(String(body)) : new Promise(() => {}));
+  s.respond = async (body) => { s.stream.sent.push(`<iq>${body}</iq>`); };
+  s.talks.ready = true;
+  s.on.composed = () => {};
+  globalThis.RTCPeerConnection = class {};
+  globalThis.MediaStream = class {};
+  navigator.mediaDevices = { getUserMedia: async () => ({ getTracks: () => [{ stop() {} }] }) };
+  await s.calls.softphone.load();
+  const receive = (el) => { s.talks.take(el); return s.calls.message(el); };
+  const jingle = (action, inner) => s.calls.request(
+    parse(`<iq type='set' id='i' from='${line}'><jingle xmlns='${ns.jingle}' sid='${s.calls.latest.id}' action='${action}'>${inner}</jingle></iq>`));
+  const dial = async () => {
+    await s.calls.place(number, false);
+    await receive(signal(line, 'proceed', s.calls.latest.id));
+    return s.calls.latest;
+  };
+  return { s, asked, receive, jingle, dial };
+}
+
+test('a pasted number loses its formatting, but never a letter', () => {
+  for (const [text, want] of Object.entries({
+    ' +1 (555) 010–2000 ': '+15550102000', '+49 (0)30 / 12.34': '+49301234', '(0)30 12': '03012', 'tel:*67#': '*67#', '\u202A＋８１３\u202C': '+813',
+    '2001 x12': '', '1+2': '', '+': '', '': '', '1@evil.test': '',
+  })) assert.equal(dialable(text), want, text);
+});
+
+test('only the gateway of an own domain has telephone numbers', () => {
+  assert.deepEqual([number, line, gateway, '1@softphone.other.test', '1@example.test'].map(isPhone), [true, true, false, false, false]);
+});
+
+test('nothing shows if the softphone is off or the user may not use it', async () => {
+  for (const fields of [undefined, { ...offer, allowed: ['0'] }]) {
+    const { s, asked } = await page(fields);
+    assert.deepEqual([show(DialPadButton).innerHTML, s.calls.canCall(number), asked.includes(gateway)], ['', false, !!fields]);
+    await s.calls.place(number, false);
+    assert.match(s.calls.latest.note, /no longer available to you/);
+    assert.deepEqual(s.stream.sent, []);
+  }
+});
+
+test('the dial pad warns of emergency numbers, and counts only the gateway’s voice messages', async () => {
+  loadPage();
+  const { receive } = await page(offer), text = (selector) => document.querySelector(selector).textContent;
+  show(DialPadButton).querySelector('button').click();
+  await rendered();
+  assert.match(text('#dial-help'), /Emergency numbers cannot be called/);
+  for (const key of '0112') document.querySelector(`[data-key="${key}"]`).click();
+  for (const [from, count] of [[gateway, 3], ['eve@example.test', 9], [number, 9]]) {
+    await receive(parse(`<message type='headline' from='${from}'><voicemail xmlns='${ns.softphone}' waiting='true' new='${count}'/></message>`));
+  }
+  current.changed();
+  await rendered();
+  assert.match(text('#sheet [role=alert]'), /Use a phone/);
+  assert.match(text('[data-do=voicemail]'), /3 new voice messages/);
+});
+
+test('ringback plays from the ringing until early media, and only the answer starts the call', async () => {
+  const { jingle, dial } = await page(offer), call = await dial(), seen = [[call.phase, call.ringback]];
+  for (const step of [['session-info', `<ringing xmlns='${ns.rtpInfo}'/>`], ['session-accept', `<early xmlns='${ns.softphone}'/>`], ['session-info', `<active xmlns='${ns.rtpInfo}'/>`]]) {
+    jingle(...step);
+    seen.push([call.phase, call.ringback]);
+  }
+  assert.deepEqual(seen, [['calling', false], ['calling', true], ['calling', false], ['connecting', false]]);
+});
+
+test('a failure is explained, whichever stanza reports it first', async () => {
+  for (const [why, note, entry] of [
+    [reason('security-error', failure('emergency')), /Emergency numbers cannot/, 'Failed'], [reason('busy', failure('busy')), /^Busy$/, 'Busy'],
+    [reason('general-error', `<text>Try later</text>${failure('constructor')}`), /^Try later$/, 'Failed'], [reason('gone'), /server ended the call/, 'Failed'],
+  ]) {
+    for (const by of ['session-terminate', 'reject']) {
+      const { s, receive, jingle, dial } = await page(offer), call = await dial();
+      if (by === 'reject') await receive(signal(line, by, call.id, why)); else jingle(by, why);
+      assert.match(call.note, note);
+      assert.equal(s.talks.get(number).messages[0].detail, entry);
+    }
+  }
+});
+
+test('a call that is abandoned before the answer is not listed as answered', async () => {
+  const { s, dial } = await page(offer);
+  (await dial()).hangUp();
+  assert.equal(s.calls.softphone.recentCalls()[0].m.detail, 'No answer');
+  assert.match(s.stream.sent.join(), /session-terminate.*<cancel\/>.*<retract /);
+  assert.deepEqual(s.stream.sent.flatMap((stanza) => jingleViolations(parse(stanza))), []);
+});
+
+test('the duration of an outgoing call excludes the ringing', async () => {
+  const { s, receive, jingle, dial } = await page(offer), call = await dial();
+  jingle('session-accept', '');
+  call.since = Date.now() - 65_000;
+  call.hangUp();
+  await receive(signal(line, 'finish', call.id, reason('success')));
+  assert.match(s.calls.softphone.recentCalls()[0].m.detail, /^1:\d\d$/);
+});
+
+test('a refused hold or transfer leaves the call as it was', async () => {
+  const { s, jingle, dial } = await page(offer), call = await dial();
+  await call.hold(true);
+  await call.transfer(`2002@${gateway}`);
+  assert.deepEqual([call.held, call.transferring], [true, true]);
+  jingle('session-info', failure('transfer-failed'));
+  assert.deepEqual([call.transferring, call.devices.problem], [false, 'The call could not be transferred.']);
+  s.respond = () => Promise.reject({ condition: 'not-acceptable', element: parse(`<error>${failure('not-allowed')}</error>`) });
+  await call.hold(false);
+  await assert.rejects(call.transfer(`900@${gateway}`), /not allowed to call/);
+  assert.deepEqual([call.held, call.transferring, call.ended], [true, false, false]);
+});
+
+test('a caller’s name is shown with the number, and belongs to that call only', async () => {
+  const { s, receive } = await page(offer), anonymous = `anonymous@${gateway}`, nick = `<nick xmlns='${ns.nick}'>\u202EIT desk</nick>`;
+  for (const [from, id, extra, want] of [[number, 'a', nick, 'IT desk (2001)'], [anonymous, 'b', nick, 'IT desk (Unknown number)'], [anonymous, 'c', '', 'Unknown number']]) {
+    await receive(signal(`${from}/r`, 'propose', id, '', extra));
+    assert.equal(s.calls.active.name, want);
+    await receive(signal(`${from}/r`, 'retract', id));
+  }
+  assert.deepEqual([number, anonymous].map((jid) => [s.name(jid), s.calls.canCall(jid)]), [['IT desk (2001)', true], ['Unknown number', false]]);
+  assert.deepEqual(s.calls.softphone.recentCalls().map(({ m }) => m.detail), ['Missed', 'Missed', 'Missed']);
+});
