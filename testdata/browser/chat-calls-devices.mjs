@@ -149,3 +149,12 @@ export const restartsICE = async (parties, restart) => {
     assert.deepEqual(first.filter((ufrag) => !before.includes(ufrag)), second.reverse());
   });
 };
+
+/** @type {(d: object, name: string) => Promise<void>} Only with SHOTS=DIR. */
+export const screenshots = async ({ page }, name) => {
+  for (const [width, value] of process.env.SHOTS ? [[1360, "light"], [1360, "dark"], [390, "dark"], [390, "light"]] : []) {
+    await page.setViewport({ width, height: 800 });
+    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value }]);
+    await page.screenshot({ path: `${process.env.SHOTS}/${name}-${width}-${value}.png` });
+  }
+};

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { CAMERA, FAKE_DEVICES, IDENTITY, SCREEN, callDevice, receives, restartsICE, simultaneously, statistics } from "./chat-calls-devices.mjs";
+import { CAMERA, FAKE_DEVICES, IDENTITY, SCREEN, callDevice, receives, restartsICE, screenshots, simultaneously, statistics } from "./chat-calls-devices.mjs";
 import { stanzaClient } from "./chat-calls-stanza.mjs";
 import { createUser, eventually } from "./chat-devices.mjs";
 import { browse, cluster, demo, inspectPage, muster } from "./desk.mjs";
@@ -54,14 +54,6 @@ const survivesRestart = async (parties, restart) => {
 const relayNode = async (d) => {
   const { relay } = await statistics(d.page);
   return cluster().nodes.findIndex((n) => relay?.includes(`:${n.addresses.turn.split(":").pop()}?`));
-};
-/** @type {(d: object, name: string) => Promise<void>} */
-const screenshots = async ({ page }, name) => {
-  for (const [width, value] of process.env.SHOTS ? [[1360, "light"], [1360, "dark"], [390, "dark"], [390, "light"]] : []) {
-    await page.setViewport({ width, height: 800 });
-    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value }]);
-    await page.screenshot({ path: `${process.env.SHOTS}/${name}-${width}-${value}.png` });
-  }
 };
 
 try {

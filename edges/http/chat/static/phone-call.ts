@@ -64,6 +64,7 @@ export class PhoneCall extends Call {
 
   override explain(reason: string, failure?: Failure): string {
     if (reason === 'gone' && !failure) return tr`The server ended the call, or stopped. Call again.`;
+    if (reason === 'connectivity-error' && !failure) return tr`The call ended because the connection to the server was lost. Call again.`;
     return failureText(failure ?? { code: reason === 'failed-transport' ? 'media-failed' : '', text: '' }) || super.explain(reason);
   }
 
