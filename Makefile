@@ -120,8 +120,8 @@ interop: build ## Test third-party clients and servers, with node failures (inst
 browser-test: build ## Test the console and web chat in headless Chromium (installs it with apt and npm)
 	testdata/browser/run.sh
 
-call-test: build ## Test web chat calls between two Chromium instances: direct, relayed and through kill -9
-	ONLY=chat-calls testdata/browser/run.sh
+call-test: build ## Test web chat calls in Chromium and Firefox: direct, relayed and through kill -9
+	ONLY='chat-calls-firefox chat-calls' testdata/browser/run.sh
 
 softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
 	SOFTPHONE=only testdata/browser/run.sh
