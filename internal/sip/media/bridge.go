@@ -45,8 +45,6 @@ type Options struct {
 	Trunk  netip.Addr // bound and advertised in SDP; zero: Local
 	// SRTP offers and requires SDES-SRTP. Its keys are in the SDP, so the trunk must use TLS.
 	SRTP bool
-	// FixedCodec is Call.FixCodec from the start.
-	FixedCodec bool
 	// TrunkTimeout ends an answered call that is not on hold and receives neither RTP nor RTCP from the trunk. 0: never.
 	TrunkTimeout time.Duration
 	// Failed is called at most once, on its own goroutine, when the call has closed itself.

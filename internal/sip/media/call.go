@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
+
 	"muster/internal/fault"
 	"muster/internal/process/panics"
 )
@@ -18,9 +20,9 @@ const (
 	reportTicks  = 5 // between RTCP reports
 	// clientTimeout is the lifetime of consent (RFC 7675 section 5.1).
 	clientTimeout = 30 * time.Second
-	// mismatchTimeout is how long a party may send only another codec than the negotiated one.
-	mismatchTimeout = 10 * time.Second
-	maxDatagram     = 1500 // bytes
+	// maxMismatched is how many packets in a row a party may send in another codec than the negotiated one: 10 seconds.
+	maxMismatched = 500
+	maxDatagram   = 1500 // bytes
 )
 
 // Call is the media of one call. Its methods may be called concurrently.
@@ -43,15 +45,16 @@ type Call struct {
 
 // Open binds the ports of a new call. Faults: Overloaded (ErrNoPorts), Unavailable.
 func (b *Bridge) Open(o Options) (*Call, error) {
+	certificate, err := selfsign.GenerateSelfSigned()
+	if err != nil {
+		return nil, failure(err, fault.Internal, "the node cannot create a DTLS certificate")
+	}
 	k, err := b.allocate(o)
 	if err != nil {
 		return nil, err
 	}
 	c := &Call{bridge: b, options: o, sockets: k, cname: rand.Text()}
-	if err := c.initClient(); err != nil {
-		k.close()
-		return nil, failure(err, fault.Internal, "the node cannot create a DTLS certificate")
-	}
+	c.initClient(certificate)
 	c.initTrunk()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	b.calls.Add(1)
@@ -145,9 +148,9 @@ func (c *Call) supervise(now time.Time) error {
 		return failure(ErrClientTimeout, fault.Timeout, "no media arrives from the client; check that it can reach the node's media ports or a TURN server")
 	case limit > 0 && now.Sub(c.trunk.heard) > limit:
 		return failure(ErrTrunkTimeout, fault.Timeout, "no media arrives from the SIP trunk; check that the other party can reach the node's media ports")
-	case c.client.mismatched > mismatchTimeout:
+	case c.client.mismatched > maxMismatched:
 		return failure(ErrCodecMismatch, fault.NotAcceptable, "the client does not send the negotiated codec "+string(c.codec))
-	case c.trunk.mismatched > mismatchTimeout:
+	case c.trunk.mismatched > maxMismatched:
 		return failure(ErrCodecMismatch, fault.NotAcceptable, "the SIP trunk does not send the negotiated codec "+string(c.codec))
 	}
 	return nil

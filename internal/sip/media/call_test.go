@@ -3,6 +3,7 @@ package media
 import (
 	"errors"
 	"fmt"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 	"github.com/pion/stun/v4"
+	"golang.org/x/net/ipv4"
 )
 
 func (r *rig) wantFailure(want error) {
@@ -113,10 +115,11 @@ func TestClientThatKeepsItsCodec(t *testing.T) {
 		r.establish()
 		r.reoffer(r.phone.sdp("RTP/AVP 8 0"))
 		r.reoffer(r.phone.sdp("RTP/AVP 8"))
-		for range 15 {
+		for range maxMismatched + 1 {
 			r.browser.send(0, "ignores the update")
-			r.phone.expectSilence()
+			time.Sleep(20 * time.Millisecond)
 		}
+		r.phone.expectSilence()
 		r.wantFailure(ErrCodecMismatch)
 	})
 }
@@ -217,4 +220,12 @@ func TestPorts(t *testing.T) {
 		must(t, Probe(r.options))
 		r.wantFailure(nil)
 	})
+}
+
+func TestVoiceMarking(t *testing.T) {
+	conn := newParty(t).conn
+	markAsVoice(conn, localhost)
+	if tos, err := ipv4.NewConn(conn.(net.Conn)).TOS(); err != nil || tos>>2 != 46 {
+		t.Errorf("type of service %#x, %v", tos, err)
+	}
 }

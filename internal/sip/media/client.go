@@ -7,8 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 )
 
 // clientLeg is the WebRTC side of a call.
@@ -27,20 +25,17 @@ type clientLeg struct {
 	handshaking bool
 }
 
-func (c *Call) initClient() (err error) {
+func (c *Call) initClient(certificate tls.Certificate) {
 	l, s := &c.client, c.sockets[clientPort]
-	if l.certificate, err = selfsign.GenerateSelfSigned(); err != nil {
-		return err
-	}
+	l.certificate = certificate
 	l.leg = leg{rtp: path{socket: s}, rtcp: path{socket: s}, out: newSender(), forwarded: &c.bridge.toClient}
-	l.codecs, l.fixed, l.records = supported.audio(), c.options.FixedCodec, make(chan []byte, maxQueuedRecords)
+	l.codecs, l.records = supported.audio(), make(chan []byte, maxQueuedRecords)
 	digest := sha256.Sum256(l.certificate.Certificate[0])
 	l.local = content{name: "0", bundled: true, hash: "sha-256", fingerprint: digest[:], setup: setupEither,
 		ufrag: rand.Text()[:8], password: rand.Text(), candidates: []netip.AddrPort{s.address}, ssrc: l.out.ssrc, cname: c.cname}
 	if public := c.options.Public.Unmap(); public.IsValid() && public != s.address.Addr() {
 		l.local.candidates = append(l.local.candidates, netip.AddrPortFrom(public, s.address.Port()))
 	}
-	return nil
 }
 
 func (l *clientLeg) negotiated() bool { return l.sent && l.remote != nil }
@@ -78,15 +73,12 @@ func (c *Call) SetClient(jingle []byte) error {
 	case c.codec != "" && !slices.Contains(codecs, c.codec) && !slices.Contains(codecs, l.sending):
 		return incompatible("the client does not support the trunk's codec " + string(c.codec))
 	case !l.sent:
-		l.codecs, l.local.name, l.local.bundled, l.local.setup = codecs, remote.name, remote.bundled, setupPassive
+		l.codecs, l.local.name, l.local.bundled = codecs, remote.name, remote.bundled
 	case l.sending == "": // it has chosen from all codecs
 		l.codecs, l.sending = codecs, offered[0]
 	}
-	switch remote.setup {
-	case setupPassive:
+	if l.local.setup = setupPassive; remote.setup == setupPassive {
 		l.local.setup = setupActive
-	default:
-		l.local.setup = setupPassive
 	}
 	l.remote = remote
 	c.clientDescribed()

@@ -203,11 +203,21 @@ func (b *borrowed) ReadFrom(p []byte) (int, net.Addr, error) {
 	return b.PacketConn.ReadFrom(p)
 }
 
+// WriteTo withholds the close_notify, which would tell the peer that the call is over.
+func (b *borrowed) WriteTo(p []byte, to net.Addr) (int, error) {
+	if b.closed.Load() {
+		return len(p), nil
+	}
+	return b.PacketConn.WriteTo(p, to)
+}
+
 func (*borrowed) SetReadDeadline(time.Time) error  { return nil }
 func (*borrowed) SetWriteDeadline(time.Time) error { return nil }
 
 func (b *borrowed) Close() error {
-	b.closed.Store(true)
+	if b.closed.Swap(true) {
+		return nil
+	}
 	_ = b.PacketConn.SetReadDeadline(time.Unix(1, 0))
 	b.reading.Lock()
 	defer b.reading.Unlock()

@@ -40,10 +40,9 @@ type leg struct {
 	forwarded *atomic.Uint64 // counts the packets of out
 	packet    rtp.Packet     // scratch
 
-	heard         time.Time
-	packets       int           // in this tick
-	mismatchSince time.Time     // first packet in another codec since the last one in the right codec
-	mismatched    time.Duration // from then to the latest such packet
+	heard      time.Time
+	packets    int // in this tick
+	mismatched int // packets in another codec since the last one in the negotiated codec
 }
 
 func isRTCP(packet []byte) bool { return len(packet) > 1 && isRTCPType(packet[1]&0x7f) }
@@ -78,14 +77,12 @@ func (c *Call) forward(from, to *leg, buffer []byte, now time.Time) {
 	format, negotiated := to.send.find(codec)
 	switch {
 	case codec == c.codec:
-		from.mismatchSince, from.mismatched = time.Time{}, 0
+		from.mismatched = 0
 	case codec == event || c.codec == "":
 	case codec == "" && supported.codecOf(p.PayloadType) == "": // such as comfort noise or a keepalive
 	default:
-		if from.mismatchSince.IsZero() {
-			from.mismatchSince = now
-		}
-		from.mismatched, negotiated = now.Sub(from.mismatchSince), false
+		from.mismatched++
+		negotiated = false
 		c.bridge.invalid.Add(1)
 	}
 	if !negotiated || c.hold || !to.ready || !to.listens {

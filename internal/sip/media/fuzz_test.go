@@ -1,6 +1,7 @@
 package media
 
 import (
+	"crypto/tls"
 	"encoding/binary"
 	"net/netip"
 	"slices"
@@ -18,12 +19,12 @@ func (*capture) Read([]byte) (int, netip.AddrPort, error) { panic("not read") }
 func (c *capture) Write(b []byte, _ netip.AddrPort)       { c.written = append(c.written, slices.Clone(b)) }
 
 // offline returns a call without sockets and goroutines.
-func offline(tb testing.TB, o Options) (*Call, *capture) {
+func offline(o Options) (*Call, *capture) {
 	c, out := &Call{bridge: &Bridge{}, options: o, cname: "test"}, &capture{}
 	for i := range c.sockets {
 		c.sockets[i] = socket{Socket: out, address: netip.AddrPortFrom(localhost, uint16(20000+i))}
 	}
-	must(tb, c.initClient())
+	c.initClient(tls.Certificate{Certificate: [][]byte{nil}})
 	c.initTrunk()
 	return c, out
 }
@@ -35,14 +36,14 @@ func FuzzSDP(f *testing.F) {
 	f.Add([]byte(fuzzOffer), false)
 	f.Add([]byte(fuzzOffer+"a=crypto:"+newSDESKeys()[2].format()+"|2^20 WSH=64\na=sendonly\nm=video 0 RTP/AVP\n"), true)
 	f.Fuzz(func(t *testing.T, offer []byte, secure bool) {
-		c, _ := offline(t, Options{SRTP: secure})
+		c, _ := offline(Options{SRTP: secure})
 		answer, err := c.AnswerTrunk(offer)
 		if err != nil {
 			return
 		}
 		offered, _ := parseSDP(offer)
 		for _, sdp := range [][]byte{answer, c.OfferTrunk()} {
-			peer, _ := offline(t, Options{SRTP: secure})
+			peer, _ := offline(Options{SRTP: secure})
 			if _, err := peer.AnswerTrunk(sdp); len(sdp) <= maxDescription && (err != nil || peer.codec != c.codec || len(peer.trunk.layout.sections) != len(offered)) {
 				t.Fatalf("%v, codec %s instead of %s:\n%s", err, peer.codec, c.codec, sdp)
 			}
@@ -55,7 +56,7 @@ func FuzzJingle(f *testing.F) {
 	f.Add([]byte(`<jingle><content name='a&lt;'><description xmlns='` + nsRTP + `' media='audio'><payload-type id='8'/><rtcp-mux/></description><transport xmlns='` + nsICE +
 		`'><fingerprint hash='sha-256'>00112233445566778899aabbccddeeff:00112233445566778899aabbccddeeff</fingerprint></transport></content></jingle>`))
 	f.Fuzz(func(t *testing.T, jingle []byte) {
-		c, _ := offline(t, Options{})
+		c, _ := offline(Options{})
 		if c.SetClient(jingle) != nil || len(jingle) > maxDescription/16 {
 			return
 		}
@@ -75,7 +76,7 @@ func FuzzPacket(f *testing.F) {
 		if len(packet) == 0 {
 			return
 		}
-		c, out := offline(t, Options{})
+		c, out := offline(Options{})
 		_, err := c.AnswerTrunk([]byte(fuzzOffer))
 		must(t, err)
 		l, from := &c.client, netip.AddrPortFrom(localhost, 6000)

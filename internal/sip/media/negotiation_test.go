@@ -130,7 +130,8 @@ func TestReinvite(t *testing.T) {
 }
 
 func TestRefusedOfferChangesNothing(t *testing.T) {
-	simulate(t, Options{FixedCodec: true}, func(t *testing.T, r *rig) {
+	simulate(t, Options{}, func(t *testing.T, r *rig) {
+		r.FixCodec()
 		r.establish()
 		other := newParty(t)
 		for name, offer := range map[string][]byte{

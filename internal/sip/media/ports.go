@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
 
 	"muster/internal/fault"
 	"muster/internal/network/rawudp"
@@ -79,9 +83,21 @@ func bindBlock(o Options, first int) (k block, _ error) {
 			k.close()
 			return block{}, err
 		}
+		markAsVoice(conn, ip)
 		k[i] = socket{rawudp.Wrap(conn), conn, address}
 	}
 	return k, nil
+}
+
+// markAsVoice sets DSCP 46 (expedited forwarding, RFC 4594 section 4.1), as phones do. A call also works without it.
+func markAsVoice(conn sockets.UDPConn, ip netip.Addr) {
+	const trafficClass = 46 << 2
+	switch udp, ok := conn.(*net.UDPConn); {
+	case ok && ip.Unmap().Is4():
+		_ = ipv4.NewConn(udp).SetTOS(trafficClass)
+	case ok:
+		_ = ipv6.NewConn(udp).SetTrafficClass(trafficClass)
+	}
 }
 
 // allocate binds the next free block. The kernel is the only record of which ports are in use.
