@@ -45,6 +45,16 @@ for (const room of [false, true]) {
   });
 }
 
+test('a refused message follows a history of several pages after a reload', async () => {
+  const server = new Server();
+  for (let n = 0; n < 200; n++) server.post({ author: 'ben', text: `earlier ${n}` }, false);
+  server.bounce = () => 'cancel';
+  server.say({ text: 'pump 3 stays off' });
+  await server.settle(passTime);
+  const { talk: { timeline: { newest } } } = await reload(server);
+  assert.deepEqual([!!newest.older, newest.messages.at(-1).text], [true, 'pump 3 stays off']);
+});
+
 test('a removed message does not return', async () => {
   const server = await reload(await refuse());
   server.talks.drop(server.talk, server.talk.messages[1]);

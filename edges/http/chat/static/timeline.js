@@ -108,7 +108,7 @@ class Entry {
   }
 
   get time() { return this.m.time; }
-  get archived() { return !!(this.m.sid || this.m.sent); }
+  get archived() { return !!(this.m.sid || (this.m.sent && this.m.state !== 'failed')); }
 }
 
 /** @type {(a: Entry, b: Entry) => number} */
