@@ -1,6 +1,8 @@
 // Alerts for events other than messages.
 
 import { withText } from './alerts.ts';
+import { isGroupChatJID } from './group-chats.ts';
+import { isExternal } from './names.js';
 import { tr } from './texts.ts';
 import { currentSession } from './views/session.ts';
 
@@ -8,6 +10,7 @@ import { currentSession } from './views/session.ts';
 export const alertEvents = {
   asked(invitation: { room: string, by: string, sid?: string }): void {
     const s = currentSession.peek();
+    if (isGroupChatJID(invitation.room) && !isExternal(invitation.by)) return; // the page joins, and the unread messages alert
     if (s && s.mood !== 'dnd') s.alerts.show({ kind: 'invitation', jid: invitation.room, id: invitation.sid, title: s.people.inviterName(invitation), body: tr`Invites you to a room` });
   },
   free(jid: string): void {
