@@ -29,6 +29,13 @@ export const forget = () => {
   for (const area of [localStorage, sessionStorage]) for (const key of Object.keys(area)) if (key.startsWith(prefix)) area.removeItem(key);
 };
 
+/** Deletes the drafts and unsent messages of other users, except those of a user who stays logged in. */
+export function forgetOthers(jid) {
+  const owners = [jid, kept.get()?.jid].map((owner) => `${prefix}${owner}.`);
+  const isForeignText = (key) => key.startsWith(prefix) && /\.(draft|waiting|refused)\./.test(key) && !owners.some((owner) => key.startsWith(owner));
+  for (const area of [localStorage, sessionStorage]) for (const key of Object.keys(area).filter(isForeignText)) area.removeItem(key);
+}
+
 /** The login that the browser's Web Push subscription belongs to: a single sign-on session ID or a user agent ID. Neither is a credential. */
 export const pushLogin = { get: () => read(localStorage, 'push-login'), set: (id) => write(localStorage, 'push-login', id) };
 

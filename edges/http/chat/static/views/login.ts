@@ -5,7 +5,7 @@ import { alertEvents } from '../notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
 import { ssoLogOut, ssoSession } from '../sso.js';
-import { forget, kept, loggedOut } from '../store.js';
+import { forget, forgetOthers, kept, loggedOut } from '../store.js';
 import { talkEvents } from '../talk-actions.ts';
 import { tr } from '../texts.ts';
 import { unsubscribe } from '../web-push.js';
@@ -63,6 +63,7 @@ function refused(refusal: Refusal) {
 
 function ended(reason: Refusal) {
   currentSession.value?.push.end().catch(() => {});
+  currentSession.value?.alerts.clear().catch(() => {});
   if (reason.condition === 'not-authorized' || reason.condition === 'credentials-expired') kept.set(undefined);
   refused(reason);
 }
@@ -71,6 +72,7 @@ async function begin(jid: string, { stay, password, bearer, sso, login }: Creden
   const events = { changed: storeChanged, closed: replaceConversation, ended, ...alertEvents, ...talkEvents };
   const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login }, socketURLs(), events) as unknown as Session;
   singleSignOn = !!bearer;
+  forgetOthers(jid);
   if (stay) keepPage();
   loginPrompt.value = null;
   currentSession.value = s;
