@@ -8,52 +8,61 @@ import (
 
 	"github.com/emiago/sipgo/sip"
 
-	"muster/edges/sip/callcontrol"
 	"muster/edges/sip/dialog"
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/fsm/config"
 	"muster/internal/jid"
 )
 
-// callHost gives call control access to the edge.
-type callHost struct{ s *service }
+// callHost gives call control and the softphone gateway access to the edge.
+type callHost struct {
+	s       *service
+	contact string // the user part of its Contact
+}
 
-// Sender implements callcontrol.Host.
-func (h callHost) Sender() callcontrol.Sender {
+// Sender implements leg.Host.
+func (h callHost) Sender() leg.Sender {
 	if run := h.s.run.Load(); run != nil {
-		return callSender{h.s, run}
+		return callSender{h, run}
 	}
 	return nil
 }
 
-// ListenAddress implements callcontrol.Host.
+// ListenAddress implements leg.Host.
 func (h callHost) ListenAddress() string {
 	return cmp.Or(h.s.Addresses[keyListen], h.s.Addresses[keyTLS], h.s.Addresses[keyMutual])
 }
 
-// Domain implements callcontrol.Host.
+// LocalHost implements leg.Host.
+func (h callHost) LocalHost(f stack.Flow) string {
+	host, _ := h.s.listener(h.s.listenerKey(f), f.Source)
+	return host
+}
+
+// Domain implements leg.Host.
 func (h callHost) Domain() string { return h.s.domain() }
 
-// Account implements callcontrol.Host.
+// Account implements leg.Host.
 func (h callHost) Account(u sip.Uri) (jid.JID, bool) { return h.s.account(u) }
 
-// Guard implements callcontrol.Host.
+// Guard implements leg.Host.
 func (h callHost) Guard(fn func()) { h.s.guard(fn) }
 
-// TestGateway implements callcontrol.Host.
+// TestGateway implements leg.Host.
 func (h callHost) TestGateway(ctx context.Context, live *config.Live, f stack.Flow, step func(string, func() (string, error)) bool) {
 	h.s.testGateway(ctx, live, f, step)
 }
 
 type callSender struct {
-	s   *service
+	callHost
 	run *run
 }
 
-// Context implements callcontrol.Sender.
+// Context implements leg.Sender.
 func (c callSender) Context() context.Context { return c.run.ctx }
 
-// Address implements callcontrol.Sender.
+// Address implements leg.Sender.
 func (c callSender) Address(q dialog.Request, f stack.Flow) *sip.Request {
 	r := c.s.aim(c.run, q, f)
 	// A call to another controlled line returns to this cluster, and must not be taken for a loop.
@@ -61,17 +70,17 @@ func (c callSender) Address(q dialog.Request, f stack.Flow) *sip.Request {
 	return r
 }
 
-// Contact implements callcontrol.Sender.
+// Contact implements leg.Sender.
 func (c callSender) Contact(f stack.Flow, peer string) string {
-	return c.s.contact(jid.JID{Local: "callcontrol"}, f, peer)
+	return c.s.contact(jid.JID{Local: c.contact}, f, peer)
 }
 
-// Do implements callcontrol.Sender.
+// Do implements leg.Sender.
 func (c callSender) Do(r *sip.Request, timeout time.Duration) *sip.Response {
 	return c.s.ask(r, timeout)
 }
 
-// Begin implements callcontrol.Sender.
+// Begin implements leg.Sender.
 func (c callSender) Begin(ctx context.Context, r *sip.Request) (sip.ClientTransaction, error) {
 	if err := c.s.reach(ctx, c.run, r); err != nil {
 		return nil, err
@@ -79,5 +88,14 @@ func (c callSender) Begin(ctx context.Context, r *sip.Request) (sip.ClientTransa
 	return c.run.client.TransactionRequest(c.run.ctx, r, asItIs)
 }
 
-// Send implements callcontrol.Sender.
+// Send implements leg.Sender.
 func (c callSender) Send(r *sip.Request) { c.s.dispatch(c.run, r) }
+
+// routeCall returns the handler of a request that belongs to a call or a CSTA session; nil for any other. known: the
+// request is within a dialog whose tag authenticates it.
+func (s *service) routeCall(q *stack.Request) (h stack.Handler, known bool) {
+	if l := s.legs.Of(q.Request); l != nil {
+		return l.Receive, !l.Login
+	}
+	return s.control.Route(q)
+}

@@ -96,7 +96,7 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h stack.Handl
 	q.Grant = s.trunkGrant(r.Transport(), q.Peer)
 	q.Trusted = q.Grant != ""
 	q.Mutual = r.Transport() == "TLS" && s.peers.at(q.Peer).mutual
-	controlled, known := s.control.Route(q)
+	controlled, known := s.routeCall(q)
 	if controlled != nil {
 		h = controlled
 	}

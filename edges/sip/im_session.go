@@ -141,7 +141,7 @@ func (s *service) confirmed(r *sip.Request) {
 	if wire.Check(r) != nil {
 		return
 	}
-	s.control.Acknowledged(r)
+	s.legs.Acknowledged(r)
 	if t := s.talks.of(r); t != nil {
 		t.acks.Receive(r)
 	}
@@ -350,7 +350,7 @@ func (s *service) answeredAgain(res *sip.Response) {
 	if cseq := res.CSeq(); cseq == nil || cseq.MethodName != sip.INVITE || !res.IsSuccess() || res.From() == nil || res.To() == nil || res.CallID() == nil {
 		return
 	}
-	s.control.AcceptedAgain(res)
+	s.legs.AcceptedAgain(res)
 	local, _ := res.From().Params.Get("tag")
 	remote, _ := res.To().Params.Get("tag")
 	s.talks.mu.Lock()

@@ -56,15 +56,21 @@ func (w *ways) known(fn func()) {
 
 // address returns the listener at which a flow's peer reaches this node. peer is the next hop's address.
 func (s *service) address(f stack.Flow, peer string) (host string, port int) {
-	if f.Transport != "TLS" {
-		return s.listener(keyListen, peer)
+	if host, port = s.listener(s.listenerKey(f), peer); f.Transport == "TLS" {
+		host = s.names.ForTLS(host)
 	}
-	key := keyTLS
-	if s.Addresses[keyTLS] == "" || needsMutual(f) && s.Addresses[keyMutual] != "" {
-		key = keyMutual
+	return host, port
+}
+
+// listenerKey returns the key of the listener that serves a flow.
+func (s *service) listenerKey(f stack.Flow) string {
+	switch {
+	case f.Transport != "TLS":
+		return keyListen
+	case s.Addresses[keyTLS] == "" || needsMutual(f) && s.Addresses[keyMutual] != "":
+		return keyMutual
 	}
-	host, port = s.listener(key, peer)
-	return s.names.ForTLS(host), port
+	return keyTLS
 }
 
 // needsMutual reports whether a peer uses the mutual TLS listener. Subscriptions of earlier releases have only the grant.

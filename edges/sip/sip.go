@@ -28,6 +28,7 @@ import (
 	"muster/edges"
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/callcontrol"
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/fsm"
@@ -121,6 +122,7 @@ type service struct {
 	lines    Lines
 	gateways *gateways
 	peers    peers
+	legs     leg.Table
 	control  callcontrol.Backend
 	names    stack.HostNames
 	run      atomic.Pointer[run] // nil: it does not run
@@ -169,7 +171,8 @@ func open(n *edges.Node) (monitor.Service, error) {
 	if s.presence == nil || s.contacts == nil || s.lines == nil || s.messages == nil {
 		return nil, fault.New(fault.Internal, "sip.open", "", "internal error: the SIP service cannot start, because this build of musterd lacks presence, line state or messaging")
 	}
-	s.control.Open(n, callHost{s})
+	s.legs.Logger, s.legs.Guard = n.Logger, s.guard
+	s.control.Open(n, callHost{s, "callcontrol"}, &s.legs)
 	s.lines.OnLines(s.gateways.changed)
 	s.presence.Watch(s.presenceChanged, s.isListed)
 	s.contacts.WatchContacts(s.contactsChanged)

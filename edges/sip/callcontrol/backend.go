@@ -1,10 +1,13 @@
+// Package callcontrol is the SIP backend of remote call control: uaCSTA sessions, third-party calls and line monitors.
+//
+// Caller: edges/sip, which passes it validated requests. A call or session exists on one node, and carries no media.
+// Scenario tests are in cmd/internal/scenarios/callcontrol_test.go.
 package callcontrol
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +18,7 @@ import (
 	"muster/edges"
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/dialog"
+	"muster/edges/sip/leg"
 	"muster/edges/sip/sdp"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
@@ -60,36 +64,34 @@ func checkLinePrefix(text string) error {
 }
 
 const (
-	maxControlledCalls = 20_000          // of a node
-	trunkTimeout       = 5 * time.Second // for a first response, after which the next trunk is tried
-	callAlarmTime      = time.Hour       // after which a failure that did not recur is forgotten
-	callStopTime       = time.Second     // for the last BYE and CANCEL requests of a node that stops
+	maxControlledCalls = 20_000      // of a node
+	callAlarmTime      = time.Hour   // after which a failure that did not recur is forgotten
+	callStopTime       = time.Second // for the last BYE and CANCEL requests of a node that stops
 )
 
 // Backend controls calls over SIP trunks, as a third-party controller (RFC 3725). It carries no media.
 type Backend struct {
 	*edges.Node
-	host     Host
+	legs     *leg.Table // shared with the softphone gateway
+	host     leg.Host
 	monitors agenda.Agenda
 	watches  sync.Map    // Call-ID → *lineWatch
 	sw       csta.Switch // nil: no feature uses it
-	legs     legTable
+	trunks   leg.Trunks
 
 	mu            sync.Mutex
 	all           map[string]*phoneCall
 	sessions      map[*cstaSession]bool
-	failedTrunks  map[string]time.Time
 	eventsRefused int // status of the last subscription, if the PBX rejected the event package
 	refusedAt     time.Time
-	resolved      stack.ResolvedGateways
 }
 
 var _ csta.Backend = (*Backend)(nil)
 
 // Open connects the backend to the call control feature.
-func (b *Backend) Open(n *edges.Node, host Host) {
-	b.Node, b.host, b.monitors.Guard = n, host, host.Guard
-	b.all, b.sessions, b.failedTrunks = map[string]*phoneCall{}, map[*cstaSession]bool{}, map[string]time.Time{}
+func (b *Backend) Open(n *edges.Node, host leg.Host, legs *leg.Table) {
+	b.Node, b.host, b.legs, b.monitors.Guard = n, host, legs, host.Guard
+	b.all, b.sessions = map[string]*phoneCall{}, map[*cstaSession]bool{}
 	for _, f := range n.Features {
 		if sw, ok := f.(csta.Switch); ok {
 			b.sw = sw
@@ -108,9 +110,6 @@ func (b *Backend) Route(q *stack.Request) (h stack.Handler, known bool) {
 	}
 	within := q.To().Params.Has("tag")
 	if within {
-		if l := b.legs.of(q.Request); l != nil {
-			return l.receive, !l.login
-		}
 		if w, ok := b.watches.Load(string(*q.CallID())); ok && q.Method == sip.NOTIFY {
 			return w.(*lineWatch).notified, true
 		}
@@ -145,53 +144,9 @@ func trunkSetting(live *config.Live) string {
 	return cmp.Or(live.String(setCallTrunks), live.String(stack.SetGateways))
 }
 
-func (b *Backend) resolveTrunks(ctx context.Context, text string, secure bool) []stack.Flow {
-	entries, _ := stack.ParseGateways(text) // validated when it was set
-	if secure {
-		entries = stack.OverTLS(entries)
-	}
-	all, _ := stack.ResolveGateways(ctx, entries, net.DefaultResolver)
-	return all
-}
-
-// trunkFlows returns the trunks in the order in which they are tried: those that failed within the last minute come last.
+// trunkFlows returns the trunks in the order in which they are tried.
 func (b *Backend) trunkFlows(ctx context.Context) []stack.Flow {
-	text, secure := trunkSetting(b.Live), b.Live.Bool(stack.SetGatewayTLS)
-	b.mu.Lock()
-	known := b.resolved
-	b.mu.Unlock()
-	if known.Text != text || known.Secure != secure || time.Now().After(known.Until) {
-		known = stack.ResolvedGateways{Text: text, Secure: secure, All: b.resolveTrunks(ctx, text, secure), Until: time.Now().Add(stack.DNSCacheTime)}
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if ctx.Err() == nil {
-		b.resolved = known
-	}
-	var working, failed []stack.Flow
-	for _, f := range known.All {
-		if time.Since(b.failedTrunks[f.Source]) < time.Minute {
-			failed = append(failed, f)
-		} else {
-			working = append(working, f)
-		}
-	}
-	return append(working, failed...)
-}
-
-func (b *Backend) trunkResponded(trunk string, ok bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if delete(b.failedTrunks, trunk); !ok {
-		b.failedTrunks[trunk] = time.Now()
-	}
-}
-
-// numberURI returns the URI of a number at a trunk.
-func numberURI(number string, trunk stack.Flow) string {
-	host, address := stack.SplitTarget(trunk.Source)
-	_, port, _ := net.SplitHostPort(address)
-	return "sip:" + csta.EscapeNumber(number) + "@" + wire.Bracketed(host) + ":" + port
+	return b.trunks.Flows(ctx, trunkSetting(b.Live), b.Live.Bool(stack.SetGatewayTLS))
 }
 
 // callerURI returns the URI by which this cluster presents a number.
@@ -284,34 +239,13 @@ func (b *Backend) Test(ctx context.Context) (steps []operation.Step, usable bool
 		trusted := strings.TrimSpace(live.String(stack.SetTrunks) + " " + live.String(stack.SetTrunkNames))
 		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
 	}
-	flows := b.resolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS))
+	flows := leg.ResolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS))
 	if len(flows) == 0 && trunkSetting(live) != "" {
 		require("DNS", false, "", "no trunk's host name can be resolved; check callcontrol.trunks")
 	}
-	results := make([][]operation.Step, len(flows))
-	var all sync.WaitGroup
-	for i, f := range flows {
-		all.Go(func() {
-			b.host.TestGateway(ctx, live, f, func(name string, do func() (string, error)) bool {
-				start := time.Now()
-				result, err := do()
-				if err != nil {
-					if result = err.Error(); name == "connect" && f.Transport == "TCP" {
-						result += "; check the address and port, or write HOST:PORT/udp for a UDP trunk"
-					}
-				}
-				results[i] = append(results[i], operation.Step{Server: f.Source, Step: name, OK: err == nil, Milliseconds: time.Since(start).Milliseconds(), Result: result})
-				return err == nil
-			})
-			if results[i][len(results[i])-1].OK {
-				b.trunkResponded(f.Source, true)
-			}
-		})
-	}
-	all.Wait()
+	results, responds := b.trunks.Test(ctx, b.host, live, flows)
 	configured := !slices.ContainsFunc(steps, func(s operation.Step) bool { return !s.OK })
-	responds := slices.ContainsFunc(results, func(trunk []operation.Step) bool { return trunk[len(trunk)-1].OK })
-	return append(steps, slices.Concat(results...)...), configured && responds
+	return append(steps, results...), configured && responds
 }
 
 var (
@@ -335,13 +269,11 @@ func (b *Backend) Alarms() (all []monitor.Alarm) {
 	if b.sw == nil || !b.sw.CallControlEnabled() {
 		return nil
 	}
+	for _, trunk := range b.trunks.Failed(trunkSetting(b.Live)) {
+		all = append(all, monitor.Alarm{Name: alarmCallTrunk + trunk, Severity: monitor.Warning, Reason: textCallTrunk.Text(trunk)})
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for trunk, at := range b.failedTrunks {
-		if time.Since(at) < callAlarmTime && b.resolved.Text == trunkSetting(b.Live) && slices.ContainsFunc(b.resolved.All, func(f stack.Flow) bool { return f.Source == trunk }) {
-			all = append(all, monitor.Alarm{Name: alarmCallTrunk + trunk, Severity: monitor.Warning, Reason: textCallTrunk.Text(trunk)})
-		}
-	}
 	if b.eventsRefused != 0 && time.Since(b.refusedAt) < callAlarmTime && b.Live.Bool(setDialogEvents) {
 		all = append(all, monitor.Alarm{Name: alarmCallEvents, Severity: monitor.Warning, Reason: textCallEvents.Text(b.eventsRefused)})
 	}
@@ -366,7 +298,7 @@ func (b *Backend) Stop() {
 		state := c.state().State
 		for _, l := range c.legs() {
 			if legs = append(legs, l); state == csta.Connected || state == csta.Transferred {
-				l.forget()
+				l.Forget()
 			}
 		}
 		c.end(csta.Cleared, csta.CauseNetwork, "")
@@ -375,7 +307,7 @@ func (b *Backend) Stop() {
 	defer cancel()
 	for _, l := range legs {
 		select {
-		case <-l.gone:
+		case <-l.Gone:
 		case <-ctx.Done():
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/dialog"
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
@@ -20,7 +21,7 @@ import (
 // phoneCall is a controlled call: two dialogs that this node joins by exchanging their session descriptions.
 type phoneCall struct {
 	b        *Backend
-	run      Sender
+	run      leg.Sender
 	ctx      context.Context // ends with the call
 	cancel   context.CancelFunc
 	turn     chan struct{} // held during an offer/answer exchange
@@ -116,7 +117,7 @@ func (c *phoneCall) endLocked(state csta.State, cause, target string) {
 	c.cancel()
 	for _, l := range []*callLeg{c.desk, c.far} {
 		if l != nil {
-			c.b.background(l.hangUp)
+			c.b.background(l.HangUp)
 		}
 	}
 	c.b.mu.Lock()
@@ -128,12 +129,12 @@ func (c *phoneCall) endLocked(state csta.State, cause, target string) {
 func (c *phoneCall) probe() {
 	if state := c.state().State; state == csta.Connected || state == csta.Held || state == csta.Transferred {
 		for _, l := range c.legs() {
-			switch l.send(sip.OPTIONS, "", nil) {
+			switch l.Send(sip.OPTIONS, "", nil) {
 			case sip.StatusCallTransactionDoesNotExists:
 				c.end(csta.Cleared, csta.CauseCleared, "")
 			case 0, sip.StatusRequestTimeout: // the audio may be intact, so nobody gets a BYE
 				for _, l := range c.legs() {
-					l.forget()
+					l.Forget()
 				}
 				c.end(csta.Cleared, csta.CauseNetwork, "")
 			}
@@ -177,23 +178,23 @@ func (c *phoneCall) ring(ctx context.Context, desk bool, in outgoingInvite) (*ca
 	} else {
 		in.headers = append(in.headers, "P-Asserted-Identity", "<"+c.b.callerURI(from)+">")
 	}
-	in.timeout = trunkTimeout
+	in.timeout = leg.TrunkTimeout
 	trunks := c.b.trunkFlows(ctx)
 	for i, trunk := range trunks {
 		if i == len(trunks)-1 {
 			in.timeout = 64 * sip.T1
 		}
-		l := c.b.newLeg(c.run, dialog.Start(cmp.Or(in.from, "<"+c.b.callerURI(from)+">"), "<"+numberURI(to, trunk)+">"), trunk)
+		l := c.b.newLeg(c.run, dialog.Start(cmp.Or(in.from, "<"+c.b.callerURI(from)+">"), "<"+leg.NumberURI(to, trunk)+">"), trunk)
 		c.adopt(l, slot)
 		res := l.invite(ctx, in)
 		switch {
 		case res == nil && ctx.Err() != nil:
 			return l, sip.StatusTemporarilyUnavailable
 		case res != nil && !res.IsSuccess():
-			l.forget()
+			l.Forget()
 		}
 		usable := res != nil && res.StatusCode != sip.StatusServiceUnavailable
-		c.b.trunkResponded(trunk.Source, usable)
+		c.b.trunks.Responded(trunk.Source, usable)
 		switch {
 		case usable && res.IsSuccess() && l.description() == nil:
 			return l, sip.StatusNotAcceptableHere
@@ -209,7 +210,7 @@ func (c *phoneCall) adopt(l *callLeg, slot **callLeg) {
 	c.mu.Lock()
 	*slot = l
 	c.mu.Unlock()
-	l.serve(func(q *stack.Request) (*sip.Response, func()) { return c.received(l, q) })
+	l.Serve(func(q *stack.Request) (*sip.Response, func()) { return c.received(l, q) })
 }
 
 // fail ends a call that was not answered.
@@ -271,7 +272,7 @@ func (c *phoneCall) passOffer(from, to *callLeg) (status int) {
 
 // refused returns the error for a request that a phone or the PBX rejected, and ends the call if its dialog is lost.
 func (c *phoneCall) refused(status int) error {
-	if dialogLost(status) {
+	if leg.DialogLost(status) {
 		c.end(csta.Cleared, csta.CauseCleared, "")
 		return errNoCall
 	}

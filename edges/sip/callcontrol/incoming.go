@@ -7,6 +7,7 @@ import (
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
@@ -22,7 +23,7 @@ type ringing struct {
 
 // incomingCall handles a trunk's call to a line: it forwards or rejects it, or rings the line's phone.
 func (b *Backend) incomingCall(q *stack.Request) (*sip.Response, func()) {
-	if res := unusableOffer(q); res != nil {
+	if res := leg.UnusableOffer(q); res != nil {
 		return res, nil
 	}
 	hops := uint32(70)
@@ -84,7 +85,7 @@ func (b *Backend) redirect(res *sip.Response, q *stack.Request, line, number, re
 	for _, earlier := range q.GetHeaders("Diversion") {
 		diversions += ", " + earlier.Value()
 	}
-	return wire.With(wire.With(res, "Contact", "<"+dialURI(number, trunk)+">"), "Diversion", diversions)
+	return wire.With(wire.With(res, "Contact", "<"+leg.DialURI(number, trunk)+">"), "Diversion", diversions)
 }
 
 // caller returns the From value that presents an incoming call to the phone: the caller's name, and number or URI.
@@ -121,7 +122,7 @@ func (c *phoneCall) offer(far *callLeg, q *stack.Request, hops uint32) {
 		c.ringing.talk = wire.Lists(res, "Allow-Events", "talk")
 		c.mu.Unlock()
 		c.advance(csta.Alerting)
-		_ = q.Tx.Respond(far.response(q, sip.StatusRinging, "Ringing")) // the final response follows
+		_ = q.Tx.Respond(far.Response(q, sip.StatusRinging, "Ringing")) // the final response follows
 	}}
 	c.mu.Lock()
 	c.ringing.restart = restart
@@ -129,8 +130,8 @@ func (c *phoneCall) offer(far *callLeg, q *stack.Request, hops uint32) {
 	desk, status := c.ring(ctx, true, in)
 	if !wire.Succeeded(status) && desk != nil && ctx.Err() != nil && c.ctx.Err() == nil {
 		select { // a phone with one call appearance is busy until the first INVITE has ended
-		case <-desk.gone:
-		case <-time.After(trunkTimeout):
+		case <-desk.Gone:
+		case <-time.After(leg.TrunkTimeout):
 		}
 		in.headers = append(in.headers, c.autoAnswer()...)
 		desk, status = c.ring(c.ctx, true, in)
@@ -153,20 +154,20 @@ func (c *phoneCall) offer(far *callLeg, q *stack.Request, hops uint32) {
 		close(c.answered)
 	}
 	if c.ctx.Err() != nil { // it ended before the caller's dialog was confirmed
-		far.drop()
+		far.Drop()
 	}
 }
 
 // reject sends the final response to an incoming call that was not answered. status is the phone's.
 func (c *phoneCall) reject(far *callLeg, q *stack.Request, status int) {
-	defer far.forget()
+	defer far.Forget()
 	c.fail(status)
-	res := far.response(q, sip.StatusTemporarilyUnavailable, "Temporarily Unavailable")
+	res := far.Response(q, sip.StatusTemporarilyUnavailable, "Temporarily Unavailable")
 	switch now := c.state(); {
 	case now.State == csta.Diverted:
-		res = c.b.redirect(far.response(q, sip.StatusMovedTemporarily, "Moved Temporarily"), q, now.Line, now.Target, "deflection")
+		res = c.b.redirect(far.Response(q, sip.StatusMovedTemporarily, "Moved Temporarily"), q, now.Line, now.Target, "deflection")
 	case now.Cause == csta.CauseBusy, now.Cause == csta.CauseCleared:
-		res = far.response(q, sip.StatusBusyHere, "Busy Here")
+		res = far.Response(q, sip.StatusBusyHere, "Busy Here")
 	}
 	_ = q.Tx.Respond(res) // fails if the caller has cancelled
 }
@@ -190,7 +191,7 @@ func (c *phoneCall) answer(ctx context.Context) error {
 	switch {
 	case !alerting:
 		return errCallState
-	case r.talk && wire.Succeeded(desk.send(sip.NOTIFY, "", nil, "Event", "talk", "Subscription-State", "active")):
+	case r.talk && wire.Succeeded(desk.Send(sip.NOTIFY, "", nil, "Event", "talk", "Subscription-State", "active")):
 	case r.restart != nil:
 		r.restart()
 	default:

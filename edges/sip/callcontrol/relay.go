@@ -6,6 +6,7 @@ import (
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/edges/sip/leg"
 	"muster/edges/sip/sdp"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
@@ -29,7 +30,7 @@ func (c *phoneCall) received(l *callLeg, q *stack.Request) (*sip.Response, func(
 	other, member := c.other(l)
 	switch {
 	case q.Method == sip.BYE:
-		l.forget()
+		l.Forget()
 		if member {
 			c.hungUp(l)
 		}
@@ -39,12 +40,12 @@ func (c *phoneCall) received(l *callLeg, q *stack.Request) (*sip.Response, func(
 	case !member || c.ctx.Err() != nil:
 		return noDialog(q)
 	case q.Method == sip.INVITE:
-		if res := unusableOffer(q); res != nil {
+		if res := leg.UnusableOffer(q); res != nil {
 			return res, nil
 		}
 		return wire.Respond(q.Request, sip.StatusTrying, "Trying"), func() { c.reinvited(l, q) }
 	case q.Method == sip.INFO && other != nil && c.state().State == csta.Connected: // such as DTMF
-		status := other.send(sip.INFO, wire.Header(q, "Content-Type"), q.Body())
+		status := other.Send(sip.INFO, wire.Header(q, "Content-Type"), q.Body())
 		if !wire.Succeeded(status) {
 			return wire.Respond(q.Request, sip.StatusNotImplemented, "Not Relayed"), nil
 		}
@@ -67,18 +68,6 @@ func (c *phoneCall) hungUp(l *callLeg) {
 	}
 }
 
-// unusableOffer returns the refusal of an INVITE whose body is not an audio offer; nil if it is one, or has no body.
-func unusableOffer(q *stack.Request) *sip.Response {
-	switch {
-	case len(q.Body()) == 0:
-	case wire.Token(q, "Content-Type") != sdpType:
-		return wire.With(wire.Respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", sdpType)
-	case sdp.ParseAudio(q.Body()) == nil:
-		return wire.Respond(q.Request, sip.StatusNotAcceptableHere, "Not Acceptable Here")
-	}
-	return nil
-}
-
 // reinvited passes a re-INVITE to the other leg, or answers it without audio while the call is parked.
 func (c *phoneCall) reinvited(l *callLeg, q *stack.Request) {
 	ctx, cancel := context.WithTimeout(c.ctx, glareWait)
@@ -88,7 +77,7 @@ func (c *phoneCall) reinvited(l *callLeg, q *stack.Request) {
 		return
 	}
 	defer c.release()
-	l.retarget(q)
+	l.Retarget(q)
 	c.mu.Lock()
 	parked, fromDesk := c.parked, l == c.desk
 	c.mu.Unlock()
@@ -124,9 +113,9 @@ func (c *phoneCall) reinvited(l *callLeg, q *stack.Request) {
 
 // acceptWith accepts an INVITE with a session description, and ends the call if that is not acknowledged.
 func (c *phoneCall) acceptWith(l *callLeg, q *stack.Request, d *sdp.Audio) bool {
-	res := wire.With(wire.With(l.response(q, sip.StatusOK, "OK"), "Allow", legAllow), "Content-Type", sdpType)
+	res := wire.With(wire.With(l.Response(q, sip.StatusOK, "OK"), "Allow", legAllow), "Content-Type", leg.SDPType)
 	res.SetBody(l.render(d))
-	body, ok := l.accept(q, res)
+	body, ok := l.Accept(q, res)
 	if l.described(body); !ok || l.description() == nil {
 		c.end(csta.Cleared, csta.CauseCleared, "")
 		return false

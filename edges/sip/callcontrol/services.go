@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/edges/sip/leg"
 	"muster/edges/sip/sdp"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
@@ -40,7 +40,7 @@ func (c *phoneCall) hold() error {
 		return c.refused(status)
 	}
 	// The other party is on hold even if the phone rejects this.
-	if status := desk.reinvite(c.ctx, far.description().Directed(sdp.Inactive)); dialogLost(status) {
+	if status := desk.reinvite(c.ctx, far.description().Directed(sdp.Inactive)); leg.DialogLost(status) {
 		return c.refused(status)
 	}
 	c.settle(csta.Held, true)
@@ -68,7 +68,7 @@ func (c *phoneCall) reactivate(first, second *callLeg) (status int) {
 	}
 	first.ack(second.description().Directed(sdp.Inactive))
 	status = first.reinvite(c.ctx, second.description())
-	if actual := first.description(); !dialogLost(status) && actual.Format(nil) != active.Format(nil) { // another port or codec, or still on hold
+	if actual := first.description(); !leg.DialogLost(status) && actual.Format(nil) != active.Format(nil) { // another port or codec, or still on hold
 		if update := second.reinvite(c.ctx, actual); !wire.Succeeded(update) {
 			return update
 		}
@@ -99,7 +99,7 @@ func (c *phoneCall) refer(number string) error {
 	c.referred = number
 	far, line := c.far, c.info.Line
 	c.mu.Unlock()
-	status := far.send(sip.REFER, "", nil, "Refer-To", "<"+dialURI(number, trunks[0])+">", "Referred-By", "<"+c.b.callerURI(line)+">")
+	status := far.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(number, trunks[0])+">", "Referred-By", "<"+c.b.callerURI(line)+">")
 	if wire.Succeeded(status) {
 		return nil
 	}
@@ -109,18 +109,9 @@ func (c *phoneCall) refer(number string) error {
 	return c.refused(status)
 }
 
-// dialURI is numberURI for a peer that sends a request to it.
-func dialURI(number string, trunk stack.Flow) string {
-	return numberURI(number, trunk) + ";transport=" + strings.ToLower(trunk.Transport)
-}
-
 // referProgress takes in a NOTIFY for a REFER.
 func (c *phoneCall) referProgress(q *stack.Request) *sip.Response {
-	fields := strings.Fields(string(q.Body()[:min(len(q.Body()), 32)]))
-	status := 0
-	if len(fields) >= 2 && fields[0] == "SIP/2.0" {
-		status, _ = strconv.Atoi(fields[1])
-	}
+	status := leg.ReferStatus(q.Body())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -159,9 +150,9 @@ func (c *phoneCall) join(active *phoneCall) error {
 	ended := c.ended
 	c.mu.Unlock()
 	active.end(csta.Transferred, "", target)
-	c.b.background(desk.hangUp)
+	c.b.background(desk.HangUp)
 	if ended {
-		c.b.background(consulted.hangUp)
+		c.b.background(consulted.HangUp)
 	}
 	limit := time.AfterFunc(maxJoinedTime, func() { c.end(csta.Cleared, csta.CauseCleared, "") })
 	context.AfterFunc(c.ctx, func() { limit.Stop() })

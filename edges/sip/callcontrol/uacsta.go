@@ -1,14 +1,12 @@
 package callcontrol
 
 import (
-	"cmp"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/jid"
@@ -21,12 +19,8 @@ const (
 	cstaDisposition = "signal;handling=required"
 	cstaAllow       = "ACK, BYE, CANCEL, INFO, INVITE, OPTIONS, UPDATE"
 
-	defaultSessionTime = 30 * time.Minute
-	maxSessionTime     = 24 * time.Hour // that a client's Min-SE may demand
-	maxQueuedEvents    = 256            // a client that falls further behind loses its session
-	maxCSTASessions    = 50_000         // of a node
-
-	statusSessionTooShort = 422
+	maxQueuedEvents = 256    // a client that falls further behind loses its session
+	maxCSTASessions = 50_000 // of a node
 )
 
 // cstaSession is the SIP dialog of a CSTA association.
@@ -41,49 +35,9 @@ type cstaSession struct {
 	mu      sync.Mutex
 	events  [][]byte
 	pending int // requests whose response must precede further events
-	timer   sessionTimer
+	timer   leg.SessionTimer
 	renewed time.Time
 	ended   bool
-}
-
-// sessionTimer is a negotiated session interval.
-type sessionTimer struct {
-	interval time.Duration
-	byClient bool // the client refreshes the session, else this node does
-}
-
-// negotiateTimer reads the session timer of an INVITE or UPDATE (RFC 4028 section 9); res is the refusal.
-func negotiateTimer(r *sip.Request, shortest time.Duration) (t sessionTimer, res *sip.Response) {
-	seconds := func(text string, absent time.Duration) (time.Duration, bool) {
-		text, _, _ = strings.Cut(text, ";")
-		n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
-		if text == "" {
-			return absent, true
-		}
-		return time.Duration(n) * time.Second, err == nil
-	}
-	header := cmp.Or(wire.Header(r, "Session-Expires"), wire.Header(r, "x"))
-	least, leastOK := seconds(wire.Header(r, "Min-SE"), 0)
-	longest := max(defaultSessionTime, shortest, least)
-	asked, askedOK := seconds(header, longest)
-	supported := false
-	for _, h := range append(r.GetHeaders("Supported"), r.GetHeaders("Require")...) {
-		for tag := range strings.SplitSeq(h.Value(), ",") {
-			supported = supported || strings.EqualFold(strings.TrimSpace(tag), wire.TimerExtension)
-		}
-	}
-	switch {
-	case !leastOK || !askedOK || least > maxSessionTime:
-		return t, wire.Respond(r, sip.StatusBadRequest, "Bad Session Interval")
-	case asked < shortest:
-		return t, wire.With(wire.Respond(r, statusSessionTooShort, "Session Interval Too Small"), "Min-SE", strconv.Itoa(max(90, int(shortest/time.Second))))
-	}
-	byServer := strings.Contains(strings.ToLower(strings.ReplaceAll(header, " ", "")), ";refresher=uas")
-	return sessionTimer{min(asked, longest), supported && !byServer}, nil
-}
-
-func (t sessionTimer) header(refresher string) string {
-	return strconv.Itoa(int(t.interval/time.Second)) + ";refresher=" + refresher
 }
 
 // cstaRequest reads the body of a request; res is the refusal.
@@ -104,7 +58,7 @@ func (b *Backend) openSession(q *stack.Request) (*sip.Response, func()) {
 	if res != nil {
 		return res, nil
 	}
-	timer, res := negotiateTimer(q.Request, b.Live.Duration(stack.SetMinExpires))
+	timer, res := leg.NegotiateTimer(q.Request, b.Live.Duration(stack.SetMinExpires))
 	if res != nil {
 		return res, nil
 	}
@@ -123,7 +77,7 @@ func (b *Backend) openSession(q *stack.Request) (*sip.Response, func()) {
 	if err != nil {
 		return wire.Refuse(q.Request, err), nil
 	}
-	l.login = true
+	l.Login = true
 	s := &cstaSession{b: b, leg: l, user: u, grant: q.Grant, wake: make(chan struct{}, 1)}
 	s.session, err = b.sw.OpenSession(csta.Client{User: u, Line: r.Line(), Address: q.Peer.String(), Event: s.queue, End: s.end})
 	if err != nil {
@@ -132,7 +86,7 @@ func (b *Backend) openSession(q *stack.Request) (*sip.Response, func()) {
 	b.mu.Lock()
 	b.sessions[s] = true
 	b.mu.Unlock()
-	l.serve(s.received)
+	l.Serve(s.received)
 	res, then := s.refreshed(q, r, timer)
 	b.background(s.pump)
 	return res, then
@@ -146,10 +100,10 @@ func (s *cstaSession) received(q *stack.Request) (*sip.Response, func()) {
 	if ended || !q.SpeaksFor(s.user) {
 		return noDialog(q)
 	}
-	s.leg.retarget(q)
+	s.leg.Retarget(q)
 	switch q.Method {
 	case sip.BYE:
-		s.leg.forget()
+		s.leg.Forget()
 		s.session.Close()
 		fallthrough
 	case sip.OPTIONS:
@@ -161,7 +115,7 @@ func (s *cstaSession) received(q *stack.Request) (*sip.Response, func()) {
 		}
 		return s.execute(q, r), s.resume
 	case sip.INVITE, sip.UPDATE:
-		timer, res := negotiateTimer(q.Request, s.b.Live.Duration(stack.SetMinExpires))
+		timer, res := leg.NegotiateTimer(q.Request, s.b.Live.Duration(stack.SetMinExpires))
 		var r *csta.Request
 		if res == nil && len(q.Body()) > 0 {
 			r, res = s.b.cstaRequest(q)
@@ -179,29 +133,24 @@ func (s *cstaSession) execute(q *stack.Request, r *csta.Request) *sip.Response {
 	s.mu.Lock()
 	s.pending++
 	s.mu.Unlock()
-	res := s.leg.response(q, sip.StatusOK, "OK")
+	res := s.leg.Response(q, sip.StatusOK, "OK")
 	if r != nil {
 		wire.With(wire.With(res, "Content-Type", csta.ContentType), "Content-Disposition", cstaDisposition)
-		res.SetBody(s.session.Handle(s.leg.run.Context(), r))
+		res.SetBody(s.session.Handle(s.leg.Run.Context(), r))
 	}
 	return res
 }
 
 // refreshed accepts an INVITE or UPDATE and restarts the session timer.
-func (s *cstaSession) refreshed(q *stack.Request, r *csta.Request, timer sessionTimer) (*sip.Response, func()) {
+func (s *cstaSession) refreshed(q *stack.Request, r *csta.Request, timer leg.SessionTimer) (*sip.Response, func()) {
 	s.update(func() { s.timer, s.renewed = timer, time.Now() })
-	res := wire.With(wire.With(s.execute(q, r), "Allow", cstaAllow), "Supported", wire.TimerExtension)
-	if timer.byClient {
-		wire.With(wire.With(res, "Require", wire.TimerExtension), "Session-Expires", timer.header("uac"))
-	} else {
-		wire.With(res, "Session-Expires", timer.header("uas"))
-	}
+	res := timer.Confirm(wire.With(s.execute(q, r), "Allow", cstaAllow))
 	if q.Method == sip.UPDATE {
 		return res, s.resume
 	}
 	return wire.Respond(q.Request, sip.StatusTrying, "Trying"), func() {
 		defer s.resume()
-		if _, ok := s.leg.accept(q, res); !ok {
+		if _, ok := s.leg.Accept(q, res); !ok {
 			s.end()
 		}
 	}
@@ -239,7 +188,7 @@ func (s *cstaSession) pump() {
 		s.b.mu.Lock()
 		delete(s.b.sessions, s)
 		s.b.mu.Unlock()
-		s.leg.drop()
+		s.leg.Drop()
 	}()
 	for {
 		s.mu.Lock()
@@ -248,20 +197,17 @@ func (s *cstaSession) pump() {
 		if idle && len(s.events) > 0 {
 			event, s.events = s.events[0], s.events[1:]
 		}
-		due := s.renewed.Add(timer.interval)
-		if !timer.byClient {
-			due = s.renewed.Add(timer.interval / 2)
-		}
+		due := timer.Due(s.renewed)
 		s.mu.Unlock()
 		switch {
 		case ended && idle:
 			return
 		case event != nil:
-			if !wire.Succeeded(s.leg.send(sip.INFO, csta.ContentType, event, "Content-Disposition", cstaDisposition)) {
+			if !wire.Succeeded(s.leg.Send(sip.INFO, csta.ContentType, event, "Content-Disposition", cstaDisposition)) {
 				return
 			}
 		case idle && !time.Now().Before(due):
-			if timer.byClient || !s.refresh(timer) {
+			if timer.ByPeer || !s.refresh(timer) {
 				return
 			}
 		default:
@@ -272,9 +218,9 @@ func (s *cstaSession) pump() {
 			select {
 			case <-s.wake:
 			case <-expiry:
-			case <-s.leg.gone:
+			case <-s.leg.Gone:
 				return
-			case <-s.leg.run.Context().Done():
+			case <-s.leg.Run.Context().Done():
 				return
 			}
 		}
@@ -282,11 +228,11 @@ func (s *cstaSession) pump() {
 }
 
 // refresh renews the session for a client that does not, and reports whether it still exists.
-func (s *cstaSession) refresh(timer sessionTimer) bool {
-	status := s.leg.reinvite(s.leg.run.Context(), nil, "Allow", cstaAllow, "Supported", wire.TimerExtension, "Session-Expires", timer.header("uac"))
+func (s *cstaSession) refresh(timer leg.SessionTimer) bool {
+	status := s.leg.reinvite(s.leg.Run.Context(), nil, "Allow", cstaAllow, "Supported", wire.TimerExtension, "Session-Expires", timer.Header("uac"))
 	s.leg.ack(nil)
 	s.update(func() { s.renewed = time.Now() })
-	return !dialogLost(status)
+	return !leg.DialogLost(status)
 }
 
 func (b *Backend) sessionsWhere(match func(*cstaSession) bool) (all []*cstaSession) {

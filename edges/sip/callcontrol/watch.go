@@ -9,6 +9,7 @@ import (
 
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/dialog"
+	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/subscriber"
 	"muster/edges/sip/wire"
@@ -27,7 +28,7 @@ var dialogPackage = subscriber.Package{Event: "dialog", Accept: pidf.DialogConte
 type lineWatch struct {
 	subscriber.Subscription
 	b       *Backend
-	run     Sender
+	run     leg.Sender
 	line    string
 	report  func([]csta.Call)
 	stopped atomic.Bool
@@ -101,7 +102,7 @@ func (*lineWatch) Package() *subscriber.Package { return &dialogPackage }
 func (w *lineWatch) NewDialog() dialog.Dialog {
 	w.clear()
 	w.trunk, w.untried = w.untried[0], w.untried[1:]
-	d := dialog.Start("<"+w.b.callerURI(w.line)+">", "<"+numberURI(w.line, w.trunk)+">")
+	d := dialog.Start("<"+w.b.callerURI(w.line)+">", "<"+leg.NumberURI(w.line, w.trunk)+">")
 	w.b.watches.Delete(w.callID)
 	w.callID = d.CallID
 	w.b.watches.Store(w.callID, w)
@@ -110,7 +111,7 @@ func (w *lineWatch) NewDialog() dialog.Dialog {
 
 // Send implements subscriber.Owner.
 func (w *lineWatch) Send(q dialog.Request) *sip.Response {
-	return w.run.Do(addressed(w.run, q, w.trunk), legTimeout)
+	return w.run.Do(leg.Addressed(w.run, q, w.trunk), leg.Timeout)
 }
 
 // Accepted implements subscriber.Owner.

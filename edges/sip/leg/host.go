@@ -1,8 +1,9 @@
-// Package callcontrol is the SIP backend of remote call control: uaCSTA sessions, third-party calls and line monitors.
+// Package leg runs the SIP dialogs of calls: INVITE transactions, requests within a dialog, session timers and the
+// choice of a trunk. Session descriptions are opaque to it.
 //
-// Caller: edges/sip, which passes it validated requests. A call or session exists on one node, and carries no media.
-// Scenario tests are in cmd/internal/scenarios/callcontrol_test.go.
-package callcontrol
+// Callers: call control and the softphone gateway. Guarantees: every 2xx response to an INVITE is acknowledged, and an
+// INVITE that is abandoned is cancelled or hung up.
+package leg
 
 import (
 	"context"
@@ -22,6 +23,8 @@ type Host interface {
 	Sender() Sender
 	// ListenAddress returns the address of a configured listener, or "".
 	ListenAddress() string
+	// LocalHost returns the IP address or host name of this node on the way to a peer.
+	LocalHost(f stack.Flow) string
 	// Domain returns the host part of this cluster's own URIs.
 	Domain() string
 	// Account returns the JID that a URI names.
