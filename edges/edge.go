@@ -71,6 +71,9 @@ type Hears interface{ Changes([]fsm.Change) }
 // Drainable is a service that can direct its peers to other nodes while it keeps running. The state outlasts a restart of the service.
 type Drainable interface{ SetDraining(on bool) }
 
+// CallCarrier is a service whose calls end with its node. A drain waits for them.
+type CallCarrier interface{ Calls() int }
+
 // Routed is a service that answers on the HTTPS port, from the node's start to its end.
 type Routed interface{ Routes() []Route }
 

@@ -44,6 +44,7 @@ type NodeState struct {
 	Outage   string        `json:"outage,omitempty"` // why the node remains out of service after it was declared down
 	Draining bool          `json:"draining,omitempty"`
 	Clients  int           `json:"clients,omitempty"` // number of clients that are connected or are being moved to another node
+	Calls    int           `json:"calls,omitempty"`   // number of softphone calls, which end with the node
 	Backlog  int           `json:"backlog,omitempty"` // number of connections waiting in the login queue
 }
 

@@ -19,6 +19,7 @@ type UpgradeNode struct {
 	Node     string `json:"node"`
 	Release  string `json:"release"`
 	Clients  *int   `json:"clients,omitempty"` // number of clients that are connected or being moved to another node; nil if not reported
+	Calls    int    `json:"calls,omitempty"`   // number of softphone calls, which end with the node
 	Draining bool   `json:"draining"`
 	Safe     bool   `json:"safe"`             // whether the node can be stopped now without interrupting service
 	Reason   string `json:"reason,omitempty"` // why stopping the node is unsafe
@@ -41,7 +42,7 @@ func (t Topology) PlanUpgrade(target string, tolerance Tolerance) UpgradePlan {
 	var best []int
 	for _, n := range t.Nodes {
 		r, reports := t.Reports[n.ID]
-		row := UpgradeNode{Node: n.Name, Release: n.Software, Draining: r.State.Draining, Reason: t.unsafeToStop(n, tolerance)}
+		row := UpgradeNode{Node: n.Name, Release: n.Software, Calls: r.State.Calls, Draining: r.State.Draining, Reason: t.unsafeToStop(n, tolerance)}
 		if row.Safe = row.Reason == ""; reports {
 			row.Clients = &r.State.Clients
 		}
@@ -90,7 +91,7 @@ func (t Topology) unsafeToStop(node cluster.Node, tolerance Tolerance) string {
 	for _, n := range t.Nodes {
 		switch s := t.Reports[n.ID].State; {
 		case n.ID == node.ID:
-			if s.Draining && s.Clients > 0 {
+			if s.Draining && s.Clients+s.Calls > 0 {
 				return textUnsafeDraining.Text(n.Name)
 			}
 		case t.running(n.ID) && (!n.Up || s.Lag >= CaughtUpLag): // another node is still catching up; if the quorum came to depend on it, commits would stall

@@ -80,7 +80,7 @@ func stopAdvice(n monitor.UpgradeNode) string {
 	switch {
 	case !n.Safe:
 		return "do not stop it now, because " + n.Reason
-	case n.ClientCount() == 0:
+	case n.ClientCount()+n.Calls == 0:
 		return "it is safe to stop it now"
 	}
 	return "it is safe to stop it after muster node drain " + n.Node
@@ -90,6 +90,8 @@ type nodeDrainCmd struct {
 	Node   string `arg:"" help:"Name of the node."`
 	Cancel bool   `help:"End the drain, so that the node accepts clients again."`
 	NoWait bool   `help:"Return immediately instead of waiting until all clients have moved."`
+
+	CallTimeout time.Duration `default:"15m" placeholder:"DURATION" help:"Maximum time to wait for the node's softphone calls to end."`
 }
 
 // drainReportStep is the least time between two lines of progress.
@@ -108,6 +110,7 @@ func (c *nodeDrainCmd) Run(a *app) error {
 		return err
 	}
 	var shown time.Time
+	began := time.Now()
 	for confirmed := time.Now(); ; { // another node's state arrives with its heartbeats
 		if pause.For(a.ctx, progressStep) != nil {
 			return &outcome{partStatus, "the drain continues; see muster upgrade status"}
@@ -117,13 +120,19 @@ func (c *nodeDrainCmd) Run(a *app) error {
 			return err
 		}
 		switch n, _ := planned(plan, c.Node); {
-		case n.Draining && n.ClientCount() == 0:
+		case n.Draining && n.ClientCount()+n.Calls == 0:
 			fmt.Fprintf(a.out, "%s is drained: %s\n", c.Node, stopAdvice(n))
 			return nil
+		case n.Draining && n.ClientCount() == 0 && time.Since(began) >= c.CallTimeout:
+			return &outcome{partStatus, c.Node + " still has " + plural.Count(n.Calls, "softphone call", "softphone calls") + "; stopping the node hangs up. The drain continues"}
 		case n.Draining:
 			if confirmed = time.Now(); time.Since(shown) >= drainReportStep {
 				shown = confirmed
-				fmt.Fprintf(a.errs, "%s: %s left\n", c.Node, plural.Count(n.ClientCount(), "client", "clients"))
+				left := plural.Count(n.ClientCount(), "client", "clients")
+				if n.Calls > 0 {
+					left += " and " + plural.Count(n.Calls, "softphone call", "softphone calls")
+				}
+				fmt.Fprintf(a.errs, "%s: %s left\n", c.Node, left)
 			}
 		case time.Since(confirmed) > 5*time.Second:
 			return fault.New(fault.Unavailable, "node.drain", c.Node, "the drain of "+c.Node+" has ended early: it was canceled, the node has stopped, or no other node is ready")

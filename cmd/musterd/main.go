@@ -35,7 +35,7 @@ const recentLog = 1 << 20
 
 type cli struct {
 	Config       string           `short:"c" required:"" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Configuration file (musterd.yaml). muster cluster example prints a template."`
-	DrainTimeout time.Duration    `default:"5s" env:"MUSTER_DRAIN_TIMEOUT" placeholder:"DURATION" help:"Maximum time after SIGTERM for moving clients to other nodes gradually. The rest are then disconnected at once. The service manager must allow 15 seconds more. 0: no drain."`
+	DrainTimeout time.Duration    `default:"5s" env:"MUSTER_DRAIN_TIMEOUT" placeholder:"DURATION" help:"Maximum time after SIGTERM for moving clients to other nodes gradually and for softphone calls to end. The rest are then disconnected at once. The service manager must allow 15 seconds more. 0: no drain."`
 	Version      kong.VersionFlag `help:"Show the release."`
 	Man          manFlag          `hidden:"" help:"Print the manual page."`
 }

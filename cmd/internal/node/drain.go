@@ -32,8 +32,8 @@ type drain struct {
 	active atomic.Bool
 	final  atomic.Bool // it precedes Stop
 
-	clients, backlog atomic.Int64 // monitor.NodeState.Clients and Backlog
-	backlogSeen      atomic.Pointer[time.Time]
+	clients, calls, backlog atomic.Int64 // monitor.NodeState.Clients, Calls and Backlog
+	backlogSeen             atomic.Pointer[time.Time]
 }
 
 // setDrain begins or ends this node's drain.
@@ -82,10 +82,35 @@ func (n *Node) requestDrain(ctx context.Context, node uint32, on bool) error {
 	return err
 }
 
-// Drain moves this node's clients to other nodes before Stop. It returns when Stop can hand over the rest at once,
-// when no other node takes them, or when ctx ends.
+// calls returns the number of calls that would end with this node.
+func (n *Node) calls() (count int) {
+	for _, e := range partsAs[edges.CallCarrier](n) {
+		count += e.Calls()
+	}
+	return count
+}
+
+// Drain prepares for Stop until ctx ends: it moves this node's clients to other nodes, and waits for its calls to end.
 func (n *Node) Drain(ctx context.Context) {
 	n.drain.final.Store(true)
+	n.drainClients(ctx)
+	n.awaitCalls(ctx)
+}
+
+func (n *Node) awaitCalls(ctx context.Context) {
+	if ctx.Err() == nil && n.calls() > 0 {
+		_ = n.setDrain(true) // the last ready node keeps taking clients and calls
+	}
+	for n.calls() > 0 {
+		if pause.For(ctx, heartbeat.Interval) != nil {
+			n.logger.Warn("drain_timed_out", "calls", n.calls(), "effect", "they are hung up", "remedy", "raise --drain-timeout, or run muster node drain first")
+			return
+		}
+	}
+}
+
+// drainClients returns when Stop can hand over the remaining clients at once, or when no other node takes them.
+func (n *Node) drainClients(ctx context.Context) {
 	crowded := func() bool { return n.clients.Load().Connected > monitor.DrainWindow }
 	if ctx.Err() != nil || !crowded() || n.setDrain(true) != nil {
 		return
@@ -109,6 +134,7 @@ func (n *Node) moveClients() {
 	n.eachHeartbeat(func() {
 		now, load := time.Now(), n.clients.Load()
 		n.drain.clients.Store(int64(load.Connected + load.Moving))
+		n.drain.calls.Store(int64(n.calls()))
 		n.drain.backlog.Store(int64(load.Backlog))
 		t, draining := n.topology(), n.drain.active.Load()
 		if t.Backlog() > 0 {

@@ -95,7 +95,7 @@ func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
 		CPUDelay: time.Duration(n.shortage.delay.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
-		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Backlog: int(n.drain.backlog.Load())}
+		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load())}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied, Abstains: g.Abstains(), LostLeader: p.LostLeader}
