@@ -44,7 +44,7 @@ var topics = []topic{
 	{"Access", "role token totp sso ldap audit"},
 	{"Messaging", "message announcement room bot webhook file pubsub"},
 	{"Presence", "presence calendar endpoint pws application"},
-	{"Telephony", "cucm jabber profile phone callcontrol"},
+	{"Telephony", "cucm jabber profile phone callcontrol softphone"},
 	{"Federation", "federation sipfederation component peer move"},
 	{"Compliance", "compliance retention wall journal postgresql"},
 	{"Other", ""},

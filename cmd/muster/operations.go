@@ -73,6 +73,7 @@ var groupHelp = map[string]string{
 	"usergroup":   "Manage user groups for ethical walls, retention, holds, roles, rooms and rosters.",
 	"wall":        "Manage ethical walls and their groups.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
+	"softphone":   "Check the softphone gateway, through which users call phone numbers.",
 	"callcontrol": "Place and end calls on users' desk phones (remote call control).",
 	"presence":    "Show, explain and override users' presence, as composed from their clients, phones and calendars.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",

@@ -228,6 +228,7 @@ func portsPage(t *testing.T, p *page) {
 	p.row(code("turn.port"), code("3478"), "STUN and TURN over UDP and TCP")
 	p.row(code("turn.tls_port"), "off", "TURN over TLS, usually 5349 or 443")
 	p.row(code("turn.relay_ports"), code("61000-65535"), "relayed media over UDP")
+	p.paragraph("The [softphone](../operator/softphone.md) opens the UDP ports of `softphone.media_ports` (`16384-32767`) during calls. Clients, the PBX and its phones must reach them.")
 	p.paragraph("## Outbound")
 	p.paragraph("Every node connects to the cluster port of every other node. Any node may open the following connections once they are configured.")
 	p.table("Destination", "Usual port", "Setting")
@@ -240,6 +241,7 @@ func portsPage(t *testing.T, p *page) {
 		{"Federated SIP servers", "as in the static route or DNS SRV, usually 5061", "sipfederation.domains"},
 		{"Remote XMPP servers and push services", "5269, or as in DNS SRV", "federation.policy"},
 		{"Nodes of peer clusters", "7400 (their cluster port)", "peering.address"},
+		{"Softphone trunks (SIP)", "5060, or 5061 with TLS", "softphone.trunks"},
 		{"Call control trunks (SIP)", "5060, or 5061 with TLS", "callcontrol.trunks"},
 		{"PostgreSQL", "5432", "postgresql.servers"},
 		{"Journaling (SMTP)", "as in the URL", "journal.server"},

@@ -97,5 +97,18 @@ func (s *service) routeCall(q *stack.Request) (h stack.Handler, known bool) {
 	if l := s.legs.Of(q.Request); l != nil {
 		return l.Receive, !l.Login
 	}
-	return s.control.Route(q)
+	h, known = s.control.Route(q)
+	if call := s.phone.Route(q, h != nil); call != nil && !known {
+		return call, false
+	}
+	return h, known
 }
+
+// SetDraining implements edges.Drainable.
+func (s *service) SetDraining(on bool) {
+	s.DrainState.SetDraining(on)
+	s.phone.SetDraining(on)
+}
+
+// Calls implements edges.CallCarrier.
+func (s *service) Calls() int { return s.phone.Calls() }

@@ -334,7 +334,7 @@ func (s *service) report(u jid.JID, d *pidf.Document, expires time.Duration) {
 
 // Alarms implements monitor.Reporter.
 func (s *service) Alarms() (all []monitor.Alarm) {
-	all = s.control.Alarms()
+	all = append(s.control.Alarms(), s.phone.Alarms()...)
 	if s.Live.Bool(stack.SetGatewayTLS) && s.Live.String(stack.SetGateways) != "" && s.Addresses[keyTLS] == "" && s.Addresses[keyMutual] == "" {
 		all = append(all, monitor.Alarm{Name: alarmGatewayTLS, Severity: monitor.Warning,
 			Reason: textSipGatewayTls.Text()})

@@ -149,7 +149,7 @@ func (s *service) Metrics() []metric.Sample {
 	counter := func(name, help string, v *atomic.Int64) metric.Sample {
 		return metric.Sample{Name: name, Help: help, Counter: true, Value: float64(v.Load())}
 	}
-	return append(s.gatewayMetrics(),
+	return append(append(s.gatewayMetrics(), s.phone.Metrics()...),
 		counter("muster_sip_requests_total", "SIP requests received.", &s.count.requests),
 		counter("muster_sip_notifications_total", "SIP notifications sent.", &s.count.notified),
 		counter("muster_sip_refused_total", "SIP requests answered with an error.", &s.count.refused),

@@ -73,6 +73,7 @@ func (s *service) Start(context.Context) error {
 
 // Stop implements monitor.Service.
 func (s *service) Stop(context.Context) error {
+	defer s.phone.Stop()()
 	s.control.Stop()
 	if r := s.run.Swap(nil); r != nil {
 		s.age(time.Now().Add(100 * 365 * 24 * time.Hour)) // all of them

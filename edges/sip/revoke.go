@@ -107,6 +107,7 @@ func (s *service) endWhere(revoked func(u jid.JID, grant string) bool, e router.
 		return true
 	})
 	s.control.EndSessions(revoked)
+	s.phone.EndRevoked(func(grant string) bool { return revoked(jid.JID{}, grant) })
 	s.presence.Withdraw(revoked)
 }
 

@@ -1,5 +1,5 @@
 // Package sip implements SIP (RFC 3261) for CUCM and phones. It accepts presence publications
-// (RFC 3903), notifies subscribers of composed presence, and handles instant messages and call control.
+// (RFC 3903), notifies subscribers of composed presence, and handles instant messages, call control and softphone calls.
 //
 // Callers: cmd/internal/modules lists it, and package node runs it. A request is validated (package wire), authenticated
 // by IP address or password (auth.go), and then passed to a handler. Invariants: handlers never see invalid requests; a
@@ -29,6 +29,7 @@ import (
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/callcontrol"
 	"muster/edges/sip/leg"
+	"muster/edges/sip/softphone"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/fsm"
@@ -48,7 +49,10 @@ const (
 )
 
 // Edge declares the edge.
-func Edge() edges.Edge {
+func Edge() edges.Edge { return EdgeWithMedia(nil) }
+
+// EdgeWithMedia is Edge with another source of softphone audio than the media bridge, for tests of the signaling.
+func EdgeWithMedia(openMedia softphone.OpenMedia) edges.Edge {
 	return edges.Edge{
 		Name: "sip",
 		Listeners: []edges.Listener{
@@ -57,7 +61,7 @@ func Edge() edges.Edge {
 			{Key: keyMutual, Name: nameMutual, Help: "SIP trunks with mutual TLS, usually :5062"},
 		},
 		Harm: monitor.ImpactNone,
-		Open: open,
+		Open: func(n *edges.Node) (monitor.Service, error) { return open(n, openMedia) },
 	}
 }
 
@@ -124,6 +128,7 @@ type service struct {
 	peers    peers
 	legs     leg.Table
 	control  callcontrol.Backend
+	phone    softphone.Gateway
 	names    stack.HostNames
 	run      atomic.Pointer[run] // nil: it does not run
 
@@ -139,7 +144,7 @@ func init() {
 	sip.UDPMTUSize = 16 << 10
 }
 
-func open(n *edges.Node) (monitor.Service, error) {
+func open(n *edges.Node, openMedia softphone.OpenMedia) (monitor.Service, error) {
 	s := &service{Node: n, watches: watches{all: map[watchKey]*watch{}, lists: map[jid.JID]map[watchKey]bool{}}, clients: clients{all: map[clientKey]*client{}}, talks: talks{all: map[string]*talk{}}, gateways: newGateways(),
 		peers: peers{all: map[netip.AddrPort]tlsPeer{}}}
 	s.pending = pending{byID: map[uint64]*outgoing{}, mark: wire.BranchMark(n.Key), room: s.goOnTelling, send: func(b []byte, to netip.AddrPort) error {
@@ -173,6 +178,8 @@ func open(n *edges.Node) (monitor.Service, error) {
 	}
 	s.legs.Logger, s.legs.Guard = n.Logger, s.guard
 	s.control.Open(n, callHost{s, "callcontrol"}, &s.legs)
+	s.phone.Open(n, callHost{s, "softphone"}, &s.legs, openMedia)
+	s.phone.Contested = s.control.TakesIncomingCalls
 	s.lines.OnLines(s.gateways.changed)
 	s.presence.Watch(s.presenceChanged, s.isListed)
 	s.contacts.WatchContacts(s.contactsChanged)

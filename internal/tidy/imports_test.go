@@ -63,6 +63,11 @@ feature/telephony/dialplan -> feature/telephony/phones/state: lines that an admi
 feature/telephony/callcontrol -> feature/telephony/dialplan: lines and destinations are numbers
 feature/telephony/callcontrol -> feature/telephony/phones/state: users control the line that an administrator assigned
 feature/telephony/callcontrol -> feature/telephony/cucm/state: users control their lines in CUCM
+feature/telephony/softphone -> feature/telephony/dialplan: lines and destinations are numbers
+feature/telephony/softphone -> feature/telephony/calls/jingle: the gateway reads signaling as the call record does
+feature/telephony/softphone -> feature/telephony/calls/state: no call outlasts its record
+feature/telephony/softphone -> feature/identity/groups/state: groups decide who may call which numbers
+feature/telephony/softphone -> feature/clients/private/state: the voice message count is stored with the account
 feature/telephony/calls -> feature/compliance/capture: calls are recorded
 feature/telephony/calls -> feature/compliance/state: calls are recorded
 feature/telephony/calls -> feature/contacts/blocking/reach: a block ends a call

@@ -75,6 +75,7 @@ import (
 	"muster/feature/telephony/cucm"
 	"muster/feature/telephony/meeting"
 	"muster/feature/telephony/phones"
+	"muster/feature/telephony/softphone"
 	"muster/feature/telephony/turn"
 	"muster/internal/operation"
 	"muster/router"
@@ -95,6 +96,7 @@ func Features(release string) []router.Feature {
 	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL)
 	groups.UseCalls(jingleCalls)
 	queue := remote.New(jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
+	softphones := softphone.New(queue)
 	federated := federation.New(queue).Contacts(roster.Told)
 	peers := peering.New()
 	sipDomains := sipfederation.New(queue, federated)
@@ -150,6 +152,7 @@ func Features(release string) []router.Feature {
 		phones.New(),
 		deskPhones,
 		jingleCalls,
+		softphones,
 		meetingLinks,
 		jabber.New(),
 		pws.New(presences),

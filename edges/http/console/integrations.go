@@ -91,6 +91,18 @@ var integrations = []integration{
 		forms: []string{"features/callcontrol", "do/callcontrol."},
 	},
 	{
+		name: "softphone", area: "softphone", switches: []string{"softphone.enabled"}, alarms: []string{"softphone-"},
+		sections: []section{
+			{"connection", []string{"softphone.enabled", "softphone.trunks", "softphone.media_ports"}},
+			{"dialing", []string{"softphone.groups", "softphone.allowed_numbers", "softphone.group_numbers", "softphone.blocked_numbers", "softphone.max_calls_per_user", "softphone.max_calls"}},
+			{"emergencycalls", []string{"softphone.emergency_numbers", "softphone.outside_prefixes", "softphone.route_emergency_calls"}},
+			{"incomingcalls", []string{"softphone.line_prefix", "softphone.voicemail_pilot"}},
+		},
+		status: "softphone.status", test: "softphone.test",
+		tasks: []string{"phone.line"},
+		forms: []string{"features/softphone", "do/softphone."},
+	},
+	{
 		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
 		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.default_profile", "jabber.min_versions"}}},
 		status:   "profile.list",

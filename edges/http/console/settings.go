@@ -48,7 +48,7 @@ var areaGroups = []struct{ name, areas string }{
 	{"messaging", "archive retention offline message rooms multicast bytestreams bots"},
 	{"presence", "presence"},
 	{"compliance", "compliance"},
-	{"integrations", "directory sso callmanager sip callcontrol jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
+	{"integrations", "directory sso callmanager sip callcontrol softphone jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
 	{"security", "tls console audit certificates"},
 }
 

@@ -136,6 +136,11 @@ func (b *Backend) Route(q *stack.Request) (h stack.Handler, known bool) {
 	return nil, false
 }
 
+// TakesIncomingCalls reports whether the calls of trunks to users' lines go to their desk phones.
+func (b *Backend) TakesIncomingCalls() bool {
+	return b.sw != nil && b.sw.CallControlEnabled() && b.Live.Bool(setCallInbound)
+}
+
 func noDialog(q *stack.Request) (*sip.Response, func()) {
 	return dialog.Unknown(q.Request), nil
 }

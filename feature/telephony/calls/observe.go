@@ -57,7 +57,7 @@ func (f *Feature) keepForAccount(_ *router.Ctx, p *stanza.Packet) *stanza.Packet
 // FromRemote checks and observes the signaling of peer clusters, federated servers and components. It is a remote.Keep
 // that takes only the stanzas that it rejects.
 func (f *Feature) FromRemote(c *router.Ctx, p *stanza.Packet, done func(*router.Ctx, uint64, error)) bool {
-	s, ok := jingle.Read(p)
+	s, ok := f.readRemote(p)
 	if !ok || f.r.IsRemote(p.To) {
 		return false
 	}

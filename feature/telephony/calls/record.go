@@ -20,7 +20,7 @@ func outcome(call *state.Call) string {
 	switch {
 	case state.Answered(call):
 		return "answered"
-	case call.Reason == "busy", call.Reason == reasonRefused:
+	case call.Reason == "busy", call.Reason == reasonRefused, call.Reason == reasonFailed:
 		return call.Reason
 	case call.EndedBy == state.Bare(call.Callee) && (call.Reason == "" || call.Reason == "decline" || call.Reason == "success"):
 		return "declined"

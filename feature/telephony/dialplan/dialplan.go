@@ -52,6 +52,15 @@ func (p Plan) Candidates(id string) []jid.JID {
 	return m.users()
 }
 
+// Holders returns all users whom a call to a number may reach: everyone who shares the line, at any site.
+func (p Plan) Holders(id string) []jid.JID {
+	number, ok := p.parse(id)
+	if !ok {
+		return nil
+	}
+	return jids(p.find(number).holders)
+}
+
 // Route returns the only user of the line that a number or URI names, and the line's trunk number.
 func (p Plan) Route(id string) (u jid.JID, trunk string, ok bool) {
 	number, ok := p.parse(id)

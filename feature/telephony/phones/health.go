@@ -21,7 +21,7 @@ func (f *Feature) Checks() (all []health.Check) {
 	if health.Configured(f.router.State(), f.router.Node(), "sip.trunks", "sip.trunk_names", "sip.gateways") {
 		all = append(all, health.Test(connectionCheck, "", f.testPeers, NoInput{}))
 	}
-	if len(all) > 0 || health.Configured(f.router.State(), f.router.Node(), "callcontrol.trunks") {
+	if len(all) > 0 || health.Configured(f.router.State(), f.router.Node(), "callcontrol.trunks", "softphone.trunks") {
 		all = append(all, health.Check{Name: ruleNumbers.Name, Run: f.checkNumbers})
 	}
 	return all

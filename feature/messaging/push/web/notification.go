@@ -16,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/softphone"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -72,6 +73,8 @@ func (s *Sender) Message(a alert.Alert) {
 		switch account, _ := user.Get(s.r.State(), from.Bare().String()); {
 		case s.isRoom(from):
 			n.Sender, n.External = cmp.Or(from.Resource, from.Local), p.Has("urn:muster:external:0", "external")
+		case s.r.Resolve(from).Transport == softphone.Transport:
+			n.Sender = cmp.Or(childOf(p, "http://jabber.org/protocol/nick", "nick").Text(), from.Local)
 		case s.isExternal(from):
 			n.Sender, n.External, n.Domain = cmp.Or(jid.Unescape(from.Local), from.Domain), true, from.Domain
 		default:

@@ -1,0 +1,96 @@
+package softphone
+
+import (
+	"time"
+
+	"github.com/emiago/sipgo/sip"
+
+	"muster/edges/sip/leg"
+	"muster/edges/sip/stack"
+	"muster/edges/sip/wire"
+	"muster/internal/model/softphone"
+)
+
+// transferTimeout bounds the wait for the outcome of a transfer, while its target rings.
+const transferTimeout = 3 * time.Minute
+
+// transfer is a blind transfer (RFC 3515). The call continues until it has succeeded.
+type transfer struct {
+	target   string // as the client sent it
+	deadline time.Time
+}
+
+// startTransfer applies the policy to a target, and replies when the trunk has responded. The caller holds c.mu.
+func (c *call) startTransfer(r softphone.Request) {
+	if c.transfer != nil {
+		if c.transfer.target == r.Target { // a repeat
+			r.Reply(nil)
+		} else {
+			r.Reply(softphone.TransferFailed.With("Another transfer is in progress."))
+		}
+		return
+	}
+	target, refusal := c.g.sw.Place(c.info.User, r.Target)
+	if refusal != nil {
+		r.Reply(refusal)
+		return
+	}
+	t, l, line := &transfer{r.Target, time.Now().Add(transferTimeout)}, c.leg, c.info.Line
+	c.transfer = t
+	c.g.background(func() {
+		status := c.refer(l, line, target.Number)
+		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.Number, "status", status)
+		if wire.Succeeded(status) {
+			r.Reply(nil)
+			return
+		}
+		c.locked(func() {
+			if c.transfer == t {
+				c.transfer = nil
+			}
+			if leg.DialogLost(status) {
+				c.endLocked(dialogLost, false)
+			}
+		})
+		r.Reply(&softphone.TransferFailed)
+	})
+}
+
+// refer returns the status of a REFER, which it sends when the dialog is established.
+func (c *call) refer(l *leg.Leg, line, number string) int {
+	if !c.acquire(c.ctx) {
+		return 0
+	}
+	c.release()
+	_, trunk := l.State()
+	if all := c.g.trunkFlows(c.ctx); c.trunkGrant != "" && len(all) > 0 { // the source port of an incoming call may not listen
+		trunk = all[0]
+	}
+	return l.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(number, trunk)+">", "Referred-By", "<"+c.g.lineURI(line)+">")
+}
+
+// transferProgressed takes a NOTIFY for the REFER.
+func (c *call) transferProgressed(q *stack.Request) *sip.Response {
+	res, status := wire.Respond(q.Request, sip.StatusOK, "OK"), leg.ReferStatus(q.Body())
+	c.locked(func() {
+		switch {
+		case c.transfer == nil:
+			res = wire.Respond(q.Request, sip.StatusCallTransactionDoesNotExists, "Subscription Does Not Exist")
+		case wire.Succeeded(status):
+			c.endLocked(softphone.Transferred, false)
+		case status >= 300, wire.Token(q, "Subscription-State") == "terminated":
+			c.transferFailed(status)
+		}
+	})
+	return res
+}
+
+// transferFailed tells the client. status is the target's; 0 if it is unknown. The caller holds c.mu.
+func (c *call) transferFailed(status int) {
+	why := softphone.TransferFailed
+	if status >= 300 {
+		why.Text += " " + reasonOf(status).Text
+	}
+	c.transfer = nil
+	c.g.sw.TransferFailed(c.info, why)
+}

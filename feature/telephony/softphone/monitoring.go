@@ -1,0 +1,96 @@
+package softphone
+
+import (
+	"sync/atomic"
+	"time"
+
+	"muster/internal/jid"
+	"muster/internal/model/softphone"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/internal/process/metric"
+	"muster/monitor"
+	"muster/monitor/health"
+)
+
+var (
+	alarmEmergency = monitor.DeclareAlarm("softphone-emergency", monitor.Warning,
+		"A user dialed an emergency number on the softphone within the last hour. The call was refused, unless `softphone.route_emergency_calls` is on.",
+		"Check that the user has reached help. If the number is an extension, adjust `softphone.emergency_numbers` or `softphone.outside_prefixes`.")
+	alarmFull = monitor.DeclareAlarm("softphone-call-limit", monitor.Warning,
+		"A softphone call was refused within the last hour because the cluster had reached its limit of simultaneous calls.",
+		"Raise `softphone.max_calls` if the trunk has the capacity. If the load is unexpected, check the PBX's call records for toll fraud.")
+
+	textEmergencyRefused = phrase.New("alarm.softphone-emergency", "%s dialed the emergency number %s at %s; the call was refused and the user was told to use a phone")
+	textEmergencyRouted  = phrase.New("alarm.softphone-emergency-routed", "%s dialed the emergency number %s at %s; the call was allowed and carries no location")
+	textFull             = phrase.New("alarm.softphone-call-limit", "softphone calls were refused at the limit of %d simultaneous calls; raise softphone.max_calls")
+)
+
+// alarmTime is how long an alarm outlasts its cause.
+const alarmTime = time.Hour
+
+type counters struct {
+	answered, unanswered, failed, refused, emergencies atomic.Int64
+
+	lastFull      atomic.Int64 // Unix seconds
+	lastEmergency atomic.Pointer[emergencyCall]
+}
+
+type emergencyCall struct {
+	reason string
+	at     time.Time
+}
+
+func (n *counters) ended(c softphone.Call, why softphone.Reason) {
+	if c.Stage == softphone.Answered {
+		n.answered.Add(1)
+	} else {
+		n.unanswered.Add(1)
+	}
+	if why.Is(softphone.Unavailable) || why.Is(softphone.Incompatible) || why.Is(softphone.MediaFailed) || why.Is(softphone.ServerStopped) {
+		n.failed.Add(1)
+	}
+}
+
+func (f *Feature) noteEmergency(u jid.JID, number string, routed bool) {
+	now, text := time.Now(), textEmergencyRefused
+	if routed {
+		text = textEmergencyRouted
+	}
+	f.count.emergencies.Add(1)
+	f.count.lastEmergency.Store(&emergencyCall{text.Text(u.String(), number, now.UTC().Format(time.RFC3339)), now})
+	f.r.Logger().Warn("softphone_emergency_number", "user", u, "number", number, "routed", routed)
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	if e := f.count.lastEmergency.Load(); e != nil && time.Since(e.at) < alarmTime {
+		all = append(all, monitor.Alarm{Name: alarmEmergency, Severity: monitor.Warning, Reason: e.reason})
+	}
+	if f.SoftphoneEnabled() && time.Since(time.Unix(f.count.lastFull.Load(), 0)) < alarmTime {
+		all = append(all, monitor.Alarm{Name: alarmFull, Severity: monitor.Warning, Reason: textFull.Text(f.r.Live().Int(setClusterCalls))})
+	}
+	return all
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	return []metric.Sample{
+		metric.Counter("muster_softphone_answered_total", "Softphone calls that ended after they were answered.", float64(f.count.answered.Load())),
+		metric.Counter("muster_softphone_unanswered_total", "Softphone calls that ended without an answer.", float64(f.count.unanswered.Load())),
+		metric.Counter("muster_softphone_failed_total", "Softphone calls that ended because of a trunk, codec, media or node failure.", float64(f.count.failed.Load())),
+		metric.Counter("muster_softphone_refused_total", "Softphone calls, transfers and redirects rejected by the policy or a limit.", float64(f.count.refused.Load())),
+		metric.Counter("muster_softphone_emergency_total", "Emergency numbers dialed on the softphone, whether refused or routed.", float64(f.count.emergencies.Load())),
+	}
+}
+
+var connectionCheck = health.DeclareConnection(health.Connection{Name: "softphone", Title: "Softphone", Severity: health.Critical, Role: operation.HelpDesk,
+	Effect: "Users may be unable to place or receive phone calls."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	if !f.SoftphoneEnabled() {
+		return nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", f.test, struct{}{})}
+}

@@ -1,0 +1,49 @@
+package softphone
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strconv"
+
+	private "muster/feature/clients/private/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/model/softphone"
+	"muster/router/stanza"
+)
+
+// A PBX reports a mailbox only when it changes, so its state must be durable. It is an element of the user's private XML
+// storage, and follows the account like the others.
+
+const voicemailElement = "voicemail"
+
+func (f *Feature) voicemail(u jid.JID) (v softphone.Voicemail) {
+	stored, _ := private.Get(f.r.State(), u, voicemailElement, softphone.Namespace)
+	if el, err := stanza.ParseElement(stored); err == nil && el != nil {
+		v.Waiting = el.Attr("waiting") == "true"
+		v.New, _ = strconv.Atoi(el.Attr("new")) // 0 if a client has overwritten it
+		v.Old, _ = strconv.Atoi(el.Attr("old"))
+	}
+	return v
+}
+
+// SetVoicemail implements softphone.Switch.
+func (f *Feature) SetVoicemail(ctx context.Context, line string, v softphone.Voicemail) (err error) {
+	users := f.plan().Users(line)
+	if len(users) == 0 {
+		return fault.New(fault.NotFound, "softphone.voicemail", line, "no user has this line")
+	}
+	element := leaf(voicemailElement, softphone.Namespace, "waiting", strconv.FormatBool(v.Waiting), "new", strconv.Itoa(v.New), "old", strconv.Itoa(v.Old))
+	for _, u := range users {
+		if f.voicemail(u) == v {
+			continue
+		}
+		if failure := f.r.Propose(ctx, private.SetEntry(u, voicemailElement, softphone.Namespace, element)); failure != nil {
+			err = errors.Join(err, failure)
+			continue
+		}
+		f.send(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, rand.Text(), numberJID(u, ""), u, element))
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+// Package softphone holds the types that the softphone feature shares with its gateway.
+//
+// The feature (feature/telephony/softphone) is the Switch: it has the policy and speaks Jingle. The Gateway
+// (edges/sip/softphone) has the state of a node's calls and speaks SIP.
+package softphone
+
+import (
+	"context"
+
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+// The names by which other packages recognize the gateway's stanzas.
+const (
+	Transport = "softphone" // of the JIDs of phone numbers
+	Namespace = "urn:muster:softphone:0"
+)
+
+// Stage is the progress of a call's Jingle signaling.
+type Stage int
+
+// The stages.
+const (
+	Proposed  Stage = iota
+	Initiated       // there is a Jingle session
+	Answered
+)
+
+// Call describes a call. Its JSON form is shared between nodes.
+type Call struct {
+	User      jid.JID `json:"user"`
+	Party     jid.JID `json:"party"` // bare JID of the other party
+	ID        string  `json:"id"`    // of the Jingle session
+	Incoming  bool    `json:"incoming"`
+	Line      string  `json:"line"`      // trunk number of the user's line
+	Number    string  `json:"number"`    // of the other party on the trunk, even if it is withheld; may be empty
+	Name      string  `json:"name"`      // of the caller; may be empty
+	Emergency bool    `json:"emergency"` // it is exempt from the number patterns and limits
+	Grant     string  `json:"grant"`     // changes when the user's access is revoked
+	Client    jid.JID `json:"client"`    // the user's device; zero until one has taken an incoming call
+	Node      uint32  `json:"node"`
+	Stage     Stage   `json:"stage"`
+}
+
+// Key identifies a call in the cluster.
+type Key struct {
+	User, Party jid.JID
+	ID          string
+}
+
+// Key returns the call's key.
+func (c *Call) Key() Key { return Key{c.User, c.Party, c.ID} }
+
+// Action is a step of a call's signaling.
+type Action int
+
+// The actions. Not each is used in both directions.
+const (
+	Propose Action = iota + 1
+	Proceed
+	Initiate
+	Ringing
+	AcceptEarly // starts the media before the other party has answered
+	Accept
+	Answer // follows AcceptEarly
+	ChangeCodec
+	Hold
+	Unhold
+	Transfer
+	Ping
+	Inform // needs only an acknowledgement
+	HangUp
+	Bounce // the client has rejected a step that the call cannot do without
+)
+
+// Request is an action of a client.
+type Request struct {
+	Key
+	Action       Action
+	From         jid.JID
+	Jingle       []byte // the jingle element of Initiate and Accept
+	Renegotiates bool   // the client handles ChangeCodec
+	Target       string // the number of Transfer
+	Reason       Reason // of HangUp
+	// Reply must be called once, with nil for success.
+	Reply func(*Reason)
+}
+
+// Caller identifies the calling party of an incoming call.
+type Caller struct {
+	Number, Name string
+	Withheld     bool
+}
+
+// Voicemail is the state of a voice mailbox (RFC 3842).
+type Voicemail struct {
+	Waiting  bool
+	New, Old int
+}
+
+// Switch is the feature. Only SetVoicemail and Flush block.
+type Switch interface {
+	// UseGateway is called before the router starts.
+	UseGateway(Gateway)
+	SoftphoneEnabled() bool
+	// HasLine reports whether a number is the line of a user.
+	HasLine(number string) bool
+	// Place applies the dial rules and the policy to a destination, also that of a transfer or redirect.
+	Place(user jid.JID, destination string) (Call, *Reason)
+	// Ring applies the policy to an incoming call.
+	Ring(called string, from Caller) (Call, *Reason)
+	// Review returns why a call may not continue, or nil.
+	Review(Call) *Reason
+
+	// Open counts a call of this node against the limits. End must follow if it succeeds.
+	Open(Call) *Reason
+	// Save shares a call with the other nodes. If this node fails, one of them passes dialog to Gateway.Abort.
+	Save(c Call, dialog []byte)
+	// Signal sends an action to the user's client. content are the children of its jingle element.
+	Signal(c Call, a Action, content []byte)
+	// TransferFailed tells the client that its call continues.
+	TransferFailed(Call, Reason)
+	// End tells the user's clients why a call has ended. byClient: a client has hung up.
+	End(c Call, why Reason, byClient bool)
+	// Flush waits until all signals have been sent.
+	Flush(context.Context)
+
+	// SetVoicemail stores the state of a line's mailbox. Fault: NotFound if no user has the line.
+	SetVoicemail(ctx context.Context, line string, v Voicemail) error
+}
+
+// Gateway is a node's SIP side. Only Test blocks.
+type Gateway interface {
+	// Ready reports whether the node takes new calls.
+	Ready() bool
+	// Start begins a call that a client has proposed and Switch.Place has allowed.
+	Start(c Call, renegotiates bool) *Reason
+	Receive(Request)
+	// Abort ends the SIP dialog of a failed node. It returns false if this node has no SIP listener.
+	Abort(dialog []byte) bool
+	Status() NodeStatus
+	// Test checks the trunks and the media settings. usable: the node can place calls.
+	Test(ctx context.Context) (steps []operation.Step, usable bool)
+}
+
+// NodeStatus is the load and the failures of one node.
+type NodeStatus struct {
+	Node       string `json:"node"`
+	Accepting  bool   `json:"accepting"`
+	Calls      int    `json:"calls"`
+	MediaPorts string `json:"media_ports"`
+	Problem    string `json:"problem,omitempty"`
+}
