@@ -1,4 +1,5 @@
-// Package slack converts the payloads of Slack's and Mattermost's incoming webhooks to text.
+// Package slack converts the payloads of Slack's and Mattermost's incoming webhooks to Message Styling (XEP-0393).
+// It parses their markup into spans, which package styling writes.
 //
 // Callers: the bots feature. Guarantees: a link's URL is always visible; the output is linear in the size of the
 // input; nothing is fetched.
@@ -6,14 +7,14 @@ package slack
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/url"
-	"strings"
+	"slices"
 
 	"muster/internal/fault"
+	"muster/internal/format/styling"
 )
 
 // Message is the content of a payload.
@@ -22,13 +23,18 @@ type Message struct {
 	Channel string // as the sender wrote it; may be empty
 }
 
+// reader converts one payload.
+type reader struct {
+	markdownBytes int // parsed so far
+}
+
 // object is a JSON object. Senders disagree on the types of values, so they are converted on access.
 type object map[string]any
 
 func (o object) text(key string) string {
 	switch v := o[key].(type) {
 	case string:
-		return v
+		return styling.Clean(v)
 	case json.Number, bool:
 		return fmt.Sprint(v)
 	case []any, map[string]any:
@@ -75,18 +81,19 @@ func Parse(body []byte) (Message, error) {
 			p[key] = list
 		}
 	}
-	rendered := blocksOf(p)
-	if rendered != "" {
+	var r reader
+	blocks := r.blocksOf(p)
+	if len(blocks) > 0 {
 		delete(p, "text") // their fallback
 	}
-	parts := []string{attachment(p, rendered)}                     // Slack accepts an attachment's fields at the top level
+	parts := []spans{r.attachment(p, blocks)}                      // Slack accepts an attachment's fields at the top level
 	for _, o := range append([]object{p}, p.objects("props")...) { // props is Mattermost's
 		for _, a := range o.objects("attachments") {
-			parts = append(parts, attachment(a, blocksOf(a)))
+			parts = append(parts, r.attachment(a, r.blocksOf(a)))
 		}
-		parts = append(parts, mrkdwn(o.text("card")))
+		parts = append(parts, r.markdown(o.text("card")))
 	}
-	return Message{Text: join("\n\n", parts...), Channel: p.text("channel")}, nil
+	return Message{Text: styling.Write(join("\n\n", parts...)), Channel: p.text("channel")}, nil
 }
 
 // decode reads exactly one JSON value.
@@ -111,31 +118,42 @@ func escapeControls(in []byte) []byte {
 	return out
 }
 
-func blocksOf(o object) string { return blocks(o.objects("blocks"), "\n", 0) }
+func (r *reader) blocksOf(o object) spans { return r.blocks(o.objects("blocks"), "\n", 0) }
 
-// attachment renders a, whose blocks are already rendered.
-func attachment(a object, rendered string) string {
-	content := []string{link(bold(mrkdwn(a.text("title"))), a.text("title_link")), mrkdwn(a.text("text")), rendered}
+// attachment converts a, whose blocks are already converted.
+func (r *reader) attachment(a object, blocks spans) spans {
+	field := func(key string) spans { return r.markup(a.text(key)) }
+	parts := []spans{link(styling.Wrap(styling.Strong, field("title")), a.text("title_link")), field("text"), blocks}
 	for _, f := range a.objects("fields") {
-		content = append(content, join(": ", mrkdwn(f.text("title")), mrkdwn(f.text("value"))))
+		parts = append(parts, join(": ", r.markup(f.text("title")), r.markup(f.text("value"))))
 	}
-	lines := []string{mrkdwn(a.text("pretext")), link(mrkdwn(a.text("author_name")), a.text("author_link")),
-		cmp.Or(join("\n", content...), mrkdwn(a.text("fallback"))), a.text("image_url")}
+	content := join("\n", parts...)
+	if len(content) == 0 {
+		content = field("fallback")
+	}
+	lines := []spans{link(field("author_name"), a.text("author_link")), content, link(nil, a.text("image_url"))}
 	for _, action := range a.objects("actions") {
 		if address := action.text("url"); address != "" {
-			lines = append(lines, link(action.text("text"), address))
+			lines = append(lines, link(words(action.text("text"), false), address))
 		}
 	}
-	return join("\n", append(lines, mrkdwn(a.text("footer")))...)
+	body, mark := join("\n", append(lines, field("footer"))...), styling.Plain(colorMark(a.text("color")))
+	if len(body) == 0 { // a color alone is no message
+		if pretext := field("pretext"); len(pretext) > 0 {
+			return join(" ", mark, pretext)
+		}
+		return nil
+	}
+	return join("\n", field("pretext"), join(" ", mark, body))
 }
 
 // join omits empty parts.
-func join(separator string, parts ...string) string {
-	var filled []string
-	for _, part := range parts {
-		if part != "" {
-			filled = append(filled, part)
+func join(separator string, parts ...spans) (out spans) {
+	for _, part := range slices.DeleteFunc(parts, func(part spans) bool { return len(part) == 0 }) {
+		if len(out) > 0 {
+			out = append(out, styling.Plain(separator)...)
 		}
+		out = append(out, part...)
 	}
-	return strings.Join(filled, separator)
+	return out
 }

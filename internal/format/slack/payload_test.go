@@ -26,6 +26,13 @@ var payloads = map[string]struct{ body, want string }{
 	"props":         {`{"text":"t","props":{"card":"c","attachments":[{"text":"a"}]}}`, "t\n\na\n\nc"},
 	"table":         {`{"blocks":[{"type":"table","rows":[[{"type":"raw_text","text":"a"},{"type":"raw_text","text":"b"}]]}]}`, "a | b"},
 	"unknown block": {`{"text":"fallback","blocks":[{"type":"call"}]}`, "fallback"},
+	"colors": {`{"attachments":[{"color":"good","pretext":"pre","text":"a"},{"color":"#D63232","title":"b"},{"color":"fc0","text":"c"},
+		{"color":"#439FE0","text":"d"},{"color":"#ccc","text":"e"},{"color":"<b>","text":"f"},{"color":"danger"}]}`, "pre\n🟢 a\n\n🔴 *b*\n\n🟡 c\n\n🔵 d\n\n⚪ e\n\nf"},
+	"code in a field": {"{\"fields\":[{\"title\":\"Log\",\"value\":\"```a```\"},{\"value\":\"b\"}]}", "Log:\n```\na\n```\nb"},
+	"plain text":      {"{\"blocks\":[{\"text\":{\"type\":\"plain_text\",\"text\":\"```<!here> @all :fire:\"}}]}", "\u2060```<!here> @\u2060all 🔥"},
+	"rich styles": {`{"blocks":[{"type":"rich_text_section","elements":[{"type":"text","text":"a ","style":{"bold":true}},{"type":"emoji","name":"x"},
+		{"type":"text","text":" b","style":{"code":true}},{"type":"broadcast","range":"here"}]}]}`, "*a* ❌ `b`@here"},
+	"Markdown block": {`{"blocks":[{"type":"markdown","text":"# T\n*a*"}]}`, "*T*\n_a_"},
 }
 
 func TestParse(t *testing.T) {
@@ -46,7 +53,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(c.body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if m, _ := Parse(body); !utf8.ValidString(m.Text) || len(m.Text) > 32*len(body) {
+		if m, _ := Parse(body); !utf8.ValidString(m.Text) || len(m.Text) > 32*len(body) || endsInCode(m.Text) {
 			t.Errorf("%q yields %q", body, m.Text)
 		}
 	})

@@ -1,5 +1,6 @@
 import './browser.mjs';
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { h, render as renderInto } from 'preact';
 
@@ -35,6 +36,13 @@ test('styles, lists, code and links', () => {
   ]) assert.deepEqual([...render(text).querySelectorAll('strong, em, s, code, pre, li, a')].map((el) => `${el.localName} ${el.textContent}`), want);
 });
 
+test('links end where the server means them to', () => {
+  const examples = JSON.parse(readFileSync(new URL('../../../../internal/format/styling/testdata/links.json', import.meta.url), 'utf8'));
+  for (const { text, url, link = url } of examples) {
+    assert.deepEqual([...render(text).querySelectorAll('a')].map((a) => a.getAttribute('href')), link ? [link] : [], text);
+  }
+});
+
 test('fuzz: no text is lost, and every link shows its target', () => {
   const pieces = [...'*_~`>-•[]()@.<&\n\n\r\t   aZ中😀\u202e', '```', '\n```', '\n```\n', '**', '1. ', '\n> ',
     'https://x.test/', 'www.', 'a@b.test', 'data:', ']('];
@@ -61,7 +69,7 @@ test('fuzz: pasted HTML keeps its text', () => {
 test('the cost is linear', () => {
   // At this size a linear pass takes milliseconds and a quadratic one minutes. CPU time does not depend on the machine's load.
   for (const unit of [' ', '\n', '>', '> \n', ' *a', '*_~', ' **a', '*a* ', '```a\n', 'a', 'a_', 'a@', 'a.', '.',
-    'www.', ' [', ' [a](http://', '1', '- a\n']) {
+    'www.', '<http://', 'http://a(', ' [', ' [a](http://', '1', '- a\n']) {
     const text = `${unit.repeat(150_000 / unit.length)}_ http://a@b${unit.repeat(150_000 / unit.length)}!`, before = process.cpuUsage();
     parseStyling(text);
     toStyling(text);

@@ -13,9 +13,11 @@ export const listItem = /^([ \t]*)([-*•]|\d{1,4}[.)])[ \t]/;
 
 const directives = '*_~`';
 const maxDepth = 4; // levels of quotes or spans; deeper ones stay text
-const webLink = /\b(?:https?:\/\/|www\.)[^\s<>"\p{Cf}，。]+[^\s<>"\p{Cf}，。.,;:!?)\]}'*_~`]/u;
+// The server's writer puts a URL in angle brackets if its end would be ambiguous. Both are tested with internal/format/styling/testdata/links.json.
+const delimitedLink = /(?<=<)https?:\/\/[^\s<>"\p{Cf}]+(?=>)/u;
+const webLink = /(?<![a-z\d])(?:https?:\/\/|www\.)[^\s<>"\p{Cf}，。]+[^\s<>"\p{Cf}，。.,;:!?)\]}'*_~`]/u;
 const emailLink = /(?<![a-z\d.+-]|\w_)[a-z\d][\w.+-]{0,63}@[a-z\d](?:[a-z\d-]{0,62}\.){1,10}[a-z]{2,24}(?![a-z\d])/u;
-const links = new RegExp(`${webLink.source}|${emailLink.source}`, 'giu');
+const links = new RegExp(`${delimitedLink.source}|${webLink.source}|${emailLink.source}`, 'giu');
 
 /** @type {(text: string, depth?: number) => Block[]} */
 export const parseStyling = (text, depth = 0) => {
@@ -69,13 +71,25 @@ const parseSpans = (line, depth) => {
   return [...spans, parseLinks(line.slice(from))].flat();
 };
 
+/** @type {(match: string, text: string, index: number) => string} Extends a link to the brackets that close its own. */
+const withClosingBrackets = (match, text, index) => {
+  const unclosed = [];
+  for (const c of match) {
+    if ('([{'.includes(c)) unclosed.push(')]}'['([{'.indexOf(c)]);
+    else if (c === unclosed.at(-1)) unclosed.pop();
+  }
+  let end = index + match.length;
+  while (unclosed.length && text[end] === unclosed.pop()) end++;
+  return text.slice(index, end);
+};
+
 /** @type {(text: string) => Span[]} A link's text is always its target. */
 export const parseLinks = (text) => {
   /** @type {Span[]} */
   const spans = [];
   let from = 0;
   for (const { 0: match, index } of text.matchAll(links)) {
-    const link = text[index + match.length] === ')' && match.lastIndexOf('(') > match.lastIndexOf(')') ? `${match})` : match;
+    const link = withClosingBrackets(match, text, index);
     const scheme = /^https?:/i.test(link) ? '' : /^www\./i.test(link) ? 'https://' : 'mailto:';
     spans.push(text.slice(from, index), { href: scheme + link, text: link });
     from = index + link.length;

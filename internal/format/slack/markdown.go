@@ -1,0 +1,237 @@
+package slack
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+
+	"muster/internal/format/styling"
+)
+
+const (
+	// maxMarkdown is the number of bytes per payload that are parsed as Markdown, whose worst case is quadratic. It is
+	// Mattermost's limit for a post. Further text is parsed as mrkdwn.
+	maxMarkdown = 16 << 10
+	maxNesting  = 16 // of Markdown elements; deeper ones lose their style
+)
+
+var (
+	// Markdown that means nothing in mrkdwn: bold, strikethrough, a link or a subheading.
+	onlyMarkdown = regexp.MustCompile(`(?m)(?:^|[^\w*/])\*\*[^\s*/][^\n]*\*\*|(?:^|\s)~~[^\s~][^\n]*~~|\]\(<?(?:https?://|mailto:)|^#{2,6} +[^\s#]`)
+	backticks    = regexp.MustCompile("`{3,}")
+	fenceLine    = regexp.MustCompile("(?m)^[ >]*`{3,} ?[\\w+#.-]*[ \t]*$")
+	indentation  = regexp.MustCompile(`^[^\n]*\n(?: {0,3}> ?)*([ \t]*)`)
+	scheme       = regexp.MustCompile(`^[a-zA-Z][a-zA-Z+.-]*:|^www\.`)
+	escaped      = regexp.MustCompile(`\\[[:punct:]]|&#?\w{1,32};`)
+	controlHere  = regexp.MustCompile("^" + controlPattern)
+)
+
+// markdownParser omits what would drop or change a sender's characters, or needs no conversion: HTML, link
+// definitions, lists, tables and rules.
+var markdownParser = parser.NewParser(
+	parser.WithBlockParsers(util.Prioritized(parser.NewCodeBlockParser(), 1), util.Prioritized(parser.NewATXHeadingParser(), 2),
+		util.Prioritized(parser.NewFencedCodeBlockParser(), 3), util.Prioritized(parser.NewBlockquoteParser(), 4), util.Prioritized(parser.NewParagraphParser(), 5)),
+	parser.WithInlineParsers(util.Prioritized(parser.NewCodeSpanParser(), 1), util.Prioritized(parser.NewLinkParser(), 2), util.Prioritized(sequenceParser{}, 3),
+		util.Prioritized(delimiter('*'), 4), util.Prioritized(delimiter('_'), 5), util.Prioritized(delimiter('~'), 6),
+		util.Prioritized(extension.NewLinkifyParser(extension.WithLinkifyURLRegexp(regexp.MustCompile(`^https?://[^\s<>]*[^\s<>*_~]`))), 7)))
+
+// markup parses a text in either dialect. Slack and Mattermost share the payload format, so only the text can tell.
+func (r *reader) markup(text string) spans {
+	if text = strings.Trim(text, "\n"); onlyMarkdown.MatchString(controlOrCode.ReplaceAllString(codeBlock.ReplaceAllString(text, " "), "x")) {
+		return r.markdown(text)
+	}
+	return splitCode(text, mrkdwn)
+}
+
+// markdown parses Mattermost's Markdown, which includes Slack's sequences in angle brackets.
+func (r *reader) markdown(source string) spans {
+	if r.markdownBytes+len(source) > maxMarkdown {
+		return splitCode(source, mrkdwn)
+	}
+	r.markdownBytes += len(source)
+	parse := func(source string) spans {
+		d := document(source)
+		return d.children(markdownParser.Parse(text.NewReader(d)), 0)
+	}
+	if n := len(fenceLine.FindAllString(source, -1)); n%2 == 0 && n == len(backticks.FindAllString(source, -1)) {
+		return parse(source)
+	}
+	return splitCode(source, parse) // CommonMark would extend such a code block to the end
+}
+
+// document is the source to which the nodes refer.
+type document []byte
+
+func (d document) children(parent ast.Node, depth int) (out spans) {
+	var run []byte // goldmark splits text at unmatched delimiters, as in an emoji code
+	flush := func() { out, run = append(out, words(unescape(run), true)...), nil }
+	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
+		if t, ok := n.(*ast.Text); ok {
+			if run = append(run, t.Value(d)...); t.SoftLineBreak() || t.HardLineBreak() {
+				run = append(run, '\n')
+				if m := indentation.FindSubmatch(d[t.Segment.Stop:]); m != nil {
+					run = append(run, m[1]...)
+				}
+			}
+			continue
+		}
+		if flush(); n.Type() == ast.TypeBlock && n.PreviousSibling() != nil {
+			if out = append(out, styling.Plain("\n")...); n.HasBlankPreviousLines() {
+				out = append(out, styling.Plain("\n")...)
+			}
+		}
+		out = append(out, d.node(n, depth+1)...)
+	}
+	flush()
+	return out
+}
+
+func (d document) node(n ast.Node, depth int) spans {
+	wrap := func(kind styling.Kind) spans {
+		if depth > maxNesting {
+			return d.children(n, depth)
+		}
+		return styling.Wrap(kind, d.children(n, depth))
+	}
+	switch n := n.(type) {
+	case *ast.Heading:
+		return wrap(styling.Strong)
+	case *ast.Blockquote:
+		return wrap(styling.Quote)
+	case *ast.FencedCodeBlock:
+		return spans{{Kind: styling.CodeBlock, Text: codeText(string(n.Lines().Value(d))), Language: d.info(n)}}
+	case *ast.CodeBlock:
+		return spans{{Kind: styling.CodeBlock, Text: codeText(string(n.Lines().Value(d)))}}
+	case *ast.CodeSpan:
+		var code []byte
+		for c := n.FirstChild(); c != nil; c = c.NextSibling() {
+			code = append(code, c.(*ast.Text).Value(d)...)
+		}
+		return spans{{Kind: styling.Code, Text: codeText(string(code))}}
+	case *ast.AutoLink: // without brackets, where it ends is the reader's guess as much as ours
+		return styling.Plain(entities.Replace(string(n.Label(d))))
+	case *ast.Link:
+		return markdownLink("[", d.children(n, depth), n.Destination, n.Title)
+	case *ast.Image:
+		return markdownLink("![", d.children(n, depth), n.Destination, n.Title)
+	case *sequenceNode:
+		return sequence(n.source)
+	case *delimited:
+		if kind, ok := n.style(d); ok {
+			return wrap(kind)
+		}
+		return slices.Concat(styling.Plain(n.mark), d.children(n, depth), styling.Plain(n.mark))
+	}
+	return d.children(n, depth)
+}
+
+func (d document) info(n *ast.FencedCodeBlock) string {
+	if n.Info == nil {
+		return ""
+	}
+	return string(n.Info.Value(d))
+}
+
+func markdownLink(opening string, label spans, destination, title []byte) (out spans) {
+	if address := unescape(destination); scheme.MatchString(address) {
+		out = link(label, address)
+	} else { // such as handlers[0](request)
+		out = slices.Concat(styling.Plain(opening), label, styling.Plain("]("+address+")"))
+	}
+	if len(title) > 0 {
+		out = append(out, styling.Plain(` "`+unescape(title)+`"`)...)
+	}
+	return out
+}
+
+func unescape(raw []byte) string {
+	return string(escaped.ReplaceAllFunc(raw, func(match []byte) []byte {
+		if match[0] == '\\' {
+			return match[1:]
+		}
+		return util.ResolveEntityNames(util.ResolveNumericReferences(match))
+	}))
+}
+
+var kindSequence, kindDelimited = ast.NewNodeKind("SlackSequence"), ast.NewNodeKind("Delimited")
+
+// sequenceNode is one of Slack's sequences in angle brackets, which include Markdown's autolinks.
+type sequenceNode struct {
+	ast.BaseInline
+	source string
+}
+
+func (*sequenceNode) Kind() ast.NodeKind              { return kindSequence }
+func (n *sequenceNode) Dump(source []byte, level int) { ast.DumpHelper(n, source, level, nil, nil) }
+
+type sequenceParser struct{}
+
+func (sequenceParser) Trigger() []byte { return []byte{'<'} }
+
+func (sequenceParser) Parse(_ ast.Node, block text.Reader, _ parser.Context) ast.Node {
+	line, _ := block.PeekLine()
+	match := controlHere.Find(line)
+	if match == nil {
+		return nil
+	}
+	block.Advance(len(match))
+	return &sequenceNode{source: string(match)}
+}
+
+// delimited is emphasis or strikethrough. Unlike goldmark's nodes, it retains its delimiter.
+type delimited struct {
+	ast.BaseInline
+	mark string
+}
+
+func (*delimited) Kind() ast.NodeKind              { return kindDelimited }
+func (n *delimited) Dump(source []byte, level int) { ast.DumpHelper(n, source, level, nil, nil) }
+
+// style returns false for delimiters that are likely to be text, as in 2*3*4, logs/*/*.gz or __init__.
+func (n *delimited) style(d document) (styling.Kind, bool) {
+	if before, ok := n.PreviousSibling().(*ast.Text); ok && !before.SoftLineBreak() && !before.HardLineBreak() {
+		if v := before.Value(d); len(v) > 0 && (util.IsAlphaNumeric(v[len(v)-1]) || v[len(v)-1] == '/') {
+			return 0, false
+		}
+	}
+	switch n.mark {
+	case "**":
+		return styling.Strong, true
+	case "__":
+		first, ok := n.FirstChild().(*ast.Text)
+		return styling.Strong, !ok || n.ChildCount() > 1 || bytes.ContainsRune(first.Value(d), ' ')
+	case "~~":
+		return styling.Strike, true
+	}
+	return styling.Emphasis, n.mark != "~"
+}
+
+// delimiter parses the runs of one character.
+type delimiter byte
+
+func (c delimiter) Trigger() []byte                         { return []byte{byte(c)} }
+func (c delimiter) IsDelimiter(b byte) bool                 { return b == byte(c) }
+func (delimiter) CanOpenCloser(a, b *parser.Delimiter) bool { return a.Char == b.Char }
+func (c delimiter) OnMatch(length int) ast.Node {
+	return &delimited{mark: strings.Repeat(string(rune(c)), length)}
+}
+
+func (c delimiter) Parse(_ ast.Node, block text.Reader, pc parser.Context) ast.Node {
+	before := block.PrecendingCharacter()
+	line, segment := block.PeekLine()
+	run := parser.ScanDelimiter(line, before, 1, c)
+	if run == nil {
+		return nil
+	}
+	run.Segment = segment.WithStop(segment.Start + run.OriginalLength)
+	block.Advance(run.OriginalLength)
+	pc.PushDelimiter(run)
+	return run
+}
