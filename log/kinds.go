@@ -87,6 +87,7 @@ func Changes() []Change {
 		{6, "A Presence Web Service subscription does not follow a JID to a re-created account."},
 		{7, "A session that was resumed on another node, or has ended, cannot be overwritten by its previous node."},
 		{7, "The replicated time can be set back after a clock error (muster time repair)."},
+		{7, "Messages of webhooks and bots that the rate limit refuses are counted, for the alarm webhook-rate-limited."},
 		{7, "An email address that help desk sets, or that LDAP withdraws, is not a login name. The next LDAP synchronization updates each user with an address once."},
 		{7, "Messages to a renamed user's old JID bounce with <gone/>, and muster config apply refuses to pass rights to the JID's next holder."},
 		{7, "An imported account keeps its LDAP entry and suspension."},

@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 
 from checks import Checks, until
@@ -19,11 +20,12 @@ from person import Person
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 90
+STORM = 160  # alerts at once, each in its own group
 
 
-def fire(address: str, **times: str) -> None:
-    alert = {"labels": {"alertname": "DiskFull", "instance": "db1"}, **times}
-    request = urllib.request.Request(f"http://{address}/api/v2/alerts", json.dumps([alert]).encode(), {"Content-Type": "application/json"})
+def fire(address: str, names: Sequence[str] = ("DiskFull",), **times: str) -> None:
+    alerts = [{"labels": {"alertname": name, "instance": "db1"}, **times} for name in names]
+    request = urllib.request.Request(f"http://{address}/api/v2/alerts", json.dumps(alerts).encode(), {"Content-Type": "application/json"})
     urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE).close()
 
 
@@ -47,6 +49,11 @@ async def play(checks: Checks, cluster: Cluster, work: Path) -> None:
     def posted(text: str) -> bool:
         return any(sender == room and text in body for sender, body in alice.inbox)
 
+    def storm() -> tuple[int, int]:
+        """Returns how many of the storm's alerts were posted, and how many refusals the room was told of."""
+        text = "\n".join(body for sender, body in alice.inbox if sender == room)
+        return len(set(re.findall(r"FIRING:1\] (HostDown\d+)", text))), sum(map(int, re.findall(r"refused (\d+) of this webhook", text)))
+
     tag = int(time.time())
     room, bot = f"ops{tag}@conference.{cluster.domain}", f"alerts{tag}-bot@{cluster.domain}"
     alice = Person(cluster, cluster.users[0])
@@ -64,10 +71,13 @@ async def play(checks: Checks, cluster: Cluster, work: Path) -> None:
         await checks.attempt("Alertmanager accepts the response", until(lambda: logged("Notify success"), PATIENCE, "its log entry"), PATIENCE)
         fire(logged(listening)[0], endsAt="2020-01-01T00:00:00Z")
         await checks.attempt("the resolution follows", until(lambda: posted("[RESOLVED] DiskFull"), PATIENCE, "the resolution"), PATIENCE)
+        fire(logged(listening)[0], [f"HostDown{i}" for i in range(STORM)])
+        await checks.attempt("each alert of a storm is posted or reported", until(lambda: sum(storm()) >= STORM, PATIENCE, "the storm"), PATIENCE)
+        print("posted: {}, reported as refused: {}".format(*storm()))
     finally:
         process.kill()
         process.wait()
-    print(*logged("level=error.*\n"), sep="", end="")
+    print(*logged("level=error.*\n")[:5], sep="", end="")
     await alice.leave()
     muster("room", "destroy", room)
     muster("user", "delete", bot, "--yes")

@@ -56,12 +56,15 @@ func TestBotMessages(t *testing.T) {
 		for i := range 100 {
 			b.request(200, hook, "", fmt.Sprint(i))
 		}
-		b.request(429, hook, "", "late")
-		b.request(200, hook, "", "0")
+		start := time.Now()
+		if b.request(200, hook, "", "0"); time.Since(start) >= 100*time.Millisecond {
+			b.t.Error("the retry of a committed message waited for a turn")
+		}
 		b.request(409, hook, `{"text":"other"}`, "0")
 		b.request(200, b.ownerHook(), `{"text":"other"}`, "0")
-		time.Sleep(2 * time.Second)
-		b.request(200, hook, "", "late")
+		if b.request(200, hook, "", "late"); time.Since(start) < 100*time.Millisecond {
+			b.t.Error("a message above the burst did not wait")
+		}
 		b.settle()
 		if n := strings.Count(b.received("bob"), "disk full"); n != 101 {
 			b.t.Errorf("%d messages arrived, want 101", n)

@@ -8,8 +8,10 @@
 package bots
 
 import (
+	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"muster/auth"
 	"muster/feature/messaging/bots/state"
@@ -28,7 +30,7 @@ var (
 	ownerWebhooks = config.Bool("bots.owner_webhooks", false, config.Cluster,
 		"Allow owners of persistent MUC rooms to create incoming webhooks. Off: their existing webhooks are refused too.")
 	messageRate = config.Int("bots.message_rate", 2, 1, 100_000, config.Cluster,
-		"Rate limit per webhook or bot in the cluster, in messages per second. Burst: 50 times this value.")
+		"Rate limit per webhook or bot in the cluster, in messages per second. Burst: 50 times this value. Further requests wait up to 20 seconds for their turn.")
 )
 
 // Feature serves bots and webhooks.
@@ -37,13 +39,18 @@ type Feature struct {
 	messages *message.Feature
 	rooms    *rooms.Feature
 	ldap     auth.LDAPStatus
-	limiters sync.Map // sender's identity → *rate.Limiter, on the account's home node
+	limiters sync.Map     // sender's identity → *rate.Limiter, on the account's home node
+	waiting  atomic.Int64 // requests in progress on this node
+	stop     sync.Once
+	stopped  chan struct{}
 	usage    usage
+	losses   losses
 }
 
 // New returns the feature.
 func New(messages *message.Feature, rooms *rooms.Feature, ldap auth.LDAPStatus) *Feature {
-	return &Feature{messages: messages, rooms: rooms, ldap: ldap}
+	return &Feature{messages: messages, rooms: rooms, ldap: ldap, stopped: make(chan struct{}),
+		losses: losses{counted: map[string]*loss{}, due: map[string]*loss{}}}
 }
 
 // Name implements router.Feature.
@@ -67,6 +74,7 @@ func (f *Feature) Privileged(account jid.JID) bool {
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.OnCall(callSend, f.handleSend)
+	reg.OnStop(func(context.Context) { f.stop.Do(func() { close(f.stopped) }) })
 	reg.FilterPersisted(refuseReplies)
 	reg.FilterIn(func(c *router.Ctx, p *stanza.Packet) router.Verdict {
 		f.recordBounce(c, p)

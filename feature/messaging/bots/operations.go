@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/feature/messaging/bots/state"
+	"muster/feature/messaging/rooms"
+	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -20,9 +22,10 @@ import (
 )
 
 var (
-	textShownOnce = phrase.New("bots.shown-once", "Copy the secret now; it is not shown again.")
-	textCreated   = phrase.New("bots.created", "Bot %s created. Give it a webhook (muster webhook create) or a REST API token (muster bot token).")
-	textRevoked   = phrase.New("bots.revoked", "Revoked on all nodes.")
+	textShownOnce  = phrase.New("bots.shown-once", "Copy the secret now; it is not shown again.")
+	textCreated    = phrase.New("bots.created", "Bot %s created. Give it a webhook (muster webhook create) or a REST API token (muster bot token).")
+	textNoMentions = phrase.New("bots.no-mentions", "This room allows no one to use @all, so channel mentions from this webhook will not notify its members. To allow them, change the room's permission for @all.")
+	textRevoked    = phrase.New("bots.revoked", "Revoked on all nodes.")
 )
 
 // Operations implements operation.Declarer.
@@ -140,7 +143,7 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 	if err != nil {
 		return nil, err
 	}
-	receipt, err := f.send(ctx, from, botapi.Message{To: in.To, Text: in.Text}, in.Key)
+	receipt, err := f.send(ctx, from, "", botapi.Message{To: in.To, Text: in.Text}, in.Key)
 	f.usage.record("", receipt, err)
 	return receipt, err
 }
@@ -157,6 +160,8 @@ type Webhook struct {
 	ID   string `json:"id"`
 	URL  string `json:"url"`
 	Text string `json:"text"`
+	// Warning says that the webhook cannot mention everybody in its room.
+	Warning string `json:"warning,omitempty"`
 }
 
 func (f *Feature) createWebhook(ctx context.Context, in *NewWebhook) (*Webhook, error) {
@@ -174,7 +179,11 @@ func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webho
 	c.Target = target.String()
 	node, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	url := "https://" + cmp.Or(router.PublicAddr(node, "https"), node.Name) + botapi.HookPath + issue(c)
-	return &Webhook{c.Id, url, textShownOnce.Text()}, f.r.Propose(ctx, state.GrantEntry(c))
+	out := &Webhook{ID: c.Id, URL: url, Text: textShownOnce.Text()}
+	if room, ok := roomstate.Get(f.r.State(), target); ok && !rooms.ModeratorsMentionAll(room.Config) {
+		out.Warning = textNoMentions.Text()
+	}
+	return out, f.r.Propose(ctx, state.GrantEntry(c))
 }
 
 // WebhookID selects a webhook.

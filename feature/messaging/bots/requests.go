@@ -46,7 +46,7 @@ func (f *Feature) serve(r botapi.Request, webhook bool, send func(c *state.Crede
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxPayload+1))
 	switch c = state.Get(f.r.State(), id); { // the client decides how long reading takes
 	case c == nil:
-		err = refusal(fault.Unauthorized, "the webhook URL or bot token was revoked")
+		err = errRevoked
 	case err != nil:
 		err = refusal(fault.BadRequest, "the request body is incomplete")
 	case len(body) > maxPayload:
@@ -54,7 +54,9 @@ func (f *Feature) serve(r botapi.Request, webhook bool, send func(c *state.Crede
 	default:
 		receipt, err = send(c, toUTF8(body, r.Charset))
 	}
-	f.usage.record(id, receipt, err)
+	if f.usage.record(id, receipt, err); webhook && err == errRateLimited {
+		f.losses.add(id)
+	}
 	return receipt, err
 }
 
@@ -80,7 +82,7 @@ func (f *Feature) PostMessage(ctx context.Context, r botapi.Request) (*botapi.Re
 		if err != nil {
 			return nil, err
 		}
-		return f.send(ctx, from, m, r.Key)
+		return f.send(ctx, from, c.Id, m, r.Key)
 	})
 }
 
@@ -100,7 +102,7 @@ func (f *Feature) PostWebhook(ctx context.Context, r botapi.Request) (*botapi.Re
 		if !f.namesTarget(m.Channel, c) {
 			return nil, refusal(fault.NotFound, "the payload's channel is not this webhook's destination; omit it, or set it to the name of the webhook or its room")
 		}
-		return f.send(ctx, sender{c.Account, "webhook." + c.Id, c.Name, true}, botapi.Message{To: c.Target, Text: m.Text}, r.Key)
+		return f.send(ctx, webhookSender(c), c.Id, botapi.Message{To: c.Target, Text: m.Text}, r.Key)
 	})
 }
 

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/messaging/bots/state"
@@ -25,24 +23,35 @@ import (
 )
 
 const (
-	callSend     = "bots.send"
-	sendTimeout  = 15 * time.Second // covers a failover, and ends before the HTTP server's write timeout
-	burstSeconds = 50
-	resource     = "bot" // of the sender's full JID
+	callSend = "bots.send"
+	resource = "bot" // of the sender's full JID
+)
+
+var (
+	errRevoked  = refusal(fault.Unauthorized, "the webhook URL or bot token was revoked")
+	errDisabled = refusal(fault.Forbidden, "the sender's account is disabled")
 )
 
 // submission is the body of callSend.
 type submission struct {
 	rooms.Post
 	botapi.Message
+	Turn *turn
 }
 
 // sender is an authenticated bot or webhook.
 type sender struct {
-	account  string // bare JID
-	identity string // permanent; the scope of the rate limit and of idempotency keys
-	name     string
-	webhook  bool
+	account   string // bare JID
+	identity  string // permanent; the scope of the rate limit and of idempotency keys
+	name      string
+	webhook   bool
+	moderator bool // an administrator created the webhook, so it may mention everybody where moderators may
+}
+
+func (s sender) jid() jid.JID { return jid.MustParse(s.account) }
+
+func webhookSender(c *state.Credential) sender {
+	return sender{account: c.Account, identity: "webhook." + c.Id, name: c.Name, webhook: true, moderator: !c.ByOwner}
 }
 
 func (f *Feature) botSender(bot string) (sender, error) {
@@ -54,7 +63,7 @@ func (f *Feature) botSender(bot string) (sender, error) {
 	if checkName(account.DisplayName) != nil {
 		account.DisplayName = jid.MustParse(bot).Local
 	}
-	return sender{bot, fmt.Sprint("bot.", id), account.DisplayName, false}, nil
+	return sender{account: bot, identity: fmt.Sprint("bot.", id), name: account.DisplayName}, nil
 }
 
 func digest(text string) []byte {
@@ -62,43 +71,64 @@ func digest(text string) []byte {
 	return sum[:]
 }
 
-// send returns when the message is committed or refused. After Unavailable, the outcome is unknown.
-func (f *Feature) send(ctx context.Context, from sender, m botapi.Message, key string) (*botapi.Receipt, error) {
+// send returns when the message is committed or refused. After Unavailable, the outcome is unknown. credential is the
+// ID of the request's webhook or token, if it has one.
+func (f *Feature) send(ctx context.Context, from sender, credential string, m botapi.Message, key string) (*botapi.Receipt, error) {
+	s, err := f.prepare(from, m, key)
+	if err != nil {
+		return nil, err
+	}
+	committed, err := f.submit(ctx, from.jid(), s, func() error { return f.stillAllowed(from, credential) })
+	if err != nil {
+		return nil, err
+	}
+	return &botapi.Receipt{ID: committed, Duplicate: committed != s.Idempotency.Id}, nil
+}
+
+// stillAllowed refuses a request whose sender has lost its rights while it waited.
+func (f *Feature) stillAllowed(from sender, credential string) error {
+	if credential != "" {
+		c := state.Get(f.r.State(), credential)
+		if c == nil {
+			return errRevoked
+		}
+		if err := f.unusable(c); err != nil {
+			return err
+		}
+	}
+	if account, _ := user.Get(f.r.State(), from.account); !account.Active() {
+		return errDisabled
+	}
+	return nil
+}
+
+func (f *Feature) prepare(from sender, m botapi.Message, key string) (none submission, _ error) {
 	to, err := jid.Parse(m.To)
 	account, _ := user.Get(f.r.State(), from.account)
 	switch isolated, _ := f.r.Isolated(); {
 	case err != nil || to.Local == "" || !to.IsBare():
-		return nil, refusal(fault.BadRequest, "the recipient must be the bare JID of a user or a room")
+		return none, refusal(fault.BadRequest, "the recipient must be the bare JID of a user or a room")
 	case len(key) > maxKey:
-		return nil, refusal(fault.BadRequest, fmt.Sprintf("the idempotency key exceeds %d bytes", maxKey))
+		return none, refusal(fault.BadRequest, fmt.Sprintf("the idempotency key exceeds %d bytes", maxKey))
 	case isolated:
-		return nil, refusal(fault.NoQuorum, "this node is partitioned from the cluster; try again, or use another node")
+		return none, refusal(fault.NoQuorum, "this node is partitioned from the cluster; try again, or use another node")
 	case !account.Active():
-		return nil, refusal(fault.Forbidden, "the sender's account is disabled")
+		return none, errDisabled
 	}
 	if m.Text, err = plainText(m.Text); err != nil {
-		return nil, err
+		return none, err
 	}
 	m.To = to.String()
 	content := m.To + " " + m.Text
 	if from.webhook { // its target is fixed, but may be renamed between two attempts
 		content, m.Text = m.Text, truncate(m.Text)
 	} else if len(m.Text) > MaxText {
-		return nil, ErrTooLong
+		return none, ErrTooLong
 	}
 	id := rand.Text() // also the key if the client gives none, because RPCs and proposals are retried
 	once := &message.Idempotency{Id: id, Key: digest(from.identity + " " + cmp.Or(key, id))[:16], Digest: digest(content)[:16]}
-	body, _ := json.Marshal(submission{rooms.Post{Name: from.name, Identity: from.identity, Idempotency: once}, m}) // cannot fail
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	committed, err := f.r.Call(ctx, jid.MustParse(from.account), callSend, body)
-	if fault.Is(err, fault.Timeout) {
-		err = refusal(fault.Unavailable, "the cluster did not confirm the message in time; try again with the same idempotency key")
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &botapi.Receipt{ID: string(committed), Duplicate: string(committed) != id}, nil
+	post := rooms.Post{Name: from.name, Identity: from.identity, Idempotency: once, ModeratorMentions: from.moderator}
+	return submission{Post: post, Message: m}, nil
 }
 
 // handleSend runs in the account's actor. It replies with the ID of the stanza that holds the idempotency key.
@@ -113,8 +143,7 @@ func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, erro
 		reply([]byte(earlier.GetId()), err)
 		return
 	}
-	if !f.withinRate(s.Identity) {
-		reply(nil, refusal(fault.Overloaded, "rate limit exceeded (bots.message_rate); try again later"))
+	if f.postponed(s, reply) {
 		return
 	}
 	to, kind := jid.MustParse(s.To), stanza.TypeChat
@@ -175,24 +204,4 @@ func (f *Feature) commit(c *router.Ctx, p *stanza.Packet, post rooms.Post, reply
 	f.messages.PersistOnce(c, p, post.Idempotency, func(c *router.Ctx, err error) {
 		reply([]byte(message.CommittedID(c.Messages(), post.Idempotency)), err)
 	})
-}
-
-func (f *Feature) withinRate(identity string) bool {
-	perSecond := int(f.r.Live().Int(messageRate))
-	stored, _ := f.limiters.Load(identity)
-	limiter, _ := stored.(*rate.Limiter)
-	if limiter == nil || limiter.Limit() != rate.Limit(perSecond) {
-		limiter = rate.NewLimiter(rate.Limit(perSecond), perSecond*burstSeconds)
-		f.limiters.Store(identity, limiter)
-	}
-	return limiter.Allow()
-}
-
-// dropIdleLimiters deletes those that equal a new one.
-func (f *Feature) dropIdleLimiters() {
-	for identity, stored := range f.limiters.Range {
-		if limiter := stored.(*rate.Limiter); limiter.Tokens() >= float64(limiter.Burst()) {
-			f.limiters.Delete(identity)
-		}
-	}
 }

@@ -2,11 +2,11 @@ package bots
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"muster/internal/fault"
+	"muster/internal/format/styling"
 	"muster/internal/jid"
 )
 
@@ -21,20 +21,9 @@ const (
 // ErrTooLong refuses a bot's text above MaxText.
 var ErrTooLong = refusal(fault.TooLarge, fmt.Sprintf("the text exceeds %d bytes; shorten or split it", MaxText))
 
-var (
-	terminalColor = regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
-	lineEnds      = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-)
-
-// plainText removes what XML forbids and what controls a terminal or the direction of text. Invalid UTF-8 becomes U+FFFD.
+// plainText cleans a message's text, and refuses an empty one.
 func plainText(text string) (string, error) {
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\t' || r == 0xFFFE || r == 0xFFFF || r > '\u200F' && unicode.Is(unicode.Bidi_Control, r) {
-			return -1
-		}
-		return r
-	}, lineEnds.Replace(terminalColor.ReplaceAllString(text, "")))
-	if text = strings.TrimRightFunc(text, unicode.IsSpace); text == "" {
+	if text = strings.TrimRightFunc(styling.Clean(text), unicode.IsSpace); text == "" {
 		return "", refusal(fault.BadRequest, "the message has no text")
 	}
 	return text, nil

@@ -3,6 +3,7 @@ package bots
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -82,6 +83,9 @@ func (u *usage) record(id string, receipt *botapi.Receipt, err error) {
 	} else {
 		seen.Failed, seen.Error, seen.Refusals = time.Now().UnixNano(), fsm.Text(fault.Public(err)), seen.Refusals+1
 	}
+	if err == errRateLimited {
+		seen.Limited, seen.LimitedAt = seen.Limited+1, seen.Failed
+	}
 }
 
 // of returns a credential's usage, including what this node has yet to report. c may be nil.
@@ -109,7 +113,7 @@ func (f *Feature) reportUsage(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return false, f.notifyOwners(ctx)
+	return false, errors.Join(f.announceLosses(ctx), f.notifyOwners(ctx))
 }
 
 func (u *usage) putBack(batch []*state.Usage) {
@@ -130,21 +134,29 @@ func failing(c *state.Credential) bool {
 }
 
 // Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm { return append(f.refusalAlarms(), f.bounceAlarms()...) }
+func (f *Feature) Alarms() []monitor.Alarm {
+	return slices.Concat(f.refusalAlarms(), f.lossAlarms(), f.bounceAlarms())
+}
 
-func (f *Feature) refusalAlarms() []monitor.Alarm {
+// troubled returns the credentials that raise an alarm, without scanning an unchanged table.
+func (f *Feature) troubled() []*state.Credential {
 	u := &f.usage
 	u.failingMu.Lock()
 	defer u.failingMu.Unlock()
 	if !u.current.Swap(true) {
 		u.failing = state.All(f.r.State())
 	}
-	u.failing = slices.DeleteFunc(u.failing, func(c *state.Credential) bool { return !failing(c) })
-	if len(u.failing) == 0 {
+	u.failing = slices.DeleteFunc(u.failing, func(c *state.Credential) bool { return !failing(c) && !limitedRecently(c) })
+	return slices.Clone(u.failing)
+}
+
+func (f *Feature) refusalAlarms() []monitor.Alarm {
+	all := slices.DeleteFunc(f.troubled(), func(c *state.Credential) bool { return !failing(c) })
+	if len(all) == 0 {
 		return nil
 	}
-	first := u.failing[0]
-	return []monitor.Alarm{{Name: alarmRefused, Severity: monitor.Warning, Reason: textRefused.Text(len(u.failing), cmp.Or(first.Name, first.Account), first.Usage.Error)}}
+	first := all[0]
+	return []monitor.Alarm{{Name: alarmRefused, Severity: monitor.Warning, Reason: textRefused.Text(len(all), cmp.Or(first.Name, first.Account), first.Usage.Error)}}
 }
 
 // Metrics implements metric.Source.

@@ -24,7 +24,12 @@ type Post struct {
 	Name        string // shown as the nickname
 	Identity    string // from which the occupant ID is derived
 	Idempotency *message.Idempotency
+	// ModeratorMentions applies the moderators' permission for @all and @here, instead of the account's.
+	ModeratorMentions bool
 }
+
+// ModeratorsMentionAll reports whether a room lets its moderators mention everybody.
+func ModeratorsMentionAll(cfg *state.Config) bool { return moderator.granted(cfg.GetMentionAll()) }
 
 type postRequest struct {
 	Post
@@ -75,7 +80,7 @@ func (r *room) post(c *router.Ctx, q *question, post Post, done func(error)) {
 	}
 	// An ID of its own keeps the creator's clients from correcting the message or taking it for theirs.
 	id := r.occupantID(c, jid.JID{Local: post.Identity, Domain: r.jid.Domain})
-	content := mention.Enforce(r.sanitize(p), a.role.granted(r.config.MentionAll))
+	content := mention.Enforce(r.sanitize(p), a.role.granted(r.config.MentionAll) || post.ModeratorMentions && ModeratorsMentionAll(r.config))
 	inner := stanza.NewBuilder("").Raw(content.Inner).Leaf("bot", stanza.NSBot).Leaf("occupant-id", nsOccupantID, "id", id).Bytes()
 	out := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, p.ID, from, r.jid, inner)
 	r.recordOccupants(c)

@@ -3,6 +3,7 @@ package state_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"muster/feature/messaging/bots/state"
 	"muster/fsm"
@@ -39,4 +40,18 @@ func TestRefusals(t *testing.T) {
 		r.Must(grant(fmt.Sprint(i), alice, room))
 	}
 	r.Refused(grant("b", alice, room), fault.TooLarge)
+}
+
+func TestLimitedCount(t *testing.T) {
+	for version, want := range map[log.ClusterVersion][]uint32{state.LimitedSince - 1: {0, 0, 0}, state.LimitedSince: {2, 4, 2}} {
+		r := fsmtest.New(t, cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(user.HooksOf(module)), module)
+		r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}}),
+			config.AddDomainEntry("example.com"), state.CreateEntry(bot, "CI", make([]byte, 32)), grant("a", bot, room))
+		for i, at := range []time.Duration{time.Minute, time.Hour, 3 * time.Hour} {
+			r.Must(state.UsageEntry(&state.Usage{Id: "a", Used: int64(at) + 1, Limited: 2, LimitedAt: int64(at)}))
+			if got := state.Get(r.Store, "a").Usage; got.Limited != want[i] || (got.LimitedAt == 0) != (want[i] == 0) {
+				t.Errorf("version %d, after %v: %v", version, at, got)
+			}
+		}
+	}
 }

@@ -10,8 +10,8 @@ export async function manageWebhooks(room: string): Promise<void> {
   const { id: ids = [], name: names, account, last_used: used, problem } = await s.commands.submit('webhook.owner-list', { room });
 
   async function create(data: FormData) {
-    const { url } = await s.commands.submit('webhook.owner-create', { room, name: String(data.get('name')).trim() });
-    showURL(location.origin + new URL(url[0]).pathname); // the page's host may be a load balancer
+    const { url, warning } = await s.commands.submit('webhook.owner-create', { room, name: String(data.get('name')).trim() });
+    showURL(location.origin + new URL(url[0]).pathname, !warning?.[0]); // the page's host may be a load balancer
   }
   const revoke = (i: number) => confirmAction({
     title: tr`Revoke ${names[i]}?`, text: tr`Its URL stops working. This cannot be undone.`, label: tr`Revoke`, name: 'revoke-webhook-now',
@@ -43,12 +43,13 @@ export async function manageWebhooks(room: string): Promise<void> {
   );
 }
 
-function showURL(url: string): void {
+function showURL(url: string, mentionsAll: boolean): void {
   openDialog(
     <Dialog title={tr`Webhook created`}>
       <p>{tr`Copy the URL now; it is not shown again. Anyone who has it can post to this room.`}</p>
       <Field id="webhook-url" label={tr`Webhook URL`} value={url} readOnly autofocus onFocus={(event) => event.currentTarget.select()} />
       <p class="mute">{tr`It stops working when your password changes or you no longer own the room.`}</p>
+      {!mentionsAll && <p>{tr`This room allows no one to use @all, so the webhook cannot notify everybody.`}</p>}
       <div class="actions"><CloseButton label={tr`Done`} /></div>
     </Dialog>,
   );

@@ -294,7 +294,9 @@ type Usage struct {
 	Used          int64                  `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`     // Unix nanoseconds of the last accepted message
 	Failed        int64                  `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"` // of the last refusal
 	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	Refusals      uint32                 `protobuf:"varint,5,opt,name=refusals,proto3" json:"refusals,omitempty"` // since the last accepted message
+	Refusals      uint32                 `protobuf:"varint,5,opt,name=refusals,proto3" json:"refusals,omitempty"`                    // since the last accepted message
+	Limited       uint32                 `protobuf:"varint,6,opt,name=limited,proto3" json:"limited,omitempty"`                      // refusals by the rate limit since the last hour without one; from cluster version 7
+	LimitedAt     int64                  `protobuf:"varint,7,opt,name=limited_at,json=limitedAt,proto3" json:"limited_at,omitempty"` // Unix nanoseconds of the last of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,20 @@ func (x *Usage) GetError() string {
 func (x *Usage) GetRefusals() uint32 {
 	if x != nil {
 		return x.Refusals
+	}
+	return 0
+}
+
+func (x *Usage) GetLimited() uint32 {
+	if x != nil {
+		return x.Limited
+	}
+	return 0
+}
+
+func (x *Usage) GetLimitedAt() int64 {
+	if x != nil {
+		return x.LimitedAt
 	}
 	return 0
 }
@@ -432,13 +448,16 @@ const file_feature_messaging_bots_state_botspb_bots_proto_rawDesc = "" +
 	"\acreated\x18\b \x01(\x03R\acreated\x120\n" +
 	"\x05usage\x18\t \x01(\v2\x1a.muster.feature.bots.UsageR\x05usage\"\x18\n" +
 	"\x06Revoke\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"u\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xae\x01\n" +
 	"\x05Usage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x16\n" +
 	"\x06failed\x18\x03 \x01(\x03R\x06failed\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1a\n" +
-	"\brefusals\x18\x05 \x01(\rR\brefusals\":\n" +
+	"\brefusals\x18\x05 \x01(\rR\brefusals\x12\x18\n" +
+	"\alimited\x18\x06 \x01(\rR\alimited\x12\x1d\n" +
+	"\n" +
+	"limited_at\x18\a \x01(\x03R\tlimitedAt\":\n" +
 	"\x06Report\x120\n" +
 	"\x05usage\x18\x01 \x03(\v2\x1a.muster.feature.bots.UsageR\x05usageB,Z*muster/feature/messaging/bots/state/botspbb\x06proto3"
 

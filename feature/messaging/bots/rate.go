@@ -1,0 +1,120 @@
+package bots
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+// The account's home node assigns the turns of a sender's requests in their order of arrival. The node that has the
+// request does the waiting, so no actor holds a queue, and a turn survives a failover.
+
+const (
+	burstSeconds   = 50
+	maxWait        = 20 * time.Second // for a turn
+	sendTimeout    = 15 * time.Second // of one RPC; covers a failover
+	requestTimeout = 28 * time.Second // ends before the HTTP server's write timeout
+	maxWaiting     = 1000             // requests on one node, each with at most MaxText
+
+	// delayPrefix and a duration are the reply to a request above the rate limit. No stanza ID has a space.
+	delayPrefix = "delay "
+)
+
+var errRateLimited = refusal(fault.Overloaded, "rate limit exceeded (bots.message_rate); try again later")
+
+// turn is a request's state under the rate limit. Nodes of release 1.6 neither send nor read it.
+type turn struct {
+	MaxWait time.Duration // the home node reserves a turn that is due within this time
+	Due     bool          // the request has waited for its turn
+}
+
+// submit returns the ID of the committed stanza. If the request has to wait, allowed is asked again afterwards.
+func (f *Feature) submit(ctx context.Context, account jid.JID, s submission, allowed func() error) (string, error) {
+	// A sender that times out may never retry, so its disconnection does not cancel the message.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	s.Turn = &turn{}
+	if f.waiting.Add(1) <= maxWaiting {
+		s.Turn.MaxWait = maxWait
+	}
+	defer f.waiting.Add(-1)
+	reply, err := f.call(ctx, account, s)
+	duration, limited := strings.CutPrefix(reply, delayPrefix)
+	if !limited {
+		return reply, err
+	}
+	delay, err := time.ParseDuration(duration)
+	deadline, _ := ctx.Deadline()
+	if err != nil || delay > s.Turn.MaxWait || delay >= time.Until(deadline) {
+		return "", errRateLimited
+	}
+	select {
+	case <-time.After(delay):
+	case <-f.stopped:
+		return "", refusal(fault.Unavailable, "this node is stopping; try again, or use another node")
+	}
+	if err := allowed(); err != nil {
+		return "", err
+	}
+	s.Turn.Due = true
+	return f.call(ctx, account, s)
+}
+
+func (f *Feature) call(ctx context.Context, account jid.JID, s submission) (string, error) {
+	body, _ := json.Marshal(s) // cannot fail
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	reply, err := f.r.Call(ctx, account, callSend, body)
+	if fault.Is(err, fault.Timeout) {
+		err = refusal(fault.Unavailable, "the cluster did not confirm the message in time; try again with the same idempotency key")
+	}
+	return string(reply), err
+}
+
+// postponed replies to a request whose turn has not come, and reports whether it did.
+func (f *Feature) postponed(s submission, reply func([]byte, error)) bool {
+	if s.Turn != nil && s.Turn.Due {
+		return false
+	}
+	now := time.Now()
+	reservation := f.limiter(s.Identity).ReserveN(now, 1)
+	delay := reservation.DelayFrom(now)
+	if delay == 0 {
+		return false
+	}
+	if s.Turn == nil || delay > s.Turn.MaxWait {
+		reservation.CancelAt(now)
+	}
+	if s.Turn == nil {
+		reply(nil, errRateLimited)
+	} else {
+		reply([]byte(delayPrefix+delay.String()), nil)
+	}
+	return true
+}
+
+func (f *Feature) limiter(identity string) *rate.Limiter {
+	perSecond := int(f.r.Live().Int(messageRate))
+	stored, _ := f.limiters.Load(identity)
+	limiter, _ := stored.(*rate.Limiter)
+	if limiter == nil || limiter.Limit() != rate.Limit(perSecond) {
+		limiter = rate.NewLimiter(rate.Limit(perSecond), perSecond*burstSeconds)
+		f.limiters.Store(identity, limiter)
+	}
+	return limiter
+}
+
+// dropIdleLimiters deletes those that equal a new one.
+func (f *Feature) dropIdleLimiters() {
+	for identity, stored := range f.limiters.Range {
+		if limiter := stored.(*rate.Limiter); limiter.Tokens() >= float64(limiter.Burst()) {
+			f.limiters.Delete(identity)
+		}
+	}
+}
