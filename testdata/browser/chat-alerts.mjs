@@ -211,6 +211,14 @@ try {
     await laptop.displays("sent while you were offline");
     await read(others[1].jid);
   });
+
+  await step("a missed call replaces the pushed notification of its ringing", async () => {
+    const signal = (name, ...media) => carla.client.send(xml("message", { to: ann.jid, type: "chat" }, xml(name, { xmlns: "urn:xmpp:jingle-message:0", id: "call" }, ...media)));
+    await signal("propose", xml("description", { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: "audio" }));
+    await phone.displays("Voice or video call");
+    await signal("retract");
+    await phone.displays("Missed call");
+  });
   assert.deepEqual(problems, []);
 } finally {
   await Promise.all([laptop.browser.close(), phone.browser.close(), ben.client.stop(), carla.client.stop()]);

@@ -420,7 +420,8 @@ func TestJingleWebPush(t *testing.T) {
 	withWebPush(t, func(w *webPushWorld) {
 		w.startRecording(false)
 		w.bob.send(callMessage("alice@example.com", "propose", rtpAudio))
-		w.bob.send(callMessage("alice@example.com", "retract", ""))
 		w.wantPushed(`{"kind":"call","jid":"bob@example.com","sender":"Bob Ray"}`)
+		w.bob.send(callMessage("alice@example.com", "retract", ""))
+		w.wantPushed(`{"kind":"call","jid":"bob@example.com","sender":"Bob Ray","missed":true,"call":"`)
 	})
 }

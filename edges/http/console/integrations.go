@@ -234,7 +234,7 @@ var integrations = []integration{
 		name: "push", area: "push", needs: []string{"push.gateways", "push.web", "federation.policy", "components.domains"}, alarms: []string{"push-"},
 		system: "push",
 		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}},
-			{"webpush", []string{"push.web", "push.web_hosts", "push.web_authorities"}}},
+			{"webpush", []string{"push.web", "push.web_hosts", "push.web_contact", "push.web_authorities"}}},
 		status: "push.status", test: "federation.test", testInput: "domain",
 		forms: []string{"features/push", "do/push."},
 	},

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"strconv"
 
+	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/feature/telephony/calls/jingle"
 	"muster/router/stanza"
@@ -20,7 +21,8 @@ func idOf(s state.Service) string {
 }
 
 // notification is the request that tells a service of a message.
-func notification(s state.Service, waiting int, p *stanza.Packet, sender, text bool) []byte {
+func notification(s state.Service, waiting int, a alert.Alert, sender, text bool) []byte {
+	p := a.Packet
 	b := stanza.NewBuilder("").Open("pubsub", stanza.NSPubSub)
 	b.Open("publish", "", "node", s.Node).Open("item", "").Open("notification", stanza.NSPush)
 	b.Open("x", stanza.NSData, "type", "form")
@@ -35,6 +37,8 @@ func notification(s state.Service, waiting int, p *stanza.Packet, sender, text b
 		body = p.Element(ch).Text()
 	} else if text && jingle.ProposesCall(p) {
 		body = "Incoming call"
+	} else if text && a.MissedCall { // XEP-0357 has no withdrawal: the woken client finds the retraction and stops ringing
+		body = "Missed call"
 	}
 	field("last-message-body", body)
 	b.Close().Close().Close().Close()

@@ -64,6 +64,7 @@ type Feature struct {
 	peers                      Peers
 	backlogs                   backlogs
 	followed                   followed
+	ringing                    ringing
 	gateways                   gateways
 	allowed                    func(domain string) bool
 	sent, refused, switchedOff atomic.Uint64
@@ -181,6 +182,7 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	if err != nil || m.From == m.To {
 		return
 	}
+	f.ringing.noteAnswer(m)
 	if class := f.r.Resolve(to).Class; class == router.ServiceJID || class == router.RemoteJID {
 		f.said(m, to, replayed)
 		return
@@ -189,13 +191,20 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 		return
 	}
 	p, err := stanza.ParsePacket(m.XML)
-	if err != nil || !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
+	if err != nil {
 		return
 	}
-	a := alert.Alert{User: to, ID: m.ID(m.To), Number: m.Number, Time: m.Time, Packet: p, Urgent: jingle.ProposesCall(p), Replayed: replayed}
+	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p)
+	if !missed && !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
+		return
+	}
+	a := alert.Alert{User: to, ID: m.ID(m.To), Number: m.Number, Time: m.Time, Packet: p, Urgent: proposed || missed, MissedCall: missed, Replayed: replayed}
 	a.Conversation, a.Invitation = f.conversationOf(p)
 	if a.Urgent && f.browsers.DoNotDisturb(to) || replayed && m.ForOtherAccount(f.r.State()) {
 		return
+	}
+	if proposed {
+		f.ringing.add(m, p)
 	}
 	wants := func(client wanted.Client) bool {
 		return a.Urgent || a.Invitation || wanted.Chat(f.r.State(), to, a.Conversation, client)
@@ -357,7 +366,7 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n alert.Alert) {
 	})
 	f.sent.Add(1)
 	live := f.r.Live()
-	inner := notification(s, len(message.OwnInbox(c.State(), c.Messages(), c.User().String())), n.Packet, live.Bool(tellsSender), live.Bool(tellsText))
+	inner := notification(s, len(message.OwnInbox(c.State(), c.Messages(), c.User().String())), n, live.Bool(tellsSender), live.Bool(tellsText))
 	from, id := f.sender(c.User(), s)
 	c.Route(stanza.WithInner(stanza.KindIQ, stanza.TypeSet, id, from, s.JID, inner))
 }

@@ -38,6 +38,7 @@ type Alert struct {
 
 	Invitation bool // any later marker for the room answers it
 	Urgent     bool // it is never held
+	MissedCall bool // it retracts a call for which the user was notified
 	Replayed   bool // an earlier home node may have released it
 }
 

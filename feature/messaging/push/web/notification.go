@@ -40,6 +40,8 @@ type notification struct {
 	Room     string `json:"room,omitempty"`
 	Group    bool   `json:"group,omitempty"` // the room is a group chat, which has no name
 	Text     string `json:"text,omitempty"`
+	Missed   bool   `json:"missed,omitempty"` // the caller has given up
+	Call     string `json:"call,omitempty"`   // Jingle ID of a missed call
 	Language string `json:"language,omitempty"`
 
 	alert    alert.Alert
@@ -58,6 +60,9 @@ func (s *Sender) Message(a alert.Alert) {
 		from, x := p.From, childOf(p, stanza.NSMUCUser, "x")
 		invite, direct := x.Find(stanza.NSMUCUser, "invite"), childOf(p, "jabber:x:conference", "x")
 		switch {
+		case a.MissedCall:
+			n.Kind, n.Missed = "call", true
+			n.Call, _ = jingle.Retracted(p)
 		case jingle.ProposesCall(p):
 			n.Kind = "call"
 		case invite != nil:
@@ -168,7 +173,7 @@ func (s *Sender) payload(n notification, language string, withText bool) []byte 
 	}
 	b, _ := json.Marshal(n) // strings always encode
 	if len(b) > maxPayload {
-		n.ID, n.JID, n.Text = "", "", ""
+		n.ID, n.JID, n.Text, n.Call = "", "", "", ""
 		b, _ = json.Marshal(n)
 	}
 	return b

@@ -67,7 +67,7 @@ func (s *Sender) enqueue(t target, n *notification) {
 	defer s.mu.Unlock()
 	queue, running := s.queues[t]
 	if n.Kind != kindRead {
-		queue = slices.DeleteFunc(queue, func(old *notification) bool { return old.JID == n.JID })
+		queue = slices.DeleteFunc(queue, func(old *notification) bool { return old.JID == n.JID && (!n.Missed || old.Kind == "call") })
 	}
 	if len(queue) == maxConversations || !running && len(s.queues) == maxQueues || s.ctx.Err() != nil {
 		s.dropped.Add(1)
@@ -111,7 +111,17 @@ func (s *Sender) deliver(t target, n *notification) {
 		case <-s.ctx.Done():
 			return
 		}
+		if n.Kind == "call" && s.hasMissedCall(t, n.JID) {
+			return
+		}
 	}
+}
+
+// hasMissedCall reports whether a subscription's queue has a missed call, which makes an earlier call's retry obsolete.
+func (s *Sender) hasMissedCall(t target, conversation string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.queues[t], func(n *notification) bool { return n.Missed && n.JID == conversation })
 }
 
 // attempt returns nil if the notification was sent or is no longer due.

@@ -1,15 +1,21 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"path"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	webpush "github.com/SherClockHolmes/webpush-go"
 
@@ -21,6 +27,8 @@ import (
 const (
 	maxRequests    = 64 // in flight from one node to one push service
 	maxResponse    = 4 << 10
+	maxReason      = 200 // bytes of a response that the status shows
+	minSecretID    = 8   // bytes; a shorter end of an endpoint is no secret, and may be a word of the reason
 	requestTimeout = 15 * time.Second
 	timeToLive     = 4 * time.Hour    // for which a service holds a notification for an offline browser
 	staleAfter     = 10 * time.Minute // of failures, before the alarm
@@ -86,7 +94,8 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 	to.used.Store(time.Now().Unix())
 	subscription := &webpush.Subscription{Endpoint: b.Endpoint, Keys: webpush.Keys{P256dh: encode(b.PublicKey), Auth: encode(b.Auth)}}
 	options := &webpush.Options{HTTPClient: s.services.httpClient(), RecordSize: recordSize, TTL: int(timeToLive.Seconds()), Urgency: webpush.UrgencyHigh,
-		Subscriber: "https://" + domain, VAPIDPrivateKey: encode(s.key.Bytes()), VAPIDPublicKey: encode(s.key.PublicKey().Bytes())}
+		Subscriber:      strings.TrimPrefix(contact(s.r.Live().String(setContact), domain), "mailto:"), // the library adds the scheme
+		VAPIDPrivateKey: encode(s.key.Bytes()), VAPIDPublicKey: encode(s.key.PublicKey().Bytes())}
 	if options.Topic = topic(b, n); n.Kind == kindRead {
 		options.Urgency = webpush.UrgencyNormal
 	}
@@ -99,8 +108,7 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 			return err
 		}
 		defer res.Body.Close()
-		_, _ = io.CopyN(io.Discard, res.Body, maxResponse) // lets the connection be reused
-		return classify(res)
+		return classify(res, b.Endpoint)
 	})
 	if err == nil {
 		s.sent.Add(1)
@@ -112,10 +120,33 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 
 // classify treats all errors but 404 and 410 as the service's, so that a wrong clock or a web filter raises the alarm.
 // A 401 must not suspend the service: it may concern one subscription.
-func classify(res *http.Response) error {
+func classify(res *http.Response, endpoint string) error {
+	body, _ := io.ReadAll(io.LimitReader(res.Body, maxResponse)) // also lets the connection be reused; the status suffices
 	if res.StatusCode == http.StatusNotFound || res.StatusCode == http.StatusGone {
 		return outside.Refused.Mark(errGone)
 	}
-	err := outside.FromStatus(res.StatusCode, res.Header, nil)
+	var detailed error
+	if reason := reasonOf(body, endpoint); reason != "" {
+		detailed = fmt.Errorf("HTTP status %d: %s", res.StatusCode, reason)
+	}
+	err := outside.FromStatus(res.StatusCode, res.Header, detailed)
 	return outside.After(outside.RetryAfter(err), err)
+}
+
+// reasonOf returns a service's explanation as one line, without the subscription's ID. Apple and Mozilla answer in
+// JSON, and Google in plain text. An HTML page yields "".
+func reasonOf(body []byte, endpoint string) string {
+	text := string(body)
+	var fields struct{ Reason, Message string }
+	if json.Unmarshal(body, &fields) == nil {
+		text = cmp.Or(fields.Reason, fields.Message, text)
+	}
+	text = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, ""), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	if strings.HasPrefix(text, "<") {
+		return ""
+	}
+	if id := path.Base(endpoint); len(id) >= minSecretID {
+		text = strings.ReplaceAll(text, id, "…")
+	}
+	return shorten(text, maxReason)
 }

@@ -98,10 +98,11 @@ func (s *Sender) withdrawsItself(user jid.JID, sub state.Service) bool {
 
 // topic lets a push service replace an undelivered notification of the same conversation, without revealing its JID.
 func topic(b *state.Browser, n *notification) string {
-	if n.Kind == "call" {
-		return ""
+	kind := "topic "
+	if n.Kind == "call" { // a missed call replaces its proposal, and neither replaces a message
+		kind = "call "
 	}
 	mac := hmac.New(sha256.New, b.Auth)
-	mac.Write([]byte("topic " + n.JID))
+	mac.Write([]byte(kind + n.JID))
 	return encode(mac.Sum(nil)[:topicBytes])
 }

@@ -71,6 +71,18 @@ func ProposesCall(p *stanza.Packet) bool {
 	return s.Action == state.Propose
 }
 
+// Retracted returns the ID of the proposal that a message retracts.
+func Retracted(p *stanza.Packet) (id string, ok bool) {
+	s, _ := Read(p)
+	return s.ID, s.Action == state.End && (p.Has(stanza.NSJingleMessage, "retract") || p.Has(nsMessage1, "retract"))
+}
+
+// Answered returns the ID of the proposal that a message accepts or declines.
+func Answered(p *stanza.Packet) (id string, ok bool) {
+	s, _ := Read(p)
+	return s.ID, s.Action == state.Proceed || s.Action == state.Reject
+}
+
 // Finishes reports whether a message announces the end of an answered call.
 func Finishes(p *stanza.Packet) bool {
 	return p.Has(stanza.NSJingleMessage, "finish") || p.Has(nsMessage1, "finish")
