@@ -216,6 +216,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"calendar.person":   {{in: object{"user": alice, "calendar": "off"}, prepare: first("calendar.person", object{"user": alice, "calendar": "on"})}},
 		"calls.secret":      {{in: object{"secret": testSecret}}},
 
+		"calls.meeting-secret": {{in: object{"secret": testSecret}}},
+
 		"sso.check":      {{shows: "SAML signing certificate", prepare: first("sso.import", idp)}},
 		"sso.disable":    {{web: "POST sso/disable", noop: true}},
 		"sso.enable":     {{web: "POST sso/enable", prepare: first("sso.import", idp), fails: "no test login has passed"}},

@@ -298,6 +298,29 @@ try {
     configure("");
     await page.focus("#text");
   });
+  await step("a meeting link opens with a token that no message contains", async () => {
+    /** @type {(...args: string[]) => unknown} */
+    const muster = (...args) => execFileSync(process.env.BIN + "/muster", ["--data", nodes[0].data, ...args], { input: "the meeting secret\n" });
+    const service = `${new URL(page.url()).origin}/meeting/`; // the node's error page stands in for the service
+    muster("secret", "set", "meeting", "--stdin");
+    muster("settings", "set", "calls.meeting_token", "jitsi");
+    muster("settings", "set", "calls.meeting_url", `${service}{id}`);
+    await until("the command is listed", async () => String(await otherDevice.iqCaller.get(
+      xml("query", { xmlns: "http://jabber.org/protocol/disco#items", node: "http://jabber.org/protocol/commands" }), domain)).includes("meeting.join"));
+    await page.reload();
+    await shows("#meeting");
+    await activate("meeting");
+    await shows(".say a", "muster-meeting=");
+    await page.locator(".say a[href*=muster-meeting]").click();
+    const tab = await browser.waitForTarget((target) => target.url().startsWith(service), { timeout: PATIENCE });
+    const url = new URL(tab.url()), claims = JSON.parse(Buffer.from(url.searchParams.get("jwt").split(".")[1], "base64url"));
+    assert.deepEqual([claims.room, claims.context.user], [url.pathname.split("/").at(-1), { id: mia.jid, name: "Mia Lang" }]);
+    assert(!received.some((s) => String(s).includes("jwt")));
+    await (await tab.page()).close();
+    muster("settings", "set", "calls.meeting_url", "");
+    await page.bringToFront();
+    await page.focus("#text");
+  });
   await step("the dialogs for errors and unsent messages are accessible", async () => {
     await page.evaluate(() => { WebSocket.prototype.send = function disconnect() { this.close(); }; });
     await keys("Enter");

@@ -93,7 +93,7 @@ func Features(release string) []router.Feature {
 	meetings := calendar.New(presences)
 	deskPhones := callcontrol.New()
 	messages, groups := message.New(archive.Keeps), rooms.New()
-	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL)
+	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL, groups)
 	groups.UseCalls(jingleCalls)
 	queue := remote.New(jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
 	softphones := softphone.New(queue)
@@ -216,7 +216,7 @@ func Features(release string) []router.Feature {
 	}
 	accounts.UseData(all)
 	admin := commands.New(staff.ClientRole, Operations(all)...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
-	admin.Personal(meetingLinks.Configured, meetingLinks.Personal()...)
+	admin.Personal(meetingLinks.Configured, meetingLinks.Personal()...).Personal(meetingLinks.IssuesTokens, meetingLinks.TokenCommands()...)
 	admin.Personal(webhooks.OwnersAllowed, webhooks.Personal()...)
 	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
 }

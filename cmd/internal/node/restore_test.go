@@ -218,7 +218,7 @@ var growingTables = strings.Fields("audit.count files.trail notify.events messag
 
 // restoredSecrets has, for each stored secret, the operation that sets it.
 var restoredSecrets = map[string]string{
-	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret",
+	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret", "calls.meeting": "calls.meeting-secret",
 	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password", "journal.password": "journal.password",
 	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",

@@ -25,6 +25,7 @@ var Secrets = map[string]Secret{
 	"postgresql":   {"postgresql.password", "postgresql.password", "password", "", "", "password of the PostgreSQL role"},
 	"journal":      {"journal.password", "journal.password", "password", "", "", "SMTP password for compliance journaling"},
 	"turn":         {"calls.turn", "calls.secret", "secret", "", "", "secret shared with external TURN servers (static-auth-secret in coturn)"},
+	"meeting":      {"calls.meeting", "calls.meeting-secret", "secret", "", "", "secret that signs meeting tokens (app_secret in Jitsi, k of the HS256 key in Galène)"},
 	"bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget", "S3 secret access key for uploaded files"},
 	"copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget", "SFTP password for copies of uploaded files"},
 	"backup":       {"backup.destination", "backup.secret", "secret", "", "backup.forget-secret", "S3 secret access key or SFTP password of the backup destination"},

@@ -1,5 +1,6 @@
 // Package meeting creates links to an external meeting service. Clients request one with an ad-hoc command (XEP-0050)
 // and post it as an ordinary message. The server stores nothing and never contacts the service.
+// For Galène and Jitsi, a user who opens a link gets a personal token in the reply to another command (join.go).
 //
 // Scenario tests are in feature/telephony/meeting/testdata.
 package meeting
@@ -28,26 +29,34 @@ var urlTemplate = config.String("calls.meeting_url", "", checkTemplate, config.C
 
 // Feature creates meeting links.
 type Feature struct {
-	r      *router.Router
-	server func(fsm.Reader, jid.JID) string
+	r       *router.Router
+	server  func(fsm.Reader, jid.JID) string
+	rooms   Rooms
+	secrets router.Secrets
+	sealKey []byte // nil on a router without a cluster key
 }
 
 // New returns the feature. server returns the base URL of a user's conferencing server, or "".
-func New(server func(fsm.Reader, jid.JID) string) *Feature { return &Feature{server: server} }
+func New(server func(fsm.Reader, jid.JID) string, rooms Rooms) *Feature {
+	return &Feature{server: server, rooms: rooms}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "meeting" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.r = reg.Router()
+	env := reg.Env()
+	if f.r, f.secrets = reg.Router(), env.Secrets; env.Key != nil {
+		f.sealKey = env.Key("muster meeting links")
+	}
 	return nil
 }
 
 // Configured reports whether there is a meeting service.
 func (f *Feature) Configured() bool { return f.r.Live().String(urlTemplate) != "" }
 
-// Link is the result of meeting.start.
+// Link is the result of the meeting commands.
 type Link struct {
 	URL string `json:"url"`
 }
@@ -57,21 +66,38 @@ func (f *Feature) Personal() []operation.Operation {
 	return []operation.Operation{operation.New("meeting.start", operation.Reader, "Create a link for a new meeting.", f.start)}
 }
 
+// start names no conversation, so only its caller gets a token for the link.
 func (f *Feature) start(ctx context.Context, _ *struct{}) (*Link, error) {
+	u, link, err := f.newLink(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return f.sealed(link, u, u)
+}
+
+func (f *Feature) caller(ctx context.Context) (jid.JID, user.User, error) {
 	name := operation.CallerOf(ctx).Name
 	account, _ := user.Get(f.r.State(), name)
 	u, err := jid.Parse(name)
 	if err != nil || !account.Active() {
-		return nil, fault.New(fault.Forbidden, "meeting.start", name, "only users of this cluster can start meetings")
+		return u, account, fault.New(fault.Forbidden, "meeting.start", name, "only users of this cluster can start meetings")
+	}
+	return u, account, nil
+}
+
+func (f *Feature) newLink(ctx context.Context) (u jid.JID, link string, err error) {
+	u, account, err := f.caller(ctx)
+	if err != nil {
+		return u, "", err
 	}
 	template, server := f.r.Live().String(urlTemplate), f.server(f.r.State(), u)
 	switch {
 	case template == "":
-		return nil, fault.New(fault.NotFound, "meeting.start", name, "no meeting service is configured; ask your administrator to set calls.meeting_url")
+		return u, "", fault.New(fault.NotFound, "meeting.start", u.String(), "no meeting service is configured; ask your administrator to set calls.meeting_url")
 	case server == "" && strings.HasPrefix(template, serverPlaceholder):
-		return nil, fault.New(fault.NotFound, "meeting.start", name, "your service profile has no conferencing server; ask your administrator to add one")
+		return u, "", fault.New(fault.NotFound, "meeting.start", u.String(), "your service profile has no conferencing server; ask your administrator to add one")
 	}
-	return &Link{expand(template, server, u, account.DisplayName)}, nil
+	return u, expand(template, server, u, account.DisplayName), nil
 }
 
 func expand(template, server string, u jid.JID, displayName string) string {

@@ -64,8 +64,12 @@ export class Commands {
   /** @param {string} number */
   async callFromDeskPhone(number) { await this.submit('callcontrol.call', { number }); }
 
-  /** @returns {Promise<string>} the URL of a new meeting */
-  async createMeeting() {
+  /**
+   * @param {string} conversation JID of the room or user for whom the meeting is
+   * @returns {Promise<string>} the URL of a new meeting
+   */
+  async createMeeting(conversation) {
+    if (this.offers('meeting.start-in')) return (await this.submit('meeting.start-in', { conversation })).url[0];
     const result = await this.#run('meeting.start', xml`action='execute'`);
     return textOf(children(child(result, 'x'), 'field').find((field) => field.getAttribute('var') === 'url'), 'value');
   }

@@ -82,7 +82,7 @@ function MeetingButton({ s, talk }: Props) {
     if (starting.current) return;
     starting.current = true;
     try {
-      const url = await s.commands.createMeeting();
+      const url = await s.commands.createMeeting(talk.jid);
       s.talks.say(talk, { text: tr`Join my meeting: ${url}` });
       if (s.open === talk) spoke();
     } finally {

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { chatLink } from '../files.js';
 import { disguisedHost, parseLinks, parseStyling, type Block, type Span } from '../styling.js';
+import { meetingHandlers } from './meeting-link.ts';
 
 const tags: Record<string, 'strong' | 'em' | 's' | 'code'> = { '*': 'strong', _: 'em', '~': 's', '`': 'code' };
 const maxListLevel = 3;
@@ -15,7 +16,7 @@ function renderSpans(spans: Span[], mentions?: RegExp): ComponentChildren {
       return <Tag>{sign()}{renderSpans(span.spans, Tag === 'code' ? undefined : mentions)}{sign()}</Tag>;
     }
     const local = chatLink(span.href), host = disguisedHost(span.href);
-    const target = local ? { href: local } : { href: span.href, target: '_blank', rel: 'noopener noreferrer' };
+    const target = local ? { href: local } : { href: span.href, target: '_blank', rel: 'noopener noreferrer', ...meetingHandlers(span.href) };
     return <a {...target} dir="ltr">{span.text}{host ? <b>{` [${host}]`}</b> : null}</a>;
   });
 }
