@@ -48,7 +48,7 @@ var (
 	directives    = map[Kind]string{Strong: "*", Emphasis: "_", Strike: "~", Code: "`"}
 	blockStart    = regexp.MustCompile("(?m)^(>|```)")
 	fenceLine     = regexp.MustCompile("(?m)^```")
-	groupMention  = regexp.MustCompile(`(?i)(^|[^\pL\pN/])@(all|here)($|[^\pL\pN._-]|\.(?:\s|$))`)
+	groupMention  = regexp.MustCompile(`(?i)[a-z]+://\S+|[\p{Latin}\d/]?@(?:all|here)[\p{Latin}\d_-]*`) // with what makes it a part of a URL or word
 	terminalColor = regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
 	lineEnds      = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 )
@@ -120,7 +120,7 @@ func flatten(spans []Span, quotes int) (out []piece) {
 	for _, s := range spans {
 		switch text := Clean(s.Text); {
 		case s.Kind == Text:
-			out = append(out, piece{Text, groupMention.ReplaceAllString(text, "$1@"+joiner+"$2$3")})
+			out = append(out, piece{Text, groupMention.ReplaceAllStringFunc(text, disarmMention)})
 		case s.Kind == Mention:
 			out = append(out, piece{Text, text})
 		case s.Kind == Link:
@@ -143,6 +143,13 @@ func flatten(spans []Span, quotes int) (out []piece) {
 		}
 	}
 	return slices.DeleteFunc(out, func(p piece) bool { return p.text == "" })
+}
+
+func disarmMention(word string) string {
+	if strings.EqualFold(word, "@all") || strings.EqualFold(word, "@here") {
+		return "@" + joiner + word[1:]
+	}
+	return word
 }
 
 // styled puts directives around pieces. It omits them where XEP-0393 would end the span early, except that struck text

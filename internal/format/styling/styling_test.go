@@ -32,7 +32,7 @@ func TestWrite(t *testing.T) {
 		"fence in code":        {[]Span{{Kind: CodeBlock, Text: "a\n```\nb"}}, "```\na\n\u2060```\nb\n```"},
 		"code in a quote":      {Wrap(Quote, code), "> ```\n> x\n> ```"},
 		"text starts no block": {Plain("\x1b[31m```a\r> b > c"), "\u2060```a\n\u2060> b > c"},
-		"text is no mention":   {append(Plain("@all a@all.test @allen "), Span{Kind: Mention, Text: "@all"}), "@\u2060all a@all.test @allen @all"},
+		"text is no mention":   {append(Plain("@all @here a@all.test @allen http://a/?@all "), Span{Kind: Mention, Text: "@all"}), "@\u2060all @\u2060here a@all.test @allen http://a/?@all @all"},
 		"white space":          {Wrap(Strong, Plain(" a ")), " *a* "},
 		"nested":               {Wrap(Strong, Wrap(Emphasis, Plain("a"))), "*_a_*"},
 		"directive in a span":  {Wrap(Strong, Plain("2*3")), "2*3"},
