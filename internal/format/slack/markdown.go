@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
@@ -19,7 +20,10 @@ const (
 	// maxMarkdown is the number of bytes per payload that are parsed as Markdown, whose worst case is quadratic. It is
 	// Mattermost's limit for a post. Further text is parsed as mrkdwn.
 	maxMarkdown = 16 << 10
-	maxNesting  = 16 // of Markdown elements; deeper ones lose their style
+	// maxMarkup is the number of bytes per payload that are parsed at all, which bounds the number of spans. It is
+	// several times what a message can hold.
+	maxMarkup  = 128 << 10
+	maxNesting = 16 // of Markdown elements; deeper ones lose their style
 )
 
 var (
@@ -47,13 +51,23 @@ func (r *reader) markup(text string) spans {
 	if text = strings.Trim(text, "\n"); onlyMarkdown.MatchString(controlOrCode.ReplaceAllString(codeBlock.ReplaceAllString(text, " "), "x")) {
 		return r.markdown(text)
 	}
-	return splitCode(text, mrkdwn)
+	return r.slack(text)
+}
+
+// slack parses mrkdwn.
+func (r *reader) slack(text string) spans {
+	end := min(len(text), maxMarkup-r.markupBytes)
+	for end > 0 && end < len(text) && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	r.markupBytes += end
+	return append(splitCode(text[:end], mrkdwn), styling.Plain(text[end:])...)
 }
 
 // markdown parses Mattermost's Markdown, which includes Slack's sequences in angle brackets.
 func (r *reader) markdown(source string) spans {
 	if r.markdownBytes+len(source) > maxMarkdown {
-		return splitCode(source, mrkdwn)
+		return r.slack(source)
 	}
 	r.markdownBytes += len(source)
 	parse := func(source string) spans {

@@ -43,6 +43,13 @@ func TestMarkup(t *testing.T) {
 	}
 }
 
+func TestLongTextIsNotParsedToItsEnd(t *testing.T) {
+	text := strings.Repeat("中\n", maxMarkup) + "**a** :fire:"
+	if got := new(reader).markup(text); len(got) > maxMarkup || styling.Write(got) != text {
+		t.Errorf("%d spans, or changed text", len(got))
+	}
+}
+
 // endsInCode reports whether a code block is left open, by the rule of XEP-0393.
 func endsInCode(body string) (open bool) {
 	for line := range strings.SplitSeq(body, "\n") {

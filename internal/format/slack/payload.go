@@ -25,7 +25,7 @@ type Message struct {
 
 // reader converts one payload.
 type reader struct {
-	markdownBytes int // parsed so far
+	markupBytes, markdownBytes int // parsed so far
 }
 
 // object is a JSON object. Senders disagree on the types of values, so they are converted on access.
