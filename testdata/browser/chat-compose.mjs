@@ -302,7 +302,7 @@ try {
     /** @type {(...args: string[]) => unknown} */
     const muster = (...args) => execFileSync(process.env.BIN + "/muster", ["--data", nodes[0].data, ...args], { input: "the meeting secret\n" });
     const service = `${new URL(page.url()).origin}/meeting/`; // the node's error page stands in for the service
-    muster("secret", "set", "meeting", "--stdin");
+    muster("secret", "set", "meeting");
     muster("settings", "set", "calls.meeting_token", "jitsi");
     muster("settings", "set", "calls.meeting_url", `${service}{id}`);
     await until("the command is listed", async () => String(await otherDevice.iqCaller.get(

@@ -49,7 +49,7 @@ func TestLimitedCount(t *testing.T) {
 			config.AddDomainEntry("example.com"), state.CreateEntry(bot, "CI", make([]byte, 32)), grant("a", bot, room))
 		for i, at := range []time.Duration{time.Minute, time.Hour, 3 * time.Hour} {
 			r.Must(state.UsageEntry(&state.Usage{Id: "a", Used: int64(at) + 1, Limited: 2, LimitedAt: int64(at)}))
-			if got := state.Get(r.Store, "a").Usage; got.Limited != want[i] || (got.LimitedAt == 0) != (want[i] == 0) {
+			if got := state.Get(r.M, "a").Usage; got.Limited != want[i] || (got.LimitedAt == 0) != (want[i] == 0) {
 				t.Errorf("version %d, after %v: %v", version, at, got)
 			}
 		}
