@@ -8,7 +8,7 @@ import { connect } from "node:net";
 
 import { eventually } from "./chat-devices.mjs";
 
-const PHONE_HOST = "127.0.0.2"; // baresip does not use 127.0.0.1
+const PHONE_HOST = "127.0.0.1"; // baresip does not bind its RTP socket, so its SDP must name the source that the kernel selects
 const WAV_HEADER = 44; // bytes
 /** @type {import("node:child_process").ChildProcess[]} */
 const children = [];
@@ -86,7 +86,8 @@ export async function startPhone(dir, proxy, phone) {
   mkdirSync(home);
   writeFileSync(`${home}/config`, [
     `sip_listen ${PHONE_HOST}:${port}`, `net_interface ${PHONE_HOST}`, `ctrl_tcp_listen 127.0.0.1:${port + 2}`, "module_path /usr/lib/baresip/modules",
-    `audio_source ausine,${hertz}`, "ausrc_srate 48000", "ausrc_channels 2", "audio_player aubridge,speaker", "audio_alert aubridge,ringer", `snd_path ${home}`,
+    `audio_source ausine,${hertz}`, "ausrc_srate 48000", "ausrc_channels 2", "audio_alert aubridge,ringer",
+    "audio_player aubridge,speaker", "auplay_srate 48000", "auplay_channels 2", `snd_path ${home}`,
     ...["g711", "g722", "ausine", "aubridge", "sndfile", "srtp", "account", "menu", "ctrl_tcp"].map((module) => `module ${module}.so`), "",
   ].join("\n"));
   writeFileSync(`${home}/accounts`, `"${name}" <sip:${number}@127.0.0.1>;regint=0;outbound="sip:127.0.0.1:${proxy}";audio_codecs=${codecs}${options}\n`);
@@ -104,7 +105,9 @@ export async function startPhone(dir, proxy, phone) {
     return { rate: wav.readUInt32LE(24), length: (wav.length - WAV_HEADER) >> 1, at: (i) => wav.readInt16LE(WAV_HEADER + 2 * i) / 32768 };
   };
   return {
-    ...phone, log, recording,
+    ...phone, log,
+    /** The rate at which the phone has received audio in the last seconds, in bit/s. */
+    bitRate: () => Number([...log().matchAll(/audio=\d+\/(\d+) /g)].at(-1)?.[1]),
     /** @type {(command: string, params?: string) => void} */
     send(command, params = "") {
       const text = JSON.stringify({ command, params });

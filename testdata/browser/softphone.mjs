@@ -18,8 +18,9 @@ const complain = (text) => problems.push(text);
 const pbxPort = Number(nodes[0].addresses.sip.split(":")[1]) + 500, firstMediaPort = pbxPort + 100;
 const PHONES = [
   { number: "2001", name: "Pat", port: pbxPort + 10, codecs: "PCMU", hertz: 600 },
-  { number: "2002", name: "Tess", port: pbxPort + 14, codecs: "G722/16000/1,PCMU", hertz: 900, options: ";answermode=early" },
+  { number: "2002", name: "Tess", port: pbxPort + 14, codecs: "G722/16000/1,PCMU", hertz: 900 },
   { number: "2003", name: "Sam", port: pbxPort + 18, codecs: "PCMA", hertz: 1200, options: ";mediaenc=srtp-mand" },
+  { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "G722/16000/1,PCMU", hertz: 1500, options: ";answermode=early" },
 ];
 const LINES = { Ann: "1001", Ben: "1002" };
 /** @type {(line: string, node: number | "tls") => string} The number that the PBX routes to a line through one node. */
@@ -102,6 +103,8 @@ async function logIn(name, node) {
       await d.idle();
       await d.press("dismiss");
     },
+    /** @param {string} codec */
+    uses: (codec) => eventually(async () => assert.deepEqual((await d.page.evaluate(route)).codecs, [codec, codec])),
     /** @param {number} hertz */
     hears: (hertz) => eventually(async () => {
       const { samples, rate } = await d.page.evaluate(listen);
@@ -114,7 +117,16 @@ async function logIn(name, node) {
 async function talking(d, phone, codec) {
   await d.state("connected");
   await Promise.all([d.hears(phone.hertz), phone.hears(MICROPHONE)]);
-  await eventually(async () => assert.deepEqual((await d.page.evaluate(route)).codecs, [codec, codec]));
+  await d.uses(codec);
+}
+
+/** @type {(d: object, phone: object, codec: string) => Promise<void>} baresip stops recording at a hold or codec change, so it echoes the browser's tone. */
+async function stillTalking(d, phone, codec) {
+  await d.uses(codec);
+  phone.send("ausrc", "aubridge,speaker");
+  await d.hears(MICROPHONE);
+  phone.send("ausrc", `ausine,${phone.hertz}`);
+  await d.hears(phone.hertz);
 }
 
 /** @type {(d: object, phone: object, codec: string) => Promise<void>} */
@@ -149,7 +161,7 @@ async function pressKeys(d, phone) {
 
 async function run() {
   await setUp();
-  const [pat, tess, sam] = phones, ann = await logIn("Ann", 1);
+  const [pat, tess, sam, eve] = phones, ann = await logIn("Ann", 1);
 
   await step("an outgoing call rings, shows the caller, and carries a tone in each direction", async () => {
     await ann.dial(pat.number);
@@ -161,22 +173,23 @@ async function run() {
   });
   await step("DTMF", () => pressKeys(ann, pat));
   await step("hold and resume, by either party", async () => {
+    await eventually(async () => assert(pat.bitRate() > 0));
     await ann.press("hold");
     await ann.status("On hold");
     assert.match(pat.log(), /a=sendonly/);
     await eventually(async () => {
-      const before = [pat.recording().length, (await statistics(ann.page)).packets];
+      const { packets } = await statistics(ann.page);
       await sleep(1000);
-      assert.deepEqual([pat.recording().length, (await statistics(ann.page)).packets], before, "audio passes during a hold");
+      assert.deepEqual([pat.bitRate(), (await statistics(ann.page)).packets], [0, packets], "audio passes during a hold");
     });
     await ann.press("hold");
     await ann.status("In a call");
-    await talking(ann, pat, "PCMU");
+    await stillTalking(ann, pat, "PCMU");
     pat.send("hold");
     await ann.status("has put you on hold");
     pat.send("resume");
     await ann.status("In a call");
-    await talking(ann, pat, "PCMU");
+    await stillTalking(ann, pat, "PCMU");
   });
   await step("a transfer to a forbidden number is refused; another connects the two phones", async () => {
     await ann.press("transfer");
@@ -216,21 +229,20 @@ async function run() {
     await hangUp(ann, pat, pat);
   });
   await step("early media in G.722, and a re-INVITE that changes the codec", async () => {
-    await ann.dial(tess.number);
-    await tess.event("CALL_INCOMING");
-    await ann.hears(tess.hertz);
+    await ann.dial(eve.number);
+    await ann.hears(eve.hertz);
     await ann.state("calling");
-    tess.send("accept");
-    await talking(ann, tess, "G722");
-    tess.send("reinvite");
-    await talking(ann, tess, "PCMU");
-    await hangUp(ann, tess, tess);
+    eve.send("accept");
+    await talking(ann, eve, "G722");
+    eve.send("reinvite");
+    await stillTalking(ann, eve, "PCMU");
+    await hangUp(ann, eve, eve);
   });
   await step("an incoming call has the caller's name, both tones and DTMF, and changes its codec", async () => {
     await callBack(tess, ann, "G722", nodes.length - 1);
     await pressKeys(ann, tess);
     tess.send("reinvite");
-    await talking(ann, tess, "PCMU");
+    await stillTalking(ann, tess, "PCMU");
     await hangUp(ann, tess, ann);
   });
   await step("a client that can only use the TURN relay", async () => {
@@ -270,7 +282,7 @@ try {
   await run();
 } catch (e) {
   problems.push(e.stack, ...await Promise.all(devices.map((d) => d.describe())));
-  for (const { log } of [pbx ?? [], phones].flat()) problems.push(log().slice(-1500));
+  for (const { page } of devices) problems.push(await statistics(page).then(JSON.stringify, String));
 }
 await browser?.close();
 await stopAll();
