@@ -378,3 +378,30 @@ func TestWebPushWithdrawal(t *testing.T) {
 		}
 	})
 }
+
+func TestWebPushWithdrawsRetractedMessage(t *testing.T) {
+	retraction := func(kind, to, id string) string {
+		return "<message type='" + kind + "' to='" + to + "'><retract xmlns='urn:xmpp:message-retract:1' id='" + id + "'/><body>fallback</body></message>"
+	}
+	withAlerts(t, func(w alertWorld) {
+		w.leaveDesk()
+		w.withdrawals = true
+		w.subscribe(browserEndpoint, browserAuth)
+		for _, id := range []string{"m1", "m2"} {
+			w.bob.send("<message type='chat' id='" + id + "' to='alice@example.com'><body>salary " + id + "</body></message>")
+			w.wantPushed("salary " + id)
+		}
+		w.bob.send(retraction("chat", aliceJID, "m1"))
+		w.wantPushed()
+		w.bob.send(retraction("chat", aliceJID, "m2"))
+		w.wantPushed(`"deleted":true`)
+
+		w.createRoom()
+		w.step("wait 10s")
+		w.post("@alice salary", "")
+		id := w.newestID(holdRoom)
+		w.wantPushed("salary")
+		w.bob.send(retraction("groupchat", holdRoom, id))
+		w.wantPushed(`{"id":"` + id + `","kind":"read"`)
+	})
+}

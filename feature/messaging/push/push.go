@@ -194,6 +194,9 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	if err != nil {
 		return
 	}
+	if !replayed && revision.MayAmend(m.XML) {
+		f.browsers.Amended(to, p.From.Bare())
+	}
 	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p)
 	if !missed && !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
 		return

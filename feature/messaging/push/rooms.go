@@ -142,6 +142,9 @@ func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
 	if len(members) == 0 && !f.browsers.Follows(room) {
 		return
 	}
+	if !replayed && revision.MayAmend(m.XML) {
+		f.browsers.RoomAmended(room, members)
+	}
 	p, err := stanza.ParsePacket(m.XML)
 	if err != nil || p.MessageType() != stanza.TypeGroupchat || !readable(p) {
 		return

@@ -40,10 +40,10 @@ const tabs = async () => (await self.clients.matchAll({ type: 'window', includeU
 
 // The payload is the type notification of feature/messaging/push/web.
 self.addEventListener('push', (event) => event.waitUntil((async () => {
-  const { id, kind, jid, sender, external, domain, room, group, text, missed, call, language } = event.data.json();
+  const { id, kind, jid, sender, external, domain, room, group, text, missed, call, deleted, language } = event.data.json();
   const { tr } = await catalogOf(language);
   const display = { registration: self.registration, icon: 'mark.svg' }, pageOpen = (await tabs()).length > 0;
-  if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: tr`Muster chat`, body: tr`Read on another device` });
+  if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: tr`Muster chat`, body: deleted ? tr`Deleted message` : tr`Read on another device` });
   else {
     const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
     const body = kind === 'invitation' ? tr`Invites you to a room` : missed ? tr`Missed call` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`;

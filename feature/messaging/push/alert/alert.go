@@ -65,6 +65,16 @@ func (a Alert) Read(r *router.Router) bool {
 	return ok && read.Number >= a.Number
 }
 
+// Retracted reports whether the author or a moderator has retracted the message. Only a peer knows that of its rooms.
+func (a Alert) Retracted(ctx context.Context, r *router.Router) bool {
+	owner, following, _ := a.following(r)
+	if len(following) < 2 || following[0].Number != a.Number {
+		return false
+	}
+	original := following[0]
+	return revision.Among(ctx, owner, following).Apply(&original) == revision.Retracted
+}
+
 // unread returns the alerts of one conversation that are neither read nor retracted, with their current text. It omits
 // a text that the archive cannot confirm.
 func unread(ctx context.Context, r *router.Router, held []Alert) (left []Alert) {

@@ -40,8 +40,9 @@ type notification struct {
 	Room     string `json:"room,omitempty"`
 	Group    bool   `json:"group,omitempty"` // the room is a group chat, which has no name
 	Text     string `json:"text,omitempty"`
-	Missed   bool   `json:"missed,omitempty"` // the caller has given up
-	Call     string `json:"call,omitempty"`   // Jingle ID of a missed call
+	Missed   bool   `json:"missed,omitempty"`  // the caller has given up
+	Call     string `json:"call,omitempty"`    // Jingle ID of a missed call
+	Deleted  bool   `json:"deleted,omitempty"` // a withdrawal is for a retracted message
 	Language string `json:"language,omitempty"`
 
 	alert    alert.Alert

@@ -43,9 +43,10 @@ func (s *Sender) delivered(t target, sub state.Service, n *notification) {
 		s.withdrawn.Add(1)
 	} else if sub.Browser.Withdrawals && n.ID != "" {
 		a := n.alert
-		a.Packet = &stanza.Packet{From: a.Packet.From} // the text is not retained
+		a.Packet = &stanza.Packet{From: a.Packet.From, Type: a.Packet.Type} // the text is not retained
 		s.shown.add(shownAlert{a, t.node})
-		s.withdraw(a.User, a.Conversation) // it may have been read during the request
+		s.withdraw(a.User, a.Conversation) // it may have been read or retracted during the request
+		s.withdrawRetracted(a.User, a.Packet.From.Bare())
 	}
 }
 
@@ -67,12 +68,12 @@ func (x *shown) add(latest shownAlert) {
 	x.users[latest.User] = append(all[max(0, len(all)+1-maxShown):], latest)
 }
 
-// take removes and returns a user's notifications for which read is true.
-func (x *shown) take(user jid.JID, read func(shownAlert) bool) (taken []shownAlert) {
+// take removes and returns a user's notifications for which obsolete is true.
+func (x *shown) take(user jid.JID, obsolete func(shownAlert) bool) (taken []shownAlert) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	left := slices.DeleteFunc(x.users[user], func(a shownAlert) bool {
-		if !read(a) {
+		if !obsolete(a) {
 			return false
 		}
 		taken = append(taken, a)
@@ -88,6 +89,27 @@ func (x *shown) take(user jid.JID, read func(shownAlert) bool) (taken []shownAle
 func (s *Sender) withdraw(user jid.JID, conversation string) {
 	for _, a := range s.shown.take(user, func(a shownAlert) bool { return a.Conversation == conversation && a.Read(s.r) }) {
 		s.enqueue(target{user, a.node}, &notification{ID: a.ID, Kind: kindRead, JID: conversation, alert: a.Alert})
+	}
+}
+
+// Amended reports a correction or retraction in a user's chat with a bare JID. It does not block.
+func (s *Sender) Amended(user, with jid.JID) {
+	s.post(alert.Alert{}, func() { s.withdrawRetracted(user, with) })
+}
+
+// RoomAmended is Amended for all readers of a room.
+func (s *Sender) RoomAmended(room jid.JID, members Members) {
+	s.post(alert.Alert{}, func() {
+		for user := range s.index.readersOf(room, members) {
+			s.withdrawRetracted(user, room)
+		}
+	})
+}
+
+// withdrawRetracted queues a withdrawal for each notification that shows a retracted message from a bare JID.
+func (s *Sender) withdrawRetracted(user, from jid.JID) {
+	for _, a := range s.shown.take(user, func(a shownAlert) bool { return a.Packet.From.Bare() == from && a.Retracted(s.ctx, s.r) }) {
+		s.enqueue(target{user, a.node}, &notification{ID: a.ID, Kind: kindRead, JID: a.Conversation, Deleted: true, alert: a.Alert})
 	}
 }
 
