@@ -25,7 +25,7 @@ async function verify(header, origin) {
   const imported = await subtle.importKey("raw", Buffer.from(key, "base64url"), algorithm, false, ["verify"]);
   assert.ok(await subtle.verify(algorithm, imported, Buffer.from(signature, "base64url"), Buffer.from(signed)));
   const { aud, sub, exp } = JSON.parse(Buffer.from(signed.split(".")[1], "base64url"));
-  assert.ok(aud === origin && sub.startsWith("https://") && exp * 1000 > Date.now());
+  assert.ok(aud === origin && /^(https:\/\/|mailto:\w+@)[\w.-]+\.com$/.test(sub) && exp * 1000 > Date.now());
   return key;
 }
 
