@@ -20,7 +20,7 @@ const PHONES = [
   { number: "2001", name: "Pat", port: pbxPort + 10, codecs: "PCMU", hertz: 600 },
   { number: "2002", name: "Tess", port: pbxPort + 14, codecs: "G722/16000/1,PCMU", hertz: 900 },
   { number: "2003", name: "Sam", port: pbxPort + 18, codecs: "PCMA", hertz: 1200, options: ";mediaenc=srtp-mand" },
-  { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "G722/16000/1,PCMU", hertz: 1500, options: ";answermode=early" },
+  { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "PCMU,PCMA", hertz: 1500, options: ";answermode=early" },
 ];
 const LINES = { Ann: "1001", Ben: "1002" };
 /** @type {(line: string, node: number | "tls") => string} The number that the PBX routes to a line through one node. */
@@ -116,13 +116,12 @@ async function logIn(name, node) {
 /** @type {(d: object, phone: object, codec: string) => Promise<void>} Checks the tone and the codec in each direction. */
 async function talking(d, phone, codec) {
   await d.state("connected");
-  await Promise.all([d.hears(phone.hertz), phone.hears(MICROPHONE)]);
   await d.uses(codec);
+  await Promise.all([d.hears(phone.hertz), phone.hears(MICROPHONE)]);
 }
 
-/** @type {(d: object, phone: object, codec: string) => Promise<void>} baresip stops recording at a hold or codec change, so it echoes the browser's tone. */
-async function stillTalking(d, phone, codec) {
-  await d.uses(codec);
+/** @type {(d: object, phone: object) => Promise<void>} baresip stops recording at a hold, so it echoes the browser's tone. */
+async function resumed(d, phone) {
   phone.send("ausrc", "aubridge,speaker");
   await d.hears(MICROPHONE);
   phone.send("ausrc", `ausine,${phone.hertz}`);
@@ -184,12 +183,12 @@ async function run() {
     });
     await ann.press("hold");
     await ann.status("In a call");
-    await stillTalking(ann, pat, "PCMU");
+    await resumed(ann, pat);
     pat.send("hold");
     await ann.status("has put you on hold");
     pat.send("resume");
     await ann.status("In a call");
-    await stillTalking(ann, pat, "PCMU");
+    await resumed(ann, pat);
   });
   await step("a transfer to a forbidden number is refused; another connects the two phones", async () => {
     await ann.press("transfer");
@@ -228,22 +227,27 @@ async function run() {
     await ann.state("ringing");
     await hangUp(ann, pat, pat);
   });
-  await step("early media in G.722, and a re-INVITE that changes the codec", async () => {
-    await ann.dial(eve.number);
-    await ann.hears(eve.hertz);
-    await ann.state("calling");
-    eve.send("accept");
-    await talking(ann, eve, "G722");
-    eve.send("reinvite");
-    await stillTalking(ann, eve, "PCMU");
-    await hangUp(ann, eve, eve);
-  });
-  await step("an incoming call has the caller's name, both tones and DTMF, and changes its codec", async () => {
+  await step("an incoming call in G.722 has the caller's name, both tones and DTMF", async () => {
     await callBack(tess, ann, "G722", nodes.length - 1);
     await pressKeys(ann, tess);
-    tess.send("reinvite");
-    await stillTalking(ann, tess, "PCMU");
     await hangUp(ann, tess, ann);
+  });
+  await step("early media", async () => {
+    await ann.dial(eve.number);
+    await eve.event("CALL_RTPESTAB"); // before it answers, baresip only receives
+    await eventually(() => ann.page.evaluate(listen));
+    await ann.state("calling");
+    eve.send("accept");
+    await talking(ann, eve, "PCMU");
+  });
+  await step("a re-INVITE changes the codec of an outgoing and of an incoming call", async () => {
+    eve.send("reinvite");
+    await talking(ann, eve, "PCMA");
+    await hangUp(ann, eve, eve);
+    await callBack(eve, ann, "PCMU", 0);
+    eve.send("reinvite");
+    await talking(ann, eve, "PCMA");
+    await hangUp(ann, eve, ann);
   });
   await step("a client that can only use the TURN relay", async () => {
     await ann.inject({ relay: true });
