@@ -49,10 +49,10 @@ async def play(checks: Checks, cluster: Cluster, work: Path) -> None:
     def posted(text: str) -> bool:
         return any(sender == room and text in body for sender, body in alice.inbox)
 
-    def storm() -> tuple[int, int]:
-        """Returns how many of the storm's alerts were posted, and how many refusals the room was told of."""
+    def storm() -> tuple[list[str], int]:
+        """Returns the storm's alerts that were posted, and how many refusals the room was told of."""
         text = "\n".join(body for sender, body in alice.inbox if sender == room)
-        return len(set(re.findall(r"FIRING:1\] (HostDown\d+)", text))), sum(map(int, re.findall(r"refused (\d+) of this webhook", text)))
+        return re.findall(r"FIRING:1\] (HostDown\d+)", text), sum(map(int, re.findall(r"refused (\d+) of this webhook", text)))
 
     tag = int(time.time())
     room, bot = f"ops{tag}@conference.{cluster.domain}", f"alerts{tag}-bot@{cluster.domain}"
@@ -72,8 +72,11 @@ async def play(checks: Checks, cluster: Cluster, work: Path) -> None:
         fire(logged(listening)[0], endsAt="2020-01-01T00:00:00Z")
         await checks.attempt("the resolution follows", until(lambda: posted("[RESOLVED] DiskFull"), PATIENCE, "the resolution"), PATIENCE)
         fire(logged(listening)[0], [f"HostDown{i}" for i in range(STORM)])
-        await checks.attempt("each alert of a storm is posted or reported", until(lambda: sum(storm()) >= STORM, PATIENCE, "the storm"), PATIENCE)
-        print("posted: {}, reported as refused: {}".format(*storm()))
+        # With this group interval, Alertmanager disconnects after 10 seconds, and repeats each alert until it gets status 200.
+        await checks.attempt("the room is told of a storm's refusals", until(lambda: storm()[1], PATIENCE, "the notice"), PATIENCE)
+        await checks.attempt("the storm ends", until(lambda: len(logged("Notify success")) >= STORM + 2, PATIENCE, "its log entries"), PATIENCE)
+        await checks.attempt("all its alerts arrive", until(lambda: len(set(storm()[0])) == STORM, PATIENCE, "the alerts"), PATIENCE)
+        checks.record("none arrives twice", len(storm()[0]) == STORM, f"{len(storm()[0])} posts")
     finally:
         process.kill()
         process.wait()

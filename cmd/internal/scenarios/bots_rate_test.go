@@ -91,10 +91,18 @@ func TestWebhookStorm(t *testing.T) {
 	})
 	withBot(t, "the sender disconnects", func(b *botRig) {
 		ctx, disconnect := context.WithCancel(b.t.Context())
-		done := b.storm(ctx, b.botHook(b.room.String()), 110)
+		hook := b.botHook(b.room.String())
+		done := b.storm(ctx, hook, 110)
 		disconnect()
 		if done(); len(alerts.FindAllString(b.received("bob"), -1)) != 110 {
 			b.t.Error("alerts are missing")
+		}
+		for want, what := range []string{"the retry", "a later message with the same text"} {
+			w := httptest.NewRecorder()
+			botHandler(b.nodes[1]).ServeHTTP(w, httptest.NewRequest("POST", hook, strings.NewReader(`{"text":"alert 108"}`)))
+			if b.settle(); w.Code != 200 || strings.Count(b.received("bob"), "alert 108") != want {
+				b.t.Errorf("%s: status %d, or not posted %d times", what, w.Code, want)
+			}
 		}
 	})
 	withBot(t, "revoked while waiting", func(b *botRig) {

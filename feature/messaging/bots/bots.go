@@ -35,22 +35,24 @@ var (
 
 // Feature serves bots and webhooks.
 type Feature struct {
-	r        *router.Router
-	messages *message.Feature
-	rooms    *rooms.Feature
-	ldap     auth.LDAPStatus
-	limiters sync.Map     // sender's identity → *rate.Limiter, on the account's home node
-	waiting  atomic.Int64 // requests in progress on this node
-	stop     sync.Once
-	stopped  chan struct{}
-	usage    usage
-	losses   losses
+	r         *router.Router
+	messages  *message.Feature
+	rooms     *rooms.Feature
+	ldap      auth.LDAPStatus
+	limiters  sync.Map     // sender's identity → *rate.Limiter, on the account's home node
+	waiting   atomic.Int64 // requests in progress on this node
+	stop      sync.Once
+	stopped   chan struct{}
+	usage     usage
+	abandoned abandoned
+	losses    losses
 }
 
 // New returns the feature.
 func New(messages *message.Feature, rooms *rooms.Feature, ldap auth.LDAPStatus) *Feature {
 	return &Feature{messages: messages, rooms: rooms, ldap: ldap, stopped: make(chan struct{}),
-		losses: losses{counted: map[string]*loss{}, due: map[string]*loss{}}}
+		abandoned: abandoned{keys: map[string]*attempt{}},
+		losses:    losses{counted: map[string]*loss{}, due: map[string]*loss{}}}
 }
 
 // Name implements router.Feature.

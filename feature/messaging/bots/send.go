@@ -73,7 +73,12 @@ func digest(text string) []byte {
 
 // send returns when the message is committed or refused. After Unavailable, the outcome is unknown. credential is the
 // ID of the request's webhook or token, if it has one.
-func (f *Feature) send(ctx context.Context, from sender, credential string, m botapi.Message, key string) (*botapi.Receipt, error) {
+func (f *Feature) send(ctx context.Context, from sender, credential string, m botapi.Message, key string) (_ *botapi.Receipt, err error) {
+	if from.webhook && key == "" {
+		var done func(error)
+		key, done = f.abandoned.keyFor(ctx, from.identity, m.Text)
+		defer func() { done(err) }()
+	}
 	s, err := f.prepare(from, m, key)
 	if err != nil {
 		return nil, err

@@ -97,6 +97,7 @@ func (u *usage) of(c *state.Credential) *state.Usage {
 
 func (f *Feature) reportUsage(ctx context.Context) (more bool, err error) {
 	f.dropIdleLimiters()
+	f.abandoned.expire()
 	u := &f.usage
 	u.mu.Lock()
 	all := slices.Collect(maps.Values(u.pending))
