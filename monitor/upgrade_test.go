@@ -25,6 +25,10 @@ func TestPlanUpgrade(t *testing.T) {
 			target: "new", next: "c"},
 		"a draining node is next": {change: func(t Topology) { t.change(1, func(s *NodeState) { s.Draining, s.Ready = true, false }) }, next: "a",
 			reason: "a is still draining"},
+		"a draining node has a call": {change: func(t Topology) {
+			t.change(1, func(s *NodeState) { s.Draining, s.Ready, s.Clients, s.Calls = true, false, 0, 1 })
+		}, next: "a",
+			reason: "a is still draining"},
 		"fallback pending": {change: func(t Topology) { upgraded(t); t.Nodes[1].Failover = &cluster.Failover{Cause: cluster.PeerShutdown} },
 			target: "new", next: "c", reason: "the users of b have not fallen back yet"},
 		"an upgraded node is behind": {change: func(t Topology) { upgraded(t); t.change(2, func(s *NodeState) { s.Behind = "copying" }) },

@@ -268,6 +268,18 @@ func TestSoftphoneIncoming(t *testing.T) {
 		s.want("session-terminate", "<finish")
 		w.wantReleased()
 	})
+	withSoftphone(t, "a push notification wakes a client", func(w *softphoneWorld) {
+		service := w.client("carol/x")
+		w.alice.request("", "set", "<enable xmlns='urn:xmpp:push:0' jid='carol@example.com/x' node='n1'/>")
+		w.step("close alice/x")
+		d := w.ring("8500", "8001", pbxAudio)
+		if w.step("wait 1s"); service.notified() == nil {
+			w.t.Fatal("no push notification")
+		}
+		w.loginAt(1, "alice/phone").send("<presence/>")
+		w.ringing(w.client("alice/phone"), "").answer()
+		d.final("INVITE", "200")
+	})
 	withSoftphone(t, "unanswered", func(w *softphoneWorld) {
 		d := w.ring("8500", "8002", pbxAudio, "Privacy: id", `Remote-Party-ID: "Secret" <sip:8500@pbx>`)
 		s := w.ringing(w.bob, `><description[^>]*></propose><store[^>]*><stanza-id`)
@@ -422,7 +434,7 @@ func TestSoftphoneEndedByServer(t *testing.T) {
 		{"logout", "", func(w *softphoneWorld) { w.step("close bob/x") }},
 		{"client crash", "", func(w *softphoneWorld) { w.steps("lose bob/x", "wait 10s") }},
 		{"switched off", "revoked", func(w *softphoneWorld) { w.step("set softphone.enabled false") }},
-		{"calls switched off", "<gone", func(w *softphoneWorld) { w.step("set calls.enabled false") }},
+		{"calls switched off", "revoked", func(w *softphoneWorld) { w.step("set calls.enabled false") }},
 		{"line removed", "revoked", func(w *softphoneWorld) { w.office.line("bob", "8003") }},
 		{"number blocked", "revoked", func(w *softphoneWorld) { w.step("set softphone.blocked_numbers 8001") }},
 		{"wall", "revoked", func(w *softphoneWorld) { w.separate() }},
@@ -531,6 +543,12 @@ func TestSoftphoneDiscovery(t *testing.T) {
 		want(w, info(w.alice), `type="error"`)
 		w.ring("8500", "8002", pbxAudio).final("INVITE", "4")
 		want(w, w.do("softphone.test", nil).(*operation.TestReport).Text, "is off")
+	})
+	withSoftphone(t, "the test names what is wrong", func(w *softphoneWorld) {
+		w.office.configure("enabled=true", "inbound=true")
+		w.steps("set softphone.groups Nobody", "set calls.enabled false")
+		report := w.do("softphone.test", nil).(*operation.TestReport)
+		want(w, fmt.Sprint(report), "cannot place calls", "calls.enabled", "no user group Nobody", "softphone.line_prefix")
 	})
 	withSoftphone(t, "voice messages", func(w *softphoneWorld) {
 		notify := func(a *userAgent, line, body, status string) {

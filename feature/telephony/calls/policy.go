@@ -23,6 +23,9 @@ const (
 	featureScreenDisabled = "urn:muster:calls:screen-sharing-disabled"
 )
 
+// Enabled reports whether the administrator allows calls.
+func (f *Feature) Enabled() bool { return f.r.Live().Bool(enabled) }
+
 // refusal returns the error for a stanza that the settings or limits forbid, or nil. Hanging up is always allowed.
 func (f *Feature) refusal(p *stanza.Packet, s jingle.Signal) (err *stanza.Error) {
 	switch {

@@ -89,6 +89,9 @@ func (f *Feature) test(ctx context.Context, _ *struct{}) (*operation.TestReport,
 	if patterns.Result == "" {
 		patterns.OK, patterns.Result = false, "every destination is rejected; set softphone.allowed_numbers"
 	}
+	if !f.callsEnabled() {
+		patterns = operation.Step{Server: me.Name, Step: "settings", Result: "all calls are rejected; set calls.enabled to true"}
+	}
 	out := &operation.TestReport{Text: textTestPassed.Text(), Steps: append([]operation.Step{patterns}, f.testGroups(live, me.Name)...)}
 	steps, usable := []operation.Step{{Server: me.Name, Step: "SIP listener", Result: "this node has no SIP service; set sip.listen in musterd.yaml"}}, false
 	if f.gateway != nil {

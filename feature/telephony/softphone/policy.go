@@ -36,7 +36,7 @@ func (f *Feature) authorize(u jid.JID) (p permit, refusal *softphone.Reason) {
 	account, ok := user.Get(f.r.State(), u.String())
 	required := items(f.r.Live().String(setGroups))
 	switch {
-	case !f.SoftphoneEnabled():
+	case !f.SoftphoneEnabled() || !f.callsEnabled():
 		return p, softphone.NotAllowed.With("The administrator has turned off the softphone.")
 	case !ok || !account.Active(), len(required) > 0 && !slices.ContainsFunc(required, func(group string) bool { return f.isMember(u, group) }):
 		return p, softphone.NotAllowed.With("You are not allowed to use the softphone.")

@@ -38,6 +38,8 @@ type Feature struct {
 	gateway softphone.Gateway // nil: this node has none
 	running context.Context   // ends when the router stops
 
+	callsEnabled func() bool
+
 	toGateway, toClients lanes
 	calls                directory
 	rules                atomic.Pointer[rules]
@@ -50,8 +52,9 @@ var (
 )
 
 // New returns the feature. Call it before other transports register, so that federation does not claim its domains.
-func New(queue Queue) *Feature {
-	f := &Feature{queue: queue, calls: directory{own: map[softphone.Key]bool{}}}
+// callsEnabled reports whether Jingle calls are allowed at all.
+func New(queue Queue, callsEnabled func() bool) *Feature {
+	f := &Feature{queue: queue, callsEnabled: callsEnabled, calls: directory{own: map[softphone.Key]bool{}}}
 	queue.Register(router.Transport{Name: softphone.Transport, Serves: f.serves, Domains: f.domains, Send: f.fromClient})
 	return f
 }

@@ -1,0 +1,95 @@
+package softphone
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/emiago/sipgo/sip"
+
+	"muster/edges/sip/stack"
+	"muster/internal/model/softphone"
+)
+
+func inviteWith(headers ...string) *sip.Request {
+	r := sip.NewRequest(sip.INVITE, sip.Uri{User: "8001", Host: "example.com"})
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		r.AppendHeader(sip.NewHeader(name, value))
+	}
+	return r
+}
+
+func TestCaller(t *testing.T) {
+	const from = `From: "Lobby" <sip:8500@pbx>;tag=1`
+	for name, c := range map[string]struct {
+		headers []string
+		want    softphone.Caller
+	}{
+		"From":            {[]string{from}, softphone.Caller{Number: "8500", Name: "Lobby"}},
+		"no brackets":     {[]string{"From: sip:8500@pbx;tag=1"}, softphone.Caller{Number: "8500"}},
+		"no number":       {[]string{"From: Pat Jones <sip:pat@example.org>"}, softphone.Caller{Name: "Pat Jones"}},
+		"asserted":        {[]string{from, `P-Asserted-Identity: "Keller, \"M\" <x>" <sip:keller@pbx>, <tel:+1-408-555-0100>`}, softphone.Caller{Number: "+14085550100", Name: `Keller, "M" <x>`}},
+		"CUCM":            {[]string{from, `Remote-Party-ID: "Müller" <sip:8600@pbx>;party=calling;screen=yes;privacy=off`}, softphone.Caller{Number: "8600", Name: "Müller"}},
+		"CUCM restricted": {[]string{from, `Remote-Party-ID: <sip:8600@pbx>;party=calling;privacy=full`}, softphone.Caller{Number: "8600", Name: "Lobby", Withheld: true}},
+		"Privacy":         {[]string{from, "Privacy: session; ID"}, softphone.Caller{Number: "8500", Name: "Lobby", Withheld: true}},
+		"no privacy":      {[]string{from, "Privacy: none"}, softphone.Caller{Number: "8500", Name: "Lobby"}},
+		"anonymous":       {[]string{"From: <sip:Anonymous@anonymous.invalid>", "P-Asserted-Identity: <sip:8600@pbx>"}, softphone.Caller{Number: "8600", Withheld: true}},
+		"unprintable":     {[]string{"From: \"a\x01\u202e\xffb\" <sip:1@pbx>"}, softphone.Caller{Number: "1", Name: "ab"}},
+	} {
+		if got := callerOf(inviteWith(c.headers...)); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func FuzzCaller(f *testing.F) {
+	f.Add(`"Keller, \"M\"" <sip:8500@pbx>;privacy=off, <tel:+1>`)
+	f.Add(`"\`)
+	f.Fuzz(func(t *testing.T, value string) {
+		name := callerOf(inviteWith("P-Asserted-Identity: " + value)).Name
+		if !utf8.ValidString(name) || utf8.RuneCountInString(name) > maxName || strings.ContainsAny(name, "\r\n\x00") {
+			t.Errorf("name %q", name)
+		}
+		if got, uri := splitNameAddress(nameAddress(value, "sip:1@pbx")); got != cleanName(value) || uri != "sip:1@pbx" {
+			t.Errorf("%q is read back as %q and %q", value, got, uri)
+		}
+	})
+}
+
+func TestSummary(t *testing.T) {
+	for body, want := range map[string]softphone.Voicemail{
+		"Messages-Waiting: yes\r\n": {Waiting: true},
+		"messages-waiting:NO\nMessage-Account: sip:8001@pbx\nVoice-Message: 0 / 3\n":                      {Old: 3},
+		"Messages-Waiting: yes\r\nFax-Message: 7/7\r\nVoice-Message: 2/8 (1/0)\r\n\r\nVoice-Message: 9/9": {Waiting: true, New: 2, Old: 8},
+		"Messages-Waiting: yes\r\nVoice-Message: 99999999999999999999/-1\r\n":                             {Waiting: true},
+	} {
+		if got, ok := parseSummary([]byte(body)); !ok || got != want {
+			t.Errorf("%q: %+v, %t", body, got, ok)
+		}
+	}
+	for _, body := range []string{"", "Voice-Message: 1/0", "Messages-Waiting: maybe"} {
+		if _, ok := parseSummary([]byte(body)); ok {
+			t.Errorf("%q was accepted", body)
+		}
+	}
+}
+
+func FuzzSummary(f *testing.F) {
+	f.Add([]byte("Messages-Waiting: yes\r\nVoice-Message: 2/8 (1/0)\r\n"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if v, _ := parseSummary(body); v.New < 0 || v.Old < 0 {
+			t.Errorf("%+v", v)
+		}
+	})
+}
+
+func TestNoFailoverFromTLSToPlainText(t *testing.T) {
+	udp, tls := stack.Flow{Transport: "UDP"}, stack.Flow{Transport: "TLS"}
+	if got := withoutDowngrade([]stack.Flow{udp, tls}); len(got) != 1 || got[0].Transport != "TLS" {
+		t.Errorf("with a TLS trunk: %v", got)
+	}
+	if got := withoutDowngrade([]stack.Flow{udp, udp}); len(got) != 2 {
+		t.Errorf("without one: %v", got)
+	}
+}
