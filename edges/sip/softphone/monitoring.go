@@ -92,7 +92,8 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 			g.mediaFailure.Store(nil)
 		}
 		protocol := map[bool]string{false: "RTP", true: "SRTP"}[o.SRTP]
-		require("media ports", err == nil, fmt.Sprintf("UDP %s for %d calls; clients at %s, %s at %s", live.String(setPorts), o.Ports.Calls(), o.Local, protocol, o.Trunk), fault.Public(err))
+		require("media ports", err == nil, fmt.Sprintf("UDP %s for %d calls; clients at %s, %s at %s", live.String(setPorts), o.Ports.Calls(), o.Local, protocol, o.Trunk),
+			fault.Public(err)+"; check softphone.media_address and softphone.media_ports")
 	}
 	configured := !slices.ContainsFunc(steps, func(s operation.Step) bool { return !s.OK })
 	trusted := strings.TrimSpace(live.String(stack.SetTrunks) + " " + live.String(stack.SetTrunkNames))
