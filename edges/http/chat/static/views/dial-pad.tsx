@@ -84,8 +84,8 @@ function DialPad() {
           <Tool icon="plus" label={tr`Enter a plus sign`} onMouseDown={(e) => e.preventDefault()} onClick={() => insert('+')} />
           <Tool icon="erase" label={tr`Delete the last digit`} data-do="erase" onMouseDown={(e) => e.preventDefault()} onClick={() => insert('', 1)} />
         </div>
-        <p class="notice bad" role="alert" hidden={!problem && !emergency}>{emergency ? emergencyNotice() : problem}</p>
         <Keypad onKey={insert} />
+        <p class="notice bad" role="alert" hidden={!problem && !emergency}>{emergency ? emergencyNotice() : problem}</p>
         <div class="dial-buttons">
           <button class="button main" data-do="dial" disabled={busy}><Icon name="phone" />{tr`Call from this computer`}</button>
           {s.commands.offers('callcontrol.call') && <button type="button" class="button" data-do="desk-call" onClick={dial(callFromDeskPhone)}>{tr`Call from my desk phone`}</button>}
