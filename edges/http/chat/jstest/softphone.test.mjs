@@ -114,13 +114,16 @@ test('a call that is abandoned before the answer is not listed as answered', asy
   assert.deepEqual(s.stream.sent.flatMap((stanza) => jingleViolations(parse(stanza))), []);
 });
 
-test('the duration of an outgoing call excludes the ringing', async () => {
-  const { s, receive, jingle, dial } = await page(offer), call = await dial();
-  jingle('session-accept', '');
-  call.since = Date.now() - 65_000;
-  call.hangUp();
-  await receive(signal(line, 'finish', call.id, reason('success')));
-  assert.match(s.calls.softphone.recentCalls()[0].m.detail, /^1:\d\d$/);
+test('the duration of an outgoing call excludes the ringing, whoever hangs up', async () => {
+  for (const first of ['user', 'session-terminate', 'finish']) {
+    const { s, receive, jingle, dial } = await page(offer), call = await dial();
+    jingle('session-accept', '');
+    call.since = Date.now() - 65_000;
+    if (first === 'user') call.hangUp();
+    if (first === 'session-terminate') jingle(first, reason('success'));
+    await receive(signal(line, 'finish', call.id, reason('success')));
+    assert.match(s.calls.softphone.recentCalls()[0].m.detail, /^1:\d\d$/);
+  }
 });
 
 test('a refused hold or transfer leaves the call as it was', async () => {

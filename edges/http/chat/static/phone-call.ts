@@ -74,7 +74,9 @@ export class PhoneCall extends Call {
   }
 
   override signalled(from: string, signal: CallSignal): void {
-    if (this.outgoing && signal.action === 'reject' && bare(from) === this.jid) this.close(this.explain(signal.reason || 'decline', signal.failure));
+    const { action, reason, failure } = signal, dialed = this.outgoing && bare(from) === this.jid; // both can overtake the session-terminate
+    if (dialed && action === 'reject') this.close(this.explain(reason || 'decline', failure));
+    else if (dialed && action === 'finish' && this.since) this.end('success', this.explain(reason, failure)); // the own finish stores the duration
     else super.signalled(from, signal);
   }
 
