@@ -1,10 +1,11 @@
-// Kamailio as a PBX, baresip as its phones, and the tones that they exchange, for softphone.mjs.
+// Kamailio as a PBX, baresip and SIPp as its phones, and the tones that they exchange, for softphone.mjs.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, openSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
+import { fileURLToPath } from "node:url";
 
 import { eventually } from "./chat-devices.mjs";
 
@@ -23,7 +24,7 @@ function start(log, command, ...args) {
 /** Stops the phones, and then the PBX. */
 export async function stopAll() {
   for (const child of children.splice(0).reverse()) {
-    if (child.kill(child.spawnfile === "baresip" ? "SIGKILL" : "SIGTERM")) await once(child, "exit");
+    if (child.kill(child.spawnfile.endsWith("kamailio") ? "SIGTERM" : "SIGKILL")) await once(child, "exit");
   }
 }
 
@@ -129,4 +130,11 @@ export async function startPhone(dir, proxy, phone) {
       });
     },
   };
+}
+
+/** @type {(dir: string, name: string, port: number, ...args: string[]) => () => Promise<void>} Runs a SIPp scenario that echoes RTP, on eight ports. The result waits for its success. */
+export function startScenario(dir, name, port, ...args) {
+  const log = start(`${dir}/${name}.log`, "sipp", "-sf", fileURLToPath(new URL(`softphone-${name}.xml`, import.meta.url)), "-m", "1", "-nostdin",
+    "-i", PHONE_HOST, "-p", String(port), "-ci", PHONE_HOST, "-cp", String(port + 1), "-mi", PHONE_HOST, "-mp", String(port + 4), "-rtp_echo", ...args), child = children.at(-1);
+  return () => eventually(async () => assert.equal(child.exitCode, 0, log()));
 }

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FAKE_DEVICES, callDevice, statistics } from "./chat-calls-devices.mjs";
 import { createUser, eventually } from "./chat-devices.mjs";
 import { browse, cluster, demo, muster } from "./desk.mjs";
-import { assertTone, phoneURI, startPBX, startPhone, stopAll, writeTone } from "./softphone-pbx.mjs";
+import { assertTone, phoneURI, startPBX, startPhone, startScenario, stopAll, writeTone } from "./softphone-pbx.mjs";
 
 const MICROPHONE = 400; // Hz
 const MEDIA_PORTS = 40; // per node
@@ -20,8 +20,9 @@ const PHONES = [
   { number: "2001", name: "Pat", port: pbxPort + 10, codecs: "PCMU", hertz: 600 },
   { number: "2002", name: "Tess", port: pbxPort + 14, codecs: "G722/16000/1,PCMU", hertz: 900 },
   { number: "2003", name: "Sam", port: pbxPort + 18, codecs: "PCMA", hertz: 1200, options: ";mediaenc=srtp-mand" },
-  { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "PCMU,PCMA", hertz: 1500, options: ";answermode=early" },
+  { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "PCMU,PCMA", hertz: 1500 },
 ];
+const ANNOUNCER = { number: "2005", port: pbxPort + 30 };
 const LINES = { Ann: "1001", Ben: "1002" };
 /** @type {(line: string, node: number | "tls") => string} The number that the PBX routes to a line through one node. */
 const via = (line, node) => `${node === "tls" ? 7 : 8 + String(node)}${line}`;
@@ -41,7 +42,7 @@ const set = (name, ...value) => {
 };
 
 async function setUp() {
-  const routes = Object.fromEntries(PHONES.map((phone) => [phone.number, phoneURI(phone)])), home = dirname(nodes[0].data);
+  const routes = Object.fromEntries([...PHONES, ANNOUNCER].map((phone) => [phone.number, phoneURI(phone)])), home = dirname(nodes[0].data);
   for (const line of Object.values(LINES)) {
     nodes.forEach((node, i) => { routes[via(line, i)] = `sip:${line}@${node.addresses.sip};transport=tcp`; });
     routes[via(line, "tls")] = `sip:${line}@${nodes[0].addresses.sip_tls};transport=tls`;
@@ -75,6 +76,14 @@ async function route() {
   const report = await window.probe.pc.getStats(), find = (type) => [...report.values()].find((s) => s.type === type);
   const codecs = ["outbound-rtp", "inbound-rtp"].map((type) => report.get(find(type).codecId).mimeType.replace("audio/", ""));
   return { codecs, port: report.get(report.get(find("transport").selectedCandidatePairId).remoteCandidateId).port };
+}
+
+/** Runs in the page. Its next connection is then the controlled agent of an incoming call, as in other Jingle clients. */
+function hideICELite() {
+  const { prototype } = RTCPeerConnection, next = window.probe.connections.length, { setRemoteDescription } = prototype;
+  prototype.setRemoteDescription = function ({ type, sdp }) {
+    return setRemoteDescription.call(this, { type, sdp: this === window.probe.connections[next] ? sdp.replace("a=ice-lite\r\n", "") : sdp });
+  };
 }
 
 /** @type {(name: keyof LINES, node: number) => Promise<object>} */
@@ -214,8 +223,7 @@ async function run() {
     await ann.dial("3000");
     await ann.fails("not allowed");
     await ann.dial("911");
-    await ann.page.waitForFunction(() => [...document.querySelectorAll("#sheet [role=alert], .call")].some((el) => el.textContent.includes("Use a phone")));
-    await ann.page.keyboard.press("Escape");
+    await ann.fails("Use a phone");
     assert.deepEqual(["2999", "3000", "911"].map((number) => pbx.log().includes(`request INVITE ${number} `)), [true, false, false]);
   });
   await step("the caller gives up, on either side", async () => {
@@ -232,15 +240,24 @@ async function run() {
     await pressKeys(ann, tess);
     await hangUp(ann, tess, ann);
   });
-  await step("early media", async () => {
-    await ann.dial(eve.number);
-    await eve.event("CALL_RTPESTAB"); // before it answers, baresip only receives
-    await eventually(() => ann.page.evaluate(listen));
+  await step("early media passes in both directions", async () => {
+    const finished = startScenario(dir, "early-media", ANNOUNCER.port);
+    await ann.dial(ANNOUNCER.number);
+    await ann.hears(MICROPHONE);
     await ann.state("calling");
-    eve.send("accept");
-    await talking(ann, eve, "PCMU");
+    await ann.press("end");
+    await Promise.all([ann.idle(), finished()]);
+  });
+  await step("an incoming call without SDP", async () => {
+    const finished = startScenario(dir, "delayed-offer", ANNOUNCER.port, "-s", via(ann.line, 0), `127.0.0.1:${pbxPort}`);
+    await ann.press("answer");
+    await ann.uses("PCMA");
+    await ann.hears(MICROPHONE);
+    await ann.press("end");
+    await Promise.all([ann.idle(), finished()]);
   });
   await step("a re-INVITE changes the codec of an outgoing and of an incoming call", async () => {
+    await call(ann, eve, "PCMU");
     eve.send("reinvite");
     await talking(ann, eve, "PCMA");
     await hangUp(ann, eve, eve);
@@ -255,6 +272,12 @@ async function run() {
     assert((await statistics(ann.page)).relay);
     await hangUp(ann, pat, ann);
     await ann.inject({ relay: false });
+  });
+  await step("a client that does not know that the bridge is ICE lite", async () => {
+    await ann.page.evaluate(hideICELite);
+    await callBack(pat, ann, "PCMU", 0);
+    assert.doesNotMatch(await ann.page.evaluate(() => window.probe.pc.remoteDescription.sdp), /ice-lite/);
+    await hangUp(ann, pat, ann);
   });
   await step("SRTP on a TLS trunk, in both directions", async () => {
     set("softphone.trunks", `127.0.0.1:${pbxPort + 1}`);
@@ -273,7 +296,8 @@ async function run() {
   await step("kill -9 of a node ends its outgoing and incoming calls, on both sides", async () => {
     assert(nodes.length >= 3, "this step needs three nodes");
     await call(ann, pat, "PCMU");
-    const victim = Math.floor(((await ann.page.evaluate(route)).port - firstMediaPort) / MEDIA_PORTS), ben = await logIn("Ben", victim + 1);
+    const victim = Math.floor(((await ann.page.evaluate(route)).port - firstMediaPort) / MEDIA_PORTS);
+    const ben = await logIn("Ben", victim === 1 ? 2 : victim); // one user loses the connection too, the other only the call
     await callBack(tess, ben, "G722", victim);
     process.kill(cluster().nodes[killed = victim].pid, "SIGKILL");
     await Promise.all([ann.fails("server"), ben.fails("server"), pat.event("CALL_CLOSED"), tess.event("CALL_CLOSED")]);
