@@ -47,7 +47,7 @@ IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 if [ "${SOFTPHONE:-}" = only ]; then
 	packages kamailio kamailio-tls-modules baresip-core sip-tester
 	[ "${1:-}" != --install ] || exit 0
-	ONLY=softphone
+	ONLY='chat-softphone softphone'
 fi
 if [ "${1:-}" = --install ]; then
 	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
 
 import { dialable, isPhone } from '../static/phone-numbers.ts';
+import { offerCall } from '../static/views/call-number.tsx';
 import { DialPadButton } from '../static/views/dial-pad.tsx';
 import { ns, parse } from '../static/xml.js';
 import { jingleViolations } from './jingle-rules.mjs';
@@ -81,6 +82,19 @@ test('the dial pad warns of emergency numbers, and counts only the gateway’s v
   await rendered();
   assert.match(text('#sheet [role=alert]'), /Use a phone/);
   assert.match(text('[data-do=voicemail]'), /3 new voice messages/);
+});
+
+test('a click on a number offers this computer and the desk phone, unless the softphone is off', async () => {
+  loadPage();
+  assert.equal(offerCall((await page()).s, '20 01', 'Pat'), undefined);
+  const { s } = await page(offer), desk = [];
+  Object.assign(s.commands, { offers: () => true, callFromDeskPhone: async (n) => desk.push(n) });
+  for (const choice of ['desk-call', 'dial']) {
+    offerCall(s, '20 01', 'Pat')({ preventDefault() {} });
+    document.querySelector(`#sheet [data-do=${choice}]`).click();
+    await rendered();
+  }
+  assert.deepEqual([desk, s.calls.active.jid, s.calls.active.name], [['20 01'], number, 'Pat (2001)']);
 });
 
 test('ringback plays from the ringing until early media, and only the answer starts the call', async () => {
