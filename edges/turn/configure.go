@@ -131,7 +131,7 @@ func (s *service) policy(own turnnode.Status) *relay.Policy {
 	p := &relay.Policy{Guard: s.network.guard(cluster.Nodes(state), own, s.Known()),
 		UserAllocations: int(setUserAllocations.Get(state, id)), NodeAllocations: int(setNodeAllocations.Get(state, id)),
 		UserRate: int(setUserBandwidth.Get(state, id)) * bytesPerMbit, NodeRate: int(setNodeBandwidth.Get(state, id)) * bytesPerMbit}
-	p.Softphone = s.network.softphonePorts(state, cluster.Nodes(state), append([]turnnode.Status{own}, s.Known()...))
+	p.Softphone = s.network.softphonePorts(s.setting, cluster.Nodes(state), append([]turnnode.Status{own}, s.Known()...))
 	p.Allowed, _ = netlist.Parse(setAllowed.Get(state, id))
 	p.Denied, _ = netlist.Parse(setDenied.Get(state, id))
 	return p

@@ -4,22 +4,18 @@ import (
 	"net/netip"
 	"slices"
 
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/model/turnnode"
 	"muster/internal/sip/media"
 )
 
-// softphonePorts lets a relayed client reach the media bridge of any node. It reads the settings by name, because other
-// edges and features declare them.
-func (w *network) softphonePorts(state fsm.Reader, nodes []cluster.Node, reports []turnnode.Status) map[netip.Addr][]func(uint16) bool {
+// softphonePorts lets a relayed client reach the media bridge of any node.
+func (w *network) softphonePorts(setting func(name string, node uint32) string, nodes []cluster.Node, reports []turnnode.Status) map[netip.Addr][]func(uint16) bool {
 	all := map[netip.Addr][]func(uint16) bool{}
 	for _, n := range nodes {
-		enabled, _, _ := config.Effective(state, "softphone.enabled", n.ID)
-		text, _, _ := config.Effective(state, "softphone.media_ports", n.ID)
-		ports, err := media.ParsePorts(text)
-		if on, _ := config.ParseBool(enabled); !on || err != nil || n.Witness {
+		ports, err := media.ParsePorts(setting("softphone.media_ports", n.ID))
+		if on, _ := config.ParseBool(setting("softphone.enabled", n.ID)); !on || err != nil || n.Witness {
 			continue
 		}
 		var ips []netip.Addr
@@ -38,4 +34,10 @@ func (w *network) softphonePorts(state fsm.Reader, nodes []cluster.Node, reports
 		}
 	}
 	return all
+}
+
+// setting reads a setting that another edge or a feature declares.
+func (s *service) setting(name string, node uint32) string {
+	value, _, _ := config.Effective(s.n.State, name, node)
+	return value
 }

@@ -38,6 +38,26 @@ func TestGuardCoversAllNodes(t *testing.T) {
 	}
 }
 
+func TestSoftphonePorts(t *testing.T) {
+	nodes := []cluster.Node{{ID: 1, ClusterAddr: "six:7400"}, {ID: 2}, {ID: 3, Witness: true, ClusterAddr: "nat:7400"}}
+	reports := []turnnode.Status{{ID: 2, Interfaces: []netip.Addr{ip("10.9.0.2")}}}
+	enabled := "false"
+	setting := func(name string, node uint32) string {
+		if name == "softphone.enabled" {
+			return enabled
+		}
+		return map[uint32]string{1: "20000-20003", 2: "30000-30003", 3: "20000-20003"}[node]
+	}
+	if got := testNetwork().softphonePorts(setting, nodes, reports); len(got) != 0 {
+		t.Errorf("with the softphone off: %v", got)
+	}
+	enabled = "true"
+	got := testNetwork().softphonePorts(setting, nodes, reports)
+	if first, second := got[ip("2001:db8::1")][0], got[ip("10.9.0.2")][0]; len(got) != 2 || !first(20002) || first(20000) || first(30002) || !second(30002) {
+		t.Errorf("with the softphone on: %v", got)
+	}
+}
+
 func TestReports(t *testing.T) {
 	var r reports
 	listening, _ := json.Marshal(turnnode.Status{State: turnnode.Listening, Endpoint: turnnode.Endpoint{Port: 3478}})
