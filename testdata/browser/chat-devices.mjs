@@ -81,8 +81,8 @@ export async function device(browser, user, { node = 0, phone = false, context, 
   const click = (selector) => wait((s) => { const el = document.querySelector(s); el?.click(); return !!el; }, selector);
   const shows = (text, selector = ".words") => wait((s, t) => document.querySelector(s)?.textContent.includes(t), selector, text);
   page.setDefaultTimeout(PATIENCE);
-  page.on("pageerror", (e) => complain(e.stack));
-  page.on("console", (m) => { if (m.type() === "error" && !/WebSocket|Failed to load|SSL|five or more STUN/.test(m.text())) complain(m.text()); });
+  page.on("pageerror", (e) => { if (!e.message.includes("five or more STUN")) complain(e.stack); }); // Firefox reports this advice as an error
+  page.on("console", (m) => { if (m.type() === "error" && !/WebSocket|Failed to load|SSL/.test(m.text())) complain(m.text()); });
   await page.setViewport(phone ? { width: 390, height: 800 } : { width: 1360, height: 900 });
   if (!(await browser.version()).includes("firefox")) await page.emulateFocusedPage(true);
   await page.evaluateOnNewDocument(interruptible);
