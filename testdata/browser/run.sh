@@ -45,7 +45,7 @@ install_probe() {
 }
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 if [ "${SOFTPHONE:-}" = only ]; then
-	packages kamailio kamailio-tls-modules baresip-core sip-tester
+	packages kamailio kamailio-tls-modules baresip-core sip-tester firefox-esr
 	[ "${1:-}" != --install ] || exit 0
 	ONLY='chat-softphone softphone'
 fi
