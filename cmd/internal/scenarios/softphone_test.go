@@ -229,6 +229,7 @@ func TestSoftphoneSession(t *testing.T) {
 		s, d := w.connect(w.alice, "8500")
 		s.action("session-terminate", "")
 		d.accepts("BYE", "")
+		w.settle() // until the dialog has ended, its ID is refused
 		w.calls-- // the ID of the call that has just ended
 		_, d, invite := w.dial(w.alice, "8500", "8500")
 		d.reply(invite, "200 OK", pbxAudio)
