@@ -34,6 +34,8 @@ var (
 	indentation  = regexp.MustCompile(`^[^\n]*\n(?: {0,3}> ?)*([ \t]*)`)
 	scheme       = regexp.MustCompile(`^[a-zA-Z][a-zA-Z+.-]*:|^www\.`)
 	escaped      = regexp.MustCompile(`\\[[:punct:]]|&#?\w{1,32};`)
+	nonSpace     = regexp.MustCompile(`\S+`)
+	literal      = regexp.MustCompile(`\\[\pL\pN]|\\\.\S|^[A-Za-z]:\\`) // marks a Windows path or a regular expression, which senders do not escape
 	controlHere  = regexp.MustCompile("^" + controlPattern)
 )
 
@@ -166,11 +168,17 @@ func markdownLink(opening string, label spans, destination, title []byte) (out s
 }
 
 func unescape(raw []byte) string {
-	return string(escaped.ReplaceAllFunc(raw, func(match []byte) []byte {
-		if match[0] == '\\' {
+	return string(nonSpace.ReplaceAllFunc(raw, func(w []byte) []byte {
+		keep := literal.Match(w)
+		return escaped.ReplaceAllFunc(w, func(match []byte) []byte {
+			switch {
+			case match[0] != '\\':
+				return util.ResolveEntityNames(util.ResolveNumericReferences(match))
+			case keep:
+				return match
+			}
 			return match[1:]
-		}
-		return util.ResolveEntityNames(util.ResolveNumericReferences(match))
+		})
 	}))
 }
 
