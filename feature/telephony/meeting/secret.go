@@ -23,6 +23,9 @@ func (f *Feature) key() (service string, key []byte, err error) {
 	if len(f.sealKey) == 0 {
 		return "", nil, fault.New(fault.Unavailable, "meeting.join", "", "this node has no cluster key; use another node")
 	}
+	if !hasMeetingID(f.r.Live().String(urlTemplate)) {
+		return "", nil, fault.New(fault.BadRequest, "meeting.join", "", "meeting tokens require {id} in the last path segment of calls.meeting_url; otherwise a token would also admit to other conversations' meetings")
+	}
 	service = f.r.Live().String(tokenService)
 	secret, err := f.secrets.Open(secretName)
 	if err == nil {

@@ -43,6 +43,14 @@ func signingKey(service, secret string) ([]byte, error) {
 	return key, nil
 }
 
+// hasMeetingID reports whether a URL template gives each meeting its own room at the service.
+func hasMeetingID(template string) bool {
+	if end := strings.IndexAny(template, "?#"); end >= 0 {
+		template = template[:end]
+	}
+	return strings.Contains(path.Base(template), "{id}")
+}
+
 // withToken returns a meeting's URL with a token that admits one user to that meeting only.
 func withToken(service string, key []byte, meeting url.URL, u jid.JID, displayName string, now time.Time) (string, error) {
 	claims := jwt.MapClaims{"iss": issuer, "iat": now.Add(-clockSkew).Unix(), "exp": now.Add(tokenLifetime).Unix()}

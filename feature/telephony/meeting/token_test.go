@@ -49,3 +49,12 @@ func TestTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestHasMeetingID(t *testing.T) {
+	for template, want := range map[string]bool{"https://a.test/{id}": true, "{server}/group/chat/{user}-{id}/?x=/y": true,
+		"https://a.test/{user}": false, "https://a.test/{id}/lobby": false, "https://a.test/room?id={id}": false} {
+		if hasMeetingID(template) != want {
+			t.Errorf("%s: want %v", template, want)
+		}
+	}
+}
