@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/edges"
+	messages "muster/feature/messaging/message/state"
 	"muster/feature/telephony/softphone"
 	"muster/fsm/user"
 	"muster/internal/operation"
@@ -230,7 +231,7 @@ func TestSoftphoneSession(t *testing.T) {
 		s.action("session-terminate", "")
 		d.accepts("BYE", "")
 		w.settle() // until the dialog has ended, its ID is refused
-		w.calls-- // the ID of the call that has just ended
+		w.calls--  // the ID of the call that has just ended
 		_, d, invite := w.dial(w.alice, "8500", "8500")
 		d.reply(invite, "200 OK", pbxAudio)
 		d.accepts("BYE", "")
@@ -324,6 +325,24 @@ func TestSoftphoneIncoming(t *testing.T) {
 		w.propose(w.bob, "8001").want(`<reject.*ethical wall`)
 		w.propose(w.bob, "8001#").want(`<reject.*not-allowed`)
 	})
+	withSoftphone(t, "a wall knows each form of a party, and records the attempt", func(w *softphoneWorld) {
+		w.step("set softphone.allowed_numbers ! +!")
+		w.office.line("alice", "+14085558001")
+		w.office.line("bob", "+14085558002")
+		w.separate()
+		from := messages.Last(w.living().messages) + 1
+		numbers := []string{"914085558001", "14085558001", "4085558001", "901114085558001"}
+		for _, number := range numbers {
+			w.propose(w.bob, number).want(`<reject.*ethical wall`)
+		}
+		w.ring("8500", "+14085558002", pbxAudio, "P-Asserted-Identity: <sip:Alice@example.com>").final("INVITE", "480")
+		w.wantNoInvite()
+		w.step("wait 5s")
+		got := strings.Join(w.recorded(from), "\n")
+		if strings.Count(got, "stopped-wall bob>alice") != len(numbers) || strings.Count(got, "stopped-wall alice>bob") != 1 {
+			w.t.Errorf("recorded: %s", got)
+		}
+	})
 	withSoftphone(t, "only trusted trunks", func(w *softphoneWorld) {
 		stranger := w.agentAt("127.0.0.2:5090")
 		stranger.dialog(1, "8500", "8002").ask("INVITE", pbxAudio, "401", sdpContent)
@@ -381,13 +400,13 @@ func TestSoftphonePolicy(t *testing.T) {
 	withSoftphone(t, "emergency numbers", func(w *softphoneWorld) {
 		w.steps("set softphone.allowed_numbers ! +! *! !#", "set sip.dial_rules 5555=911")
 		w.office.line("bob", "9112")
-		refused(w, w.alice, "emergency", "911", "9911", "0112", "9-1-1", "(911)", "911#", "+911", "+1911", "+49112", "*67911", "#31#112")
+		refused(w, w.alice, "emergency", "911", "9911", "0112", "9-1-1", "(911)", "911#", "+911", "+1911", "+49112", "*67911", "#31#112", "0044999", "00049112", "901149112", "91911")
 		refused(w, w.client("carol/x"), "emergency", "112")
 		w.office.line("carol", "911")
 		refused(w, w.alice, "emergency", "911", "5555")
 		w.wantNoInvite()
-		if got := w.alarms(); !strings.Contains(got, "softphone-emergency") {
-			w.t.Errorf("no alarm: %s", got)
+		if got := w.alarms(); !strings.Contains(got, "carol@example.com dialed the emergency number 112") || !strings.Contains(got, "emergency number 5555") {
+			w.t.Errorf("each user needs an alarm: %s", got)
 		}
 		allowed(w, w.alice, "9112", "9112")
 		allowed(w, w.alice, "+19115550100", "+19115550100")

@@ -2,6 +2,9 @@ package softphone
 
 import (
 	"context"
+	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -135,8 +138,13 @@ func callerOf(r *sip.Request) (c softphone.Caller) {
 		for _, h := range r.GetHeaders(header) {
 			for _, value := range wire.Split(h.Value(), ',') {
 				name, uri := splitNameAddress(value)
-				if number, ok := csta.ParseNumber(uri); ok && c.Number == "" {
-					c.Number = number
+				for _, id := range identitiesIn(uri) {
+					if c.Number == "" && !strings.Contains(id, "@") {
+						c.Number = id
+					}
+					if len(c.Identities) < maxIdentities && !slices.Contains(c.Identities, id) {
+						c.Identities = append(c.Identities, id)
+					}
 				}
 				if c.Name == "" {
 					c.Name = cleanName(name)
@@ -152,6 +160,32 @@ func callerOf(r *sip.Request) (c softphone.Caller) {
 		}
 	}
 	return c
+}
+
+// maxIdentities exceeds what the three headers can name: a number and a directory URI each, twice if asserted.
+const maxIdentities = 8
+
+var (
+	directoryURI = regexp.MustCompile(`^(?i:sips?):([^@;:]{1,255}@[^;:?]{1,255})`)
+	ciscoNumber  = regexp.MustCompile(`(?i);x-cisco-number=([^;?]+)`) // CUCM's blended identity
+)
+
+// identitiesIn returns the number or the directory URI of a party's URI, or both.
+func identitiesIn(uri string) (all []string) {
+	if number, ok := csta.ParseNumber(uri); ok {
+		return []string{number}
+	}
+	if m := ciscoNumber.FindStringSubmatch(uri); m != nil {
+		if number, ok := csta.ParseNumber("tel:" + m[1]); ok {
+			all = append(all, number)
+		}
+	}
+	if m := directoryURI.FindStringSubmatch(uri); m != nil {
+		if address, err := url.PathUnescape(m[1]); err == nil {
+			all = append(all, address)
+		}
+	}
+	return all
 }
 
 // splitNameAddress returns the unquoted display name and the URI of a header value.

@@ -1,6 +1,7 @@
 package softphone
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -32,12 +33,18 @@ func TestCaller(t *testing.T) {
 		"asserted":        {[]string{from, `P-Asserted-Identity: "Keller, \"M\" <x>" <sip:keller@pbx>, <tel:+1-408-555-0100>`}, softphone.Caller{Number: "+14085550100", Name: `Keller, "M" <x>`}},
 		"CUCM":            {[]string{from, `Remote-Party-ID: "Müller" <sip:8600@pbx>;party=calling;screen=yes;privacy=off`}, softphone.Caller{Number: "8600", Name: "Müller"}},
 		"CUCM restricted": {[]string{from, `Remote-Party-ID: <sip:8600@pbx>;party=calling;privacy=full`}, softphone.Caller{Number: "8600", Name: "Lobby", Withheld: true}},
-		"Privacy":         {[]string{from, "Privacy: session; ID"}, softphone.Caller{Number: "8500", Name: "Lobby", Withheld: true}},
-		"no privacy":      {[]string{from, "Privacy: none"}, softphone.Caller{Number: "8500", Name: "Lobby"}},
-		"anonymous":       {[]string{"From: <sip:Anonymous@anonymous.invalid>", "P-Asserted-Identity: <sip:8600@pbx>"}, softphone.Caller{Number: "8600", Withheld: true}},
-		"unprintable":     {[]string{"From: \"a\x01\u202e\xffb\" <sip:1@pbx>"}, softphone.Caller{Number: "1", Name: "ab"}},
+		"CUCM blended": {[]string{"From: <sip:pat%2Ej@example.org:5060>", `Remote-Party-ID: <sip:pat.j@example.org;x-cisco-number=8600>;party=calling`},
+			softphone.Caller{Number: "8600", Identities: []string{"8600", "pat.j@example.org"}}},
+		"Privacy":     {[]string{from, "Privacy: session; ID"}, softphone.Caller{Number: "8500", Name: "Lobby", Withheld: true}},
+		"no privacy":  {[]string{from, "Privacy: none"}, softphone.Caller{Number: "8500", Name: "Lobby"}},
+		"anonymous":   {[]string{"From: <sip:Anonymous@anonymous.invalid>", "P-Asserted-Identity: <sip:8600@pbx>"}, softphone.Caller{Number: "8600", Withheld: true}},
+		"unprintable": {[]string{"From: \"a\x01\u202e\xffb\" <sip:1@pbx>"}, softphone.Caller{Number: "1", Name: "ab"}},
 	} {
-		if got := callerOf(inviteWith(c.headers...)); got != c.want {
+		got := callerOf(inviteWith(c.headers...))
+		if c.want.Identities == nil {
+			got.Identities = nil
+		}
+		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

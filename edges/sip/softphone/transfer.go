@@ -48,7 +48,7 @@ func (c *call) startTransfer(r softphone.Request) {
 			if c.transfer == t {
 				c.transfer = nil
 			}
-			if leg.DialogLost(status) {
+			if status == sip.StatusCallTransactionDoesNotExists { // a timeout ends only the transfer (RFC 5057 section 5.2)
 				c.endLocked(dialogLost, false)
 			}
 		})

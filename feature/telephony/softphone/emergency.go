@@ -34,17 +34,31 @@ var serviceCode = regexp.MustCompile(`^[*#]\d\d[*#]?`)
 // maxCountryCode is the length of the longest country code (E.164).
 const maxCountryCode = 3
 
-// resembles is has, also after a service code, a + or a country code. A PBX may take those for an emergency call, but
-// they may also mean something else, such as forwarding all calls to that number.
+// internationalPrefixes precede a country code.
+var internationalPrefixes = []string{"+", "00", "011"}
+
+// resembles is has, also after a service code, an international prefix and a country code, or 1 on an outside line. A PBX
+// may take those for an emergency call, but they may also mean something else, such as forwarding all calls to that number.
 func (e emergencyNumbers) resembles(number string) bool {
 	number = serviceCode.ReplaceAllString(strings.TrimRight(number, "#"), "")
-	rest, international := strings.CutPrefix(number, "+")
-	for code := 0; international && code <= min(maxCountryCode, len(rest)); code++ {
-		if slices.Contains(e.numbers, rest[code:]) {
-			return true
+	spelled := e.abroad(number) || slices.ContainsFunc(e.prefixes, func(prefix string) bool {
+		rest, ok := strings.CutPrefix(number, prefix)
+		return ok && (e.abroad(rest) || strings.HasPrefix(rest, "1") && slices.Contains(e.numbers, rest[1:]))
+	})
+	return spelled && !e.internal(number) || e.has(number)
+}
+
+// abroad reports whether a number is an emergency number after an international prefix, with or without a country code.
+func (e emergencyNumbers) abroad(number string) bool {
+	for _, prefix := range internationalPrefixes {
+		rest, international := strings.CutPrefix(number, prefix)
+		for code := 0; international && code <= min(maxCountryCode, len(rest)); code++ {
+			if slices.Contains(e.numbers, rest[code:]) {
+				return true
+			}
 		}
 	}
-	return e.has(number)
+	return false
 }
 
 // all lists the numbers for which has is true.

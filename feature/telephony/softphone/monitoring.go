@@ -1,6 +1,9 @@
 package softphone
 
 import (
+	"slices"
+	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,8 +17,8 @@ import (
 )
 
 var (
-	alarmEmergency = monitor.DeclareAlarm("softphone-emergency", monitor.Warning,
-		"A user dialed an emergency number on the softphone within the last hour. The call was refused, unless `softphone.route_emergency_calls` is on.",
+	alarmEmergency = monitor.DeclareAlarm("softphone-emergency/N", monitor.Warning,
+		"A user dialed an emergency number on the softphone within the last hour. Each attempt has its own alarm. The call was refused, unless `softphone.route_emergency_calls` is on.",
 		"Check that the user has reached help. If the number is an extension, adjust `softphone.emergency_numbers` or `softphone.outside_prefixes`.")
 	alarmFull = monitor.DeclareAlarm("softphone-call-limit", monitor.Warning,
 		"A softphone call was refused within the last hour because the cluster had reached its limit of simultaneous calls.",
@@ -29,16 +32,22 @@ var (
 // alarmTime is how long an alarm outlasts its cause.
 const alarmTime = time.Hour
 
+// maxEmergencyAlarms bounds the alarms that one user raises on a node, so that redialing hides no other user's.
+const maxEmergencyAlarms = 5
+
 type counters struct {
 	answered, unanswered, failed, refused, emergencies atomic.Int64
 
-	lastFull      atomic.Int64 // Unix seconds
-	lastEmergency atomic.Pointer[emergencyCall]
+	lastFull atomic.Int64 // Unix seconds
+
+	mu             sync.Mutex
+	emergencyCalls []emergencyCall // within alarmTime, oldest first
 }
 
 type emergencyCall struct {
-	reason string
-	at     time.Time
+	user  jid.JID
+	at    time.Time
+	alarm monitor.Alarm
 }
 
 func (n *counters) ended(c softphone.Call, why softphone.Reason) {
@@ -52,21 +61,45 @@ func (n *counters) ended(c softphone.Call, why softphone.Reason) {
 	}
 }
 
+func (n *counters) addEmergency(latest emergencyCall) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	own := 0
+	for i, c := range slices.Backward(n.emergencyCalls) {
+		if c.user != latest.user {
+			continue
+		}
+		if own++; own == maxEmergencyAlarms {
+			n.emergencyCalls = slices.Delete(n.emergencyCalls, i, i+1)
+			break
+		}
+	}
+	n.emergencyCalls = append(n.emergencyCalls, latest)
+}
+
+func (n *counters) emergencyAlarms() (all []monitor.Alarm) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.emergencyCalls = slices.DeleteFunc(n.emergencyCalls, func(c emergencyCall) bool { return time.Since(c.at) >= alarmTime })
+	for _, c := range n.emergencyCalls {
+		all = append(all, c.alarm)
+	}
+	return all
+}
+
 func (f *Feature) noteEmergency(u jid.JID, number string, routed bool) {
 	now, text := time.Now(), textEmergencyRefused
 	if routed {
 		text = textEmergencyRouted
 	}
-	f.count.emergencies.Add(1)
-	f.count.lastEmergency.Store(&emergencyCall{text.Text(u.String(), number, now.UTC().Format(time.RFC3339)), now})
+	name := alarmEmergency + strconv.FormatInt(f.count.emergencies.Add(1), 10)
+	f.count.addEmergency(emergencyCall{u, now, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: text.Text(u.String(), number, now.UTC().Format(time.RFC3339))}})
 	f.r.Logger().Warn("softphone_emergency_number", "user", u, "number", number, "routed", routed)
 }
 
 // Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
-	if e := f.count.lastEmergency.Load(); e != nil && time.Since(e.at) < alarmTime {
-		all = append(all, monitor.Alarm{Name: alarmEmergency, Severity: monitor.Warning, Reason: e.reason})
-	}
+func (f *Feature) Alarms() []monitor.Alarm {
+	all := f.count.emergencyAlarms()
 	if f.SoftphoneEnabled() && time.Since(time.Unix(f.count.lastFull.Load(), 0)) < alarmTime {
 		all = append(all, monitor.Alarm{Name: alarmFull, Severity: monitor.Warning, Reason: textFull.Text(f.r.Live().Int(setClusterCalls))})
 	}

@@ -85,11 +85,6 @@ func (f *Feature) mayCall(u jid.JID, line dialplan.Line, number string) bool {
 		slices.ContainsFunc(r.groups, func(g groupNumbers) bool { return g.numbers.MatchString(number) && f.isMember(u, g.group) })
 }
 
-// walled reports whether an ethical wall separates a user from any user who has a number.
-func (f *Feature) walled(u jid.JID, number string) bool {
-	return f.r.Walls() != nil && slices.ContainsFunc(f.plan().Holders(strings.TrimRight(number, "#")), func(other jid.JID) bool { return f.r.Separated(u, other) })
-}
-
 // Place implements softphone.Switch. Emergency numbers are recognized before and after the dial rules, and before any
 // other refusal, which would not tell the user to use a phone.
 func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusal *softphone.Reason) {
@@ -105,11 +100,13 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 	}
 	c = softphone.Call{User: u, Number: number, Name: p.name, Grant: p.grant, Emergency: routed && emergency.has(number)}
 	if refusal == nil {
+		other, walled := f.walled(u, number)
 		switch c.Line = p.lines[0].Trunk; {
 		case c.Emergency:
 		case !f.mayCall(u, p.lines[0], number):
 			refusal = &softphone.NotAllowed
-		case f.walled(u, number):
+		case walled:
+			f.recordStopped(u, u, other)
 			refusal = softphone.NotAllowed.With("The call was refused: " + router.WallText + ".")
 		}
 	}
@@ -132,14 +129,15 @@ func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, 
 		return c, &softphone.InvalidNumber
 	}
 	p, refusal := f.authorize(u)
-	if refusal == nil && f.walled(u, from.Number) {
+	if other, walled := f.walled(u, from.Identities...); refusal == nil && walled {
+		f.recordStopped(u, other, u)
 		refusal = &softphone.NotAllowed
 	}
 	if refusal != nil {
 		f.count.refused.Add(1)
 		return c, refusal
 	}
-	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Grant: p.grant, Node: f.r.Node()}
+	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Identities: from.Identities, Grant: p.grant, Node: f.r.Node()}
 	if from.Withheld {
 		return c, nil
 	}
@@ -170,7 +168,8 @@ func (f *Feature) Review(c softphone.Call) *softphone.Reason {
 	}
 	p, refusal := f.authorize(c.User)
 	line := slices.IndexFunc(p.lines, func(l dialplan.Line) bool { return l.Trunk == c.Line })
-	if refusal != nil || p.grant != c.Grant || line < 0 || f.walled(c.User, c.Number) || !c.Incoming && !f.mayCall(c.User, p.lines[line], c.Number) {
+	_, walled := f.walled(c.User, append([]string{c.Number}, c.Identities...)...)
+	if refusal != nil || p.grant != c.Grant || line < 0 || walled || !c.Incoming && !f.mayCall(c.User, p.lines[line], c.Number) {
 		return &softphone.Revoked
 	}
 	return nil

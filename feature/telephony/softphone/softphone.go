@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"muster/auth/names"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
 	"muster/router"
@@ -39,6 +40,8 @@ type Feature struct {
 	running context.Context   // ends when the router stops
 
 	callsEnabled func() bool
+
+	aliases names.Index
 
 	toGateway, toClients lanes
 	calls                directory
@@ -70,6 +73,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.toGateway.guard, f.toClients.guard = f.guard, f.guard
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
+	reg.OnCall(rpcStopped, serveStopped)
 	reg.OnCallNode(rpcStart, f.serveStart)
 	reg.OnCallNode(rpcStanza, f.serveStanza)
 	reg.OnCallNode(rpcAbort, f.serveAbort)

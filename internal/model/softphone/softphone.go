@@ -41,6 +41,8 @@ type Call struct {
 	Client    jid.JID `json:"client"`    // the user's device; zero until one has taken an incoming call
 	Node      uint32  `json:"node"`
 	Stage     Stage   `json:"stage"`
+
+	Identities []string `json:"identities,omitempty"` // of the caller of an incoming call
 }
 
 // Key identifies a call in the cluster.
@@ -91,6 +93,7 @@ type Request struct {
 type Caller struct {
 	Number, Name string
 	Withheld     bool
+	Identities   []string // all numbers and directory URIs (USER@HOST) by which the trunk names the caller
 }
 
 // Voicemail is the state of a voice mailbox (RFC 3842).

@@ -1,0 +1,84 @@
+package softphone
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"muster/auth/names"
+	"muster/feature/telephony/dialplan"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+const (
+	rpcStopped = "softphone.stopped"
+
+	minPublicNumber = 7 // digits; a shorter end of a number could match an extension by chance
+)
+
+// UseAliases lets walls recognize a caller by a directory URI. Call it before the router starts.
+func (f *Feature) UseAliases(index names.Index) { f.aliases = index }
+
+// walled returns a user whom an ethical wall separates from u, and who has one of the numbers or directory URIs.
+func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found bool) {
+	if walls := f.r.Walls(); walls == nil || !walls.Covers(u) {
+		return other, false
+	}
+	plan := f.plan()
+	var all []jid.JID
+	for _, id := range identities {
+		if address, err := jid.Parse(id); err == nil && address.Local != "" {
+			all = append(append(all, address), names.Resolver{State: f.r.State(), Index: f.aliases}.Local(names.Query{Name: id})...)
+			continue
+		}
+		for _, number := range spellings(strings.TrimRight(id, "#"), plan.Lines(u)) {
+			all = append(all, plan.Holders(number)...)
+		}
+	}
+	if i := slices.IndexFunc(all, func(other jid.JID) bool { return f.r.Separated(u, other) }); i >= 0 {
+		return all[i], true
+	}
+	return other, false
+}
+
+// spellings returns the directory numbers that a PBX may take a number for. Its prefixes are not known here, so each
+// end of the number counts, also as an international number and as a national one in the country of an own line.
+func spellings(number string, own []dialplan.Line) []string {
+	prefixes := []string{"", "+"}
+	for _, l := range own {
+		for n := 1; strings.HasPrefix(l.Trunk, "+") && n <= min(maxCountryCode, len(l.Trunk)-1); n++ {
+			prefixes = append(prefixes, l.Trunk[:1+n])
+		}
+	}
+	all := []string{number}
+	for rest := strings.TrimPrefix(number, "+"); len(rest) >= minPublicNumber; rest = rest[1:] {
+		for _, prefix := range prefixes {
+			all = append(all, prefix+rest)
+		}
+	}
+	return all
+}
+
+// recordStopped adds a call that a wall has stopped to the compliance record, in the actor of the softphone's user.
+func (f *Feature) recordStopped(u, caller, callee jid.JID) {
+	body := stanza.NewBuilder("").TextElement("body", "", "Phone call").Bytes()
+	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, rand.Text(), caller, callee, body)
+	go f.guard(func() {
+		ctx, cancel := context.WithTimeout(f.running, sendTimeout)
+		defer cancel()
+		if _, err := f.r.Call(ctx, u, rpcStopped, stanza.AppendBinary(nil, p)); err != nil {
+			f.r.Logger().Error("softphone_stopped_call_unrecorded", "from", caller, "to", callee, "error", err)
+		}
+	})
+}
+
+func serveStopped(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	p, err := stanza.DecodeBinary(body)
+	if err == nil {
+		c.Stopped(p, router.ByWall)
+	}
+	reply(nil, err)
+}
