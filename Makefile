@@ -126,6 +126,9 @@ call-test: build ## Test web chat calls in Chromium and Firefox: direct, relayed
 softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
 	SOFTPHONE=only testdata/browser/run.sh
 
+security-test: build ## Test the security controls against real programs (installs them); ONLY=NAME for one of testdata/security
+	PORTS=$(filter-out 0,$(PORTS)) testdata/security/run.sh
+
 keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
 	SSO=keycloak testdata/browser/run.sh
 
