@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/internal/security/tlspolicy"
 )
 
 // Live caches one node's settings in memory, so that hot paths can read them without I/O or locks. To keep the cache
@@ -13,6 +14,7 @@ import (
 type Live struct {
 	r      fsm.Reader
 	node   uint32
+	tls    *tlspolicy.Policy
 	values atomic.Pointer[map[string]any] // setting name → parsed value; settings that are absent use their default
 }
 
@@ -20,6 +22,7 @@ type Live struct {
 // from it again.
 func NewLive(r fsm.Reader, node uint32) *Live {
 	l := &Live{r: r, node: node}
+	l.tls = tlspolicy.New(l.tlsProfile)
 	l.Reload()
 	return l
 }
@@ -69,7 +72,7 @@ func (l *Live) With(unsaved map[string]string) *Live {
 			}
 		}
 	}
-	out := &Live{r: l.r, node: l.node}
+	out := &Live{r: l.r, node: l.node, tls: l.tls}
 	out.values.Store(&values)
 	return out
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"muster/internal/security/tlspolicy"
 )
 
 // DefaultPause is how long rejected credentials are not used. It exceeds the usual 30 minutes after
@@ -18,6 +20,7 @@ type Options struct {
 	Store Store                // nil: suspensions apply to this node only
 	Pause func() time.Duration // nil: DefaultPause
 	Proxy func() Proxy         // nil: none
+	TLS   *tlspolicy.Policy    // nil: the default profile and no CRLs
 	Now   func() time.Time     // nil: time.Now. Deadlines and Wait always use package time
 }
 
@@ -44,6 +47,14 @@ func NewHub(o Options) *Hub {
 	h := &Hub{o: o, systems: map[string]*System{}}
 	h.proxy = h.System(Spec{Name: ProxyName, Config: h.proxyConfig, PerNode: true})
 	return h
+}
+
+// TLS returns the node's TLS policy.
+func (h *Hub) TLS() *tlspolicy.Policy {
+	if h == nil {
+		return nil
+	}
+	return h.o.TLS
 }
 
 // System registers a system. Registering a name again replaces the Spec and keeps the state.

@@ -11,16 +11,18 @@ import (
 	"time"
 
 	"muster/internal/network/sockets"
+	"muster/internal/security/tlspolicy"
 )
 
 // connectTimeout bounds the TCP connection and the TLS handshake, each.
 const connectTimeout = 10 * time.Second
 
-// Transport is an HTTP transport that obeys the current proxy settings on every request. Its fields
+// Transport is an HTTP transport that obeys the current proxy settings and TLS policy on every request. Its fields
 // may be adjusted before the first request, except Proxy and OnProxyConnectResponse.
 type Transport struct {
-	*http.Transport
-	hub *Hub
+	*http.Transport // the template of secured
+	hub             *Hub
+	secured         *tlspolicy.Transport
 }
 
 // Transport returns a transport for requests to outside systems. trust verifies the destination, also through a proxy; nil: the system trust store.
@@ -28,7 +30,7 @@ func (h *Hub) Transport(trust *tls.Config) *Transport {
 	if h == nil {
 		h = NewHub(Options{})
 	}
-	return &Transport{hub: h, Transport: &http.Transport{
+	t := &Transport{hub: h, Transport: &http.Transport{
 		DialContext: (&sockets.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
 		Proxy: func(r *http.Request) (*url.URL, error) {
 			via, _ := r.Context().Value(viaKey{}).(*url.URL)
@@ -41,7 +43,12 @@ func (h *Hub) Transport(trust *tls.Config) *Transport {
 			return &proxyRefusal{res.StatusCode, r.Host}
 		},
 	}}
+	t.secured = h.TLS().Transport(t.Transport)
+	return t
 }
+
+// CloseIdleConnections closes the connections that no request uses.
+func (t *Transport) CloseIdleConnections() { t.secured.CloseIdleConnections() }
 
 type viaKey struct{}
 
@@ -68,7 +75,7 @@ func (r *proxyRefusal) Error() string {
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	via := t.hub.o.Proxy().route(r.URL)
 	if via == nil {
-		return t.Transport.RoundTrip(r)
+		return t.secured.RoundTrip(r)
 	}
 	var (
 		res  *http.Response
@@ -78,7 +85,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := context.WithValue(r.Context(), anonymousKey{}, nil) // a request without credentials of its own still uses the proxy's
 	proxyErr := t.hub.proxy.Try(ctx, via.Host, func(ctx context.Context, _ string) error {
 		sent = true
-		res, err = t.Transport.RoundTrip(r.WithContext(context.WithValue(ctx, viaKey{}, via)))
+		res, err = t.secured.RoundTrip(r.WithContext(context.WithValue(ctx, viaKey{}, via)))
 		if err == nil && res.StatusCode == http.StatusProxyAuthRequired && r.URL.Scheme == "http" {
 			res.Body.Close()
 			err = &proxyRefusal{status: res.StatusCode}

@@ -64,7 +64,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // NewHub returns a hub that follows the settings and stores its suspensions in the control log.
 func NewHub(o outside.Options, r fsm.Reader, live *config.Live, vault router.Secrets, propose func(context.Context, ...*log.Entry) error) *outside.Hub {
-	o.Store = store{r, propose}
+	o.Store, o.TLS = store{r, propose}, live.TLS()
 	o.Pause = func() time.Duration { return live.Duration(setPause) }
 	o.Proxy = func() outside.Proxy {
 		p := outside.Proxy{URL: live.String(setProxy), User: live.String(setProxyUser), Bypass: live.String(setBypass)}

@@ -1,0 +1,148 @@
+// Package tlspolicy applies a node's TLS profile and certificate revocation lists (CRLs) to all its TLS connections.
+//
+// Callers: whatever listens or connects with TLS gets the node's Policy from config.Live.TLS or outside.Hub.TLS. It passes
+// a base configuration with its certificates and trusted CAs, and no versions, suites or groups. internal/tidy enforces this.
+//
+// Invariants: each handshake, including a resumed one, uses the profile and the CRLs of that moment. A connection whose
+// peer certificate is revoked later is closed. A change of the profile closes no connection that is in use.
+package tlspolicy
+
+import (
+	"cmp"
+	"context"
+	"crypto/fips140"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+
+	"muster/internal/security/crl"
+)
+
+// Policy is the TLS policy of one node. It is safe for concurrent use. A nil Policy has the default profile and no CRLs.
+type Policy struct {
+	profile func() Profile
+	revoked atomic.Pointer[crl.Set]
+	open    connections
+	limited limitedPeers
+}
+
+// New returns a policy that calls profile for each handshake.
+func New(profile func() Profile) *Policy { return &Policy{profile: profile} }
+
+// Profile returns the profile in force. In Go's FIPS 140-3 mode that is never Compatible.
+func (p *Policy) Profile() Profile {
+	profile := Compatible
+	if p != nil {
+		profile = p.profile()
+	}
+	if profile == Compatible && fips140.Enabled() {
+		return FIPS
+	}
+	return profile
+}
+
+// Server returns the configuration of a listener, which follows later changes of the policy. service names the listener
+// in reports. base.GetConfigForClient may choose another base.
+func (p *Policy) Server(service string, base *tls.Config) *tls.Config {
+	outer := base.Clone()
+	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		chosen := base
+		if base.GetConfigForClient != nil {
+			if other, err := base.GetConfigForClient(hello); err != nil {
+				return nil, err
+			} else if other != nil {
+				chosen = other
+			}
+		}
+		profile := p.Profile()
+		c := p.derive(profile, chosen, hello.Conn, func(s tls.ConnectionState) { p.noteClient(service, hello, &s) })
+		if profile == FIPS && selectsChaCha(hello) {
+			c.MaxVersion = tls.VersionTLS12 // where the suites can be configured
+		}
+		if !profile.admits(hello) {
+			p.noteClient(service, hello, nil) // crypto/tls sends the alert
+		}
+		return c, nil
+	}
+	return outer
+}
+
+// HTTPS is Server for an http.Server, which cannot add its ALPN protocols to a configuration that is chosen per client.
+func (p *Policy) HTTPS(service string, base *tls.Config) *tls.Config {
+	base = base.Clone()
+	base.NextProtos = []string{"h2", "http/1.1"}
+	return p.Server(service, base)
+}
+
+// Client returns the configuration for one handshake on raw, for a library that makes the handshake itself. Do not store
+// it. raw is closed if the server's certificate is revoked; if it is nil, call Watch after the handshake.
+func (p *Policy) Client(raw net.Conn, base *tls.Config) *tls.Config {
+	return p.derive(p.Profile(), base, raw, func(s tls.ConnectionState) {
+		if raw != nil {
+			ip, port, _ := net.SplitHostPort(raw.RemoteAddr().String())
+			p.noteServer(net.JoinHostPort(cmp.Or(base.ServerName, ip), port), s)
+		}
+	})
+}
+
+// Connect makes the client's handshake on raw. The caller closes raw if it fails.
+func (p *Policy) Connect(ctx context.Context, raw net.Conn, base *tls.Config) (*tls.Conn, error) {
+	c := tls.Client(raw, p.Client(raw, base))
+	if err := c.HandshakeContext(ctx); err != nil {
+		return nil, p.Explain(err)
+	}
+	return c, nil
+}
+
+// derive returns the configuration for one handshake. accepted is called if the peer passes all checks.
+func (p *Policy) derive(profile Profile, base *tls.Config, raw net.Conn, accepted func(tls.ConnectionState)) *tls.Config {
+	c := base.Clone()
+	if c == nil {
+		c = &tls.Config{}
+	}
+	c.GetConfigForClient = nil
+	profile.restrict(c)
+	verify := c.VerifyConnection
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if !profile.allows(s) {
+			return fmt.Errorf("the handshake selected %s, which tls.profile %s forbids; make the peer prefer AES-GCM, or run Muster in FIPS mode", tls.CipherSuiteName(s.CipherSuite), profile)
+		}
+		if err := watch(p, c, raw, s.PeerCertificates); err != nil { // a tls.Conn keeps its configuration alive
+			return err
+		}
+		if verify != nil {
+			if err := verify(s); err != nil {
+				return err
+			}
+		}
+		accepted(s)
+		return nil
+	}
+	return c
+}
+
+// Explain adds the profile to the error of an outbound handshake that it may have caused.
+func (p *Policy) Explain(err error) error {
+	profile := p.Profile()
+	if err == nil || profile == Compatible || !isMismatch(err) {
+		return err
+	}
+	return fmt.Errorf("%w (tls.profile is %s, so the server must support %s)", err, profile, profile.Requires())
+}
+
+// isMismatch reports whether the two sides found no common parameters. crypto/tls has no types for these errors, and
+// some libraries pass on only their text.
+func isMismatch(err error) bool {
+	if _, revoked := errors.AsType[*crl.RevokedError](err); revoked {
+		return false
+	}
+	for _, text := range []string{"protocol version not supported", "handshake failure", "insufficient security level", "server selected unsupported", "server chose an unconfigured"} {
+		if strings.Contains(err.Error(), "tls: "+text) {
+			return true
+		}
+	}
+	return false
+}
