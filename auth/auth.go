@@ -38,6 +38,7 @@ type Options struct {
 	Elsewhere  sasl.Elsewhere        // checks LDAP passwords; nil: all passwords are local
 	Iterations func(user string) int // SCRAM iterations shown for an unknown user; nil: those of the next user in State
 	History    History               // nil: logins are not recorded
+	Events     Events                // nil: logins are not forwarded
 	Aliases    names.Index           // nil: accounts are found only by JID
 	SSO        Bearers               // nil: no single sign-on
 	Peers      Peers                 // nil: no login is forwarded

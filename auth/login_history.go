@@ -22,8 +22,18 @@ type History interface {
 	Forget(user string)
 }
 
+// Events receives each recorded login. A failed one has a Reason. It must not wait for the network.
+type Events interface{ LoginEvent(v history.Visit) }
+
+func (s *Service) emit(v history.Visit) {
+	if s.o.Events != nil {
+		s.o.Events.LoginEvent(v)
+	}
+}
+
 // RecordLogin adds a successful login to the history.
 func (s *Service) RecordLogin(v history.Visit) {
+	s.emit(v)
 	if s.o.History != nil {
 		s.o.History.Entered(v)
 	}
@@ -55,6 +65,7 @@ func (s *Service) logFailure(v history.Visit, step sasl.Step) {
 		v.Reason = string(step.Failure)
 	}
 	s.o.Logger.Warn("login_failed", "account", v.User, "address", v.Address, "reason", v.Reason, "condition", string(step.Failure), "mechanism", v.Mechanism, "client", v.Client)
+	s.emit(v)
 	if s.o.History != nil && v.User != "" {
 		s.o.History.Refused(v, user.Exists(s.o.State, v.User))
 	}

@@ -46,8 +46,13 @@ func (s *Service) CheckPassword(ctx context.Context, domain, name, password stri
 	return jid.JID{}, fault.New(checks[step.Failure], "auth.check", step.Name, step.Text)
 }
 
-// RecordCodeFailure logs that a TOTP code was refused after a correct password, and adds that to the history.
-func (s *Service) RecordCodeFailure(user string, from netip.Addr, client string, err error) {
+// RecordCode records the check of a TOTP code after a correct password. The history already has that login, and
+// gets only a refusal.
+func (s *Service) RecordCode(user string, from netip.Addr, client string, err error) {
 	v := history.Visit{At: time.Now(), User: user, Address: peerName(from), Client: client, Mechanism: "TOTP"}
+	if err == nil {
+		s.emit(v)
+		return
+	}
 	s.RecordFailure(v, sasl.Step{Failure: sasl.NotAuthorized, Reason: fault.Public(err)})
 }

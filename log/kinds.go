@@ -93,6 +93,7 @@ func Changes() []Change {
 		{7, "Roster groups and wall groups become user groups of any size. They can hold roles, room memberships and legal holds, and keep users who move to a peer."},
 		{7, "Members of persistent MUC rooms get a bookmark that joins the room automatically, once rooms.member_bookmarks is enabled."},
 		{7, "Users can create group chats, which are counted separately from persistent MUC rooms (rooms.max_group_chats)."},
+		{7, "Refused requests no longer displace other audit entries, and audit entries can be sent to a SIEM (siem.server)."},
 		{7, "Deleted users can be restored, once account.deleted_retention is set."},
 		{7, "When a deleted user's JID is reused, that user's messages in other users' archives move to an alias such as aberg#deleted-7f3a09c1@example.com."},
 	}
@@ -282,6 +283,9 @@ const (
 	AnnouncementDelivered Kind = 482
 
 	MembershipUpdate Kind = 490
+
+	AuditBatch    Kind = 510
+	AuditProgress Kind = 511
 )
 
 // KindInfo describes one kind of log entry.
@@ -475,6 +479,8 @@ var kinds = []KindInfo{
 	{AnnouncementRemove, "announcement.remove", "feature/messaging/announcements/state", Control, 7, false, false},
 	{AnnouncementDelivered, "announcement.delivered", "feature/messaging/announcements/state", Control, 7, false, true},
 	{MembershipUpdate, "membership.update", "feature/messaging/membership/state", Control, 7, false, false},
+	{AuditBatch, "audit.batch", "fsm/audit", Control, 7, false, true},
+	{AuditProgress, "audit.progress", "fsm/audit", Control, 7, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

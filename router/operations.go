@@ -16,6 +16,9 @@ import (
 // auditTimeout is the timeout for committing an audit entry.
 const auditTimeout = 5 * time.Second
 
+// AuditSpool is a feature that takes the audit entries which could not be committed.
+type AuditSpool interface{ SpoolAudit(audit.Event) }
+
 // newExecutor returns the executor for the features' administrative operations. It writes its audit entries to the
 // control log.
 func (r *Router) newExecutor(features []Feature) *operation.Executor {
@@ -29,6 +32,9 @@ func (r *Router) newExecutor(features []Feature) *operation.Executor {
 	for _, f := range features {
 		if d, ok := f.(operation.Declarer); ok {
 			x.Add(d.Operations()...)
+		}
+		if s, ok := f.(AuditSpool); ok {
+			r.auditSpool = s
 		}
 		if g, ok := f.(operation.Grantor); ok {
 			x.Grantors = append(x.Grantors, g)
@@ -64,10 +70,16 @@ func (r *Router) recordAudit(ctx context.Context, what, subject string, outcome 
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 	defer cancel()
-	if err := r.Propose(ctx, audit.Entry(n)); !fault.Is(err, fault.NotSupported) { // cluster version 1 has no audit log
-		return err
+	by, at := operation.CallerOf(ctx), time.Now()
+	err := r.Propose(ctx, audit.Entry(n))
+	if fault.Is(err, fault.NotSupported) { // cluster version 1 has no audit log
+		return nil
 	}
-	return nil
+	if err != nil && r.auditSpool != nil {
+		n.Time, n.Actor, n.Surface = at, by.Name, by.Surface
+		r.auditSpool.SpoolAudit(n)
+	}
+	return err
 }
 
 // Propose writes entries to the control log on behalf of the caller named in ctx. It returns nil once all entries are

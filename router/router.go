@@ -85,6 +85,7 @@ type Router struct {
 	links         *link.Manager
 	logger        *slog.Logger
 	executor      *operation.Executor
+	auditSpool    AuditSpool // nil if no feature is one
 	onFenced      func()
 	startInc      func() uint64
 

@@ -230,6 +230,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"journal.send":     {{fails: "Journaling is off"}},
 		"journal.skip":     {{fails: "Journaling is off"}},
 
+		"siem.accept-loss": {{shows: "Lost events acknowledged", noop: true}},
+
 		"postgresql.password":    {{in: password}},
 		"postgresql.accept-loss": {{fails: "No external database"}},
 

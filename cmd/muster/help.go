@@ -41,7 +41,7 @@ var topics = []topic{
 	{"Monitor", "status test check alarm integration job log replication report diagnose utils"},
 	{"Back up", "backup restore"},
 	{"Users", "user usergroup roster sessions login scheme"},
-	{"Access", "role token totp sso ldap audit"},
+	{"Access", "role token totp sso ldap audit siem"},
 	{"Messaging", "message announcement room bot webhook file pubsub"},
 	{"Presence", "presence calendar endpoint pws application"},
 	{"Telephony", "cucm jabber profile phone callcontrol"},

@@ -48,6 +48,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 var groupHelp = map[string]string{
 	"application": "Manage the application users of the Presence Web Service.",
 	"audit":       "Read the audit log.",
+	"siem":        "Send audit entries and login events to a SIEM over syslog.",
 	"journal":     "Mail the compliance record to an archiving service over SMTP.",
 	"postgresql":  "Manage the external message archive in PostgreSQL.",
 	"calendar":    "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",

@@ -243,6 +243,7 @@ func portsPage(t *testing.T, p *page) {
 		{"Call control trunks (SIP)", "5060, or 5061 with TLS", "callcontrol.trunks"},
 		{"PostgreSQL", "5432", "postgresql.servers"},
 		{"Journaling (SMTP)", "as in the URL", "journal.server"},
+		{"SIEM (syslog over TLS)", "6514", "siem.server"},
 		{"Alarm webhook", "443", "notify.webhook"},
 		{"SMTP", "as in the URL", "notify.mail_server"},
 		{"Syslog", "6514 (TLS), 601 (TCP) or 514 (UDP)", "notify.syslog"},

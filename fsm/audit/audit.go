@@ -1,10 +1,10 @@
 // Package audit stores the replicated audit log of administrators' actions, including rejected ones.
 //
 // Callers: the operation executor writes an audit entry for each change and each sensitive read; the audit feature
-// displays them.
+// displays them; the siem feature sends the outbound queue.
 //
 // Invariants: audit entries are only appended, in log order; the oldest are deleted when there are more than
-// audit.max_notes; no entry contains a password.
+// audit.max_notes, but a refusal deletes only refusals; no entry contains a password.
 package audit
 
 import (
@@ -27,17 +27,20 @@ const (
 
 // MaxEntries is the setting that limits the size of the audit log.
 var MaxEntries = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config.Cluster,
-	"Maximum number of audit log entries. The oldest are deleted first.")
+	"Maximum number of audit log entries. The oldest are deleted first. Refused requests never displace other entries, and can add a tenth to this number.")
 
 // Tables of this module.
 var (
 	Table      = fsm.NewTable("audit.notes") // sequence number → audit entry
 	countTable = fsm.NewTable("audit.count") // a single row with the number of audit entries and the last sequence number
+
+	refusalTable = fsm.NewTable("audit.refusals").Since(7) // sequence numbers of the entries with an error
 )
 
 // Module returns the state machine module that stores the audit log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable}, Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: add}}
+	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable},
+		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: add, log.AuditBatch: addBatch, log.AuditProgress: progress}}
 }
 
 // Event is an audit entry: one action and its outcome.
@@ -79,16 +82,18 @@ func add(tx *fsm.Tx, e *log.Entry) error {
 	var count auditpb.CountRow
 	fsm.Load(tx, countTable, nil, &count)
 	count.Notes, count.Last = count.Notes+1, count.Last+1
-	if most := uint64(MaxEntries.Get(tx, 0)); count.Notes > most {
-		removed := uint64(0)
-		tx.Scan(Table, nil, nil, func(k, _ []byte) bool {
-			tx.Delete(Table, k)
-			removed++
-			return removed < maxPruned && count.Notes-removed > most
-		})
-		count.Notes -= removed
+	row := &auditpb.NoteRow{Note: &body, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node}
+	if most := uint64(MaxEntries.Get(tx, 0)); tx.Version() < 7 {
+		prune(tx, &count, most)
+	} else {
+		if body.Code != 0 {
+			count.Refusals++
+			tx.Put(refusalTable, key(count.Last), nil)
+		}
+		pruneSeparately(tx, &count, most)
+		forward(tx, decode(count.Last, row))
 	}
-	tx.Save(Table, key(count.Last), &auditpb.NoteRow{Note: &body, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node})
+	tx.Save(Table, key(count.Last), row)
 	tx.Save(countTable, nil, &count)
 	return nil
 }
@@ -105,11 +110,20 @@ func ScanBack(r fsm.Reader, before uint64, fn func(n Event) bool) {
 	r.ScanBack(Table, nil, upper, func(k, v []byte) bool {
 		var row auditpb.NoteRow
 		fsm.Decode(Table, v, &row)
-		op := row.Note.GetOperation() // audit entries can contain secret keys for file downloads; RedactAudit needs the operation name to hide them
-		return fn(Event{
-			Number: binary.BigEndian.Uint64(k), Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
-			Operation: op, Subject: config.HideAuditedKeys(fileid.RedactAudit(op, row.Note.GetSubject())), Code: fault.Code(row.Note.GetCode()),
-			Text: fileid.RedactAudit(op, row.Note.GetText()), From: row.Note.GetFrom(),
-		})
+		return fn(redact(decode(binary.BigEndian.Uint64(k), &row)))
 	})
+}
+
+func decode(number uint64, row *auditpb.NoteRow) Event {
+	return Event{
+		Number: number, Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
+		Operation: row.Note.GetOperation(), Subject: row.Note.GetSubject(), Code: fault.Code(row.Note.GetCode()),
+		Text: row.Note.GetText(), From: row.Note.GetFrom(),
+	}
+}
+
+// redact hides private keys and the secret keys of file downloads.
+func redact(n Event) Event {
+	n.Subject, n.Text = config.HideAuditedKeys(fileid.RedactAudit(n.Operation, n.Subject)), fileid.RedactAudit(n.Operation, n.Text)
+	return n
 }

@@ -59,6 +59,7 @@ import (
 	"muster/feature/operations/migration"
 	"muster/feature/operations/notify"
 	"muster/feature/operations/reports"
+	"muster/feature/operations/siem"
 	"muster/feature/peering"
 	"muster/feature/peering/login"
 	"muster/feature/peering/move"
@@ -183,6 +184,7 @@ func Features(release string) []router.Feature {
 		records,
 		waiting,
 		audit.New(),
+		siem.New(),
 		notifier,
 		backup,
 		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),

@@ -13,6 +13,7 @@ import (
 	move "muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/audit"
+	"muster/fsm/audit/auditpb"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -119,6 +120,10 @@ func script() []goldentest.Step {
 		goldentest.Setup(user.CreateEntry(user.User{Name: "dan@" + alice.Domain})),
 		goldentest.Setup(log.New(log.UserDelete, &userpb.Delete{Name: "dan@" + alice.Domain, Retention: 1})),
 		goldentest.Record(user.RestoreEntry("dan#deleted-2812f11f@"+alice.Domain, "daniel@"+alice.Domain)),
+		goldentest.Setup(config.SetEntry("siem.server", "tls://siem.example.com", 0)),
+		goldentest.Record(audit.BatchEntry(&auditpb.Batch{Node: 2, Id: "1", Lost: 1, Events: []*auditpb.Queued{
+			{Class: auditpb.Queued_FAILED_LOGIN, Time: 1, User: bob.String(), From: "192.0.2.1", Reason: "wrong password", Client: "c", Mechanism: "PLAIN"}}})),
+		goldentest.Record(audit.RemoveEntry(1)),
 	}
 }
 

@@ -159,7 +159,7 @@ func (*desk) RefuseSSO(_ context.Context, _ jid.JID, _ netip.Addr, _, _ string, 
 	return err
 }
 
-func (*desk) RecordCodeFailure(string, netip.Addr, string, error) {}
+func (*desk) RecordCode(string, netip.Addr, string, error) {}
 
 func (*desk) RecordSSO(jid.JID, netip.Addr, string, string) {}
 

@@ -23,7 +23,7 @@ func (n *Node) openAuth() {
 	n.logins = history.New(n.presence)
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
-		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Alarms: n.alarms, Propose: proposer{n}.Propose})
+		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Alarms: n.alarms, Propose: proposer{n}.Propose})
 }
 
 // openClients makes the edge of XMPP clients, which every server has.

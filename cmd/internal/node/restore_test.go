@@ -197,6 +197,10 @@ var otherTables = map[string]string{
 
 	"calls.calls calls.by-user calls.ended": "calls end with their sessions; TestJingleCallEndedByServer",
 
+	"audit.refusals": "an index of audit.notes",
+
+	"audit.queue audit.queue-status audit.batches": "events for the SIEM; TestSIEMAfterRestore",
+
 	"compliance.cursor": "progress of the export to an external store, which continues",
 
 	"message.boundary message.edits": "they serve PostgreSQL (TestDatabase in feature/compliance/postgres); a restored cluster does not use the time of the oldest deleted message",

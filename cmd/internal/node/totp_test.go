@@ -10,6 +10,8 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/router/stanza"
@@ -104,4 +106,80 @@ func testTOTP(t *testing.T) {
 	_, next = enroll(b)
 	post(b, "totp/remove", url.Values{"code": {next}}, accepted)
 	wantClientRights("result")
+}
+
+func TestRequiredTOTP(t *testing.T) { nodetest.Run(t, testRequiredTOTP) }
+
+func testRequiredTOTP(t *testing.T) {
+	l := newLab(t, "local")
+	type login struct {
+		*labBrowser
+		ticket, key string
+	}
+	read := func(b *labBrowser, page string) login {
+		return login{b, submatch(`name="ticket" value="([^"]+)"`, page), submatch(`id="key"[^>]*>(\w+)`, page)}
+	}
+	logIn := func(name string) login {
+		b := (&labIdP{l: l}).browser()
+		_, page := b.send("POST", "/console/login", url.Values{"name": {name}, "password": {labPassword}})
+		return read(b, page)
+	}
+	enter := func(in login, key string) (login, string) {
+		code, _ := totp.GenerateCode(key, time.Now())
+		_, page := in.send("POST", "/console/login", url.Values{"ticket": {in.ticket}, "code": {code}})
+		return read(in.labBrowser, page), page
+	}
+	require := func(roles string) { l.commit(config.SetEntry("console.require_totp", roles, 0)) }
+
+	l.admin("POST", "/operations/room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
+	client, before, token := l.session("desk"), logIn("lea"), l.token("script")
+	command := func(c *labConn) string {
+		return c.exchange("<iq id='q' type='set' to='x.test'><command xmlns='"+stanza.NSCommands+"' node='"+stanza.NSAdmin+"#get-online-users-num'/></iq>", `(?s)<iq [^>]*type=['"](result|error).*?</iq>`)
+	}
+	client.exchange("<presence to='"+labRoom+"/lea'><x xmlns='http://jabber.org/protocol/muc'/></presence>", `role=.(moderator)`)
+	l.expect("command before", command(client), "result")
+	require("administrators")
+	client.exchange(" ", `role=.(participant)`)
+	l.expect("command", command(client), "error")
+	if before.opens("/console/") || !l.gets("/api/users", "Authorization", token)() {
+		t.Error("the requirement must end password sessions, and no API token")
+	}
+
+	first, second := logIn("lea"), logIn("lea")
+	if first.cookies["__Host-muster"] = first.ticket; first.key == "" || first.key == second.key || first.opens("/console/totp") {
+		t.Fatal("the password must give a new key, and no session")
+	}
+	if again, _ := enter(first, second.key); again.key != first.key || first.opens("/console/") {
+		t.Error("a wrong code must show the same key again")
+	}
+	if enter(first, first.key); !first.opens("/console/") {
+		t.Fatal("enrollment does not open the console")
+	}
+	for _, stale := range []login{first, second} {
+		if again, page := enter(stale, second.key); again.key != "" || !strings.Contains(page, "has expired") {
+			t.Error("a ticket from before the enrollment still works")
+		}
+	}
+	l.contains("audit log", l.admin("POST", "/operations/audit.list", `{"text":"totp.enroll"}`), "lea@x.test", "done", "refused")
+
+	enrolled := logIn("lea")
+	l.admin("POST", "/operations/totp.reset", `{"user":"lea"}`)
+	if again, _ := enter(enrolled, first.key); enrolled.key != "" || again.key != "" || first.opens("/console/") || logIn("lea").key == "" {
+		t.Error("a reset must end sessions and tickets, and lead to a new enrollment")
+	}
+
+	no := false
+	l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}), roles.SetEntry(labUser.String(), operation.HelpDesk))
+	helpDesk := logIn("lea")
+	if !helpDesk.opens("/console/") {
+		t.Error("the help desk needs no second factor yet")
+	}
+	l.expect("help desk command before", command(client), "result")
+	if require("all"); helpDesk.opens("/console/") || logIn("lea").key == "" {
+		t.Error("the help desk needs a second factor")
+	}
+	l.expect("help desk command", command(client), "error")
+	if l.commit(roles.SetEntry(labUser.String(), "")); logIn("lea").ticket != "" {
+		t.Error("a user without a role can enroll")
+	}
 }

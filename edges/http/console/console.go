@@ -32,8 +32,8 @@ const Root = "/console/"
 type People interface {
 	// CheckPassword tells whose name and password these are. Its error's text is for whoever logs in.
 	CheckPassword(ctx context.Context, domain, name, password string, from netip.Addr, client string) (jid.JID, error)
-	// RecordCodeFailure records that a TOTP code was refused.
-	RecordCodeFailure(user string, from netip.Addr, client string, err error)
+	// RecordCode records the check of a TOTP code; err is nil if it was accepted.
+	RecordCode(user string, from netip.Addr, client string, err error)
 	// RefuseSSO records that a single sign-on failed with err, and returns the error for the browser.
 	RefuseSSO(ctx context.Context, who jid.JID, from netip.Addr, client, mechanism string, err error) error
 	// ConfirmAccount returns an error if the user's LDAP entry is disabled or missing.

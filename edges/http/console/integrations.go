@@ -208,6 +208,14 @@ var integrations = []integration{
 		forms: []string{"features/journal", "do/journal."},
 	},
 	{
+		name: "siem", area: "siem", switches: []string{"siem.server"}, alarms: []string{"siem-"},
+		system:   "siem",
+		sections: []section{{"connection", []string{"siem.server", "siem.authorities"}}},
+		status:   "siem.status", test: "siem.test",
+		tasks: []string{"siem.accept-loss"},
+		forms: []string{"features/siem", "do/siem."},
+	},
+	{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
 		system: "backup",
 		sections: []section{

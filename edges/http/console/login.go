@@ -37,18 +37,19 @@ type loginPage struct {
 	Ask                         bool
 	SSO                         bool // the page offers single sign-on in place of the password form
 	Recovery                    bool
-	Ticket                      string // not empty: the page asks for the TOTP code
+	Ticket                      string      // not empty: the page asks for the TOTP code
+	Enroll                      *enrollment // not nil: the user must first enroll this key
 }
 
-func showLogin(q *request) error { return q.showLogin("") }
+func showLogin(q *request) error { return q.showLogin("", nil) }
 
-func (q *request) showLogin(ticket string) error {
+func (q *request) showLogin(ticket string, enroll *enrollment) error {
 	next := inside(q.FormValue("next"))
 	if ticket == "" && q.enter() && q.problem == nil {
 		return q.leave(next)
 	}
 	info, _ := cluster.Get(q.c.o.State)
-	page := loginPage{Cluster: info.Name, Domain: q.domain(), Name: q.PostFormValue("name"), Next: next, Ticket: ticket, Ask: noticeRead.Get(q.c.o.State, 0)}
+	page := loginPage{Cluster: info.Name, Domain: q.domain(), Name: q.PostFormValue("name"), Next: next, Ticket: ticket, Enroll: enroll, Ask: noticeRead.Get(q.c.o.State, 0)}
 	page.Recovery = q.URL.Path == recoveryPath
 	page.SSO = q.c.ssoEnabled() && !page.Recovery
 	if text := strings.TrimSpace(noticeText.Get(q.c.o.State, 0)); text != "" {
@@ -135,8 +136,9 @@ func login(q *request) error {
 	}
 	s := newSession(who.String(), q.c.now())
 	s.Recovery = recovery
-	if s.Factor, s.Pending = q.c.totpStatus(s.User); s.Pending {
-		return q.showLogin(q.c.sign(s))
+	factor, enrolled := q.c.totpStatus(s.User)
+	if s.Factor, s.Pending = factor, enrolled || q.c.totpRequired(s.User); s.Pending {
+		return q.askForCode(s, enrolled)
 	}
 	if err := q.startSession(s); err != nil {
 		return again(err)

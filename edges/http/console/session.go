@@ -65,12 +65,12 @@ func (q *request) startSession(s session) error {
 
 // role returns what a session may do now; "" if nothing.
 func (c *Console) role(s session) operation.Role {
-	switch factor, _ := c.totpStatus(s.User); {
+	switch factor, enrolled := c.totpStatus(s.User); {
 	case s.Pending || c.o.People.ConfirmAccount(s.User) != nil:
 		return ""
 	case s.SSO != "":
 		return c.o.SAML.SessionRole(s.User, s.SSO)
-	case s.Factor != factor:
+	case s.Factor != factor || !enrolled && c.totpRequired(s.User):
 		return ""
 	case s.Recovery && c.ssoEnabled() && !c.o.SAML.Recovery():
 		return ""

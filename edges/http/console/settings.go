@@ -49,7 +49,7 @@ var areaGroups = []struct{ name, areas string }{
 	{"presence", "presence"},
 	{"compliance", "compliance"},
 	{"integrations", "directory sso callmanager sip callcontrol jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
-	{"security", "tls console audit certificates"},
+	{"security", "tls console audit siem certificates"},
 }
 
 func areaRank(name string) (group, place int) {

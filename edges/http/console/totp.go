@@ -15,6 +15,7 @@ import (
 	"github.com/pquerna/otp"
 
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 type TOTP interface {
 	// TOTPStatus reports whether a user has a second factor. The generation changes with each enrollment and removal.
 	TOTPStatus(user string) (generation uint64, enrolled bool)
+	// TOTPRequired reports whether a user's role requires a second factor.
+	TOTPRequired(user string) bool
 	// TOTPKey returns the key that a 32-byte seed stands for.
 	TOTPKey(user string, seed []byte) (*otp.Key, error)
 	EnrollTOTP(ctx context.Context, user string, seed []byte, code string) error
@@ -41,17 +44,54 @@ func (c *Console) totpStatus(user string) (generation uint64, enrolled bool) {
 	return c.o.TOTP.TOTPStatus(user)
 }
 
+func (c *Console) totpRequired(user string) bool {
+	return c.o.TOTP != nil && c.o.TOTP.TOTPRequired(user)
+}
+
+// enrollment is a key for an authenticator app.
+type enrollment struct {
+	Secret string
+	QR     template.URL
+}
+
+func (c *Console) enrollment(s session, nonce string) (*enrollment, error) {
+	key, err := c.o.TOTP.TOTPKey(s.User, c.totpSeed(s, nonce))
+	if err != nil {
+		return nil, err
+	}
+	return &enrollment{key.Secret(), qrCode(key)}, nil
+}
+
+// askForCode shows the second step of a login, with a new key for a user who has none.
+func (q *request) askForCode(pending session, enrolled bool) (err error) {
+	var enroll *enrollment
+	if !enrolled {
+		if enroll, err = q.c.enrollment(pending, ""); err != nil {
+			return err
+		}
+	}
+	q.w.Header().Set("Cache-Control", "no-store")
+	return q.showLogin(q.c.sign(pending), enroll)
+}
+
 // loginWithCode is the second step of a login. The ticket is a pending session: it proves the password, and grants nothing.
+// An enrollment or a reset invalidates it, so it never shows an enrolled key.
 func loginWithCode(q *request, ticket string) error {
 	s, ok := q.c.read(ticket)
-	if !ok || !s.Pending || q.c.now().Sub(time.Unix(s.Begun, 0)) > ticketLife {
+	factor, enrolled := q.c.totpStatus(s.User)
+	if !ok || !s.Pending || s.Factor != factor || !enrolled && !q.c.totpRequired(s.User) || q.c.now().Sub(time.Unix(s.Begun, 0)) > ticketLife {
 		return q.again(showLogin, fault.New(fault.Unauthorized, "console.login", "", q.texts.say("totp.expired")))
 	}
-	if q.problem = q.c.o.TOTP.CheckTOTP(q.Context(), s.User, q.PostFormValue("code")); q.problem != nil {
-		if fault.Is(q.problem, fault.Unauthorized) {
-			q.c.o.People.RecordCodeFailure(s.User, q.from(), clientName, q.problem)
-		}
-		return q.showLogin(ticket)
+	if enrolled {
+		q.problem = q.c.o.TOTP.CheckTOTP(q.Context(), s.User, q.PostFormValue("code"))
+	} else {
+		q.problem = q.enrollAtLogin(&s)
+	}
+	if q.problem == nil || fault.Is(q.problem, fault.Unauthorized) {
+		q.c.o.People.RecordCode(s.User, q.from(), clientName, q.problem)
+	}
+	if q.problem != nil {
+		return q.askForCode(s, enrolled)
 	}
 	s.Pending = false
 	if err := q.startSession(s); err != nil {
@@ -60,10 +100,22 @@ func loginWithCode(q *request, ticket string) error {
 	return q.leave(inside(q.PostFormValue("next")))
 }
 
+// enrollAtLogin enrolls the key of a pending session, and moves the session to the new generation.
+func (q *request) enrollAtLogin(s *session) error {
+	ctx := operation.As(q.Context(), operation.Caller{Name: s.User, Surface: "web", From: q.RemoteAddr})
+	err := q.c.o.TOTP.EnrollTOTP(ctx, s.User, q.c.totpSeed(*s, ""), q.PostFormValue("code"))
+	_ = q.c.o.Executor.Audit(ctx, "totp.enroll", s.User, err) // a failure is logged there
+	if err == nil {
+		s.Factor, _ = q.c.totpStatus(s.User)
+	}
+	return err
+}
+
 type totpPage struct {
 	Enrolled, SSO bool
-	Nonce, Secret string
-	QR            template.URL
+	Required      bool
+	Nonce         string
+	Enroll        *enrollment
 	Users         []struct {
 		User, Role  string
 		Enrolled    bool
@@ -71,9 +123,9 @@ type totpPage struct {
 	}
 }
 
-// totpSeed binds a seed to this session and generation, so that no form value can reveal an enrolled key.
-func (q *request) totpSeed(nonce string) []byte {
-	seed, _ := q.c.mac(q.who.User, fmt.Appendf(nil, "totp %x %d %s", q.who.ID, q.who.Factor, nonce))
+// totpSeed binds a seed to a session and its generation, so that no form value can reveal an enrolled key.
+func (c *Console) totpSeed(s session, nonce string) []byte {
+	seed, _ := c.mac(s.User, fmt.Appendf(nil, "totp %x %d %s", s.ID, s.Factor, nonce))
 	return seed
 }
 
@@ -88,7 +140,7 @@ func withTOTP(do func(*request) error) func(*request) error {
 }
 
 func showTOTP(q *request) error {
-	page := totpPage{SSO: q.who.SSO != ""}
+	page := totpPage{SSO: q.who.SSO != "", Required: q.c.totpRequired(q.who.User)}
 	if q.mayRun("totp.list") {
 		if err := q.call("totp.list", nil, &page); err != nil {
 			return err
@@ -96,11 +148,10 @@ func showTOTP(q *request) error {
 	}
 	if _, page.Enrolled = q.c.totpStatus(q.who.User); !page.Enrolled && !page.SSO && !q.live() {
 		page.Nonce = cmp.Or(q.PostFormValue("nonce"), rand.Text())
-		key, err := q.c.o.TOTP.TOTPKey(q.who.User, q.totpSeed(page.Nonce))
-		if err != nil {
+		var err error
+		if page.Enroll, err = q.c.enrollment(q.who, page.Nonce); err != nil {
 			return err
 		}
-		page.Secret, page.QR = key.Secret(), qrCode(key)
 	}
 	q.w.Header().Set("Cache-Control", "no-store")
 	return q.page("totp", page)
@@ -120,7 +171,7 @@ func enrollTOTP(q *request) error {
 	name, domain, _ := strings.Cut(q.who.User, "@")
 	_, err := q.c.o.People.CheckPassword(q.Context(), domain, name, q.PostFormValue("password"), q.from(), clientName)
 	if err == nil {
-		err = q.c.o.TOTP.EnrollTOTP(q.Context(), q.who.User, q.totpSeed(q.PostFormValue("nonce")), q.PostFormValue("code"))
+		err = q.c.o.TOTP.EnrollTOTP(q.Context(), q.who.User, q.c.totpSeed(q.who, q.PostFormValue("nonce")), q.PostFormValue("code"))
 	} else if fault.Is(err, fault.Unauthorized) {
 		err = fault.New(fault.Unauthorized, "totp.enroll", q.who.User, q.texts.say("totp.wrongpassword"))
 	}

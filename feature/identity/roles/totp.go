@@ -18,6 +18,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // The RFC 6238 defaults, which every authenticator app supports.
@@ -38,12 +39,17 @@ var (
 	textLocalOnly = phrase.New("totp.local-only", "a second factor can be reset only on a node, with muster totp reset")
 )
 
-// ClientRole is Role for XMPP clients. Their logins cannot present a second factor, so an enrolled user has no role there.
+// ClientRole is Role for XMPP clients. Their logins cannot present a second factor, so a user who needs one has no role there.
 func (f *Feature) ClientRole(name string) operation.Role {
-	if _, enrolled := f.TOTPStatus(name); enrolled {
-		return ""
+	if role := f.Role(name); role != "" && state.PasswordSuffices(f.router.State(), name, role) {
+		return role
 	}
-	return f.Role(name)
+	return ""
+}
+
+// TOTPRequired reports whether a user's role requires a second factor.
+func (f *Feature) TOTPRequired(name string) bool {
+	return state.RequiresTOTP(f.router.State(), f.Role(name))
 }
 
 // TOTPStatus reports whether a user has a second factor. The generation changes with each enrollment and removal.
@@ -128,6 +134,31 @@ func (f *Feature) Alarms() []monitor.Alarm {
 		return nil
 	}
 	return []monitor.Alarm{{Name: alarmLocked, Severity: monitor.Warning, Reason: textGuessed.Text(strings.Join(users, ", "))}}
+}
+
+var ruleEnrolled = health.Declare(health.Rule{Name: "totp-enrolled", Group: health.Users, Severity: health.Warning, Page: "totp",
+	Passed: "All users who require a second factor have enrolled", Failed: "Users who have not enrolled the required second factor: %d",
+	Problem: "Anyone who knows such a user's password can enroll an authenticator app for that user.",
+	Fix:     "Find them with muster totp list. Have them log in to the web console with their password, or remove their roles."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	if !state.RequiresTOTP(f.router.State(), operation.Administrator) {
+		return nil
+	}
+	return []health.Check{{Name: "totp", Run: func(ctx context.Context) ([]health.Result, error) {
+		list, err := f.listTOTP(ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+		missing := 0 // not their names: every role can read the result
+		for _, line := range list.Users {
+			if !line.Enrolled && f.TOTPRequired(line.User) {
+				missing++
+			}
+		}
+		return []health.Result{ruleEnrolled.Result(missing == 0, missing)}, nil
+	}}}
 }
 
 // TOTPUser is the input and result of totp.reset.

@@ -54,6 +54,20 @@ func (f *Feature) totpChanged(change fsm.Change) {
 	})
 }
 
+// totpRequirementChanged demotes the administrators who are in rooms when a second factor becomes required.
+func (f *Feature) totpRequirementChanged(change fsm.Change) {
+	if fsm.SplitKey(change.Key)[0] != rolestate.RequireTOTP.Name() {
+		return
+	}
+	f.eachOpen(func(c *router.Ctx, r *room) {
+		for _, o := range slices.Clone(r.occupants) {
+			if o.borrowed {
+				r.review(c, o, "")
+			}
+		}
+	})
+}
+
 // revoked ends what users held in rooms through an account, a role or a setting that is gone.
 func (f *Feature) revoked(rev router.Revocation) {
 	apply := func(c *router.Ctx, r *room) {

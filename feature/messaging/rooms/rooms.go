@@ -198,6 +198,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(groups.Members, f.groupMemberChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
+	reg.Watch(config.SettingTable, f.totpRequirementChanged)
 	f.watchHolders(reg)
 	f.watchThreshold(reg)
 	f.keepAcrossRestart(reg)

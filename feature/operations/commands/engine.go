@@ -70,7 +70,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	case iq.Type != stanza.TypeSet:
 		refuse(c, iq, stanza.BadRequest, "", "commands require an IQ of type set")
 	case (cmd == nil || cmd.own == nil) && by.Role == "":
-		refuse(c, iq, stanza.Forbidden, "", "this command requires administrator rights")
+		refuse(c, iq, stanza.Forbidden, "", "this command requires administrator rights; if your role needs a TOTP second factor, use the web console")
 	case cmd == nil:
 		refuse(c, iq, stanza.ItemNotFound, "", "no such command")
 	case !f.allows(by, cmd):

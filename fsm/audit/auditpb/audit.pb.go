@@ -23,6 +23,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Queued_Class int32
+
+const (
+	Queued_AUDIT        Queued_Class = 0
+	Queued_REFUSAL      Queued_Class = 1 // an audit entry with an error
+	Queued_LOGIN        Queued_Class = 2
+	Queued_FAILED_LOGIN Queued_Class = 3
+	Queued_LOSS         Queued_Class = 4
+)
+
+// Enum value maps for Queued_Class.
+var (
+	Queued_Class_name = map[int32]string{
+		0: "AUDIT",
+		1: "REFUSAL",
+		2: "LOGIN",
+		3: "FAILED_LOGIN",
+		4: "LOSS",
+	}
+	Queued_Class_value = map[string]int32{
+		"AUDIT":        0,
+		"REFUSAL":      1,
+		"LOGIN":        2,
+		"FAILED_LOGIN": 3,
+		"LOSS":         4,
+	}
+)
+
+func (x Queued_Class) Enum() *Queued_Class {
+	p := new(Queued_Class)
+	*p = x
+	return p
+}
+
+func (x Queued_Class) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Queued_Class) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_audit_auditpb_audit_proto_enumTypes[0].Descriptor()
+}
+
+func (Queued_Class) Type() protoreflect.EnumType {
+	return &file_fsm_audit_auditpb_audit_proto_enumTypes[0]
+}
+
+func (x Queued_Class) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Queued_Class.Descriptor instead.
+func (Queued_Class) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{3, 0}
+}
+
 // Note is an audit entry. Actor, time and surface are taken from the enclosing log entry.
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -177,9 +232,13 @@ func (x *NoteRow) GetNode() uint32 {
 }
 
 type CountRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Notes         uint64                 `protobuf:"varint,1,opt,name=notes,proto3" json:"notes,omitempty"` // number of stored audit entries
-	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`   // sequence number of the newest entry
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Notes uint64                 `protobuf:"varint,1,opt,name=notes,proto3" json:"notes,omitempty"` // number of stored audit entries
+	Last  uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`   // sequence number of the newest entry
+	// From cluster version 7:
+	Refusals      uint64 `protobuf:"varint,3,opt,name=refusals,proto3" json:"refusals,omitempty"`                                // how many of the stored entries are in audit.refusals
+	PrunedOther   uint64 `protobuf:"varint,4,opt,name=pruned_other,json=prunedOther,proto3" json:"pruned_other,omitempty"`       // all entries below this number are refusals
+	PrunedRefusal uint64 `protobuf:"varint,5,opt,name=pruned_refusal,json=prunedRefusal,proto3" json:"pruned_refusal,omitempty"` // no entry below this number is a refusal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +287,381 @@ func (x *CountRow) GetLast() uint64 {
 	return 0
 }
 
+func (x *CountRow) GetRefusals() uint64 {
+	if x != nil {
+		return x.Refusals
+	}
+	return 0
+}
+
+func (x *CountRow) GetPrunedOther() uint64 {
+	if x != nil {
+		return x.PrunedOther
+	}
+	return 0
+}
+
+func (x *CountRow) GetPrunedRefusal() uint64 {
+	if x != nil {
+		return x.PrunedRefusal
+	}
+	return 0
+}
+
+// Queued is an event in the outbound queue to the SIEM.
+type Queued struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Class         Queued_Class           `protobuf:"varint,1,opt,name=class,proto3,enum=muster.fsm.audit.Queued_Class" json:"class,omitempty"`
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
+	Node          uint32                 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	User          string                 `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`     // client IP address
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // of a refusal or failed login
+	Interface     string                 `protobuf:"bytes,7,opt,name=interface,proto3" json:"interface,omitempty"`
+	Operation     string                 `protobuf:"bytes,8,opt,name=operation,proto3" json:"operation,omitempty"`
+	Subject       string                 `protobuf:"bytes,9,opt,name=subject,proto3" json:"subject,omitempty"`
+	Client        string                 `protobuf:"bytes,10,opt,name=client,proto3" json:"client,omitempty"`
+	Mechanism     string                 `protobuf:"bytes,11,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
+	Lost          uint64                 `protobuf:"varint,12,opt,name=lost,proto3" json:"lost,omitempty"` // events dropped since the previous LOSS
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Queued) Reset() {
+	*x = Queued{}
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Queued) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Queued) ProtoMessage() {}
+
+func (x *Queued) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Queued.ProtoReflect.Descriptor instead.
+func (*Queued) Descriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Queued) GetClass() Queued_Class {
+	if x != nil {
+		return x.Class
+	}
+	return Queued_AUDIT
+}
+
+func (x *Queued) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Queued) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Queued) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Queued) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Queued) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Queued) GetInterface() string {
+	if x != nil {
+		return x.Interface
+	}
+	return ""
+}
+
+func (x *Queued) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *Queued) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Queued) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Queued) GetMechanism() string {
+	if x != nil {
+		return x.Mechanism
+	}
+	return ""
+}
+
+func (x *Queued) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+type QueueRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Server        string                 `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	Draining      bool                   `protobuf:"varint,2,opt,name=draining,proto3" json:"draining,omitempty"`    // siem.server was cleared, and an audit entry was queued since
+	Removed       uint64                 `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`      // sequence number of the last removed event
+	Last          uint64                 `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`            // sequence number of the newest event
+	Queued        []uint64               `protobuf:"varint,5,rep,packed,name=queued,proto3" json:"queued,omitempty"` // number of events by class
+	Lost          uint64                 `protobuf:"varint,6,opt,name=lost,proto3" json:"lost,omitempty"`            // number of dropped events
+	Reported      uint64                 `protobuf:"varint,7,opt,name=reported,proto3" json:"reported,omitempty"`    // of those, covered by LOSS events
+	Accepted      uint64                 `protobuf:"varint,8,opt,name=accepted,proto3" json:"accepted,omitempty"`    // of those, acknowledged by an administrator
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueueRow) Reset() {
+	*x = QueueRow{}
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueRow) ProtoMessage() {}
+
+func (x *QueueRow) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueRow.ProtoReflect.Descriptor instead.
+func (*QueueRow) Descriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *QueueRow) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *QueueRow) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
+func (x *QueueRow) GetRemoved() uint64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *QueueRow) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *QueueRow) GetQueued() []uint64 {
+	if x != nil {
+		return x.Queued
+	}
+	return nil
+}
+
+func (x *QueueRow) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *QueueRow) GetReported() uint64 {
+	if x != nil {
+		return x.Reported
+	}
+	return 0
+}
+
+func (x *QueueRow) GetAccepted() uint64 {
+	if x != nil {
+		return x.Accepted
+	}
+	return 0
+}
+
+// Batch is the events that one node has collected.
+type Batch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Events        []*Queued              `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
+	Lost          uint64                 `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"` // events that the node had to drop
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Batch) Reset() {
+	*x = Batch{}
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Batch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Batch) ProtoMessage() {}
+
+func (x *Batch) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Batch.ProtoReflect.Descriptor instead.
+func (*Batch) Descriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Batch) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Batch) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Batch) GetEvents() []*Queued {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *Batch) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Through       uint64                 `protobuf:"varint,1,opt,name=through,proto3" json:"through,omitempty"`
+	Accepted      uint64                 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_audit_auditpb_audit_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Progress) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+func (x *Progress) GetAccepted() uint64 {
+	if x != nil {
+		return x.Accepted
+	}
+	return 0
+}
+
 var File_fsm_audit_auditpb_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
@@ -244,10 +678,50 @@ const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x18\n" +
 	"\asurface\x18\x03 \x01(\tR\asurface\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\rR\x04node\"4\n" +
+	"\x04node\x18\x05 \x01(\rR\x04node\"\x9a\x01\n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05notes\x18\x01 \x01(\x04R\x05notes\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04lastB\x1aZ\x18muster/fsm/audit/auditpbb\x06proto3"
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
+	"\brefusals\x18\x03 \x01(\x04R\brefusals\x12!\n" +
+	"\fpruned_other\x18\x04 \x01(\x04R\vprunedOther\x12%\n" +
+	"\x0epruned_refusal\x18\x05 \x01(\x04R\rprunedRefusal\"\x8e\x03\n" +
+	"\x06Queued\x124\n" +
+	"\x05class\x18\x01 \x01(\x0e2\x1e.muster.fsm.audit.Queued.ClassR\x05class\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\rR\x04node\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12\x12\n" +
+	"\x04from\x18\x05 \x01(\tR\x04from\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tinterface\x18\a \x01(\tR\tinterface\x12\x1c\n" +
+	"\toperation\x18\b \x01(\tR\toperation\x12\x18\n" +
+	"\asubject\x18\t \x01(\tR\asubject\x12\x16\n" +
+	"\x06client\x18\n" +
+	" \x01(\tR\x06client\x12\x1c\n" +
+	"\tmechanism\x18\v \x01(\tR\tmechanism\x12\x12\n" +
+	"\x04lost\x18\f \x01(\x04R\x04lost\"F\n" +
+	"\x05Class\x12\t\n" +
+	"\x05AUDIT\x10\x00\x12\v\n" +
+	"\aREFUSAL\x10\x01\x12\t\n" +
+	"\x05LOGIN\x10\x02\x12\x10\n" +
+	"\fFAILED_LOGIN\x10\x03\x12\b\n" +
+	"\x04LOSS\x10\x04\"\xd0\x01\n" +
+	"\bQueueRow\x12\x16\n" +
+	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
+	"\bdraining\x18\x02 \x01(\bR\bdraining\x12\x18\n" +
+	"\aremoved\x18\x03 \x01(\x04R\aremoved\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
+	"\x06queued\x18\x05 \x03(\x04R\x06queued\x12\x12\n" +
+	"\x04lost\x18\x06 \x01(\x04R\x04lost\x12\x1a\n" +
+	"\breported\x18\a \x01(\x04R\breported\x12\x1a\n" +
+	"\baccepted\x18\b \x01(\x04R\baccepted\"q\n" +
+	"\x05Batch\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\rR\x04node\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x120\n" +
+	"\x06events\x18\x03 \x03(\v2\x18.muster.fsm.audit.QueuedR\x06events\x12\x12\n" +
+	"\x04lost\x18\x04 \x01(\x04R\x04lost\"@\n" +
+	"\bProgress\x12\x18\n" +
+	"\athrough\x18\x01 \x01(\x04R\athrough\x12\x1a\n" +
+	"\baccepted\x18\x02 \x01(\x04R\bacceptedB\x1aZ\x18muster/fsm/audit/auditpbb\x06proto3"
 
 var (
 	file_fsm_audit_auditpb_audit_proto_rawDescOnce sync.Once
@@ -261,19 +735,27 @@ func file_fsm_audit_auditpb_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_audit_auditpb_audit_proto_rawDescData
 }
 
-var file_fsm_audit_auditpb_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_fsm_audit_auditpb_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_fsm_audit_auditpb_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_fsm_audit_auditpb_audit_proto_goTypes = []any{
-	(*Note)(nil),     // 0: muster.fsm.audit.Note
-	(*NoteRow)(nil),  // 1: muster.fsm.audit.NoteRow
-	(*CountRow)(nil), // 2: muster.fsm.audit.CountRow
+	(Queued_Class)(0), // 0: muster.fsm.audit.Queued.Class
+	(*Note)(nil),      // 1: muster.fsm.audit.Note
+	(*NoteRow)(nil),   // 2: muster.fsm.audit.NoteRow
+	(*CountRow)(nil),  // 3: muster.fsm.audit.CountRow
+	(*Queued)(nil),    // 4: muster.fsm.audit.Queued
+	(*QueueRow)(nil),  // 5: muster.fsm.audit.QueueRow
+	(*Batch)(nil),     // 6: muster.fsm.audit.Batch
+	(*Progress)(nil),  // 7: muster.fsm.audit.Progress
 }
 var file_fsm_audit_auditpb_audit_proto_depIdxs = []int32{
-	0, // 0: muster.fsm.audit.NoteRow.note:type_name -> muster.fsm.audit.Note
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 0: muster.fsm.audit.NoteRow.note:type_name -> muster.fsm.audit.Note
+	0, // 1: muster.fsm.audit.Queued.class:type_name -> muster.fsm.audit.Queued.Class
+	4, // 2: muster.fsm.audit.Batch.events:type_name -> muster.fsm.audit.Queued
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_fsm_audit_auditpb_audit_proto_init() }
@@ -286,13 +768,14 @@ func file_fsm_audit_auditpb_audit_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_audit_auditpb_audit_proto_rawDesc), len(file_fsm_audit_auditpb_audit_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   3,
+			NumEnums:      1,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_audit_auditpb_audit_proto_goTypes,
 		DependencyIndexes: file_fsm_audit_auditpb_audit_proto_depIdxs,
+		EnumInfos:         file_fsm_audit_auditpb_audit_proto_enumTypes,
 		MessageInfos:      file_fsm_audit_auditpb_audit_proto_msgTypes,
 	}.Build()
 	File_fsm_audit_auditpb_audit_proto = out.File

@@ -6,8 +6,10 @@ import (
 
 	"muster/feature/identity/roles/state/rolespb"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/log"
 )
 
@@ -55,9 +57,25 @@ func DecodeTOTP(value []byte) TOTP {
 	return TOTP{row.Seed, row.Generation, int(row.Failures), time.Unix(row.LockedUntil, 0).UTC()}
 }
 
-// IsClientAdmin reports whether a user has administrator rights in XMPP clients. Their logins cannot present a second
-// factor, so an enrolled administrator has none.
-func IsClientAdmin(r fsm.Reader, u user.User) bool { return u.Admin && !TOTPOf(r, u.Name).Enrolled() }
+// RequireTOTP is the setting that names the roles which need a second factor.
+var RequireTOTP = config.Enum("console.require_totp", "none", []string{"none", "administrators", "all"}, config.Cluster,
+	"Roles that require a TOTP second factor: none, administrators or all. Their users enroll at the next console login with a password, and have no administrative rights in XMPP clients.")
+
+// RequiresTOTP reports whether a role can be used only with a second factor.
+func RequiresTOTP(r fsm.Reader, role operation.Role) bool {
+	required := RequireTOTP.Get(r, 0)
+	return required == "all" && role != "" || required == "administrators" && role == operation.Administrator
+}
+
+// PasswordSuffices reports whether a user can use a role without a second factor.
+func PasswordSuffices(r fsm.Reader, name string, role operation.Role) bool {
+	return !RequiresTOTP(r, role) && !TOTPOf(r, name).Enrolled()
+}
+
+// IsClientAdmin reports whether a user has administrator rights in XMPP clients, whose logins cannot present a second factor.
+func IsClientAdmin(r fsm.Reader, u user.User) bool {
+	return u.Admin && PasswordSuffices(r, u.Name, operation.Administrator)
+}
 
 // EnrollEntry enrolls a second factor. step is that of the code which confirmed it.
 func EnrollEntry(name string, seed []byte, step int64) *log.Entry {

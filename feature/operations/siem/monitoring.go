@@ -1,0 +1,91 @@
+package siem
+
+import (
+	"time"
+
+	"muster/fsm/audit"
+	"muster/fsm/audit/auditpb"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/process/metric"
+	"muster/monitor"
+	"muster/monitor/health"
+)
+
+// failedAfter is long enough for a restart of the receiver to raise no alarm.
+const failedAfter = time.Minute
+
+var (
+	alarmFailed = monitor.DeclareAlarm("siem-failed", monitor.Warning,
+		"Audit entries and login events have not reached the SIEM for a minute. They stay queued, up to `siem.max_queued`.",
+		"Diagnose with `muster test siem`.")
+	alarmLost = monitor.DeclareAlarm("siem-events-lost", monitor.Critical,
+		"Audit entries or login events were dropped before they reached the SIEM, because a queue was full or a node's spool file was damaged.",
+		"Restore delivery or raise `siem.max_queued`, then clear the alarm with `muster siem accept-loss`.")
+
+	connectionCheck = health.DeclareConnection(health.Connection{Name: "siem", Title: "SIEM", Severity: health.Critical, Role: operation.HelpDesk,
+		Effect: "The SIEM receives no audit entries or login events."})
+)
+
+// oldest returns the time of the first queued event; zero if there is none.
+func (f *Feature) oldest() (at time.Time) {
+	audit.EachQueued(f.router.State(), func(_ uint64, e *auditpb.Queued) bool {
+		at = time.Unix(0, e.Time).UTC()
+		return false
+	})
+	return at
+}
+
+func (f *Feature) lag() time.Duration {
+	if at := f.oldest(); !at.IsZero() {
+		return max(0, time.Since(at))
+	}
+	return 0
+}
+
+// problem returns why this node does not send the queue; "" if it does, or if another node sends.
+func (f *Feature) problem() string {
+	switch job := f.router.Jobs().Status(sendJob); {
+	case f.queue().Len() == 0:
+	case job.Held:
+		return textUnconfirmed.Text()
+	case job.Failure() != nil:
+		return fault.Public(job.Failure())
+	}
+	return ""
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	since := f.router.Jobs().Status(sendJob).FailingSince
+	if problem := f.problem(); problem != "" && (f.lag() >= failedAfter || !since.IsZero() && time.Since(since) >= failedAfter) {
+		reason := reasonFailed
+		if f.router.Live().String(audit.Server) == "" {
+			reason = reasonDraining
+		}
+		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: since, Reason: reason.Text(problem)})
+	}
+	if q := f.queue(); q.Lost > q.Accepted {
+		all = append(all, monitor.Alarm{Name: alarmLost, Severity: monitor.Critical, Reason: reasonLost.Text(q.Lost - q.Accepted)})
+	}
+	return all
+}
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	if f.router.Live().String(audit.Server) == "" {
+		return nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", f.test, Nothing{})}
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	q := f.queue()
+	return []metric.Sample{
+		metric.Gauge("muster_siem_queued_events", "Events in the cluster's outbound queue to the SIEM.", float64(q.Len())),
+		metric.Gauge("muster_siem_spooled_events", "Events on this node that are not yet in the outbound queue to the SIEM.", float64(f.spool.size())),
+		metric.Gauge("muster_siem_lag_seconds", "Age of the first event in the outbound queue to the SIEM; 0 if there is none.", f.lag().Seconds()),
+		metric.Counter("muster_siem_lost_events_total", "Events that the cluster dropped before they reached the SIEM.", float64(q.Lost)),
+	}
+}

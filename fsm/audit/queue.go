@@ -1,0 +1,199 @@
+package audit
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"regexp"
+	"strconv"
+
+	"muster/fsm"
+	"muster/fsm/audit/auditpb"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// The outbound queue holds audit entries and login events until the SIEM has received them. Events are numbered
+// without gaps. Each class has its own limit, and a full class drops its new events, so nothing queued is displaced.
+
+// Limits of one log entry, in events.
+const (
+	MaxBatch   = 500  // added
+	MaxRemoved = 2000 // removed
+)
+
+// Settings of the outbound queue.
+var (
+	Server = config.String("siem.server", "", checkServer, config.Cluster,
+		"Syslog server (RFC 5425) that receives audit entries and login events: tls://HOST[:PORT], default port 6514. Empty: off.")
+	MaxQueued = config.Int("siem.max_queued", 1_000_000, 1000, 20_000_000, config.Cluster,
+		"Maximum number of events queued for siem.server, separately for audit entries, refused requests, logins and failed logins. Further events are lost and raise an alarm.")
+)
+
+// Tables of the outbound queue.
+var (
+	QueueTable  = fsm.NewTable("audit.queue").Since(7)        // sequence number → auditpb.Queued
+	StatusTable = fsm.NewTable("audit.queue-status").Since(7) // a single auditpb.QueueRow
+	batchTable  = fsm.NewTable("audit.batches").Since(7)      // node ID → ID of its last batch
+)
+
+var serverURL = regexp.MustCompile(`^tls://([A-Za-z0-9._-]+|\[[0-9A-Fa-f.]*:[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)
+
+// Address returns HOST:PORT of a value of siem.server; "" if it is empty or invalid.
+func Address(server string) string {
+	m := serverURL.FindStringSubmatch(server)
+	if m == nil {
+		return ""
+	}
+	port, err := strconv.ParseUint(cmp.Or(m[2], "6514"), 10, 16)
+	if err != nil || port == 0 {
+		return ""
+	}
+	return m[1] + ":" + strconv.FormatUint(port, 10)
+}
+
+func checkServer(text string) error {
+	if text != "" && Address(text) == "" {
+		return errors.New("must be tls://HOST or tls://HOST:PORT, such as tls://siem.example.com:6514")
+	}
+	return nil
+}
+
+// Queue is the state of the outbound queue.
+type Queue struct {
+	// Server is siem.server. After that is cleared, it is the previous value until the queue is empty, so that the
+	// SIEM also receives the audit entry of that change.
+	Server string
+	// The events after Removed, up to Last, are queued.
+	Removed, Last uint64
+	// Lost counts the dropped events, of which an administrator has acknowledged Accepted.
+	Lost, Accepted uint64
+}
+
+// Len returns the number of queued events.
+func (q Queue) Len() uint64 { return q.Last - q.Removed }
+
+// QueueOf returns the state of the outbound queue.
+func QueueOf(r fsm.Reader) Queue {
+	row := loadQueue(r)
+	return Queue{row.Server, row.Removed, row.Last, row.Lost, row.Accepted}
+}
+
+func loadQueue(r fsm.Reader) *auditpb.QueueRow {
+	row := &auditpb.QueueRow{}
+	fsm.Load(r, StatusTable, nil, row)
+	row.Server = cmp.Or(Server.Get(r, 0), row.Server)
+	if row.Queued == nil {
+		row.Queued = make([]uint64, auditpb.Queued_LOSS+1)
+	}
+	return row
+}
+
+// EachQueued calls fn for the queued events in order, until it returns false.
+func EachQueued(r fsm.Reader, fn func(number uint64, e *auditpb.Queued) bool) {
+	r.Scan(QueueTable, nil, key(QueueOf(r).Removed+1), func(k, v []byte) bool {
+		e := &auditpb.Queued{}
+		fsm.Decode(QueueTable, v, e)
+		shown := redact(Event{Operation: e.Operation, Subject: e.Subject, Text: e.Reason})
+		e.Subject, e.Reason = shown.Subject, shown.Text
+		return fn(binary.BigEndian.Uint64(k), e)
+	})
+}
+
+// ForQueue converts an audit entry to an event of the outbound queue.
+func ForQueue(n Event) *auditpb.Queued {
+	e := &auditpb.Queued{Time: n.Time.UnixNano(), Node: n.Node, User: truncate(n.Actor), Interface: truncate(n.Surface), From: truncate(n.From),
+		Operation: truncate(n.Operation), Subject: truncate(n.Subject)}
+	if n.Code != 0 {
+		e.Class, e.Reason = auditpb.Queued_REFUSAL, truncate(n.Text)
+	}
+	return e
+}
+
+// BatchEntry queues the events that a node has collected. It is idempotent until that node's next batch.
+func BatchEntry(b *auditpb.Batch) *log.Entry { return log.New(log.AuditBatch, b) }
+
+// RemoveEntry removes the events up to a sequence number, but at most MaxRemoved. It is idempotent within that limit.
+func RemoveEntry(through uint64) *log.Entry {
+	return log.New(log.AuditProgress, &auditpb.Progress{Through: through})
+}
+
+// AcceptLossEntry acknowledges the losses up to a value of Queue.Lost.
+func AcceptLossEntry(lost uint64) *log.Entry {
+	return log.New(log.AuditProgress, &auditpb.Progress{Accepted: lost})
+}
+
+// forward queues a new audit entry.
+func forward(tx *fsm.Tx, n Event) {
+	if row := loadQueue(tx); row.Server != "" {
+		row.Draining = Server.Get(tx, 0) == ""
+		enqueue(tx, row, ForQueue(n))
+		saveQueue(tx, row)
+	}
+}
+
+func addBatch(tx *fsm.Tx, e *log.Entry) error {
+	var body auditpb.Batch
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if len(body.Events) > MaxBatch {
+		return fault.New(fault.TooLarge, "audit.batch", "", "too many events in one entry")
+	}
+	row, node := loadQueue(tx), key(uint64(body.Node))
+	if last, _ := tx.Get(batchTable, node); row.Server == "" || string(last) == body.Id {
+		return nil
+	}
+	tx.Put(batchTable, node, []byte(body.Id))
+	for _, event := range body.Events {
+		if event.Class < 0 || event.Class >= auditpb.Queued_LOSS {
+			return fault.New(fault.BadRequest, "audit.batch", "", "unknown event class")
+		}
+		event.Node = body.Node
+		enqueue(tx, row, event)
+	}
+	row.Lost += body.Lost
+	saveQueue(tx, row)
+	return nil
+}
+
+func progress(tx *fsm.Tx, e *log.Entry) error {
+	var body auditpb.Progress
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row := loadQueue(tx)
+	for end := min(body.Through, row.Last, row.Removed+MaxRemoved); row.Removed < end; {
+		row.Removed++
+		var event auditpb.Queued
+		fsm.Load(tx, QueueTable, key(row.Removed), &event)
+		tx.Delete(QueueTable, key(row.Removed))
+		row.Queued[event.Class]--
+	}
+	row.Accepted = max(row.Accepted, min(body.Accepted, row.Lost))
+	saveQueue(tx, row)
+	return nil
+}
+
+func enqueue(tx *fsm.Tx, row *auditpb.QueueRow, e *auditpb.Queued) {
+	if row.Queued[e.Class] >= uint64(MaxQueued.Get(tx, 0)) {
+		row.Lost++
+		return
+	}
+	row.Last++
+	row.Queued[e.Class]++
+	tx.Save(QueueTable, key(row.Last), e)
+}
+
+// saveQueue reports new losses to the SIEM, with at most one such event in the queue, and stores the row.
+func saveQueue(tx *fsm.Tx, row *auditpb.QueueRow) {
+	if row.Lost > row.Reported && row.Queued[auditpb.Queued_LOSS] == 0 {
+		enqueue(tx, row, &auditpb.Queued{Class: auditpb.Queued_LOSS, Time: tx.Time().UnixNano(), Lost: row.Lost - row.Reported})
+		row.Reported = row.Lost
+	}
+	if row.Draining && row.Removed == row.Last {
+		row.Server, row.Draining = "", false
+	}
+	tx.Save(StatusTable, nil, row)
+}
