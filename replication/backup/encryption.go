@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/argon2"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
@@ -23,6 +24,7 @@ import (
 // swapped or truncated (the STREAM construction). The header is authenticated with each chunk.
 const (
 	magic      = "MUSTERBK\x01"
+	fipsMagic  = "MUSTERBK\x03" // see fips_cipher.go
 	saltSize   = 16
 	prefixSize = 7
 	headerSize = len(magic) + 4 + 4 + 1 + saltSize + prefixSize
@@ -41,7 +43,7 @@ type argonCost struct {
 var cost = argonCost{time: 3, memory: 64 << 10, threads: 4}
 
 // UseTestCost makes the key derivation of new backups cheap and weak. Only tests call it, from init.
-func UseTestCost() { cost = argonCost{time: 1, memory: 64, threads: 1} }
+func UseTestCost() { cost, iterations = argonCost{time: 1, memory: 64, threads: 1}, 1000 }
 
 // Upper limits for the Argon2id parameters read from a file.
 const (
@@ -61,13 +63,14 @@ const maxChunks = 1 << 32
 var (
 	errLocked  = fault.New(fault.Unauthorized, "backup.open", "", textBackupLocked.Text())
 	errCorrupt = fault.New(fault.Unauthorized, "backup.open", "", textBackupDamaged.Text())
+	errHeader  = fault.New(fault.BadRequest, "backup.open", "", "the backup's header is damaged; copy the file again, or use another backup")
 	errEmpty   = fault.New(fault.BadRequest, "backup.open", "", "the backup is empty; check the command that wrote it")
 )
 
 // sealer encrypts what is written to it. Close writes the last chunk.
 type sealer struct {
 	w      io.Writer
-	gcm    cipher.AEAD
+	aead   cipher.AEAD
 	header []byte
 	buf    []byte
 	count  uint64
@@ -86,36 +89,67 @@ func sealedSize(plain int64) int64 {
 	return int64(headerSize) + plain + chunks*tagSize
 }
 
+// magicFor returns the magic string of a new backup, which selects its algorithms.
+func magicFor(deduplicated bool) string {
+	switch {
+	case fips.Enabled() && deduplicated:
+		return backupstore.DeduplicatedFIPSMagic
+	case fips.Enabled():
+		return fipsMagic
+	case deduplicated:
+		return backupstore.DeduplicatedMagic
+	}
+	return magic
+}
+
+func isFIPSMagic(head []byte) bool {
+	return string(head) == fipsMagic || string(head) == backupstore.DeduplicatedFIPSMagic
+}
+
+func isMagic(head []byte) bool {
+	return string(head) == magic || string(head) == fipsMagic || backupstore.IsDeduplicatedMagic(head)
+}
+
 func newSealer(w io.Writer, version string, passphrase pki.Secret, cost argonCost) (*sealer, error) {
 	if err := checkPassphrase(passphrase); err != nil {
 		return nil, err
 	}
 	h := append(make([]byte, 0, headerSize), version...)
+	if isFIPSMagic(h) {
+		cost = argonCost{time: iterations}
+	}
 	h = binary.BigEndian.AppendUint32(h, cost.time)
 	h = binary.BigEndian.AppendUint32(h, cost.memory)
 	h = append(h, cost.threads)
 	h = append(h, pki.NewSecret(saltSize+prefixSize)...)
-	gcm, err := cipherOf(h, passphrase)
+	aead, err := cipherOf(h, passphrase)
 	if err != nil {
 		return nil, err
 	}
 	_, err = w.Write(h)
-	return &sealer{w: w, gcm: gcm, header: h}, err
+	return &sealer{w: w, aead: aead, header: h}, err
 }
 
 // cipherOf derives the key from a header and a passphrase, and returns the cipher.
 func cipherOf(h []byte, passphrase pki.Secret) (cipher.AEAD, error) {
+	if isFIPSMagic(h[:len(magic)]) {
+		return fipsCipherOf(h, passphrase)
+	}
 	p := h[len(magic):]
 	time, memory, threads := binary.BigEndian.Uint32(p), binary.BigEndian.Uint32(p[4:]), p[8]
 	if time == 0 || time > maxArgonTime || memory < 8 || memory > maxArgonMemory || threads == 0 || threads > maxArgonThreads {
-		return nil, fault.New(fault.BadRequest, "backup.open", "", "the backup's header is damaged; copy the file again, or use another backup")
+		return nil, errHeader
 	}
-	key := argon2.IDKey(passphrase, p[9:9+saltSize], time, memory, threads, 32)
+	return newGCM(argon2.IDKey(passphrase, p[9:9+saltSize], time, memory, threads, 32))
+}
+
+// newGCM returns the cipher of files that are written outside FIPS mode.
+func newGCM(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, fault.Wrap(err, fault.Internal, "backup.open", "")
 	}
-	gcm, err := cipher.NewGCM(block)
+	gcm, err := fips.Call(fips.OldBackups, func() (cipher.AEAD, error) { return cipher.NewGCM(block) })
 	return gcm, fault.Wrap(err, fault.Internal, "backup.open", "")
 }
 
@@ -150,7 +184,7 @@ func (s *sealer) flush(last bool) error {
 	if s.count >= maxChunks {
 		return fault.New(fault.TooLarge, "backup.write", "", "the backup is too large for the encrypted backup format")
 	}
-	s.buf = s.gcm.Seal(s.buf[:0], nonce(s.header, s.count, last), s.buf, s.header)
+	s.buf = s.aead.Seal(s.buf[:0], nonce(s.header, s.count, last), s.buf, s.header)
 	_, err := s.w.Write(s.buf)
 	s.buf, s.count = s.buf[:0], s.count+1
 	return err
@@ -160,7 +194,7 @@ func (s *sealer) flush(last bool) error {
 // io.EOF only after the chunk that is marked as the last.
 type opener struct {
 	r                *bufio.Reader
-	gcm              cipher.AEAD
+	aead             cipher.AEAD
 	legacyPassphrase pki.Secret // fallback to try if the passphrase is wrong; see Input.LegacyPassphrase
 	header           []byte
 	buf, plain       []byte // plain is the unread part of buf
@@ -175,11 +209,11 @@ func newOpener(r io.Reader, passphrase pki.Secret) (*opener, error) {
 		return nil, errEmpty
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, err
-	case err != nil || string(h[:len(magic)]) != magic && string(h[:len(magic)]) != backupstore.DeduplicatedMagic:
+	case err != nil || !isMagic(h[:len(magic)]):
 		return nil, fault.New(fault.BadRequest, "backup.open", "", textBackupUnreadable.Text())
 	}
-	gcm, err := cipherOf(h, passphrase)
-	return &opener{r: bufio.NewReaderSize(r, chunkSize+tagSize+1), gcm: gcm, header: h}, err
+	aead, err := cipherOf(h, passphrase)
+	return &opener{r: bufio.NewReaderSize(r, chunkSize+tagSize+1), aead: aead, header: h}, err
 }
 
 // Read implements io.Reader.
@@ -220,7 +254,7 @@ func (o *opener) next() error {
 			return err
 		}
 	}
-	plain, err := o.gcm.Open(sealed[:0], nonce(o.header, o.count, o.last), sealed[:n], o.header)
+	plain, err := o.aead.Open(sealed[:0], nonce(o.header, o.count, o.last), sealed[:n], o.header)
 	if err != nil {
 		return errCorrupt
 	}
@@ -231,18 +265,18 @@ func (o *opener) next() error {
 // choose selects the current or the legacy passphrase, whichever decrypts the first chunk.
 func (o *opener) choose(sealed []byte) error {
 	opens := func() bool {
-		_, err := o.gcm.Open(nil, nonce(o.header, 0, o.last), sealed, o.header)
+		_, err := o.aead.Open(nil, nonce(o.header, 0, o.last), sealed, o.header)
 		return err == nil
 	}
 	if opens() {
 		return nil
 	}
 	if len(o.legacyPassphrase) > 0 {
-		gcm, err := cipherOf(o.header, o.legacyPassphrase)
+		aead, err := cipherOf(o.header, o.legacyPassphrase)
 		if err != nil {
 			return err
 		}
-		if o.gcm = gcm; opens() {
+		if o.aead = aead; opens() {
 			return nil
 		}
 	}

@@ -41,7 +41,7 @@ func SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.S
 	content := bufio.NewReader(r)
 	if head, err := content.Peek(len(magic)); err != nil && err != io.EOF {
 		return nil, 0, err
-	} else if string(head) != backupstore.DeduplicatedMagic {
+	} else if !backupstore.IsDeduplicatedMagic(head) {
 		return io.NopCloser(content), size, nil
 	}
 	e, err := newExporter(ctx, content, Input{Stream: content, Store: from}, passphrase)

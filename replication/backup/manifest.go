@@ -11,7 +11,6 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
-	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
@@ -130,11 +129,7 @@ func (m *sealedManifest) begin(to io.Writer, passphrase pki.Secret) (*sealer, er
 	if err != nil {
 		return nil, err
 	}
-	version := magic
-	if m.Deduplicated() {
-		version = backupstore.DeduplicatedMagic
-	}
-	w, err := newSealer(to, version, passphrase, cost)
+	w, err := newSealer(to, magicFor(m.Deduplicated()), passphrase, cost)
 	if err == nil {
 		_, err = w.Write(head)
 	}

@@ -3,7 +3,6 @@ package backup
 import (
 	"bufio"
 	"context"
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -27,7 +26,10 @@ import (
 // A pooled file is encrypted in the same format as a backup, but has its own magic string, and random bytes in place of
 // the Argon2 parameters.
 
-const poolMagic = "MUSTERUP\x01"
+const (
+	poolMagic     = "MUSTERUP\x01"
+	fipsPoolMagic = "MUSTERUP\x02" // see fips_cipher.go
+)
 
 func derive(clusterKey pki.Secret, parts ...string) []byte {
 	mac := hmac.New(sha256.New, clusterKey)
@@ -45,11 +47,11 @@ func poolID(clusterKey pki.Secret, u Upload) string {
 }
 
 func poolCipher(clusterKey pki.Secret, id string, header []byte) (cipher.AEAD, error) {
-	block, err := aes.NewCipher(derive(clusterKey, "key", id, string(header)))
-	if err != nil {
-		return nil, err
+	key := derive(clusterKey, "key", id, string(header))
+	if string(header[:len(fipsPoolMagic)]) == fipsPoolMagic {
+		return newCTRHMAC(key)
 	}
-	return cipher.NewGCM(block)
+	return newGCM(key)
 }
 
 // Store writes a backup to a backup store. Uploaded files, and with src.Deduplicate the SSTables, go into the pool, unless

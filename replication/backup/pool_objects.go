@@ -9,6 +9,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
@@ -128,15 +129,19 @@ func (p *poolWriter) unmark(ctx context.Context, id string) {
 // sealObject encrypts a pooled file or a log archive segment to w. The content callback writes the plaintext. If the
 // callback fails, the last chunk is not written, so the backup store never completes the object.
 func sealObject(w io.Writer, clusterKey pki.Secret, id string, content func(io.Writer) error) error {
-	header := append([]byte(poolMagic), pki.NewSecret(headerSize-len(poolMagic))...)
-	gcm, err := poolCipher(clusterKey, id, header)
+	version := poolMagic
+	if fips.Enabled() {
+		version = fipsPoolMagic
+	}
+	header := append([]byte(version), pki.NewSecret(headerSize-len(version))...)
+	aead, err := poolCipher(clusterKey, id, header)
 	if err != nil {
 		return err
 	}
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
-	s := &sealer{w: w, gcm: gcm, header: header}
+	s := &sealer{w: w, aead: aead, header: header}
 	if err := content(s); err != nil {
 		return err
 	}
@@ -158,9 +163,9 @@ func readObject(ctx context.Context, from backupstore.Store, clusterKey pki.Secr
 	if _, err := io.ReadFull(r, header); err != nil {
 		return err
 	}
-	gcm, err := poolCipher(clusterKey, id, header)
+	aead, err := poolCipher(clusterKey, id, header)
 	if err != nil {
 		return err
 	}
-	return fn(&opener{r: r, gcm: gcm, header: header})
+	return fn(&opener{r: r, aead: aead, header: header})
 }

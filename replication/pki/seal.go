@@ -7,6 +7,9 @@ import (
 	"muster/internal/fault"
 )
 
+// nonceSize is the length of the nonce that begins a sealed value, in bytes.
+const nonceSize = 12
+
 // Seal encrypts data with AES-256-GCM under a 32-byte key and prepends the random nonce. The label is authenticated as
 // associated data, so Open must be given the same label.
 func Seal(key Secret, plain []byte, label string) ([]byte, error) {
@@ -14,8 +17,7 @@ func Seal(key Secret, plain []byte, label string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	nonce := NewSecret(gcm.NonceSize())
-	return gcm.Seal(nonce, nonce, plain, []byte(label)), nil
+	return gcm.Seal(nil, nil, plain, []byte(label)), nil
 }
 
 // Open decrypts the output of Seal. It returns an Unauthorized fault if the key or label is wrong or the data was
@@ -25,10 +27,10 @@ func Open(key Secret, sealed []byte, label string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(sealed) < gcm.NonceSize() {
+	if len(sealed) < nonceSize {
 		return nil, fault.New(fault.BadRequest, "pki.open", label, "a stored secret cannot be decrypted: the encrypted value is truncated")
 	}
-	plain, err := gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], []byte(label))
+	plain, err := gcm.Open(nil, nil, sealed, []byte(label))
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unauthorized, Op: "pki.open", Subject: label, Text: "a stored secret cannot be decrypted: the key is wrong or the encrypted value was modified", Err: err}
 	}
@@ -43,6 +45,6 @@ func sealer(key Secret) (cipher.AEAD, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, fault.Internal, "pki.seal", "")
 	}
-	gcm, err := cipher.NewGCM(block)
+	gcm, err := cipher.NewGCMWithRandomNonce(block)
 	return gcm, fault.Wrap(err, fault.Internal, "pki.seal", "")
 }
