@@ -19,6 +19,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/security/certs"
+	"muster/internal/security/fips"
 )
 
 // ExpiryDays lists the alarm thresholds for certificate expiry, in days.
@@ -238,8 +239,11 @@ func (j *certInspector) chain() {
 
 func selfSigned(c *x509.Certificate) bool { return signed(c, c) }
 
-func signed(parent, child *x509.Certificate) bool {
-	return bytes.Equal(child.RawIssuer, parent.RawSubject) && parent.CheckSignature(child.SignatureAlgorithm, child.RawTBSCertificate, child.Signature) == nil
+func signed(parent, child *x509.Certificate) (ok bool) {
+	fips.ChainAnalysis.Do(func() {
+		ok = bytes.Equal(child.RawIssuer, parent.RawSubject) && parent.CheckSignature(child.SignatureAlgorithm, child.RawTBSCertificate, child.Signature) == nil
+	})
+	return ok
 }
 
 // nameOf returns a certificate's display name: its first DNS name, or else its common name or subject.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"muster/internal/security/fips"
 	"muster/internal/security/scram"
 )
 
@@ -53,6 +54,14 @@ func mechanismNamed(name string) (mechanism, bool) {
 	return mechanism{}, false
 }
 
+// refusal returns why FIPS mode forbids the mechanism, or nil.
+func (m mechanism) refusal() error {
+	if m.hash != scram.SHA1 {
+		return nil
+	}
+	return fips.Refuse(m.name, "SHA-1", "use SCRAM-SHA-256 or PLAIN")
+}
+
 // Mechanisms returns the names to offer to a peer, the strongest first.
 func Mechanisms(p Peer) []string { return offered(p, false) }
 
@@ -62,7 +71,7 @@ func TokenMechanisms(p Peer) []string { return offered(p, true) }
 func offered(p Peer, fast bool) []string {
 	names := make([]string, 0, len(mechanisms))
 	for _, m := range mechanisms {
-		if m.fast == fast && !m.optional && p.binds(m.binding) {
+		if m.fast == fast && !m.optional && m.refusal() == nil && p.binds(m.binding) {
 			names = append(names, m.name)
 		}
 	}

@@ -193,6 +193,8 @@ func (e *Exchange) begin(ctx context.Context, name string, initial []byte) Step 
 	switch {
 	case !ok, m.fast && (e.a.o.Tokens == nil || e.peer.Agent == token.Agent{}):
 		return failure(InvalidMechanism, "this mechanism is not offered")
+	case m.refusal() != nil:
+		return failure(InvalidMechanism, fault.Public(m.refusal()))
 	case !e.peer.binds(m.binding):
 		return failure(InvalidMechanism, "channel binding is not available on this connection")
 	}

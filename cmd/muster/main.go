@@ -22,6 +22,7 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 	"muster/monitor/health"
 )
 
@@ -108,7 +109,7 @@ func main() {
 func newParser(c *cli, out, errs io.Writer, exit func(int)) (*kong.Kong, error) {
 	return kong.New(c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
 		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
-		kong.Vars{"version": "muster " + version}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(exit),
+		kong.Vars{"version": "muster " + fips.Release(version)}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(exit),
 		kong.Help(printHelp), kong.PostBuild(func(k *kong.Kong) error {
 			nameCommands(k.Model.Node, "muster")
 			gatherVerbs(k.Model.Node)
@@ -169,9 +170,12 @@ type versionCmd struct{}
 
 // Run shows the release and what it was built from.
 func (versionCmd) Run(a *app) error {
-	fmt.Fprintln(a.out, "muster", version)
+	fmt.Fprintln(a.out, "muster", fips.Release(version))
 	if info, ok := debug.ReadBuildInfo(); ok {
 		fmt.Fprintln(a.out, info.GoVersion)
+	}
+	if fips.Enabled() {
+		fmt.Fprintln(a.out, "FIPS mode, Go Cryptographic Module", fips.Module())
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 	"muster/log"
 	"muster/replication"
 	"muster/replication/pki"
@@ -59,7 +60,7 @@ func (c *clusterInitCmd) Run(a *app) error {
 
 // member is the node as it introduces itself.
 func member(c bootstrap.Config) cluster.Member {
-	return cluster.Member{Name: c.Name, ClusterAddr: c.ClusterAdvertise, Addrs: c.Listeners(), Software: version, NewestVersion: log.NewestVersion}
+	return cluster.Member{Name: c.Name, ClusterAddr: c.ClusterAdvertise, Addrs: c.Listeners(), Software: fips.Release(version), NewestVersion: log.NewestVersion}
 }
 
 type nodeCmd struct {

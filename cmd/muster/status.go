@@ -77,6 +77,9 @@ func printStatus(a *app, s adminapi.Status) error {
 	}
 	fmt.Fprintf(a.out, "Cluster %s (%s), seen from %s (muster %s), which is %s\n", s.Cluster, s.ClusterID, s.Node, s.Version, ready)
 	fmt.Fprintf(a.out, "Domains %s; %s, %s available; assignment %s\n", orDash(strings.Join(s.Domains, ", ")), plural.Count(s.Users, "user", "users"), plural.Count(s.Sessions, "session", "sessions"), s.Mode)
+	if s.FIPSModule != "" {
+		fmt.Fprintf(a.out, "FIPS mode is on at %s, with Go Cryptographic Module %s\n", s.Node, s.FIPSModule)
+	}
 	if s.Disk != nil {
 		fmt.Fprintf(a.out, "Disk of %s: %s free; %s\n", s.Node, humanBytes(s.Disk.FreeBytes), forecastText(s.Disk))
 	}

@@ -21,6 +21,7 @@ import (
 	"muster/cmd/internal/node"
 	"muster/internal/fault"
 	"muster/internal/process/logging"
+	"muster/internal/security/fips"
 	"muster/replication"
 )
 
@@ -52,7 +53,7 @@ func (manFlag) BeforeReset(k *kong.Kong, vars kong.Vars) error {
 
 func main() {
 	var c cli
-	kong.Parse(&c, kong.Name("musterd"), kong.Description("Run one node of a Muster cluster."), kong.Vars{"version": "musterd " + version})
+	kong.Parse(&c, kong.Name("musterd"), kong.Description("Run one node of a Muster cluster."), kong.Vars{"version": "musterd " + fips.Release(version)})
 	if err := run(c.Config, c.DrainTimeout); err != nil {
 		os.Exit(report(os.Stderr, err))
 	}
@@ -79,7 +80,7 @@ func run(file string, drainTimeout time.Duration) error {
 	recent := logging.NewRecent(recentLog)
 	logger := newLogger(io.MultiWriter(os.Stderr, recent), conf, levels)
 	slog.SetDefault(logger)
-	n, err := node.Open(node.Options{Config: conf, Release: version, Features: modules.Features(version), Edges: modules.Edges(), Logger: logger, Levels: levels, Recent: recent})
+	n, err := node.Open(node.Options{Config: conf, Release: fips.Release(version), Features: modules.Features(version), Edges: modules.Edges(), Logger: logger, Levels: levels, Recent: recent})
 	if err != nil {
 		return err
 	}

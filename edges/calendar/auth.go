@@ -16,7 +16,9 @@ import (
 
 	"github.com/Azure/go-ntlmssp"
 
+	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -91,6 +93,9 @@ func (a *authenticator) authenticate(c *conversation) (*http.Response, error) {
 }
 
 func (a *authenticator) ntlm(c *conversation, scheme string) (*http.Response, error) {
+	if err := fips.Refuse("NTLM authentication", "MD4 and MD5", "enable Basic authentication for EWS, and write calendar.user as user@domain"); err != nil {
+		return nil, errors.New(fault.Public(err))
+	}
 	message, err := ntlmssp.NewNegotiateMessage("", "")
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/hmac"
-	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/tls"
@@ -21,6 +20,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/security/fips"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/stanza"
@@ -280,7 +280,7 @@ func (s *components) login(st *stream) (*program, error) {
 	if item, err = st.element(); err != nil {
 		return nil, err
 	}
-	sum := sha1.Sum([]byte(id + s.secret(entry)))
+	sum := fips.Components.SHA1([]byte(id + s.secret(entry)))
 	if item.Local != "handshake" || subtle.ConstantTimeCompare([]byte(hex.EncodeToString(sum[:])), []byte(strings.ToLower(textOf(&item)))) != 1 {
 		return nil, &streamEnd{stanza.StreamNotAuthorized, "wrong secret for " + domain + " (see muster component list)"}
 	}

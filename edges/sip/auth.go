@@ -26,6 +26,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/security/fips"
 )
 
 // trunks is the setting sip.trunks as it was read last.
@@ -141,6 +142,9 @@ func (s *service) fresh(nonce string, now time.Time) bool {
 
 // login finds out who sent a request (RFC 3261 section 22). nil: q.sender has logged in.
 func (s *service) login(q *stack.Request) *sip.Response {
+	if err := fips.Refuse("SIP digest authentication", "MD5", "connect through a trunk (sip.trunks or sip.trunk_names)"); err != nil {
+		return wire.Refuse(q.Request, err)
+	}
 	h := q.GetHeader("Authorization")
 	if h == nil {
 		return s.challenge(q.Request, false)

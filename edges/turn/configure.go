@@ -12,8 +12,10 @@ import (
 
 	"muster/edges/turn/relay"
 	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/internal/model/turnnode"
 	"muster/internal/network/netlist"
+	"muster/internal/security/fips"
 )
 
 // configure starts, restarts or stops the server to match the settings.
@@ -27,6 +29,9 @@ func (s *service) configure(ctx context.Context) {
 	if !setEnabled.Get(s.n.State, s.n.ID) {
 		s.publishClosed(status)
 		return
+	}
+	if refusal := fips.Refuse("the built-in TURN server", "MD5 and HMAC-SHA-1", "set turn.enabled to false, and use an external server (calls.servers)"); refusal != nil {
+		err = errors.New(fault.Public(refusal))
 	}
 	if err == nil {
 		err = s.listen(status)

@@ -44,6 +44,9 @@ func NewHub(o Options) *Hub {
 	if o.Proxy == nil {
 		o.Proxy = func() Proxy { return Proxy{} }
 	}
+	if len(o.Key) == 0 {
+		o.Key = make([]byte, 32) // FIPS mode forbids an empty HMAC key
+	}
 	h := &Hub{o: o, systems: map[string]*System{}}
 	h.proxy = h.System(Spec{Name: ProxyName, Config: h.proxyConfig, PerNode: true})
 	return h

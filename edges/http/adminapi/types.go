@@ -254,7 +254,8 @@ type Status struct {
 	Certs    []Certificate     `json:"certificates"`
 	Alarms   []monitor.Alarm   `json:"alarms"`
 
-	Disk *forecast.Forecast `json:"disk_forecast,omitempty"` // of this node
+	Disk       *forecast.Forecast `json:"disk_forecast,omitempty"` // of this node
+	FIPSModule string             `json:"fips_module,omitempty"`   // version of Go's cryptographic module, if this node runs in FIPS mode
 }
 
 // Certificate is a certificate in use.

@@ -14,6 +14,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"muster/internal/network/sockets"
+	"muster/internal/security/fips"
 )
 
 // resendInterval is how long Exchange waits for a packet before it sends another.
@@ -40,8 +41,8 @@ func Dial(ctx context.Context, transport string, server netip.AddrPort, secure *
 		client.Close()
 	}
 	defer context.AfterFunc(ctx, disconnect)()
-	_ = client.Listen() // fails only when called twice
-	relayed, err := client.Allocate()
+	fips.ExternalTURN.Do(func() { _ = client.Listen() }) // fails only when called twice
+	relayed, err := fips.Call(fips.ExternalTURN, client.Allocate)
 	if err != nil {
 		disconnect()
 		if ctx.Err() != nil {
@@ -50,7 +51,7 @@ func Dial(ctx context.Context, transport string, server netip.AddrPort, secure *
 		return nil, err
 	}
 	c := &Client{relayed, sync.OnceFunc(func() {
-		_ = relayed.Close()
+		fips.ExternalTURN.Do(func() { _ = relayed.Close() })
 		disconnect()
 	})}
 	context.AfterFunc(ctx, c.close)
@@ -131,7 +132,7 @@ func (c *Client) Exchange(ctx context.Context, other *Client) error {
 const probePayload = "Muster health check"
 
 func (c *Client) send(to *Client) error {
-	_, err := c.relayed.WriteTo([]byte(probePayload), to.relayed.LocalAddr())
+	_, err := fips.Call(fips.ExternalTURN, func() (int, error) { return c.relayed.WriteTo([]byte(probePayload), to.relayed.LocalAddr()) })
 	return err
 }
 

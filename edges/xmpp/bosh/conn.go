@@ -3,7 +3,6 @@ package bosh
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha1" // the keys of the XEP are made with it
 	"encoding/base64"
 	"encoding/hex"
 	"net"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"muster/internal/security/fips"
 )
 
 // Limits of a session. Clients are told of those that concern them.
@@ -208,7 +209,7 @@ func (c *Conn) tooMany(q *Request) bool {
 // accept lets the request whose turn it is be read. False: its key is wrong.
 func (c *Conn) accept(q *Request) bool {
 	if c.key != "" {
-		sum := sha1.Sum([]byte(q.Key))
+		sum := fips.BOSHKeys.SHA1([]byte(q.Key))
 		if !strings.EqualFold(hex.EncodeToString(sum[:]), c.key) {
 			return false
 		}

@@ -1,12 +1,12 @@
 package websocket
 
 import (
-	"crypto/sha1" // RFC 6455 section 4.2.2 names it; nothing secret depends on it
 	"encoding/base64"
 	"net/http"
 	"strings"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 // keyBytes is the size of the nonce that a client sends (RFC 6455 section 4.1).
@@ -46,7 +46,7 @@ func lists(h http.Header, name, word string) bool {
 
 // Accept returns the answer to a request that Check found right.
 func Accept(r *http.Request, protocol string) []byte {
-	sum := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + secret))
+	sum := fips.Identifiers.SHA1([]byte(r.Header.Get("Sec-WebSocket-Key") + secret))
 	return []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: " +
 		base64.StdEncoding.EncodeToString(sum[:]) + "\r\nSec-WebSocket-Protocol: " + protocol + "\r\n\r\n")
 }

@@ -1,12 +1,12 @@
 package disco
 
 import (
-	"crypto/sha1"
 	"encoding/base64"
 	"slices"
 	"sort"
 	"strings"
 
+	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -36,7 +36,7 @@ func Hash(identities, features []string, forms [][]byte) string {
 	for _, form := range sortedForms(forms) {
 		lines = append(lines, form...)
 	}
-	sum := sha1.Sum([]byte(strings.Join(append(lines, ""), "<")))
+	sum := fips.Identifiers.SHA1([]byte(strings.Join(append(lines, ""), "<")))
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 

@@ -19,6 +19,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -194,6 +195,9 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 	c := conf.ConnConfig
 	c.Host, c.Port, c.Database, c.User, c.Password, c.Fallbacks = host, port, a.database, a.user, a.password, nil
 	c.ConnectTimeout = connectTimeout
+	if fips.Enabled() {
+		c.RequireAuth = "!md5"
+	}
 	c.DialFunc = (&sockets.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext
 	c.RuntimeParams = map[string]string{"application_name": "muster", "client_encoding": "UTF8"}
 	if a.tls {

@@ -8,7 +8,6 @@
 package avatar
 
 import (
-	"crypto/sha1"
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
@@ -20,6 +19,7 @@ import (
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/internal/security/fips"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -120,7 +120,7 @@ func (*Feature) Keep(r fsm.Reader, owner jid.JID, card *stanza.Element) (*stanza
 	if err != nil {
 		return card, nil // it is the client's own affair
 	}
-	sum := sha1.Sum(image)
+	sum := fips.Identifiers.SHA1(image)
 	now := picture{hex.EncodeToString(sum[:]), photo.Find(stanza.NSVCard, "TYPE").Text()}
 	if now.kind == "" {
 		now.kind = http.DetectContentType(image)

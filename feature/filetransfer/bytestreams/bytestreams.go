@@ -7,7 +7,6 @@ package bytestreams
 
 import (
 	"context"
-	"crypto/sha1" // the XEP names streams by it
 	"encoding/hex"
 	"errors"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -146,7 +146,7 @@ func (f *Feature) walled(initiator jid.JID, target string) bool {
 
 // streamName is by what both clients name their stream when they connect (XEP-0065 section 5.3.2).
 func streamName(sid, initiator, target string) string {
-	sum := sha1.Sum([]byte(sid + initiator + target))
+	sum := fips.Identifiers.SHA1([]byte(sid + initiator + target))
 	return hex.EncodeToString(sum[:])
 }
 

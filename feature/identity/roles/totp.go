@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/security/fips"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -75,7 +76,9 @@ func matchStep(secret []byte, code string, now time.Time) int64 {
 	code = strings.Join(strings.Fields(width.Narrow.String(code)), "")
 	current := now.Unix() / stepSeconds
 	for step := current + 1; step >= current-1; step-- {
-		if hotp.Validate(code, uint64(step), base32.StdEncoding.EncodeToString(secret)) {
+		var valid bool
+		fips.TOTP.Do(func() { valid = hotp.Validate(code, uint64(step), base32.StdEncoding.EncodeToString(secret)) })
+		if valid {
 			return step
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/security/fips"
 )
 
 // A login is stored in the browser until the IdP has answered: a signed cookie holds the request's ID and intent.
@@ -223,7 +224,7 @@ func (f *Feature) verify(r auth.SAMLResponse, request string, login *auth.SAMLLo
 			return refuse("IdP-initiated login is off (sso.idp_initiated): start at the login page")
 		}
 	}
-	assertion, err := sp.ParseXMLResponse(document, requests, sp.AcsURL)
+	assertion, err := fips.Call(fips.SAML, func() (*saml.Assertion, error) { return sp.ParseXMLResponse(document, requests, sp.AcsURL) })
 	if err != nil {
 		return nil, f.explain(err)
 	}

@@ -22,6 +22,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/security/fips"
 )
 
 // expiryInterval is how often expired sessions are deleted, which also closes their XMPP streams.
@@ -187,7 +188,7 @@ func (f *Feature) LogoutByIdP(r *http.Request) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	request, err := sp.ValidateLogoutRequest(r)
+	request, err := fips.Call(fips.SAML, func() (*saml.LogoutRequest, error) { return sp.ValidateLogoutRequest(r) })
 	if err != nil {
 		return "", f.explain(err)
 	}

@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"cmp"
-	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
 	"net/url"
@@ -16,6 +15,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -158,14 +158,15 @@ func hatIn(all []*state.Hat, uri string) *state.Hat {
 
 // hatsHash changes with the list of hats; "" if there are none.
 func (r *room) hatsHash() string {
-	sum, all := sha1.New(), r.hatList()
-	for _, h := range all {
-		fmt.Fprintf(sum, "%q %q %q\n", h.Uri, h.Title, h.Hue)
+	var all []byte
+	for _, h := range r.hatList() {
+		all = fmt.Appendf(all, "%q %q %q\n", h.Uri, h.Title, h.Hue)
 	}
 	if len(all) == 0 {
 		return ""
 	}
-	return hex.EncodeToString(sum.Sum(nil))
+	sum := fips.Identifiers.SHA1(all)
+	return hex.EncodeToString(sum[:])
 }
 
 // hatTable shows the hats, or who wears them.

@@ -3,7 +3,6 @@ package rooms
 import (
 	"cmp"
 	"crypto/rand"
-	"crypto/sha1"
 	"encoding/base64"
 	"encoding/hex"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
+	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -288,7 +288,7 @@ func (r *room) avatarHash(c *router.Ctx) string {
 	if err != nil || len(picture) == 0 {
 		return ""
 	}
-	sum := sha1.Sum(picture)
+	sum := fips.Identifiers.SHA1(picture)
 	return hex.EncodeToString(sum[:])
 }
 

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/gosnmp/gosnmp"
+
+	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 // Objects of the ALARM-MIB (RFC 3877), which every manager can know: there is no MIB of our own to load.
@@ -55,6 +58,9 @@ func (s trapper) open(ctx context.Context, t *trail) (*gosnmp.GoSNMP, error) {
 	g := &gosnmp.GoSNMP{Target: s.server.host, Port: uint16(port), Transport: "udp", Context: ctx, Timeout: 5 * time.Second, MaxOids: gosnmp.MaxOids, Version: gosnmp.Version2c, Community: s.secret}
 	what, missing := "use the community", s.secret == ""
 	if s.version == "3" {
+		if err := fips.Refuse("notify.snmp_auth sha", "HMAC-SHA-1", "set it to sha-256 or sha-512"); err != nil && s.auth == "sha" {
+			return nil, t.did("sign as "+s.user, errors.New(fault.Public(err)))
+		}
 		now := time.Now().Unix()
 		// All nodes share the engine, so its time is that of the day: receivers refuse an engine whose clock goes back.
 		p := &gosnmp.UsmSecurityParameters{UserName: s.user, AuthoritativeEngineID: s.engine, AuthoritativeEngineBoots: uint32(1 + now>>31), AuthoritativeEngineTime: uint32(now & (1<<31 - 1)),
@@ -93,7 +99,7 @@ func (s trapper) send(ctx context.Context, t *trail, all []Message) error {
 	}
 	defer g.Conn.Close()
 	for _, m := range all {
-		_, err := g.SendTrap(gosnmp.SnmpTrap{Variables: s.variables(m)})
+		_, err := fips.Call(fips.SNMPPrivacy, func() (*gosnmp.SnmpPacket, error) { return g.SendTrap(gosnmp.SnmpTrap{Variables: s.variables(m)}) })
 		if err := t.did("send the trap (UDP delivery is unconfirmed)", err); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/turnnode"
 	"muster/internal/operation"
+	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -99,9 +100,12 @@ var turnEscapes = strings.NewReplacer(`\`, "%5C", "%", "%25")
 // credentialsFor makes what TURN servers take that know the secret (coturn: use-auth-secret). The time in the name is when they end.
 func credentialsFor(who jid.JID, secret string, until time.Time) (name, password string) {
 	name = strconv.FormatInt(until.Unix(), 10) + ":" + turnEscapes.Replace(who.Bare().String())
-	mac := hmac.New(sha1.New, []byte(secret))
-	mac.Write([]byte(name))
-	return name, base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	fips.ExternalTURN.Do(func() {
+		mac := hmac.New(sha1.New, []byte(secret))
+		mac.Write([]byte(name))
+		password = base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	})
+	return name, password
 }
 
 func (f *Feature) services(c *router.Ctx, iq *stanza.Packet) {

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -61,6 +62,12 @@ func (s *Sources) AddDatabase(ctx context.Context, url, password string) error {
 		return invalid("the PostgreSQL URL is invalid, or names a certificate file that cannot be read: expected postgresql://USER@HOST:PORT/DATABASE")
 	}
 	config.Password, config.ConnectTimeout = cmp.Or(password, config.Password), cmp.Or(config.ConnectTimeout, connectTimeout)
+	if fips.Enabled() {
+		if config.RequireAuth != "" && config.RequireAuth != "scram-sha-256" {
+			return invalid("in FIPS mode, require_auth must be scram-sha-256 or omitted")
+		}
+		config.RequireAuth = cmp.Or(config.RequireAuth, "!md5")
+	}
 	config.RuntimeParams["application_name"] = "muster cisco import"
 	db, before := database{fmt.Sprintf("%s:%d/%s", config.Host, config.Port, config.Database), config}, len(s.Found)
 	for _, t := range tables {

@@ -21,6 +21,7 @@ import (
 	"mellium.im/xmpp/stanza"
 
 	"muster/internal/network/sockets"
+	"muster/internal/security/fips"
 )
 
 // Options describe a login.
@@ -39,6 +40,10 @@ func (o Options) mechanisms(version uint16) []sasl.Mechanism {
 	switch {
 	case o.Mechanisms != nil:
 		return o.Mechanisms
+	case fips.Enabled() && version < tls.VersionTLS13:
+		return []sasl.Mechanism{sasl.ScramSha256, sasl.Plain}
+	case fips.Enabled():
+		return []sasl.Mechanism{sasl.ScramSha256Plus, sasl.ScramSha256, sasl.Plain}
 	case version < tls.VersionTLS13:
 		return unbound
 	}
@@ -156,7 +161,7 @@ func negotiate(ctx context.Context, conn net.Conn, o Options, step *string) (*xm
 		}
 		return state, rw, err
 	}
-	auth.Negotiate = func(ctx context.Context, s *xmpp.Session, data any) (xmpp.SessionState, io.ReadWriter, error) {
+	auth.Negotiate = func(ctx context.Context, s *xmpp.Session, data any) (state xmpp.SessionState, rw io.ReadWriter, err error) {
 		*step = StepSASL
 		password := o.Password
 		if offered, _ := data.([]string); slices.ContainsFunc(offered, func(name string) bool { return strings.HasPrefix(name, "SCRAM-") }) {
@@ -164,7 +169,9 @@ func negotiate(ctx context.Context, conn net.Conn, o Options, step *string) (*xm
 				password = prepared
 			}
 		}
-		state, rw, err := xmpp.SASL("", password, o.mechanisms(s.ConnectionState().Version)...).Negotiate(ctx, s, data)
+		fips.Passwords.Do(func() { // a migrated password may have a short salt
+			state, rw, err = xmpp.SASL("", password, o.mechanisms(s.ConnectionState().Version)...).Negotiate(ctx, s, data)
+		})
 		if err == nil {
 			*step = StepBind
 		}

@@ -15,6 +15,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/format/text"
+	"muster/internal/security/fips"
 )
 
 // Files name the files of a server's certificate.
@@ -173,7 +174,7 @@ func (c *contents) parsePEM(s string, secret opener) error {
 func (c *contents) add(b *pem.Block, secret opener) error {
 	switch {
 	case b.Headers["DEK-Info"] != "":
-		der, err := openOldPEM(b, secret)
+		der, err := fips.Call(fips.KeyFiles, func() ([]byte, error) { return openOldPEM(b, secret) })
 		if err != nil {
 			return err
 		}
@@ -188,7 +189,7 @@ func (c *contents) add(b *pem.Block, secret opener) error {
 	case b.Type == "PKCS7" || b.Type == "CMS":
 		return c.addChain(b.Bytes)
 	case b.Type == "ENCRYPTED PRIVATE KEY":
-		der, err := openPKCS8(b.Bytes, secret)
+		der, err := fips.Call(fips.KeyFiles, func() ([]byte, error) { return openPKCS8(b.Bytes, secret) })
 		if err != nil {
 			return err
 		}
@@ -218,10 +219,11 @@ func (c *contents) parseDER(der []byte, secret opener) (known bool, err error) {
 	}
 	if isPKCS12(der) {
 		c.store = true
-		return true, c.addStore(der, secret)
+		fips.KeyFiles.Do(func() { err = c.addStore(der, secret) })
+		return true, err
 	}
 	if isPKCS8(der) {
-		plain, err := openPKCS8(der, secret)
+		plain, err := fips.Call(fips.KeyFiles, func() ([]byte, error) { return openPKCS8(der, secret) })
 		if err != nil {
 			return true, err
 		}

@@ -15,6 +15,7 @@ import (
 	"hash"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 // Hash names the hash function of a SCRAM mechanism. The zero value is SHA-256.
@@ -121,8 +122,16 @@ func salted(h Hash, form string, salt []byte, iterations int) []byte {
 
 // keys returns the stored key and the server's key of one form of a password.
 func keys(h Hash, form string, salt []byte, iterations int) (stored, server []byte) {
-	key := salted(h, form, salt, iterations)
-	return h.sum(h.mac(key, []byte("Client Key"))), h.mac(key, []byte("Server Key"))
+	compute := func() {
+		key := salted(h, form, salt, iterations)
+		stored, server = h.sum(h.mac(key, []byte("Client Key"))), h.mac(key, []byte("Server Key"))
+	}
+	if h == SHA1 || len(salt) < fips.MinSalt { // migrated passwords, and the verifier for nodes outside FIPS mode
+		fips.Passwords.Do(compute)
+	} else {
+		compute()
+	}
+	return stored, server
 }
 
 func derive(h Hash, f forms, salt []byte, iterations int) Verifier {

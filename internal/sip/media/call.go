@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/process/panics"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -43,8 +44,16 @@ type Call struct {
 	ticks  int
 }
 
-// Open binds the ports of a new call. Faults: Overloaded (ErrNoPorts), Unavailable.
+// Available returns why this process cannot bridge calls, or nil.
+func Available() error {
+	return fips.Refuse("the softphone", "DTLS-SRTP, which is outside the cryptographic module", "use a desk phone")
+}
+
+// Open binds the ports of a new call. Faults: Overloaded (ErrNoPorts), Unavailable, Forbidden (FIPS mode).
 func (b *Bridge) Open(o Options) (*Call, error) {
+	if err := Available(); err != nil {
+		return nil, err
+	}
 	certificate, err := selfsign.GenerateSelfSigned()
 	if err != nil {
 		return nil, failure(err, fault.Internal, "the node cannot create a DTLS certificate")

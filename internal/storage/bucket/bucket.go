@@ -26,6 +26,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -79,6 +80,10 @@ func Open(p Place) (*Bucket, error) {
 	store, name, err := Parse(p.Address)
 	if err != nil {
 		return nil, fault.New(fault.NotAcceptable, "bucket.open", p.Address, "the S3 bucket URL "+err.Error())
+	}
+	// Signature Version 4 uses the secret, with a prefix, as an HMAC key. Without credentials, nothing is signed.
+	if err := fips.Refuse("this S3 secret key", "fewer than 10 characters", "create a longer one"); err != nil && p.Secret != "" && len("AWS4"+p.Secret) < fips.MinHMACKey {
+		return nil, err
 	}
 	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(p.Authorities)}}
 	b.http = &transport{Transport: p.Hub.Transport(b.trust)}

@@ -10,6 +10,8 @@ import (
 	"io"
 
 	"github.com/minio/minio-go/v7"
+
+	"muster/internal/security/fips"
 )
 
 // Part is a part of a file that can be read again.
@@ -109,11 +111,16 @@ func (u upload) sendPart(at, n int64, send func(body io.Reader, md5Sum, shaSum s
 		return err
 	}
 	defer p.Close()
-	md5Sum, shaSum := md5.New(), sha256.New()
-	if _, err := io.Copy(io.MultiWriter(md5Sum, shaSum), p); err != nil {
+	shaSum := sha256.New()
+	md5Sum, err := fips.Call(fips.S3Checksum, func() ([]byte, error) {
+		h := md5.New()
+		_, err := io.Copy(io.MultiWriter(h, shaSum), p)
+		return h.Sum(nil), err
+	})
+	if err != nil {
 		return err
 	}
 	return u.do(func() error {
-		return send(io.NewSectionReader(p, 0, n), base64.StdEncoding.EncodeToString(md5Sum.Sum(nil)), hex.EncodeToString(shaSum.Sum(nil)))
+		return send(io.NewSectionReader(p, 0, n), base64.StdEncoding.EncodeToString(md5Sum), hex.EncodeToString(shaSum.Sum(nil)))
 	})
 }

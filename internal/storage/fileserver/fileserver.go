@@ -28,6 +28,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -141,6 +142,12 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 			wrongKey = check(key, known, cmp.Or(p.HostKeySetting, "files.copies_host_key"))
 			return wrongKey
 		}}
+	if fips.Enabled() {
+		if err := restrictToFIPS(config, signers); err != nil {
+			_ = conn.Close()
+			return nil, did("log in as "+user, err)
+		}
+	}
 	if p.Password != "" {
 		config.Auth = append(config.Auth, ssh.Password(p.Password), ssh.KeyboardInteractive(func(_, _ string, questions []string, _ []bool) ([]string, error) {
 			return slices.Repeat([]string{p.Password}, len(questions)), nil

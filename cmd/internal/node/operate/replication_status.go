@@ -16,6 +16,7 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/format/plural"
+	"muster/internal/security/fips"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -297,7 +298,7 @@ func (o *Operator) compareLog(ctx context.Context, l Log) (adminapi.Digests, err
 func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	healths := o.healths(ctx)
 	info, _ := cluster.Get(o.p.State)
-	s := adminapi.Status{Node: o.p.Name, Version: o.p.Release, Cluster: info.Name, ClusterID: info.ID,
+	s := adminapi.Status{Node: o.p.Name, Version: o.p.Release, FIPSModule: fips.Module(), Cluster: info.Name, ClusterID: info.ID,
 		Domains: config.Domains(o.p.State), Users: user.Count(o.p.State), Sessions: o.p.Presence.Count(), Mode: cluster.Mode(o.p.State),
 		Groups: o.groups(), Nodes: o.nodes(healths[0], info), Logs: o.others(healths, info), Certs: o.p.Certificates(), Alarms: o.p.Alarms.Active()}
 	if o.p.DiskForecast != nil {

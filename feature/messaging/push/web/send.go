@@ -16,6 +16,7 @@ import (
 	"muster/feature/messaging/push/state"
 	"muster/fsm/config"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -91,7 +92,9 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 		options.Urgency = webpush.UrgencyNormal
 	}
 	err := to.system.Try(s.ctx, to.host, func(ctx context.Context, _ string) error {
-		res, err := webpush.SendNotificationWithContext(ctx, payload, subscription, options)
+		res, err := fips.Call(fips.WebPush, func() (*http.Response, error) {
+			return webpush.SendNotificationWithContext(ctx, payload, subscription, options)
+		})
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			return withURL.Err // the endpoint is confidential
 		}
