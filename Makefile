@@ -2,12 +2,14 @@
 export CGO_ENABLED ?= 0
 # A build of the release's tag has the plain release number; any other adds its commit.
 RELEASE := $(shell cat VERSION)
-COMMIT := $(shell git describe --tags --match 'v$(RELEASE)' --always --dirty 2>/dev/null)
+COMMIT := $(shell git describe --tags --match 'v$(RELEASE)' --always --abbrev=8 --dirty 2>/dev/null)
 VERSION ?= $(RELEASE)$(addprefix +,$(patsubst v$(RELEASE)-%,%,$(filter-out v$(RELEASE),$(COMMIT))))
 PACKAGE ?= $(RELEASE)
 REVISION ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 1)
 LDFLAGS := -s -w -buildid= -X main.version=$(VERSION)
 GO ?= go
+# FIPS=1 links this frozen version of Go's cryptographic module, and turns FIPS mode on.
+FIPS_MODULE := $(if $(filter-out 0,$(FIPS)),v1.0.0)
 # One set of flags for every target and for the builds that tests start, so that each package is compiled once.
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
 # The compiler and the tests are faster with fewer garbage collections. Not for targets that run musterd, which paces them itself.
@@ -34,17 +36,13 @@ run-node: build ## Restart a node of the demo cluster: NODE=2
 
 build: ## Build bin/musterd, bin/muster and bin/musterbench
 	@mkdir -p bin
-	$(GOGC_TOOLS) $(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/musterd ./cmd/muster ./cmd/musterbench
+	$(GOGC_TOOLS) $(addprefix GOFIPS140=,$(FIPS_MODULE)) $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/ ./cmd/musterd ./cmd/muster ./cmd/musterbench
 
 install: build ## Programs, manual, completion and service below PREFIX= (DESTDIR= for packages)
 	@packaging/install.sh "$(DESTDIR)" "$(or $(PREFIX),/usr/local)"
 
-packages: build ## A deb and an rpm in dist/
-	rm -rf dist && mkdir -p dist/root
-	@packaging/install.sh dist/root /usr
-	cd dist && $(GOGC_TOOLS) GOFLAGS='-mod=mod -trimpath' GOBIN=$(CURDIR)/dist/tool $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-	for form in deb rpm; do ARCH=$$($(GO) env GOARCH) VERSION=$(PACKAGE) REVISION=$(REVISION) dist/tool/nfpm package --config packaging/nfpm.yaml --packager $$form --target dist/ || exit 1; done
-	rm -rf dist/root dist/tool
+packages: build ## A deb, an rpm, an SBOM and checksums in dist/; SIGN_KEY= signs them with GnuPG, FIPS=1 builds for FIPS mode
+	$(GOGC_TOOLS) GO=$(GO) VERSION=$(PACKAGE) REVISION=$(REVISION)$(if $(FIPS_MODULE),.fips) SIGN_KEY='$(SIGN_KEY)' packaging/packages.sh
 
 # These slow packages would otherwise start last and run alone.
 SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp

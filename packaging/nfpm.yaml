@@ -24,3 +24,5 @@ overrides:
   rpm:
     depends: [/bin/sh]
     recommends: [ca-certificates]
+rpm:
+  buildhost: localhost # not the real host, so that builds are reproducible
