@@ -16,7 +16,8 @@ HANG = 180  # seconds after which anything counts as hung; nothing is expected t
 
 def free_addresses():
     """Yields loopback addresses below the ephemeral port range, so that a killed node finds its ports free."""
-    for port in range(9500, 10000):
+    offset = int(os.environ.get("SMOKE_PORTS", "0"))
+    for port in range(9500 + offset, 10000 + offset):
         with socket.socket() as s:
             try:
                 s.bind(("127.0.0.1", port))
