@@ -11,7 +11,7 @@ import (
 // refuse it or to name an exception.
 func TestUnapprovedAlgorithmsAreDeclared(t *testing.T) {
 	unapproved := regexp.MustCompile(`^"(crypto/(sha1|md5|des|rc4|dsa)|golang.org/x/crypto/(argon2|scrypt|bcrypt|md4|chacha20.*|ssh))"$`)
-	unshipped := []string{"cmd/musterbench", "cmd/internal/exchange", "internal/storage/bucket/buckettest", "internal/storage/fileserver/fileservertest"}
+	unshipped := []string{"cmd/musterbench", "cmd/internal/exchange", "internal/storage/fileserver/fileservertest"}
 	uses, declares := map[string]string{}, []string{"internal/security/fips"}
 	for _, f := range load(t).Files {
 		if f.Test || within(f.Dir, unshipped) {

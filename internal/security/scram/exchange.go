@@ -204,7 +204,9 @@ func (e *Exchange) checkProof(auth, proof []byte) ([]byte, error) {
 func (e *Exchange) proves(auth, proof, stored []byte) bool {
 	h := e.p.Hash
 	key := make([]byte, len(proof))
-	subtle.XORBytes(key, proof, h.mac(stored, auth))
+	macKey := make([]byte, h.Size()) // an absent key takes the same time; FIPS mode forbids an empty one
+	copy(macKey, stored)
+	subtle.XORBytes(key, proof, h.mac(macKey, auth))
 	return subtle.ConstantTimeCompare(h.sum(key), stored) == 1
 }
 

@@ -17,7 +17,7 @@ import (
 
 func open(t *testing.T, s *buckettest.Store, key string) *bucket.Bucket {
 	t.Helper()
-	b, err := bucket.Open(bucket.Place{Address: s.Address, Region: "us-east-1", Key: key, Secret: "secret"})
+	b, err := bucket.Open(bucket.Place{Address: s.Address, Region: "us-east-1", Key: key, Secret: "secret access key"})
 	if err != nil {
 		t.Fatal(err)
 	}

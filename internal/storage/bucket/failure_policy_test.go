@@ -66,7 +66,7 @@ func TestThroughProxy(t *testing.T) {
 	s := buckettest.New(t)
 	store, _, _ := bucket.Parse(s.Address)
 	proxy := proxytest.New(t, store.Host)
-	b, err := bucket.Open(bucket.Place{Address: s.Address, Region: "us-east-1", Key: s.Key, Secret: "secret", Hub: proxy.Hub()})
+	b, err := bucket.Open(bucket.Place{Address: s.Address, Region: "us-east-1", Key: s.Key, Secret: "secret access key", Hub: proxy.Hub()})
 	if err != nil {
 		t.Fatal(err)
 	}

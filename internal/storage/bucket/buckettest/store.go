@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"muster/internal/network/sockets"
+	"muster/internal/security/fips"
 )
 
 // Store is a store with one bucket.
@@ -161,12 +162,17 @@ func refuse(w http.ResponseWriter, status int, code string) {
 
 func answer(w io.Writer, text string) { _, _ = io.WriteString(w, xml.Header+text) }
 
+func md5Of(b []byte) (sum [md5.Size]byte) {
+	fips.S3Checksum.Do(func() { sum = md5.Sum(b) })
+	return sum
+}
+
 func contentMD5(b []byte) string {
-	sum := md5.Sum(b)
+	sum := md5Of(b)
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-func tag(b []byte) string { return fmt.Sprintf(`"%x"`, md5.Sum(b)) }
+func tag(b []byte) string { return fmt.Sprintf(`"%x"`, md5Of(b)) }
 
 func (s *Store) object(w http.ResponseWriter, r *http.Request, key string, body []byte) {
 	o, there := s.objects[key]
