@@ -16,6 +16,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/security/tlspolicy"
 	"muster/log"
 	"muster/replication/mesh"
 	"muster/replication/pki"
@@ -99,12 +100,12 @@ func requestJoin(ctx context.Context, opts JoinOptions, csr []byte) (*x509.Certi
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline)
 	var ca *x509.Certificate
-	conn := tls.Client(raw, &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{mesh.ALPNJoin},
+	conn := tls.Client(raw, tlspolicy.Cluster(&tls.Config{NextProtos: []string{mesh.ALPNJoin},
 		InsecureSkipVerify: true, // VerifyConnection checks against the CA that the token pins
 		VerifyConnection: func(st tls.ConnectionState) (err error) {
 			ca, err = pinnedCA(st.PeerCertificates, opts.Token.Fingerprint)
 			return err
-		}})
+		}}))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		if f, ok := err.(*fault.Error); ok {
 			return nil, nil, f

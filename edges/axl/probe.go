@@ -73,8 +73,8 @@ func (m *Manager) examine(ctx context.Context, server string, step func(string, 
 		if err != nil {
 			return "", err
 		}
-		secure := tls.Client(conn, how)
-		if err := secure.HandshakeContext(ctx); err != nil {
+		secure, err := m.hub.TLS().Connect(ctx, conn, how)
+		if err != nil {
 			return "", err
 		}
 		s := secure.ConnectionState()

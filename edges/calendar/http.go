@@ -160,8 +160,8 @@ func (s *steps) connect(u *url.URL, a account) bool {
 	}
 	defer conn.Close()
 	return s.try("TLS", func(ctx context.Context) (string, error) {
-		secure := tls.Client(conn, trust(host, a.certificate))
-		if err := secure.HandshakeContext(ctx); err != nil {
+		secure, err := a.hub.TLS().Connect(ctx, conn, trust(host, a.certificate))
+		if err != nil {
 			return "", err
 		}
 		state := secure.ConnectionState()

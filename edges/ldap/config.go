@@ -63,7 +63,7 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 	}
 	addresses, _ := parseServers(live.String(setServers)) // checked when it was set; none else
 	for _, a := range addresses {
-		p.servers = append(p.servers, &server{address: a, dial: d.o.Dial, binding: make(chan struct{}, 1), trust: &tls.Config{MinVersion: tls.VersionTLS12, ServerName: a.host, RootCAs: roots}})
+		p.servers = append(p.servers, &server{address: a, dial: d.o.Dial, binding: make(chan struct{}, 1), policy: live.TLS(), trust: &tls.Config{ServerName: a.host, RootCAs: roots}})
 	}
 	return p
 }

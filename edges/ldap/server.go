@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
 
 // Limits of connections to a server.
@@ -24,8 +25,9 @@ const (
 // server is one of the directory's, with the connections to it that are open.
 type server struct {
 	address
-	trust *tls.Config
-	dial  func(ctx context.Context, address string) (net.Conn, error)
+	trust  *tls.Config
+	policy *tlspolicy.Policy
+	dial   func(ctx context.Context, address string) (net.Conn, error)
 
 	binding chan struct{} // held during a bind of the search account that may be rejected
 
@@ -80,8 +82,8 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 	err = tell.step("TLS", func() (string, error) {
 		var state tls.ConnectionState
 		if s.tls {
-			secure := tls.Client(raw, s.trust)
-			if err := secure.HandshakeContext(ctx); err != nil {
+			secure, err := s.policy.Connect(ctx, raw, s.trust)
+			if err != nil {
 				return "", err
 			}
 			state = secure.ConnectionState()
@@ -90,9 +92,9 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 		} else {
 			conn = ldap.NewConn(raw, false)
 			conn.Start()
-			if err := conn.StartTLS(s.trust); err != nil {
+			if err := conn.StartTLS(s.policy.Client(raw, s.trust)); err != nil {
 				conn.Close()
-				return "", err
+				return "", s.policy.Explain(err)
 			}
 			state, _ = conn.TLSConnectionState()
 		}

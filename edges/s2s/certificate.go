@@ -74,7 +74,7 @@ func issuer(c *x509.Certificate) string {
 // serverTLS is for streams of others: their certificates are asked for and judged later, when it is known for whom they speak.
 // domain is the one of this cluster that the stream is for; "" if it has not said so yet.
 func (s *Server) serverTLS(domain string) *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return &tls.Config{GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if domain == "" {
 			domain = h.ServerName
 		}
@@ -85,7 +85,7 @@ func (s *Server) serverTLS(domain string) *tls.Config {
 // clientTLS is for streams to others.
 func (s *Server) clientTLS(key pair) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, ServerName: jid.ASCIIDomain(key.remote), NextProtos: []string{"xmpp-server"},
+		ServerName: jid.ASCIIDomain(key.remote), NextProtos: []string{"xmpp-server"},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.n.Certs.For(key.local), nil },
 		InsecureSkipVerify:   true, // judge decides, by the settings
 	}

@@ -217,7 +217,7 @@ func (s *components) accept(ctx context.Context, ln net.Listener, secure bool) {
 			defer conn.Close()
 			defer panics.Recover(s.server.n.Logger, "server_panic", nil, "where", "component")
 			if secure {
-				conn = tls.Server(conn, s.server.serverTLS(""))
+				conn = tls.Server(conn, s.server.n.Live.TLS().Server("component", s.server.serverTLS("")))
 			}
 			s.serve(ctx, newStreamOf(conn, nsComponent))
 		})

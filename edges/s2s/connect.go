@@ -127,8 +127,8 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 	}
 	if err == nil {
 		err = tell.run("TLS", func() error {
-			conn := tls.Client(st.conn, s.clientTLS(key))
-			if err := conn.HandshakeContext(ctx); err != nil {
+			conn, err := s.n.Live.TLS().Connect(ctx, st.conn, s.clientTLS(key))
+			if err != nil {
 				return &fault.Error{Code: fault.Unavailable, Op: "server.tls", Subject: key.remote, Text: "TLS failed: " + err.Error(), Err: err}
 			}
 			st.restart(conn)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"strings"
 	"time"
@@ -66,32 +67,32 @@ func textOf(item *xmltok.Item) string {
 // verifyTime is for the server of a domain to confirm a key.
 const verifyTime = 25 * time.Second
 
-// verify asks the server that DNS names for a domain whether a key is its own.
-func (s *Server) verify(ctx context.Context, local, remote, streamID, key string) error {
+// verify asks the server that DNS names for a domain whether a key is its own, and returns that server's certificates.
+func (s *Server) verify(ctx context.Context, local, remote, streamID, key string) ([]*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTime)
 	defer cancel()
 	st, err := s.connect(ctx, pair{normalDomain(local), normalDomain(remote)}, nil, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer st.conn.Close()
 	stop := context.AfterFunc(ctx, func() { st.conn.Close() })
 	defer stop()
 	if err := st.write(dialback("verify", local, remote, streamID, "", key)); err != nil {
-		return err
+		return nil, err
 	}
 	for {
 		item, err := st.element()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if item.Space != nsDialback || item.Local != "verify" || item.Attr("id") != streamID {
 			continue
 		}
 		st.end("", "")
 		if item.Attr("type") != "valid" {
-			return fault.New(fault.Unauthorized, "server.dialback", remote, "the authoritative server of "+remote+" did not confirm the dialback key; check that domain's DNS SRV records")
+			return nil, fault.New(fault.Unauthorized, "server.dialback", remote, "the authoritative server of "+remote+" did not confirm the dialback key; check that domain's DNS SRV records")
 		}
-		return nil
+		return st.peerChain(), nil
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/process/panics"
+	"muster/internal/security/crl"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -125,10 +126,13 @@ func (in *incoming) negotiate(ctx context.Context) error {
 			return err
 		}
 	}
-	conn := tls.Server(in.stream.conn, in.s.serverTLS(in.to))
+	conn := tls.Server(in.stream.conn, in.s.n.Live.TLS().Server("s2s", in.s.serverTLS(in.to)))
 	ctx, cancel := context.WithTimeout(ctx, loginTime)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
+		if _, revoked := errors.AsType[*crl.RevokedError](err); revoked {
+			in.s.n.Logger.Info("server_not_trusted", "domain", in.from, "reason", err.Error())
+		}
 		return fault.Wrap(err, fault.Internal, "server.tls", in.from) // nothing can be said
 	}
 	in.stream.restart(conn)
@@ -260,6 +264,7 @@ func (in *incoming) prove(p pair, viaDNS bool) {
 	in.mu.Unlock()
 	if !known {
 		in.s.grantDomain(in.stream, p.remote, viaDNS)
+		in.s.n.Live.TLS().Identify(in.stream.socket.RemoteAddr().String(), p.remote)
 	}
 	in.stream.wait = patience
 	in.s.seen(p.remote)
@@ -325,11 +330,13 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 	id := in.id
 	in.s.work.Go(func() {
 		defer panics.Recover(in.s.n.Logger, "server_panic", nil, "where", "dialback")
-		if err := in.s.verify(ctx, ours, theirs, id, key); err != nil {
+		chain, err := in.s.verify(ctx, ours, theirs, id, key)
+		if err != nil {
 			in.s.n.Logger.Info("server_not_believed", "domain", from, "error", err)
 			_ = answer("invalid")
 			return
 		}
+		in.s.n.Live.TLS().CloseIfRevoked(in.stream.secured(), chain) // the stream itself may have no certificate
 		in.prove(pair{to, from}, true)
 		_ = answer("valid")
 	})

@@ -69,12 +69,16 @@ func (st *stream) revoke(why *streamEnd) {
 	}
 }
 
+// secured returns the connection of a stream that has negotiated TLS.
+func (st *stream) secured() *tls.Conn {
+	st.out.Lock()
+	defer st.out.Unlock()
+	return st.conn.(*tls.Conn)
+}
+
 // peerChain returns the certificates that the peer presented.
 func (st *stream) peerChain() []*x509.Certificate {
-	st.out.Lock()
-	conn := st.conn
-	st.out.Unlock()
-	return conn.(*tls.Conn).ConnectionState().PeerCertificates
+	return st.secured().ConnectionState().PeerCertificates
 }
 
 // grantDomain registers an s2s stream that was authenticated for a remote domain. viaDNS says that

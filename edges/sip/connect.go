@@ -2,7 +2,6 @@ package sip
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/netip"
@@ -142,8 +141,8 @@ func (s *service) dial(run *run, o *opened, transport, name string, at netip.Add
 		return nil
 	}
 	c.Peers = &s.peers
-	secure := tls.Client(c, s.towards(name, at))
-	if err := secure.HandshakeContext(ctx); err != nil {
+	secure, err := s.Live.TLS().Connect(ctx, c, s.towards(name, at))
+	if err != nil {
 		_ = c.Close()
 		s.Logger.Warn("sip_tls_failed", "to", at, "name", name, "error", err)
 		return err

@@ -151,7 +151,7 @@ func (s *service) listen(r *run) (err error) {
 		})
 		<-ready
 	}
-	for key, conf := range map[string]*tls.Config{keyTLS: {MinVersion: tls.VersionTLS12, GetCertificate: s.Certs.GetCertificate}, keyMutual: s.mutualTLS()} {
+	for key, conf := range map[string]*tls.Config{keyTLS: {GetCertificate: s.Certs.GetCertificate}, keyMutual: s.mutualTLS()} {
 		address := s.Addresses[key]
 		if address == "" {
 			continue
@@ -162,7 +162,7 @@ func (s *service) listen(r *run) (err error) {
 		}
 		r.closers = append(r.closers, ln)
 		r.serve(func() error {
-			return server.ServeTLS(s.framed(tls.NewListener(&stack.LimitedListener{Listener: ln, Peers: &s.peers, Gone: s.gone("TLS")}, conf)))
+			return server.ServeTLS(s.framed(tls.NewListener(&stack.LimitedListener{Listener: ln, Peers: &s.peers, Gone: s.gone("TLS")}, s.Live.TLS().Server("sip", conf))))
 		})
 	}
 	return nil

@@ -33,9 +33,10 @@ type peers struct {
 // tlsPeer is a TLS connection.
 type tlsPeer struct {
 	conn   net.Conn
-	leaf   *x509.Certificate // nil: it presented none
-	anchor string            // the trust anchor that verified leaf; see anchorOf
-	mutual bool              // it arrived at the mutual TLS listener
+	leaf   *x509.Certificate   // nil: it presented none
+	chain  []*x509.Certificate // as presented, starting with leaf
+	anchor string              // the trust anchor that verified leaf; see anchorOf
+	mutual bool                // it arrived at the mutual TLS listener
 }
 
 // systemAnchor stands for every CA of the system trust store.
@@ -93,28 +94,38 @@ func (p *peers) at(address netip.AddrPort) tlsPeer {
 
 // untrusted returns the connections whose certificate was verified by a CA that is no longer trusted.
 func (p *peers) untrusted(trusts func(anchor string) bool) (all []net.Conn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, one := range p.all { // order: independent
-		if one.leaf != nil && !trusts(one.anchor) {
+	for _, one := range p.certified() {
+		if !trusts(one.anchor) {
 			all = append(all, one.conn)
 		}
 	}
 	return all
 }
 
+// certified returns the connections that presented a certificate.
+func (p *peers) certified() (all []tlsPeer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, one := range p.all { // order: independent
+		if one.leaf != nil {
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
 // note keeps the certificate of a connection that is open.
-func (p *peers) note(at netip.AddrPort, leaf *x509.Certificate, anchor string, mutual bool) {
+func (p *peers) note(at netip.AddrPort, chain []*x509.Certificate, anchor string, mutual bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if known, open := p.all[at]; open {
-		p.all[at] = tlsPeer{known.conn, leaf, anchor, mutual}
+		p.all[at] = tlsPeer{known.conn, chain[0], chain, anchor, mutual}
 	}
 }
 
 // mutualTLS is for those who prove who they are by a certificate.
 func (s *service) mutualTLS() *tls.Config {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.Certs.GetCertificate, ClientAuth: tls.RequireAnyClientCert}
+	conf := &tls.Config{GetCertificate: s.Certs.GetCertificate, ClientAuth: tls.RequireAnyClientCert}
 	conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		at := stack.RemoteOf(hello.Conn)
 		own := conf.Clone()
@@ -125,7 +136,7 @@ func (s *service) mutualTLS() *tls.Config {
 				s.Logger.Warn("sip_certificate_refused", "from", at, "error", err)
 				return err
 			}
-			s.peers.note(at, state.PeerCertificates[0], anchor, true)
+			s.peers.note(at, state.PeerCertificates, anchor, true)
 			return nil
 		}
 		return own, nil
@@ -144,13 +155,13 @@ func isFor(leaf *x509.Certificate, name string, trunks []string, vouched bool) b
 // towards is for connections to call managers, which are shown the node's certificate as it is by then.
 func (s *service) towards(name string, at netip.AddrPort) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, ServerName: name,
+		ServerName:           name,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.Certs.Certificate(), nil },
 		InsecureSkipVerify:   true, // the following does it
 		VerifyConnection: func(state tls.ConnectionState) error {
 			anchor, err := verifyGateway(s.Live, state.PeerCertificates, name)
 			if err == nil {
-				s.peers.note(at, state.PeerCertificates[0], anchor, false)
+				s.peers.note(at, state.PeerCertificates, anchor, false)
 			}
 			return err
 		},

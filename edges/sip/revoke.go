@@ -38,7 +38,7 @@ func (s *service) trunkGrant(transport string, source netip.AddrPort) string {
 	if transport != "TLS" {
 		return ""
 	}
-	if p := s.peers.at(source); p.leaf != nil && s.trusts(p.anchor) {
+	if p := s.peers.at(source); p.leaf != nil && s.trusts(p.anchor) && s.Live.TLS().Revoked(p.chain) == nil {
 		for name := range strings.FieldsSeq(s.Live.String(stack.SetTrunkNames)) {
 			if stack.HasName(p.leaf, name) {
 				s.trunks.seen.Store(name, time.Now())
@@ -80,6 +80,20 @@ func (s *service) revoked(e router.Revocation) {
 	}, e)
 	for _, c := range s.peers.untrusted(s.trusts) {
 		_ = c.Close() // its reader cleans up
+	}
+}
+
+// crlsChanged ends what trunks obtained with a certificate that is now revoked. The TLS policy closes their connections.
+// A grant has no serial number, so a trunk that has the same name and CA must subscribe and publish again.
+func (s *service) crlsChanged() {
+	for _, p := range s.peers.certified() {
+		if s.Live.TLS().Revoked(p.chain) == nil {
+			continue
+		}
+		s.endWhere(func(_ jid.JID, grant string) bool {
+			name, ok := strings.CutPrefix(grant, grantCertificate+" "+p.anchor+" ")
+			return ok && stack.HasName(p.leaf, name)
+		}, router.Revocation{})
 	}
 }
 

@@ -175,6 +175,7 @@ func open(n *edges.Node) (monitor.Service, error) {
 	s.contacts.WatchContacts(s.contactsChanged)
 	n.Router.Soft().OnChange(s.rowChanged)
 	n.Router.Registry().OnRevoke(s.revoked)
+	n.Live.TLS().OnCRLs(s.crlsChanged)
 	n.Router.Registry().OnCallNode(askBindings, s.answerBindings)
 	n.Router.Registry().OnRehome(func() {
 		s.inherited()

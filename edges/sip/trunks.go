@@ -143,9 +143,9 @@ func (s *service) testGateway(ctx context.Context, live *config.Live, f stack.Fl
 			_, err := verifyGateway(live, state.PeerCertificates, host)
 			return err
 		}
-		secure := tls.Client(c, conf)
+		secure, err := live.TLS().Connect(ctx, c, conf)
 		c = secure
-		return "certificate trusted", secure.HandshakeContext(ctx)
+		return "certificate trusted", err
 	}) {
 		return
 	}

@@ -58,7 +58,7 @@ func (s *service) listen(status turnnode.Status) (err error) {
 	}
 	if s.server.Load() == nil {
 		server, err := relay.Start(relay.Options{Endpoint: status.Endpoint, Credentials: s.issuer, Listen: s.n.Listen, Logger: s.n.Logger, Counters: &s.counters,
-			TLS: &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.n.Certs.GetCertificate}}, s.policy(status))
+			TLS: s.n.Live.TLS().Server("turn", &tls.Config{GetCertificate: s.n.Certs.GetCertificate})}, s.policy(status))
 		if err != nil {
 			return err
 		}

@@ -101,7 +101,7 @@ func (r *run) serveBosh(l net.Listener) {
 		handler = wrap(mux)
 	}
 	w := &http.Server{Handler: r.containBosh(handler), MaxHeaderBytes: boshMaxHead, ReadHeaderTimeout: boshHeadTime, ReadTimeout: boshReadTime, IdleTimeout: boshReadTime,
-		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: r.srv.o.Certs.GetCertificate},
+		TLSConfig: r.srv.o.Live.TLS().HTTPS("bosh", &tls.Config{GetCertificate: r.srv.o.Certs.GetCertificate}),
 		ErrorLog:  slog.NewLogLogger(r.srv.o.Logger.Handler(), slog.LevelDebug)}
 	r.web = append(r.web, w)
 	r.done.Go(func() {

@@ -30,4 +30,5 @@ func (st *stream) noteLogin(s *session) {
 		v.Client = s.full.Resource // of a session that goes on; a new one's is what its client asked for
 	}
 	st.run.srv.o.Auth.RecordLogin(v)
+	st.run.srv.o.Live.TLS().Identify(st.remote(), v.User+" ("+v.Client+")")
 }

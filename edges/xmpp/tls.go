@@ -23,7 +23,6 @@ const exporterSize = 32                          // bytes
 // tlsConfig returns the configuration of the listeners; protocols are for ALPN.
 func (s *Server) tlsConfig(protocols ...string) *tls.Config {
 	base := &tls.Config{
-		MinVersion:                  tls.VersionTLS12,
 		NextProtos:                  protocols,
 		DynamicRecordSizingDisabled: true, // a batch of stanzas is one record
 	}
@@ -48,7 +47,7 @@ func (s *Server) tlsConfig(protocols ...string) *tls.Config {
 		}
 		return conf.(*tls.Config), nil
 	}
-	return base
+	return s.o.Live.TLS().Server("c2s", base)
 }
 
 func leafOf(c *tls.Certificate) *x509.Certificate {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"muster/internal/security/tlspolicy"
 	"muster/replication/pki"
 )
 
@@ -45,12 +46,12 @@ func (m *Mesh) guestOf(conn net.Conn) (*tls.Conn, *Guest) {
 
 // acceptConfig chooses the certificate and protocols by the client's ALPN.
 func (m *Mesh) acceptConfig(id *pki.Identity) *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	return tlspolicy.Cluster(&tls.Config{SessionTicketsDisabled: true, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if g := m.currentGuest(); g != nil && slices.Contains(hello.SupportedProtos, g.ALPN) && !m.Isolated() {
 			return g.Config()
 		}
 		return serverConfig(id), nil
-	}}
+	}})
 }
 
 // tlsHandshake is the first byte of a TLS connection. The plaintext handshake of simulations instead begins with the

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/security/tlspolicy"
 	"muster/replication/pki"
 )
 
@@ -260,17 +261,17 @@ func checkPeer(id *pki.Identity, cert *x509.Certificate) (uint32, error) {
 }
 
 func serverConfig(id *pki.Identity) *tls.Config {
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{ALPN, ALPNJoin},
+	return tlspolicy.Cluster(&tls.Config{
+		NextProtos:             []string{ALPN, ALPNJoin},
 		Certificates:           []tls.Certificate{*id.TLSCertificate()},
 		ClientAuth:             tls.RequestClientCert, // the certificate is verified after the handshake, so that a rejection can state its reason
 		SessionTicketsDisabled: true,
-	}
+	})
 }
 
 func clientConfig(id *pki.Identity, node uint32) *tls.Config {
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{ALPN},
+	return tlspolicy.Cluster(&tls.Config{
+		NextProtos:         []string{ALPN},
 		Certificates:       []tls.Certificate{*id.TLSCertificate()},
 		InsecureSkipVerify: true, // VerifyConnection verifies the certificate against a node ID instead of a host name
 		VerifyConnection: func(st tls.ConnectionState) error {
@@ -286,5 +287,5 @@ func clientConfig(id *pki.Identity, node uint32) *tls.Config {
 			}
 			return err
 		},
-	}
+	})
 }

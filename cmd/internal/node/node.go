@@ -31,6 +31,7 @@ import (
 	"muster/internal/network/heartbeat"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 	"muster/internal/storage/disk"
 	"muster/internal/storage/forecast"
 	"muster/log"
@@ -65,10 +66,13 @@ type Node struct {
 	people    people // of the company's directory
 	alarms    *monitor.Alarms
 	runner    *monitor.Runner
-	servers   []*http.Server
-	edges     []monitor.Service // of the list
-	hearers   []edges.Hears     // of the control log's changes
-	reported  map[string]bool   // alarms of edges and features; pollHealth's goroutine's
+
+	tlsProfile tlspolicy.Profile // as last saved in tlsProfileFile
+
+	servers  []*http.Server
+	edges    []monitor.Service // of the list
+	hearers  []edges.Hears     // of the control log's changes
+	reported map[string]bool   // alarms of edges and features; pollHealth's goroutine's
 
 	space     *disk.Guard                 // below FS
 	spaceLive atomic.Pointer[config.Live] // nil until the state is open
@@ -179,6 +183,7 @@ func (n *Node) openState() (err error) {
 	n.live = config.NewLive(n.machine, n.identity.NodeID)
 	n.spaceLive.Store(n.live)
 	n.setLogLevels()
+	n.rememberTLS()
 	n.machine.OnApply(n.applied)
 	n.directory = replication.NewDirectory(n.machine, n.identity.Peers)
 	n.detector = n.newDetector()
@@ -196,6 +201,7 @@ func (n *Node) openState() (err error) {
 func (n *Node) applied(index uint64, changes []fsm.Change) {
 	if n.live.Update(changes) {
 		n.setLogLevels()
+		n.rememberTLS()
 	}
 	if slices.ContainsFunc(changes, movesMember) {
 		select {
@@ -450,6 +456,7 @@ func (n *Node) onRemoved(reason string) {
 func (n *Node) onReplaced(index uint64) {
 	n.live.Reload()
 	n.setLogLevels()
+	n.rememberTLS()
 	if n.routing.Load() {
 		n.router.Reload()
 	}

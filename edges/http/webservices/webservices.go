@@ -132,7 +132,7 @@ func (s *service) Start(ctx context.Context) error {
 		}
 		var conf *tls.Config
 		if key == "tls_listen" {
-			conf = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.Certs.GetCertificate}
+			conf = s.Live.TLS().HTTPS("pws", &tls.Config{GetCertificate: s.Certs.GetCertificate})
 		}
 		s.servers = append(s.servers, server.Serve(ln, s.presenceHandler(), conf, s.Logger))
 	}

@@ -70,19 +70,26 @@ func (c *fedConn) isClosed() bool {
 func (c *fedConn) secure() bool { return c.chain != nil }
 
 // handshake starts TLS. check judges the peer's certificates, which are in c.chain by then.
-func (c *fedConn) handshake(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn, conf *tls.Config, check func() error) error {
+func (c *fedConn) handshake(ctx context.Context, inbound bool, conf *tls.Config, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*stack.ConnectTimeout)
 	defer cancel()
-	conf.MinVersion, conf.SessionTicketsDisabled = tls.VersionTLS12, true
+	conf.SessionTicketsDisabled = true
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
 		if c.chain = state.PeerCertificates; len(c.chain) == 0 {
 			return errors.New("the peer presented no certificate")
 		}
 		return check()
 	}
-	secured := side(c.raw, conf)
-	c.stream = secured
-	return secured.HandshakeContext(ctx)
+	if inbound {
+		secured := tls.Server(c.raw, c.r.Live.TLS().Server("sipfederation", conf))
+		c.stream = secured
+		return secured.HandshakeContext(ctx)
+	}
+	secured, err := c.r.Live.TLS().Connect(ctx, c.raw, conf)
+	if err == nil {
+		c.stream = secured
+	}
+	return err
 }
 
 // trusted verifies the certificate, again whenever the settings change or a certificate in its path expires. Key usage

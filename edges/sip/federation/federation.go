@@ -515,7 +515,7 @@ func (r *fedRun) admit(c *fedConn, secure bool) bool {
 	}
 	var err error
 	if secure {
-		err = c.handshake(r.ctx, tls.Server, &tls.Config{GetCertificate: r.Certs.GetCertificate, ClientAuth: tls.RequireAnyClientCert}, check)
+		err = c.handshake(r.ctx, true, &tls.Config{GetCertificate: r.Certs.GetCertificate, ClientAuth: tls.RequireAnyClientCert}, check)
 	} else {
 		err = check()
 	}

@@ -218,7 +218,7 @@ func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set
 	host, _, _ := net.SplitHostPort(route.Address)
 	conf := &tls.Config{ServerName: host, InsecureSkipVerify: true, // identifies verifies it
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.Certs.Certificate(), nil }}
-	if err := c.handshake(ctx, tls.Client, conf, func() error { return c.identifies(set, d) }); err != nil {
+	if err := c.handshake(ctx, false, conf, func() error { return c.identifies(set, d) }); err != nil {
 		c.close()
 		r.count.handshakes.Add(1)
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -49,7 +49,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 		return nil, errors.New(textNoPassword.Text())
 	}
 	s, _ := parseServer(live.String(setServer))
-	secure := &tls.Config{ServerName: s.host, MinVersion: tls.VersionTLS12, RootCAs: live.Pool(setAuthorities)}
+	secure := &tls.Config{ServerName: s.host, RootCAs: live.Pool(setAuthorities)}
 	deadline := time.Now().Add(connectTimeout)
 	raw, err := (&sockets.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
 	if err := step("connect to "+s.address, err); err != nil {
@@ -57,10 +57,13 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 	}
 	c := &connection{conn: raw, to: to, stop: context.AfterFunc(ctx, func() { _ = raw.Close() })}
 	_ = raw.SetDeadline(deadline)
-	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), StartTLS: secure, User: user, Password: password, Refusals: []string{"5", "45"}, Step: step}
+	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), User: user, Password: password, Refusals: []string{"5", "45"}, Step: step}
 	if s.implicitTLS {
-		encrypted := tls.Client(raw, secure)
-		conn, o.StartTLS, err = encrypted, nil, step("encrypt with TLS", encrypted.Handshake())
+		conn, err = live.TLS().Connect(ctx, raw, secure)
+		err = step("encrypt with TLS", err)
+	} else {
+		o.StartTLS = live.TLS().Client(raw, secure)
+		o.Step = func(what string, err error) error { return step(what, live.TLS().Explain(err)) }
 	}
 	if err == nil {
 		c.Session, err = email.Open(conn, o)

@@ -201,9 +201,27 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 	c.DialFunc = (&sockets.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext
 	c.RuntimeParams = map[string]string{"application_name": "muster", "client_encoding": "UTF8"}
 	if a.tls {
-		c.TLSConfig = &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(a.authorities)}
+		a.secure(conf, host, server)
 	}
 	return conf, nil
+}
+
+// secure makes each connection use TLS under the policy of that moment.
+func (a account) secure(conf *pgxpool.Config, host, server string) {
+	base := &tls.Config{ServerName: host, RootCAs: certs.Pool(a.authorities)}
+	conf.ConnConfig.TLSConfig = a.policy.Client(nil, base) // for connections outside the pool
+	conf.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
+		c.TLSConfig = a.policy.Client(nil, base)
+		return nil
+	}
+	conf.ConnConfig.AfterNetConnect = func(ctx context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
+		secured := conn.(*tls.Conn)
+		err := secured.HandshakeContext(ctx)
+		if err == nil {
+			a.policy.Watch(server, secured)
+		}
+		return conn, a.policy.Explain(err)
+	}
 }
 
 var errStandby = errors.New("the server is a read-only standby")

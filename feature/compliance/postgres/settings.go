@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -84,8 +85,9 @@ type account struct {
 	database, user, password string
 	tls                      bool
 	authorities              string
+	policy                   *tlspolicy.Policy
 }
 
 func accountOf(live *config.Live, password string) account {
-	return account{live.String(setDatabase), live.String(setUser), password, live.String(setTLS) == tlsVerify, live.String(setAuthorities)}
+	return account{live.String(setDatabase), live.String(setUser), password, live.String(setTLS) == tlsVerify, live.String(setAuthorities), live.TLS()}
 }

@@ -18,6 +18,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/process/panics"
+	"muster/internal/security/tlspolicy"
 	"muster/router/stanza"
 )
 
@@ -108,7 +109,7 @@ func (f *Feature) ask(ctx context.Context, file state.File) (verdict, error) {
 		"Muster-Type": url.PathEscape(file.Type), "Muster-Sender": url.PathEscape(file.Owner), "Muster-Sha256": fmt.Sprintf("%x", file.Digest)} {
 		q.Header.Set(name, value)
 	}
-	a, err := checker.Do(q)
+	a, err := f.checker.Do(q)
 	if err != nil {
 		return verdict{}, err
 	}
@@ -123,10 +124,12 @@ func (f *Feature) ask(ctx context.Context, file state.File) (verdict, error) {
 	return verdict{}, fault.New(fault.Unavailable, "file.check", at, "the content scanner answered "+a.Status+"; check files.check and the scanner's log")
 }
 
-// checker goes where the setting says, and nowhere else.
-var checker = &http.Client{
-	Transport:     &http.Transport{ResponseHeaderTimeout: time.Hour, TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: time.Minute, MaxConnsPerHost: 8},
-	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+// newChecker returns the content scanner's client, which uses no proxy and follows no redirect.
+func newChecker(policy *tlspolicy.Policy) *http.Client {
+	return &http.Client{
+		Transport:     policy.Transport(&http.Transport{ResponseHeaderTimeout: time.Hour, TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: time.Minute, MaxConnsPerHost: 8}),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 func firstLine(text string) string {

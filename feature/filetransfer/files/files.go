@@ -79,9 +79,10 @@ type means struct {
 
 // Feature serves files.
 type Feature struct {
-	r     *router.Router
-	means means
-	peers *http.Client
+	r       *router.Router
+	means   means
+	peers   *http.Client
+	checker *http.Client
 
 	mesh    Mesh
 	lookups chan struct{} // one for each search on peer clusters
@@ -135,6 +136,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // use takes what the feature needs of its node.
 func (f *Feature) use(env router.Env) {
 	const name = "files" // of the stream between nodes
+	f.checker = newChecker(env.Outside.TLS())
 	if f.hub = env.Outside; env.FS == nil {
 		return
 	}

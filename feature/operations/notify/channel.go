@@ -14,6 +14,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 // The channels by which alarms are told.
@@ -117,6 +118,7 @@ type trail struct {
 	channel string
 	secrets []string
 	steps   []Step
+	policy  *tlspolicy.Policy
 }
 
 // did notes a step and returns its error, if any, with its class and without secrets.
@@ -160,8 +162,8 @@ func dial(ctx context.Context, t *trail, network string, to server, secure *tls.
 	if secure == nil {
 		return c, nil
 	}
-	s := tls.Client(c, secure)
-	if err := t.did("encrypt with TLS as "+secure.ServerName, s.HandshakeContext(ctx)); err != nil {
+	s, err := t.policy.Connect(ctx, c, secure)
+	if err := t.did("encrypt with TLS as "+secure.ServerName, err); err != nil {
 		_ = c.Close()
 		return nil, err
 	}
@@ -170,5 +172,5 @@ func dial(ctx context.Context, t *trail, network string, to server, secure *tls.
 
 // trust is how a receiver's certificate is checked.
 func trust(host, authorities string) *tls.Config {
-	return &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(authorities)}
+	return &tls.Config{ServerName: host, RootCAs: certs.Pool(authorities)}
 }

@@ -39,11 +39,13 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 		Step: func(what string, err error) error {
 			if errors.Is(err, email.ErrNoStartTLS) {
 				err = fmt.Errorf("%w; smtp+plain:// sends without encryption", err)
+			} else if what == email.StepStartTLS {
+				err = t.policy.Explain(err)
 			}
 			return t.did(what, err)
 		}}
 	if s.server.scheme == "smtp" {
-		o.StartTLS = secure
+		o.StartTLS = t.policy.Client(conn, secure)
 	}
 	session, err := email.Open(conn, o)
 	if err != nil {

@@ -272,7 +272,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 			continue
 		}
 		set++
-		t := &trail{channel: name, secrets: secrets}
+		t := &trail{channel: name, secrets: secrets, policy: f.hub.TLS()}
 		if err != nil {
 			err = t.did("read the secret", err)
 		} else {

@@ -136,7 +136,7 @@ func (f *Feature) tell(ctx context.Context, l *line) error {
 	if time.Now().Before(l.next) || l.system.Delay() > 0 {
 		return jobs.ErrSkipped
 	}
-	t := &trail{channel: l.channel, secrets: secrets}
+	t := &trail{channel: l.channel, secrets: secrets, policy: f.hub.TLS()}
 	err = l.system.Do(ctx, func(ctx context.Context, _ string) error { return s.send(ctx, t, all) })
 	switch {
 	case ctx.Err() != nil:

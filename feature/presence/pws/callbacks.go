@@ -192,7 +192,7 @@ func (c *callbacks) call(ctx context.Context, endpoint string, subscription uint
 	if req.URL.Scheme == "https" {
 		transport.TLSClientConfig = &tls.Config{RootCAs: c.f.router.Live().Pool(setAuthorities)}
 	}
-	res, err := transport.RoundTrip(req)
+	res, err := c.f.router.Live().TLS().Transport(transport).RoundTrip(req)
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return fmt.Errorf("no response within %d seconds", seconds(callbackTimeout))
 	} else if err != nil {

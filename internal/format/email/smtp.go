@@ -28,6 +28,9 @@ type Options struct {
 	Step func(what string, err error) error
 }
 
+// StepStartTLS is the step that makes the TLS handshake.
+const StepStartTLS = "encrypt with STARTTLS"
+
 // ErrNoStartTLS says that the server does not offer encryption.
 var ErrNoStartTLS = errors.New("the server does not offer STARTTLS")
 
@@ -52,7 +55,7 @@ func Open(conn net.Conn, o Options) (*Session, error) {
 		if ok, _ := c.Extension("STARTTLS"); ok {
 			err = c.StartTLS(o.StartTLS)
 		}
-		if err := o.Step("encrypt with STARTTLS", err); err != nil {
+		if err := o.Step(StepStartTLS, err); err != nil {
 			return nil, err
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/security/tlspolicy"
 )
 
 // ALPN selects peering on the cluster port.
@@ -127,8 +128,8 @@ func (id *Identity) ServerConfig(issuer Issuer, generation int64, node uint32) (
 	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{ALPN}, Certificates: []tls.Certificate{*cert},
-		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true}, nil
+	return tlspolicy.Cluster(&tls.Config{NextProtos: []string{ALPN}, Certificates: []tls.Certificate{*cert},
+		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true}), nil
 }
 
 // ClientConfig completes a handshake only with a server whose verified subject passes accept.
@@ -137,7 +138,7 @@ func (id *Identity) ClientConfig(issuer Issuer, generation int64, node uint32, a
 	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{ALPN}, Certificates: []tls.Certificate{*cert},
+	return tlspolicy.Cluster(&tls.Config{NextProtos: []string{ALPN}, Certificates: []tls.Certificate{*cert},
 		InsecureSkipVerify: true, // VerifyConnection checks the pinned CA instead of a host name
 		VerifyConnection: func(st tls.ConnectionState) error {
 			s, err := id.Verify(st)
@@ -145,7 +146,7 @@ func (id *Identity) ClientConfig(issuer Issuer, generation int64, node uint32, a
 				return err
 			}
 			return accept(s)
-		}}, nil
+		}}), nil
 }
 
 // Verify checks the other side's certificate against the CA that it presents. The caller decides whether to trust that CA.

@@ -18,7 +18,7 @@ func Recognise(host, certificates, setting string) *tls.Config {
 		named = nil
 	}
 	return &tls.Config{
-		ServerName: host, MinVersion: tls.VersionTLS12,
+		ServerName:         host,
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection:   func(s tls.ConnectionState) error { return recognise(s, host, named, roots, setting) },
 	}

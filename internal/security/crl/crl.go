@@ -44,9 +44,12 @@ func (l *List) Len() int { return len(l.serials) }
 // Stale reports whether the CA should have issued a newer CRL by now.
 func (l *List) Stale(now time.Time) bool { return !l.NextUpdate.IsZero() && now.After(l.NextUpdate) }
 
+// SameIssuer reports whether the same CA issued both lists.
+func (l *List) SameIssuer(other *List) bool { return sameCA(l.Issuer, other.Issuer) }
+
 // Precedes reports whether other is a later CRL of the same CA.
 func (l *List) Precedes(other *List) bool {
-	if !sameCA(l.Issuer, other.Issuer) {
+	if !l.SameIssuer(other) {
 		return false
 	}
 	if l.ThisUpdate.Equal(other.ThisUpdate) && l.number != nil && other.number != nil {

@@ -49,20 +49,14 @@ func describe(s tls.ConnectionState) string {
 	return tls.VersionName(s.Version) + " " + tls.CipherSuiteName(s.CipherSuite)
 }
 
-// noteClient records a handshake at a listener. s is nil if the profile refuses the client.
-func (p *Policy) noteClient(service string, hello *tls.ClientHelloInfo, s *tls.ConnectionState) {
-	fails := slices.DeleteFunc(slices.Clone(Strict), func(profile Profile) bool { return profile.admits(hello) })
-	if p == nil || len(fails) == 0 || hello.Conn == nil {
+// noteClient records a handshake at a listener.
+func (p *Policy) noteClient(raw net.Conn, peer LimitedPeer) {
+	if p == nil || len(peer.Fails) == 0 {
 		return
 	}
-	peer := LimitedPeer{Service: service, Fails: fails, Refused: s == nil, remote: hello.Conn.RemoteAddr().String()}
+	peer.remote = raw.RemoteAddr().String()
 	peer.Address, _, _ = net.SplitHostPort(peer.remote)
-	if s != nil {
-		peer.Uses = describe(*s)
-	} else {
-		peer.Uses = tls.VersionName(newestVersion(hello))
-	}
-	p.limited.put(peerKey{service, peer.Address, slices.Contains(fails, Modern), slices.Contains(fails, FIPS)}, peer)
+	p.limited.put(peerKey{peer.Service, peer.Address, slices.Contains(peer.Fails, Modern), slices.Contains(peer.Fails, FIPS)}, peer)
 }
 
 func newestVersion(hello *tls.ClientHelloInfo) (newest uint16) {

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -57,13 +58,21 @@ func (p *Policy) Server(service string, base *tls.Config) *tls.Config {
 				chosen = other
 			}
 		}
-		profile := p.Profile()
-		c := p.derive(profile, chosen, hello.Conn, func(s tls.ConnectionState) { p.noteClient(service, hello, &s) })
+		// The configuration lives as long as the connection, so it must not refer to hello.
+		profile, raw := p.Profile(), hello.Conn
+		fails := slices.DeleteFunc(slices.Clone(Strict), func(other Profile) bool { return other.admits(hello) })
+		c := p.derive(profile, chosen, raw, func(s tls.ConnectionState) {
+			// CBC is a listener's last choice: the client's AES-GCM suites, if any, need another type of certificate.
+			if strings.Contains(knownSuites[s.CipherSuite], "_CBC_") && !slices.Contains(fails, FIPS) {
+				fails = append(fails, FIPS)
+			}
+			p.noteClient(raw, LimitedPeer{Service: service, Uses: describe(s), Fails: fails})
+		})
 		if profile == FIPS && selectsChaCha(hello) {
 			c.MaxVersion = tls.VersionTLS12 // where the suites can be configured
 		}
-		if !profile.admits(hello) {
-			p.noteClient(service, hello, nil) // crypto/tls sends the alert
+		if slices.Contains(fails, profile) { // crypto/tls sends the alert
+			p.noteClient(raw, LimitedPeer{Service: service, Uses: tls.VersionName(newestVersion(hello)), Fails: fails, Refused: true})
 		}
 		return c, nil
 	}

@@ -85,7 +85,7 @@ func Open(p Place) (*Bucket, error) {
 	if err := fips.Refuse("this S3 secret key", "fewer than 10 characters", "create a longer one"); err != nil && p.Secret != "" && len("AWS4"+p.Secret) < fips.MinHMACKey {
 		return nil, err
 	}
-	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(p.Authorities)}}
+	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{RootCAs: certs.Pool(p.Authorities)}}
 	b.http = &transport{Transport: p.Hub.Transport(b.trust)}
 	b.http.DialContext, b.http.TLSHandshakeTimeout, b.http.ResponseHeaderTimeout, b.http.IdleConnTimeout = dial, dialTime, stallTime, idleTime
 	b.http.MaxIdleConnsPerHost, b.http.DisableCompression, b.http.WriteBufferSize, b.http.ReadBufferSize = 16, true, 64<<10, 64<<10

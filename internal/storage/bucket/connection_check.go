@@ -3,7 +3,6 @@ package bucket
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -73,7 +72,8 @@ func (b *Bucket) connect(ctx context.Context, did func(step string, err error) e
 	}
 	trust := b.trust.Clone()
 	trust.ServerName = b.store.Hostname()
-	return did("complete the TLS handshake with "+trust.ServerName, tls.Client(c, trust).HandshakeContext(ctx))
+	_, err = b.place.Hub.TLS().Connect(ctx, c, trust)
+	return did("complete the TLS handshake with "+trust.ServerName, err)
 }
 
 type memory struct{ *bytes.Reader }

@@ -92,7 +92,7 @@ func login(ctx context.Context, o xmppclient.Options) error {
 
 // trust accepts a certificate for the domain that a node reports as its own, or that the system's CAs verify.
 func trust(s *adminapi.Snapshot, domain string) *tls.Config {
-	return &tls.Config{ServerName: domain, MinVersion: tls.VersionTLS12,
+	return &tls.Config{ServerName: domain,
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf := state.PeerCertificates[0]

@@ -71,7 +71,7 @@ func (ss *services) httpClient() *http.Client {
 	if authorities := ss.live().String(setAuthorities); ss.client == nil || authorities != ss.authorities {
 		transport := ss.transport
 		if transport == nil {
-			t := ss.hub.Transport(&tls.Config{RootCAs: ss.live().Pool(setAuthorities), MinVersion: tls.VersionTLS12})
+			t := ss.hub.Transport(&tls.Config{RootCAs: ss.live().Pool(setAuthorities)})
 			t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost = true, maxRequests
 			t.HTTP2 = &http.HTTP2Config{SendPingTimeout: requestTimeout}
 			transport = t
