@@ -288,6 +288,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"retention.pending": {{shows: "No deletion is pending"}},
 		"retention.preview": {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
 
+		"tls.refresh": {{noop: true, shows: "No CRL is configured"}},
+		"tls.status":  {{shows: "The TLS profile is compatible"}},
+
 		"time.confirm": {{noop: true}},
 		"time.repair":  {{noop: true, shows: "Nothing was changed"}},
 		"time.status":  {{shows: "is not ahead"}},

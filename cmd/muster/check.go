@@ -75,7 +75,7 @@ func (c *checkCmd) print(a *app, r health.Report) {
 	}
 	fmt.Fprintf(a.out, "%s: %s\n", strings.ToUpper(string(r.Status)), oneLine(summary))
 	for _, one := range r.Results {
-		if !one.Status.Bad() && !c.All {
+		if !one.Status.Bad() && !one.Notice && !c.All {
 			continue
 		}
 		fmt.Fprintf(a.out, "[%s] %s\n", one.Status, oneLine(one.Title))

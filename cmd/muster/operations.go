@@ -62,6 +62,7 @@ var groupHelp = map[string]string{
 	"log":         "Search the server log of all nodes.",
 	"totp":        "List and reset TOTP second factors.",
 	"time":        "Show, confirm and repair the cluster's shared clock (replicated time), which decides when data expires.",
+	"tls":         "Show the TLS profile and whom it locks out, and reload certificate revocation lists (CRLs).",
 	"job":         "Show the status of background jobs.",
 	"integration": "Resume an integration, such as LDAP or CUCM, whose credentials were rejected.",
 	"jabber":      "Show what Cisco Jabber receives at login.",

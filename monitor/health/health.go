@@ -54,8 +54,15 @@ type Result struct {
 	Fix     string   `json:"fix,omitempty"`
 	Page    string   `json:"page,omitempty"`   // admin console page where the problem can be fixed, relative to /console/
 	Alarms  []string `json:"alarms,omitempty"` // names of the active alarms that this result explains
+	Notice  bool     `json:"notice,omitempty"` // the check passed, but its title is shown like a finding
 
 	explains []string
+}
+
+// AsNotice returns r, marked to be shown although it passed.
+func (r Result) AsNotice() Result {
+	r.Notice = true
+	return r
 }
 
 // Because returns r with the given cause. It changes nothing if r reports no problem or the cause is empty.

@@ -60,6 +60,7 @@ import (
 	"muster/feature/operations/notify"
 	"muster/feature/operations/reports"
 	"muster/feature/operations/siem"
+	"muster/feature/operations/tlssecurity"
 	"muster/feature/peering"
 	"muster/feature/peering/login"
 	"muster/feature/peering/move"
@@ -191,6 +192,7 @@ func Features(release string) []router.Feature {
 		integrations.New(),
 		jobs.New(),
 		clock.New(),
+		tlssecurity.New(),
 		logs.New(),
 		usergroups.New(),
 		ldap,

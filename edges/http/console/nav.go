@@ -68,6 +68,7 @@ var navigation = []navSection{
 	{"integrations", "part", integrationEntries()},
 	{"security", "key", []navEntry{
 		{"nav.certificates", "certificates", "certs.list", nil},
+		{"do.tls.status", "do/tls.status", "tls.status", []string{"do/tls."}},
 		{"feature.token", "tokens", "token.list", []string{"features/token", "do/token."}},
 		{"feature.application", "features/application", "application.list", []string{"do/application."}},
 		{"feature.totp", "totp", "cluster.status", []string{"do/totp."}}, // every role
