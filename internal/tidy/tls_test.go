@@ -40,6 +40,7 @@ var tlsHandOffs = map[string]string{
 	"feature/compliance/journal/smtp.go:connect":   "the same function",
 	"feature/compliance/postgres/client.go:secure": "the same function",
 	"feature/operations/notify/channel.go:trust":   "dial and mailer.send",
+	"feature/operations/siem/receiver.go:receiver": "Policy.Connect",
 	"feature/peering/connect.go:*":                 "peerlink.Identity.ClientConfig",
 	"feature/presence/pws/callbacks.go:*":          "Policy.Transport",
 	"internal/format/email/smtp.go:Open":           "email.Options.StartTLS",
