@@ -10,6 +10,7 @@ import { promisify } from "node:util";
 
 import { PATIENCE, chat, cluster, demo } from "../browser/desk.mjs";
 
+const FLOOD = 2000;
 const dir = dirname(process.env.CLUSTER);
 const port = 6514 + Number(process.env.PORTS);
 const { nodes, users } = cluster();
@@ -67,7 +68,22 @@ async function work() {
   await assert.rejects(chat({ jid: `nobody${logins++}@example.test`, password: "wrong" }, { node }));
 }
 
-/** @param {string} after the fault */
+/** Causes FLOOD long audit entries of refused requests. */
+async function flood() {
+  const { token } = JSON.parse(await muster("token", "create", "flood", "--json"));
+  await Promise.all(Array.from({ length: 50 }, async () => {
+    for (let i = 0; i < FLOOD / 50; i++) {
+      const answer = await fetch(`https://${nodes[node].addresses.https}/api/users/${"flood".repeat(150)}@example.test`,
+        { method: "DELETE", headers: { Authorization: `Bearer ${token}` } });
+      assert.equal(answer.status, 403, await answer.text());
+    }
+  }));
+}
+
+/**
+ * @param {string} after the fault
+ * @returns {Promise<object[]>} the events without duplicates
+ */
 async function verify(after) {
   await work();
   const read = () => (existsSync(`${dir}/events`) ? readFileSync(`${dir}/events`, "utf8") : "");
@@ -85,6 +101,7 @@ async function verify(after) {
   assert.equal(events.filter((e) => e.event === "login" && e.outcome === "success" && e.user === users[0].jid).length, logins);
   assert.equal(events.filter((e) => e.event === "login" && e.outcome === "failure" && e.from === "127.0.0.1").length, logins);
   console.log(`ok   ${after}: ${events.length} events, ${lines.length - events.length} repeated`);
+  return events;
 }
 
 try {
@@ -105,8 +122,9 @@ try {
   await work();
   await stopRsyslog("SIGTERM");
   await work();
+  await flood();
   startRsyslog();
-  await verify("rsyslog stopped and restarted");
+  assert.equal((await verify("rsyslog stopped and restarted")).filter((e) => e.operation === "user.delete").length, FLOOD);
 
   await work();
   rsyslog.kill("SIGSTOP"); // what is sent now stays in socket buffers

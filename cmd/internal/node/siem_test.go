@@ -130,7 +130,7 @@ func (s *labSIEM) count(texts ...string) (n int) {
 
 func (s *labSIEM) await(n int, texts ...string) {
 	s.l.t.Helper()
-	s.l.await(fmt.Sprint("the SIEM lacks ", n, texts), func() bool { return s.count(texts...) == n && audit.QueueOf(s.l.State()).Len() == 0 })
+	s.l.await(fmt.Sprint("the SIEM lacks ", n, texts), func() bool { return audit.QueueOf(s.l.State()).Len() == 0 && s.count(texts...) == n })
 }
 
 func (l *lab) awaitAlarmText(text string, want bool) {
@@ -150,6 +150,11 @@ func testSIEM(t *testing.T) {
 	s.await(1, `"event":"login","outcome":"success","user":"lea@x.test"`)
 	s.await(1, `"event":"audit","outcome":"success"`, "siem.server")
 	l.contains("test", l.admin("POST", "/operations/siem.test", "{}"), "accepts syslog")
+
+	for i := range 12_500 {
+		l.auth.RecordLogin(history.Visit{At: time.Now(), User: fmt.Sprint("u", i), Client: "storm"})
+	}
+	s.await(12_500, `"client":"storm"`)
 
 	for i, c := range [][2]string{{siemRefuses, "closed the connection early"}, {siemRestarts, "closed the connection early"}, {siemHangs, "does not read"}} {
 		s.restart(c[0])

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
+	"muster/internal/security/tlspolicy"
 )
 
 // Syslog has no acknowledgement, but a receiver closes a connection once it has read the sender's close_notify, and
@@ -30,16 +31,17 @@ const (
 type receiver struct {
 	address string
 	tls     *tls.Config
+	policy  *tlspolicy.Policy
 }
 
 func (f *Feature) receiver(live *config.Live, server string) receiver {
 	address := audit.Address(server)
 	host, _, _ := net.SplitHostPort(address) // an invalid address fails in connect
-	c := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: live.Pool(setAuthorities)}
+	c := &tls.Config{ServerName: host, RootCAs: live.Pool(setAuthorities)}
 	if f.certs != nil {
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return f.certs.Certificate(), nil }
 	}
-	return receiver{address, c}
+	return receiver{address, c, live.TLS()}
 }
 
 // deliver returns nil only if the receiver has read all frames and was still running settleTime later.
@@ -76,8 +78,8 @@ func (r receiver) connect(ctx context.Context) (*tls.Conn, error) {
 		return nil, failure(textNoConnection.Text(r.address, err.Error()), err)
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c := tls.Client(raw, r.tls)
-	if err := c.HandshakeContext(limited); err != nil {
+	c, err := r.policy.Connect(limited, raw, r.tls)
+	if err != nil {
 		return nil, failure(textNoHandshake.Text(r.address, err.Error()), err)
 	}
 	return c, nil

@@ -73,7 +73,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.spool = openSpool(env.FS, env.DataDir, f.router.Logger())
 	f.system = env.Outside.System(outside.Spec{Name: "siem", Test: "muster test siem", OwnAlarm: true,
 		Backoff: outside.Backoff{First: time.Second, Max: 15 * time.Second},
-		Config: func() outside.Config { return outside.Config{Servers: strings.Fields(f.queue().Server)} }})
+		Config:  func() outside.Config { return outside.Config{Servers: strings.Fields(f.queue().Server)} }})
 	reg.Schedule(router.Job{Name: "siem-spool", Where: jobs.EveryNode, Step: f.commit, Wake: f.spool.filled,
 		Begin: func() func() { return f.spool.closeFile }, FirstRetry: time.Second, MaxRetry: 5 * time.Second})
 	reg.Schedule(router.Job{Name: sendJob, Where: jobs.ControlLeader, Step: f.send, Tables: []*fsm.Table{audit.StatusTable},
