@@ -16,6 +16,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 func must[T any](t testing.TB) func(v T, err error) T {
@@ -55,7 +56,9 @@ func TestForms(t *testing.T) {
 		t.Fatal(err)
 	}
 	parsed := must[any](t)(x509.ParsePKCS8PrivateKey(der(key)))
-	store := must[[]byte](t)(pkcs12.Modern.Encode(parsed, must[*x509.Certificate](t)(x509.ParseCertificate(der(cert))), []*x509.Certificate{ca.cert}, "pass wörd"))
+	store := must[[]byte](t)(fips.Call(fips.KeyFiles, func() ([]byte, error) {
+		return pkcs12.Modern.Encode(parsed, must[*x509.Certificate](t)(x509.ParseCertificate(der(cert))), []*x509.Certificate{ca.cert}, "pass wörd")
+	}))
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	bare := []byte(base64.StdEncoding.EncodeToString(der(cert)))
 	for _, tc := range []struct {
