@@ -94,21 +94,11 @@ func (p *peers) at(address netip.AddrPort) tlsPeer {
 
 // untrusted returns the connections whose certificate was verified by a CA that is no longer trusted.
 func (p *peers) untrusted(trusts func(anchor string) bool) (all []net.Conn) {
-	for _, one := range p.certified() {
-		if !trusts(one.anchor) {
-			all = append(all, one.conn)
-		}
-	}
-	return all
-}
-
-// certified returns the connections that presented a certificate.
-func (p *peers) certified() (all []tlsPeer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, one := range p.all { // order: independent
-		if one.leaf != nil {
-			all = append(all, one)
+		if one.leaf != nil && !trusts(one.anchor) {
+			all = append(all, one.conn)
 		}
 	}
 	return all

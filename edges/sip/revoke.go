@@ -42,7 +42,9 @@ func (s *service) trunkGrant(transport string, source netip.AddrPort) string {
 		for name := range strings.FieldsSeq(s.Live.String(stack.SetTrunkNames)) {
 			if stack.HasName(p.leaf, name) {
 				s.trunks.seen.Store(name, time.Now())
-				return grantCertificate + " " + p.anchor + " " + name
+				grant := grantCertificate + " " + p.anchor + " " + name
+				s.certified.LoadOrStore(certifiedGrant{grant, string(p.leaf.Signature)}, p.chain)
+				return grant
 			}
 		}
 	}
@@ -80,20 +82,6 @@ func (s *service) revoked(e router.Revocation) {
 	}, e)
 	for _, c := range s.peers.untrusted(s.trusts) {
 		_ = c.Close() // its reader cleans up
-	}
-}
-
-// crlsChanged ends what trunks obtained with a certificate that is now revoked. The TLS policy closes their connections.
-// A grant has no serial number, so a trunk that has the same name and CA must subscribe and publish again.
-func (s *service) crlsChanged() {
-	for _, p := range s.peers.certified() {
-		if s.Live.TLS().Revoked(p.chain) == nil {
-			continue
-		}
-		s.endWhere(func(_ jid.JID, grant string) bool {
-			name, ok := strings.CutPrefix(grant, grantCertificate+" "+p.anchor+" ")
-			return ok && stack.HasName(p.leaf, name)
-		}, router.Revocation{})
 	}
 }
 

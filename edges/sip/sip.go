@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -127,7 +128,8 @@ type service struct {
 
 	renderings   atomic.Uint64 // of what watchers are shown
 	anchors      atomic.Pointer[anchorSet]
-	checkedTrust string // the trunk settings at the last revocation event
+	certified    sync.Map // certifiedGrant → the certificate chain that obtained it at this node
+	checkedTrust string   // the trunk settings at the last revocation event
 }
 
 func init() {
@@ -176,6 +178,7 @@ func open(n *edges.Node) (monitor.Service, error) {
 	n.Router.Soft().OnChange(s.rowChanged)
 	n.Router.Registry().OnRevoke(s.revoked)
 	n.Live.TLS().OnCRLs(s.crlsChanged)
+	n.Router.Registry().OnCallNode(askEndGrant, s.endGrant)
 	n.Router.Registry().OnCallNode(askBindings, s.answerBindings)
 	n.Router.Registry().OnRehome(func() {
 		s.inherited()

@@ -1,5 +1,6 @@
 """Revocation of a federation partner, a SIP trunk, an LDAP server and CUCM, by CRLs from openssl ca."""
 
+import contextlib
 import hashlib
 import hmac
 import re
@@ -122,29 +123,42 @@ def trunk(site: Site) -> None:
     site.ca.issue("trunk.test", cert, key)
     cluster.set("sip.trunk_names", "trunk.test")
     config = Path(node["config"])
-    config.write_text(re.sub(r"(?m)^sip:\n( +)", rf'sip:\n\1mutual_tls_listen: "127.0.0.1:{port}"\n\1', config.read_text()))
+    config.write_text(re.sub("mutual_tls_listen: .*", f"mutual_tls_listen: 127.0.0.1:{port}", config.read_text()))
     cluster.kill(node["name"])
     cluster.start(node["name"])
     until("the mutual TLS port is open", lambda: listens(port))
-    context = cluster.context()
+    context, user = cluster.context(), cluster.users[0]["jid"]
     context.load_cert_chain(cert, key)
 
-    def options(session: ssl.SSLSession | None) -> tuple[ssl.SSLSocket, bool]:
+    def publish(session: ssl.SSLSession | None, refreshes: str = "") -> tuple[ssl.SSLSocket, str]:
+        """Publishes presence on a new connection, or refreshes the publication of an earlier answer."""
         s = context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE), server_hostname=cluster.domain, session=session)
-        own = s.getsockname()[1]
-        s.sendall((f"OPTIONS sip:{cluster.domain} SIP/2.0\r\nVia: SIP/2.0/TLS 127.0.0.1:{own};branch=z9hG4bK{own}\r\nMax-Forwards: 70\r\n"
-                   f"From: <sip:trunk.test>;tag=1\r\nTo: <sip:{cluster.domain}>\r\nCall-ID: {own}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n").encode())
-        return s, "SIP/2.0 200" in read_until(s, "\r\n\r\n")
+        own, tag = s.getsockname()[1], re.search(r"SIP-ETag: (.*\r\n)", refreshes)
+        body = "" if tag else f"<presence xmlns='urn:ietf:params:xml:ns:pidf' entity='sip:{user}'><tuple id='t'><status><basic>open</basic></status></tuple></presence>"
+        header = f"SIP-If-Match: {tag[1]}" if tag else "Content-Type: application/pidf+xml\r\n"
+        with contextlib.suppress(OSError):  # a refused handshake
+            s.sendall((f"PUBLISH sip:{user} SIP/2.0\r\nVia: SIP/2.0/TLS 127.0.0.1:{own};branch=z9hG4bK{own}\r\nMax-Forwards: 70\r\nFrom: <sip:{user}>;tag=1\r\n"
+                       f"To: <sip:{user}>\r\nCall-ID: {own}\r\nCSeq: 1 PUBLISH\r\nEvent: presence\r\nExpires: 3600\r\n{header}Content-Length: {len(body)}\r\n\r\n{body}").encode())
+        return s, read_until(s, "\r\n\r\n")
 
-    first, answered = options(None)
+    first, answer = publish(None)
     session = first.session
-    resumed, answered_again = options(session)
-    expect(answered and answered_again and resumed.session_reused, "the trunk resumes its TLS session")
+    resumed, answer = publish(session, answer)
+    expect("SIP/2.0 200" in answer and resumed.session_reused, f"the trunk resumes its TLS session: {answer}")
     site.ca.revoke(cert)
     site.ca.publish(site.crl)  # and no muster tls refresh
     expect(has_ended(first) and has_ended(resumed), "a trunk connection is open")
-    expect(not options(session)[1] and not options(None)[1], "the revoked trunk was answered")
-    passed("trunk: a changed file ends its connections, and its TLS session cannot be resumed")
+    expect(not publish(session)[1] and not publish(None)[1], "the revoked trunk was answered")
+    site.ca.issue("trunk.test", cert, key)
+    context.load_cert_chain(cert, key)
+
+    def withdrawn() -> bool:
+        nonlocal answer
+        _, answer = publish(None, answer)
+        return "SIP/2.0 412" in answer
+
+    until("the revoked trunk's publication ends", withdrawn)
+    passed("trunk: a changed file ends its connections and publications, and its TLS session cannot be resumed")
 
 
 def directory(site: Site) -> None:
@@ -154,9 +168,8 @@ def directory(site: Site) -> None:
     site.ca.issue("ldap.test", folder / "good.pem", folder / "good.key")
     slapd.start()
     try:
-        cluster.must("user", "add", f"lena@{cluster.domain}", stdin="a local password\n")
         cluster.must("secret", "set", "ldap", stdin="searching\n")
-        for name, value in {"base": SUFFIX, "bind_dn": f"cn=search,{SUFFIX}", "servers": f"ldap://127.0.0.1:{slapd.port}"}.items():
+        for name, value in {"make_accounts": "true", "base": SUFFIX, "bind_dn": f"cn=search,{SUFFIX}", "servers": f"ldap://127.0.0.1:{slapd.port}"}.items():
             cluster.set(f"ldap.{name}", value)
         cluster.must("test", "ldap", "lena")
         cluster.log_in(cluster.context(), "lena", "secret").close()
