@@ -321,7 +321,7 @@ func TestSingleFile(t *testing.T) {
 		r, size, err := SingleFile(t.Context(), stored, stored.Size(), h.dir, passphrase)
 		h.check(err)
 		file, err := io.ReadAll(r)
-		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magic)) {
+		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magicFor(false))) {
 			t.Errorf("%d bytes that begin with %.9q, %d announced", len(file), file, size)
 		}
 		_, err = h.verify(Input{Stream: bytes.NewReader(file)})

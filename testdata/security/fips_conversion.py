@@ -14,6 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 from typing import Any
+from xml.etree.ElementTree import Element
 
 from checks import SLACK, Checks, expect, until
 from person import Person
@@ -114,12 +115,13 @@ class Conversion:
         self.muster("user", "create", user["jid"], "--stdin", stdin=user["password"])
         self.muster("settings", "set", "calls.servers", f"turn:{self.component}")
         dave = Person(self.cluster, user)
-        dave.register_plugin("xep_0215")
         await dave.arrive("n1", LIMIT)
         vcard = dave.plugin["xep_0054"].make_vcard()
         vcard["PHOTO"]["TYPE"], vcard["PHOTO"]["BINVAL"] = "image/png", b"\x89PNG\r\n\x1a\n"
         await dave.plugin["xep_0054"].publish_vcard(vcard, timeout=HANG)
-        service = (await dave.plugin["xep_0215"].get_external_services(DOMAIN, timeout=HANG)).xml.find(".//{urn:xmpp:extdisco:2}service")
+        request = dave.make_iq_get(ito=DOMAIN)
+        request.append(Element("{urn:xmpp:extdisco:2}services"))
+        service = (await request.send(timeout=HANG)).xml.find(".//{urn:xmpp:extdisco:2}service")
         want = base64.b64encode(hmac.digest(TURN_SECRET.encode(), service.get("username").encode(), "sha1")).decode()
         expect(service.get("password") == want, "the TURN password is wrong")
         await dave.leave()
