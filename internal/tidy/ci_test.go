@@ -96,7 +96,7 @@ func TestLongSteps(t *testing.T) {
 		"touch README.md":                  "",
 		"echo >>replication/group.go":      "staticcheck sim race compat crash chaos scale",
 		"git mv replication/group.go a.md": "staticcheck sim race compat crash chaos scale",
-		"touch edges/sip/parse.go":         "staticcheck race fuzz timed compat interop",
+		"touch edges/sip/parse.go":         "staticcheck race fuzz timed compat interop security",
 		"touch go.mod":                     all,
 		"mkdir unknown && touch unknown/ü": all,
 	} {
