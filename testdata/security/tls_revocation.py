@@ -121,6 +121,7 @@ def trunk(site: Site) -> None:
     cluster, port, node = site.cluster, free_port(), site.cluster.nodes[2]
     cert, key = site.work / "trunk.pem", site.work / "trunk.key"
     site.ca.issue("trunk.test", cert, key)
+    cluster.set("sip.trunks", "")  # the demo trusts the loopback address
     cluster.set("sip.trunk_names", "trunk.test")
     config = Path(node["config"])
     config.write_text(re.sub("mutual_tls_listen: .*", f"mutual_tls_listen: 127.0.0.1:{port}", config.read_text()))
