@@ -232,6 +232,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"journal.send":     {{fails: "Journaling is off"}},
 		"journal.skip":     {{fails: "Journaling is off"}},
 
+		"siem.accept-loss": {{shows: "Lost events acknowledged", noop: true}},
+
 		"postgresql.password":    {{in: password}},
 		"postgresql.accept-loss": {{fails: "No external database"}},
 
@@ -287,6 +289,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"retention.cancel":  {{in: object{"name": "archive.max_age"}, web: "POST compliance/retention/cancel?limit=archive.max_age", fails: "no deletion with this name is pending"}},
 		"retention.pending": {{shows: "No deletion is pending"}},
 		"retention.preview": {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
+
+		"tls.refresh": {{noop: true, shows: "No CRL is configured"}},
+		"tls.status":  {{shows: "The TLS profile is compatible"}},
 
 		"time.confirm": {{noop: true}},
 		"time.repair":  {{noop: true, shows: "Nothing was changed"}},

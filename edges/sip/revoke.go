@@ -38,11 +38,13 @@ func (s *service) trunkGrant(transport string, source netip.AddrPort) string {
 	if transport != "TLS" {
 		return ""
 	}
-	if p := s.peers.at(source); p.leaf != nil && s.trusts(p.anchor) {
+	if p := s.peers.at(source); p.leaf != nil && s.trusts(p.anchor) && s.Live.TLS().Revoked(p.chain) == nil {
 		for name := range strings.FieldsSeq(s.Live.String(stack.SetTrunkNames)) {
 			if stack.HasName(p.leaf, name) {
 				s.trunks.seen.Store(name, time.Now())
-				return grantCertificate + " " + p.anchor + " " + name
+				grant := grantCertificate + " " + p.anchor + " " + name
+				s.certified.LoadOrStore(certifiedGrant{grant, string(p.leaf.Signature)}, p.chain)
+				return grant
 			}
 		}
 	}

@@ -321,7 +321,7 @@ func TestSingleFile(t *testing.T) {
 		r, size, err := SingleFile(t.Context(), stored, stored.Size(), h.dir, passphrase)
 		h.check(err)
 		file, err := io.ReadAll(r)
-		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magic)) {
+		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magicFor(false))) {
 			t.Errorf("%d bytes that begin with %.9q, %d announced", len(file), file, size)
 		}
 		_, err = h.verify(Input{Stream: bytes.NewReader(file)})
@@ -333,7 +333,7 @@ func TestSingleFile(t *testing.T) {
 }
 
 func TestManifestRefusesBadPoolIDs(t *testing.T) {
-	good := sstableID(nil, nil)
+	good := sstableID(make([]byte, 32), nil)
 	for _, ids := range []map[string]string{{"1.sst": ""}, {"1.sst": "../" + good[3:]}, {"2.sst": good}} {
 		if _, err := readManifest(manifestStream(Manifest{Format: 1, State: State{Files: []File{{"1.sst", 5}}, Pooled: ids}})); err == nil {
 			t.Errorf("%v was accepted", ids)

@@ -59,6 +59,8 @@ import (
 	"muster/feature/operations/migration"
 	"muster/feature/operations/notify"
 	"muster/feature/operations/reports"
+	"muster/feature/operations/siem"
+	"muster/feature/operations/tlssecurity"
 	"muster/feature/peering"
 	"muster/feature/peering/login"
 	"muster/feature/peering/move"
@@ -186,12 +188,14 @@ func Features(release string) []router.Feature {
 		records,
 		waiting,
 		audit.New(),
+		siem.New(),
 		notifier,
 		backup,
 		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),
 		integrations.New(),
 		jobs.New(),
 		clock.New(),
+		tlssecurity.New(),
 		logs.New(),
 		usergroups.New(),
 		ldap,

@@ -22,6 +22,7 @@ import (
 	"muster/feature/messaging/push/state"
 	"muster/fsm/config"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 )
 
 const (
@@ -78,7 +79,7 @@ func (ss *services) httpClient() *http.Client {
 	if authorities := ss.live().String(setAuthorities); ss.client == nil || authorities != ss.authorities {
 		transport := ss.transport
 		if transport == nil {
-			t := ss.hub.Transport(&tls.Config{RootCAs: ss.live().Pool(setAuthorities), MinVersion: tls.VersionTLS12})
+			t := ss.hub.Transport(&tls.Config{RootCAs: ss.live().Pool(setAuthorities)})
 			t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost = true, maxRequests
 			t.HTTP2 = &http.HTTP2Config{SendPingTimeout: requestTimeout}
 			transport = t
@@ -100,7 +101,9 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 		options.Urgency = webpush.UrgencyNormal
 	}
 	err := to.system.Try(s.ctx, to.host, func(ctx context.Context, _ string) error {
-		res, err := webpush.SendNotificationWithContext(ctx, payload, subscription, options)
+		res, err := fips.Call(fips.WebPush, func() (*http.Response, error) {
+			return webpush.SendNotificationWithContext(ctx, payload, subscription, options)
+		})
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			return withURL.Err // the endpoint is confidential
 		}
