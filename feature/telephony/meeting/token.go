@@ -12,6 +12,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/security/fips"
 )
 
 // Values of calls.meeting_token.
@@ -32,6 +33,9 @@ const (
 func signingKey(service, secret string) ([]byte, error) {
 	if secret == "" {
 		return nil, fault.New(fault.NotFound, "meeting.join", "", "the meeting service's secret is not set; an administrator must run muster secret set meeting")
+	}
+	if err := fips.Refuse("the meeting secret", "fewer than 14 characters", "an administrator must set a longer one with muster secret set meeting"); err != nil && len(secret) < fips.MinHMACKey {
+		return nil, err
 	}
 	if service != galene {
 		return []byte(secret), nil
