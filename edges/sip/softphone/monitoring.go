@@ -59,6 +59,9 @@ func (g *Gateway) Alarms() (all []monitor.Alarm) {
 // Status implements softphone.Gateway.
 func (g *Gateway) Status() softphone.NodeStatus {
 	var problems []string
+	if err := media.Available(); err != nil {
+		problems = append(problems, fault.Public(err))
+	}
 	if !g.listening() {
 		problems = append(problems, notListening)
 	}
@@ -79,6 +82,9 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 			result = problem
 		}
 		steps = append(steps, operation.Step{Server: g.Name, Step: step, OK: ok, Result: result})
+	}
+	if err := media.Available(); err != nil {
+		require("media bridge", false, "", fault.Public(err))
 	}
 	require("SIP listener", g.listening(), g.host.ListenAddress(), notListening)
 	require("trunks", trunkSetting(live) != "", trunkSetting(live), noTrunk)
