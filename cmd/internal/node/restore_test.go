@@ -235,7 +235,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test c
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
-	edges/http/webservices/keys.go feature/peering/ca_rotation.go feature/telephony/turn/builtin.go feature/telephony/turn/credentials.go
+	edges/http/webservices/keys.go feature/peering/ca_rotation.go feature/telephony/turn/builtin.go feature/telephony/turn/credentials.go feature/telephony/meeting/secret.go
 	feature/compliance/journal/operations.go feature/compliance/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation/request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/ldap.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/operate/certificate_request.go cmd/internal/node/secrets.go
