@@ -63,10 +63,22 @@ func (r *Runner) live(ctx context.Context) {
 	for i, one := range cast {
 		all.Go(func() { p.stay(ctx, i, one) })
 	}
+	p.awaitLogins(ctx)
 	for range 3 { // dialogues at the same time
 		all.Go(func() { p.talk(ctx) })
 	}
 	all.Wait()
+}
+
+// awaitLogins returns when all users are logged in, so that the first dialogues take place. It gives up after loginTime.
+func (p *people) awaitLogins(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, loginTime)
+	defer cancel()
+	for all := false; !all && pause.For(ctx, 100*time.Millisecond) == nil; {
+		p.mu.Lock()
+		all = len(p.here) == len(cast)
+		p.mu.Unlock()
+	}
 }
 
 // stay keeps somebody logged in, at whichever node is up.
@@ -151,6 +163,9 @@ func (p *people) talk(ctx context.Context) {
 			}
 		} else {
 			contacts := pairs(domain)
+			if n == earlierDay-2 {
+				contacts = contacts[:len(cast)-1] // those of the first user, as whom a visitor logs in
+			}
 			pair := contacts[rand.IntN(len(contacts))]
 			two := [2]person{byAddress(pair.User), byAddress(pair.Contact)}
 			for i, line := range dialogues[rand.IntN(len(dialogues))] {
