@@ -6,7 +6,7 @@ fail() {
 	echo "crl: $*" >&2
 	exit 1
 }
-# shellcheck source=../packages.sh
+# shellcheck source=/dev/null
 . ../packages.sh
 packages openssl python3 prosody lua-unbound slapd ldap-utils
 [ "${1:-}" != --install ] || exit 0

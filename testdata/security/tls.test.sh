@@ -6,7 +6,7 @@ fail() {
 	echo "tls: $*" >&2
 	exit 1
 }
-# shellcheck source=../packages.sh
+# shellcheck source=/dev/null
 . ../packages.sh
 packages openssl python3
 [ "${1:-}" != --install ] || exit 0
