@@ -155,6 +155,8 @@ func (r *room) takeLeave(c *router.Ctx, q *question) {
 		}
 	case marked && !q.ended:
 		r.notifyRemoved(c, q)
+	case !q.ended && q.claims > 0 && q.packet.To.Resource != "": // the confirmation of its first leave may have been lost with its node
+		r.notifyRemoved(c, q)
 	case marked && s == nil: // it was in the room at the previous node only
 		r.farewell(c, q.packet.From, m.nick, r.broadcasts(&occupant{role: m.role}))
 	}
