@@ -76,12 +76,15 @@ export class Calls {
   /** The user logs out or closes the page. An incoming call keeps ringing on the other devices. */
   leave() { if (this.active?.state === 'ringing') this.active.close(); else this.active?.hangUp(); }
 
+  /** @param {Element[]} services the domain's service discovery items, as read at login */
+  discovered(services) { if (callsSupported()) this.softphone.load(services); }
+
   async online() {
     const call = this.active;
     this.#connectedAt = Date.now();
     call?.reconnected();
     this.loadPolicy();
-    if (callsSupported()) this.softphone.load();
+    if (this.softphone.allowed) this.softphone.load(); // a report of voice messages may have been missed
     if (call?.state !== 'ringing') return;
     const entry = await this.#archived(call.jid, call.id); // carbon copies may have been missed
     if (entry && entry.outcome !== 'ringing' && call.state === 'ringing') call.close();

@@ -185,6 +185,7 @@ export class Session {
     const listed = children(child(answer, 'query'), 'item'), onPeer = (item) => /^Rooms \(.+\)$/.test(item.getAttribute('name'));
     const items = listed.filter((item) => !onPeer(item)), peers = listed.filter(onPeer).map((item) => item.getAttribute('jid')), conferences = [];
     this.services.otherRooms = this.services.peerRooms = peers;
+    this.calls.discovered(listed);
     const probes = items.map(async (item, position) => {
       const jid = item.getAttribute('jid');
       const info = child(await this.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).catch(() => null), 'query');

@@ -19,7 +19,8 @@ export class Softphone {
   voicemailPilot = '';
   /** count is 0 if the phone system reports only that messages are waiting. */
   voicemail: Voicemail = { waiting: false, count: 0 };
-  #allowed = false;
+  /** Whether the administrator lets the user use it. */
+  allowed = false;
   #emergencyNumbers: string[] = [];
   #requested = 0;
   #session: Session;
@@ -31,15 +32,15 @@ export class Softphone {
   /** Whether the user may place calls. The page is rendered again when that changes. */
   get usable(): boolean {
     if (this.#requested && Date.now() - this.#requested > maxAge && this.#session.stream.online) void this.load();
-    return this.#allowed && this.#session.calls.enabled;
+    return this.allowed && this.#session.calls.enabled;
   }
 
   /** Never rejects. After a failure, the previous offer stays; the server enforces the current one. */
-  async load(): Promise<void> {
+  async load(services?: Element[]): Promise<void> {
     const { stream, domain } = this.#session;
     this.#requested = Date.now();
     try {
-      const items: Element[] = children(child(await stream.get(xml`<query xmlns='${ns.items}'/>`, domain), 'query'), 'item');
+      const items: Element[] = services ?? children(child(await stream.get(xml`<query xmlns='${ns.items}'/>`, domain), 'query'), 'item');
       const listed = items.some((item) => item.getAttribute('jid') === this.#gateway); // else the server would look for a remote domain
       this.#take(listed ? child(await stream.get(xml`<query xmlns='${ns.info}'/>`, this.#gateway), 'query') : null);
     } catch (error) {
@@ -50,7 +51,7 @@ export class Softphone {
   #take(info: Element | null) {
     const fields: Element[] = children(child(info, 'x', ns.data), 'field');
     const values = (name: string): string[] => children(fields.find((f) => f.getAttribute('var') === name), 'value').map((v: Element) => v.textContent);
-    this.#allowed = isTrue(values('allowed')[0]);
+    this.allowed = isTrue(values('allowed')[0]);
     this.number = values('number')[0] ?? '';
     this.#emergencyNumbers = values('emergency-numbers');
     this.emergencyRouted = isTrue(values('emergency-routed')[0]);
