@@ -89,6 +89,7 @@ done
 
 export BIN NODE_EXTRA_CA_CERTS=$WORK/run/ca.pem CLUSTER=$WORK/run/cluster.json
 if [ $# != 0 ]; then
+	packages fonts-wqy-microhei # for the label of the language switch
 	node "$HERE/pictures.mjs" "$1"
 	node "$HERE/ward.mjs" "$1/../chat"
 	exit

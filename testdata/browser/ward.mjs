@@ -89,6 +89,7 @@ const attach = async (path) => {
   await page.waitForSelector(".with li");
 };
 await page.setViewport({ width: 1280, height: 800 });
+await browser.defaultBrowserContext().overridePermissions("https://" + cluster().nodes[0].addresses.https, ["notifications"]);
 await page.goto("https://" + cluster().nodes[0].addresses.https + "/chat/");
 await page.waitForSelector("#door:not([hidden])");
 await page.type("#name", "amara");
