@@ -94,12 +94,12 @@ func TestSoftphoneOutgoing(t *testing.T) {
 	withSoftphone(t, "trunk failover and no ports", func(w *softphoneWorld) {
 		w.step("set softphone.trunks 127.0.0.1:5091/udp 127.0.0.1:5090/udp")
 		w.agentAt("127.0.0.1:5091") // silent
-		s, d := w.connect(w.alice, "8500")
+		_, d := w.connect(w.alice, "8500")
 		d.ask("BYE", "", "200")
 		w.mu.Lock()
 		w.noPorts = true
 		w.mu.Unlock()
-		s = w.propose(w.alice, "8500")
+		s := w.propose(w.alice, "8500")
 		s.peer = s.want(`from="([^"]+@softphone[^"]+)"[^>]*><proceed`)[1]
 		s.action("session-initiate", audioContent)
 		s.want(`code="unavailable"`)

@@ -35,7 +35,7 @@ func TestTokens(t *testing.T) {
 		if err != nil || !ok || fragment != meeting.Fragment {
 			t.Fatalf("%s: got %s, %v", c.link, personal, err)
 		}
-		signed, err := jose.ParseSigned(token, []jose.SignatureAlgorithm{jose.HS256})
+		signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.HS256})
 		if err != nil {
 			t.Fatal(err)
 		}

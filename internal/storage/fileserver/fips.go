@@ -17,7 +17,7 @@ func restrictToFIPS(config *ssh.ClientConfig, signers []ssh.Signer) error {
 	config.KeyExchanges = []string{ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521}
 	config.Ciphers = []string{ssh.CipherAES256CTR, ssh.CipherAES192CTR, ssh.CipherAES128CTR}
 	config.MACs = []string{ssh.HMACSHA256ETM, ssh.HMACSHA512ETM, ssh.HMACSHA256, ssh.HMACSHA512}
-	if slices.Contains(config.HostKeyAlgorithms, ssh.InsecureKeyAlgoDSA) {
+	if slices.Contains(config.HostKeyAlgorithms, dsaKey) {
 		return fips.Refuse("this SSH host key", "DSA", "configure the server's ECDSA, Ed25519 or RSA host key")
 	}
 	restricted := make([]ssh.Signer, len(signers))
@@ -31,10 +31,12 @@ func restrictToFIPS(config *ssh.ClientConfig, signers []ssh.Signer) error {
 	return nil
 }
 
+const dsaKey = "ssh-dss"
+
 func fipsSigner(signer ssh.Signer) (ssh.Signer, error) {
 	const remedy = "use an ECDSA or Ed25519 key, or an RSA key of at least 2048 bits"
 	switch key := signer.PublicKey(); key.Type() {
-	case ssh.InsecureKeyAlgoDSA:
+	case dsaKey:
 		return nil, fips.Refuse("this SSH private key", "DSA", remedy)
 	case ssh.KeyAlgoRSA:
 		if key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey).N.BitLen() < minRSABits {
