@@ -67,12 +67,17 @@ func Assigned(r fsm.Reader, name string) string {
 // AssignedCounts returns the number of users by profile name.
 func AssignedCounts(r fsm.Reader) map[string]int {
 	counts := map[string]int{}
-	r.Scan(assignments, nil, nil, func(_, v []byte) bool {
-		counts[string(v)]++
+	r.Scan(assignments, nil, nil, func(k, v []byte) bool {
+		if !isDeleted(r, string(k)) {
+			counts[string(v)]++
+		}
 		return true
 	})
 	return counts
 }
+
+// isDeleted reports whether an assignment is that of a deleted user who can be restored.
+func isDeleted(r fsm.Reader, name string) bool { return user.IsAlias(name) && !user.Exists(r, name) }
 
 // NoProfile returns the fault for an unknown profile.
 func NoProfile(name string) error {
@@ -112,6 +117,11 @@ func deleteProfile(tx *fsm.Tx, e *log.Entry) error {
 	}
 	if n := AssignedCounts(tx)[body.Name]; n > 0 {
 		return fault.New(fault.Conflict, "profile.delete", body.Name, fmt.Sprintf("the service profile %s is still assigned (users: %d); remove the assignments with muster profile unassign", body.Name, n))
+	}
+	for _, key := range fsm.Keys(tx, assignments, nil) {
+		if name := string(key); isDeleted(tx, name) && Assigned(tx, name) == body.Name {
+			tx.Delete(assignments, key)
+		}
 	}
 	tx.Delete(profiles, []byte(body.Name))
 	return nil
