@@ -18,11 +18,8 @@ func TestMembersOnPeersGetBookmarks(t *testing.T) { nodetest.Run(t, testMembersO
 
 func testMembersOnPeersGetBookmarks(t *testing.T) {
 	network := simnet.New(1)
-	found := func(host string) peerNode {
-		c, _ := nodetest.NewCluster(t)
-		return startPeerNode(t, c, resolver{network.Host(host)}, host+":7400")
-	}
-	a, b := found("a.test"), found("b.test")
+	a := newPeerCluster(t, resolver{network.Host("a.test")}, "a.test")
+	b := newPeerCluster(t, resolver{network.Host("b.test")}, "b.test")
 	a.create("ann", "amy")
 	b.create("bob", "ben", "bea")
 	a.pair("a", b, "b")

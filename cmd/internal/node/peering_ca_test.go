@@ -22,11 +22,8 @@ func TestReplacedPeeringCAIsRefused(t *testing.T) { nodetest.Run(t, testReplaced
 
 func testReplacedPeeringCAIsRefused(t *testing.T) {
 	network := simnet.New(1)
-	found := func(host string) peerNode {
-		c, _ := nodetest.NewCluster(t)
-		return startPeerNode(t, c, network.Host(host), host+":7400")
-	}
-	a, b := found("a.test"), found("b.test")
+	a := newPeerCluster(t, network.Host("a.test"), "a.test")
+	b := newPeerCluster(t, network.Host("b.test"), "b.test")
 	b.create("bob")
 	a.pair("a", b, "b")
 	a.awaitHome("bob", "b")

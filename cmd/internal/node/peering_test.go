@@ -46,6 +46,12 @@ func (r resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return r.Host.Dial(ctx, address)
 }
 
+// newPeerCluster creates and starts a cluster of one node.
+func newPeerCluster(t *testing.T, network mesh.Network, host string) peerNode {
+	c, _ := nodetest.NewCluster(t)
+	return startPeerNode(t, c, network, host+":7400")
+}
+
 func startPeerNode(tb testing.TB, c bootstrap.Config, network mesh.Network, address string) peerNode {
 	nodetest.Readdress(tb, &c)
 	c.ClusterListen, c.ClusterAdvertise = address, address
