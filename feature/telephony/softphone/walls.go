@@ -28,13 +28,14 @@ func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found 
 		return other, false
 	}
 	plan := f.plan()
+	own := plan.Lines(u)
 	var all []jid.JID
 	for _, id := range identities {
 		if address, err := jid.Parse(id); err == nil && address.Local != "" {
 			all = append(append(all, address), names.Resolver{State: f.r.State(), Index: f.aliases}.Local(names.Query{Name: id})...)
 			continue
 		}
-		for _, number := range spellings(strings.TrimRight(id, "#"), plan.Lines(u)) {
+		for _, number := range spellings(strings.TrimRight(id, "#"), own) {
 			all = append(all, plan.Holders(number)...)
 		}
 	}
