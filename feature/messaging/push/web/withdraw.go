@@ -87,8 +87,12 @@ func (x *shown) take(user jid.JID, obsolete func(shownAlert) bool) (taken []show
 
 // withdraw queues a withdrawal for each notification of a conversation that the user's read marker has passed.
 func (s *Sender) withdraw(user jid.JID, conversation string) {
-	for _, a := range s.shown.take(user, func(a shownAlert) bool { return a.Conversation == conversation && a.Read(s.r) }) {
-		s.enqueue(target{user, a.node}, &notification{ID: a.ID, Kind: kindRead, JID: conversation, alert: a.Alert})
+	s.withdrawWhere(user, false, func(a shownAlert) bool { return a.Conversation == conversation && a.Read(s.r) })
+}
+
+func (s *Sender) withdrawWhere(user jid.JID, deleted bool, obsolete func(shownAlert) bool) {
+	for _, a := range s.shown.take(user, obsolete) {
+		s.enqueue(target{user, a.node}, &notification{ID: a.ID, Kind: kindRead, JID: a.Conversation, Deleted: deleted, alert: a.Alert})
 	}
 }
 
@@ -108,9 +112,7 @@ func (s *Sender) RoomAmended(room jid.JID, members Members) {
 
 // withdrawRetracted queues a withdrawal for each notification that shows a retracted message from a bare JID.
 func (s *Sender) withdrawRetracted(user, from jid.JID) {
-	for _, a := range s.shown.take(user, func(a shownAlert) bool { return a.Packet.From.Bare() == from && a.Retracted(s.ctx, s.r) }) {
-		s.enqueue(target{user, a.node}, &notification{ID: a.ID, Kind: kindRead, JID: a.Conversation, Deleted: true, alert: a.Alert})
-	}
+	s.withdrawWhere(user, true, func(a shownAlert) bool { return a.Packet.From.Bare() == from && a.Retracted(s.ctx, s.r) })
 }
 
 // withdrawsItself reports whether the browser is in use with a tab open, which closes the notification without a notice.
