@@ -87,7 +87,7 @@ bench-compliance: ## Search and export a compliance record of 1,000,000 messages
 	$(GO) test -vet=off -run '^$$' -bench Record -benchtime 1x -timeout 30m ./feature/compliance
 
 bench-peering: ## First sync of 75,000 users between two clusters, a new user's delay, and the size of the peers' directory
-	$(GO) test -vet=off -run '^$$' -bench Peering -benchtime 1x -timeout 30m -p 1 ./cmd/internal/node ./feature/peering/state
+	$(GO) test -vet=off -run '^$$' -bench Peering -benchtime 1x -timeout 30m -p 1 ./cmd/internal/node ./feature/identity/peers/state
 
 bench-groups: build ## First and unchanged LDAP group synchronization with slapd (installs it): SIZES='7500 75000' as USERS or USERS:GROUPS:LARGE, PORTS=
 	python3 -B testdata/interop/groups_bench.py $(if $(filter-out 0,$(PORTS)),--ports $(PORTS)) $(or $(SIZES),7500 75000)

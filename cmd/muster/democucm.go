@@ -10,7 +10,7 @@ import (
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/demo"
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
 )

@@ -8,7 +8,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
-	bots "muster/feature/messaging/bots/state"
+	bots "muster/feature/identity/bots/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"muster/feature/compliance"
-	records "muster/feature/compliance/state"
+	records "muster/feature/records/state"
 	"muster/internal/fault"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"muster/cmd/internal/simnode"
 	"muster/edges/http"
+	botstate "muster/feature/identity/bots/state"
 	"muster/feature/messaging/bots"
-	botstate "muster/feature/messaging/bots/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/config"

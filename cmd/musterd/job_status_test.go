@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/operations/backups"
 	jobstatus "muster/feature/operations/jobs"
 	"muster/feature/peering"
-	peers "muster/feature/peering/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	"muster/feature/peering/state"
 	"muster/fsm/cluster"
 	"muster/internal/network/peerlink"
 )

@@ -8,11 +8,11 @@ import (
 
 	"muster/cmd/internal/simnode"
 	roster "muster/feature/contacts/roster/state"
+	peers "muster/feature/identity/peers/state"
 	messaging "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering/move"
 	moves "muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/log"
 )

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	"muster/feature/peering/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"

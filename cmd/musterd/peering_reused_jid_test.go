@@ -10,10 +10,10 @@ import (
 
 	"muster/cmd/internal/simnode"
 	"muster/feature/federation/remote"
+	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering"
 	"muster/feature/peering/move"
-	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )

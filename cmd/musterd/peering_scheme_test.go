@@ -8,9 +8,9 @@ import (
 
 	"muster/cmd/internal/simnode"
 	"muster/feature/identity/account"
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/identity/scheme"
 	schemes "muster/feature/identity/scheme/state"
-	callmanager "muster/feature/telephony/cucm/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"

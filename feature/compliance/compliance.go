@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/compliance/capture"
-	"muster/feature/compliance/state"
+	"muster/feature/records/capture"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/operation"

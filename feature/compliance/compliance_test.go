@@ -20,7 +20,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 )
 
 // A user's stays follow from all joins, leaves and retrievals of history: a join of any age may lack its leave, and a

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"

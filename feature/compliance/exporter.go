@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/phrase"

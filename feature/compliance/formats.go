@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/internal/format/email"
 	"muster/internal/format/sheet"
 	"muster/internal/storage/fileid"

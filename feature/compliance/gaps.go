@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
 	groups "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/state"
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
+	"muster/feature/records/capture"
+	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -92,12 +94,12 @@ func (f *Feature) copyHistory(ctx context.Context, holds []state.Hold) error {
 			held[j] = true
 		}
 	}
-	at, err := f.recorder.Preserve(ctx, held, message.Place{})
+	at, err := preserve.History(ctx, f.r, held, message.Place{})
 	if err == nil {
 		err = pause.For(ctx, time.Until(settled))
 	}
 	if err == nil {
-		_, err = f.recorder.Preserve(ctx, held, at)
+		_, err = preserve.History(ctx, f.r, held, at)
 	}
 	return err
 }
@@ -131,7 +133,7 @@ func (f *Feature) expire(ctx context.Context, x *expiry) error {
 			}
 		}
 		if len(numbers) > 0 {
-			if err := f.recorder.Write(ctx, state.ExpireEntry(numbers)); err != nil {
+			if err := capture.Write(ctx, f.r, state.ExpireEntry(numbers)); err != nil {
 				return err
 			}
 			f.expired.Add(int64(len(numbers)))

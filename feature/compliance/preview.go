@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm/cluster"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/phrase"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/state"
+	"muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/restore"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/cluster/clusterpb"

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	moves "muster/feature/peering/move/state"
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/user"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )

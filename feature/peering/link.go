@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
 	"muster/internal/outside"

@@ -3,7 +3,7 @@ package peering
 import (
 	"errors"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/config"
 	"muster/internal/operation"
 )

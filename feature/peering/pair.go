@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"

@@ -20,8 +20,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -41,22 +42,6 @@ const (
 	MaxCall = 16 << 20
 )
 
-// Peer describes a cluster. Its slices must not be modified.
-type Peer struct {
-	ID      string   // derived from its first peering CA; unchanged by a restore or rotation
-	Name    string   // a DNS label, unique in the mesh and the same on every cluster
-	Domains []string // its IM domains, sorted
-	Nodes   []Node
-	Scheme  string // its IM address scheme
-}
-
-// Node is a node that accepts peer connections.
-type Node struct {
-	ID      uint32
-	Name    string
-	Address string // host:port
-}
-
 func peerOf(c *peeringpb.Cluster) Peer {
 	p := Peer{ID: state.ID(c), Name: c.Name, Domains: c.Domains, Scheme: c.Scheme}
 	for _, n := range c.Nodes {
@@ -73,6 +58,12 @@ type Host struct {
 	// ReceivesLog reports whether a node is in the Raft configuration of the control log. It may be nil.
 	ReceivesLog func(node uint32) bool
 }
+
+// The descriptions of a peer cluster and of its nodes.
+type (
+	Peer = peers.Peer
+	Node = peers.Node
+)
 
 // Feature implements peering on one node.
 type Feature struct {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm/fsmtest"
 	"muster/internal/network/peerlink"
 )

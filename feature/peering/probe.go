@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
+	"muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"time"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"

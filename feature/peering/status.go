@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"

@@ -1,8 +1,8 @@
 package presence
 
 import (
-	"muster/feature/compliance/capture"
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/router"
 	"muster/router/stanza"

@@ -15,10 +15,10 @@ package presence
 import (
 	"time"
 
-	"muster/feature/compliance/capture"
 	"muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

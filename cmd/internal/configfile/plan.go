@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"muster/feature/compliance"
-	records "muster/feature/compliance/state"
+	records "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"

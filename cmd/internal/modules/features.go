@@ -11,13 +11,12 @@ import (
 	softwareversion "muster/feature/clients/version"
 	"muster/feature/compliance"
 	"muster/feature/compliance/abuse"
-	"muster/feature/compliance/capture"
 	"muster/feature/compliance/journal"
 	"muster/feature/compliance/postgres"
 	complianceserver "muster/feature/compliance/server"
 	"muster/feature/compliance/walls"
-	"muster/feature/contacts/avatar"
 	"muster/feature/contacts/blocking"
+	blockingstate "muster/feature/contacts/blocking/state"
 	"muster/feature/contacts/roster"
 	"muster/feature/contacts/search"
 	"muster/feature/contacts/vcard"
@@ -36,6 +35,7 @@ import (
 	"muster/feature/identity/sso"
 	"muster/feature/messaging/announcements"
 	"muster/feature/messaging/archive"
+	"muster/feature/messaging/avatar"
 	"muster/feature/messaging/bots"
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/displayed"
@@ -46,10 +46,13 @@ import (
 	"muster/feature/messaging/offline"
 	"muster/feature/messaging/pubsub"
 	"muster/feature/messaging/push"
+	pushstate "muster/feature/messaging/push/state"
 	webpush "muster/feature/messaging/push/web"
 	"muster/feature/messaging/rooms"
+	roomstate "muster/feature/messaging/rooms/state"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
+	backupstate "muster/feature/operations/backups/state"
 	"muster/feature/operations/checklist"
 	"muster/feature/operations/clock"
 	"muster/feature/operations/commands"
@@ -64,6 +67,7 @@ import (
 	"muster/feature/peering"
 	"muster/feature/peering/login"
 	"muster/feature/peering/move"
+	movestate "muster/feature/peering/move/state"
 	"muster/feature/peering/relay"
 	"muster/feature/presence"
 	"muster/feature/presence/calendar"
@@ -72,6 +76,7 @@ import (
 	"muster/feature/presence/last"
 	"muster/feature/presence/pws"
 	"muster/feature/presence/temporary"
+	"muster/feature/records/capture"
 	"muster/feature/telephony/callcontrol"
 	"muster/feature/telephony/calls"
 	"muster/feature/telephony/cucm"
@@ -79,6 +84,7 @@ import (
 	"muster/feature/telephony/phones"
 	"muster/feature/telephony/softphone"
 	"muster/feature/telephony/turn"
+	"muster/fsm"
 	"muster/internal/operation"
 	"muster/router"
 )
@@ -97,13 +103,13 @@ func Features(release string) []router.Feature {
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL, groups)
 	groups.UseCalls(jingleCalls)
-	queue := remote.New(jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
+	queue := remote.New(movestate.Copied, jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
 	softphones := softphone.New(queue, jingleCalls.Enabled)
 	federated := federation.New(queue).Contacts(roster.Told)
 	peers := peering.New()
 	sipDomains := sipfederation.New(queue, federated)
 	federated.ExcludeSIP(sipDomains.Federates)
-	database := postgres.New()
+	database := postgres.New(backupstate.RestoreWindow)
 	records, history := compliance.New().UseStore(database.Store), archive.New().UseExternal(database)
 	groups.UseArchive(history)
 	uploads := files.New()
@@ -132,7 +138,8 @@ func Features(release string) []router.Feature {
 	people.UsePeers(relayed)
 	uploads.UseMesh(relayed)
 	rosters := roster.New()
-	ldap := directory.New(peers)
+	userGroups := usergroups.New(blockingstate.EachWallGroup, roomstate.EachGroup)
+	ldap := directory.New(peers, userGroups, directory.Dependents{Walls: []*fsm.Table{blockingstate.Walls, blockingstate.PeerWalls}, Push: pushstate.Services})
 	staff.UseLDAP(ldap)
 	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
@@ -197,9 +204,9 @@ func Features(release string) []router.Feature {
 		clock.New(),
 		tlssecurity.New(),
 		logs.New(),
-		usergroups.New(),
+		userGroups,
 		ldap,
-		cucm.New().UsePresence(presences),
+		cucm.New(userGroups).UsePresence(presences),
 		scheme.New(),
 		index,
 		staff,

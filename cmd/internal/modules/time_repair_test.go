@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

@@ -10,8 +10,8 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
-	compliance "muster/feature/compliance/state"
 	files "muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 )
 

@@ -10,7 +10,7 @@ import (
 	"muster/edges/http/chat"
 	"muster/edges/http/console"
 	"muster/edges/http/rest"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/internal/model/botapi"
 	"muster/internal/operation"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"muster/edges/axl"
+	"muster/feature/identity/cucm/state"
 	"muster/feature/telephony/cucm"
-	"muster/feature/telephony/cucm/state"
 	"muster/internal/draft"
 	"muster/internal/operation"
 	"muster/monitor"

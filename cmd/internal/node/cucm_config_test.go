@@ -6,10 +6,10 @@ import (
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/nodetest"
+	"muster/feature/identity/cucm/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/cucm"
-	"muster/feature/telephony/cucm/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"muster/edges/axl"
+	"muster/feature/identity/cucm/state"
 	"muster/feature/telephony/cucm"
-	"muster/feature/telephony/cucm/state"
 	"muster/internal/outside"
 )
 

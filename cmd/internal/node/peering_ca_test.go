@@ -10,8 +10,8 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
+	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	"muster/feature/peering/state"
 	"muster/internal/network/peerlink"
 	"muster/internal/testutil/simnet"
 	"muster/replication/backup"

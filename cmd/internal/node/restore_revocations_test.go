@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"muster/cmd/internal/nodetest"
+	bots "muster/feature/identity/bots/state"
 	roles "muster/feature/identity/roles/state"
-	bots "muster/feature/messaging/bots/state"
 	"muster/fsm/user"
 	"muster/internal/operation"
 	"muster/internal/storage/backupstore"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	compliance "muster/feature/compliance/state"
-	"muster/feature/compliance/state/compliancepb"
+	compliance "muster/feature/records/state"
+	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

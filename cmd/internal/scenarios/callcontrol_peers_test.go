@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	phones "muster/feature/telephony/phones/state"
+	phones "muster/feature/identity/phones/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	cucm "muster/feature/identity/cucm/state"
 	"muster/feature/telephony/callcontrol"
-	cucm "muster/feature/telephony/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"

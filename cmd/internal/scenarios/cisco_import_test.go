@@ -13,12 +13,12 @@ import (
 	"time"
 
 	jabber "muster/feature/clients/jabber/state"
-	"muster/feature/compliance/capture"
 	"muster/feature/compliance/postgres/postgrestest"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
 	pubsub "muster/feature/messaging/pubsub/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -308,13 +308,7 @@ func (r *ciscoRig) recordedOnce() {
 }
 
 func (r *ciscoRig) preserve(who string) {
-	var recorder *capture.Recorder
-	for _, f := range r.living().features {
-		if f, ok := f.(interface{ Recorder() *capture.Recorder }); ok {
-			recorder = f.Recorder()
-		}
-	}
-	if _, err := recorder.Preserve(r.t.Context(), map[string]bool{who: true}, message.Place{}); err != nil {
+	if _, err := preserve.History(r.t.Context(), r.living().router, map[string]bool{who: true}, message.Place{}); err != nil {
 		r.t.Fatal(err)
 	}
 }

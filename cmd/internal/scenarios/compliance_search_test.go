@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/feature/compliance"
-	record "muster/feature/compliance/state"
+	record "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 )

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"muster/feature/compliance"
-	record "muster/feature/compliance/state"
 	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	message "muster/feature/messaging/message/state"
+	record "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/presence/composed"
-	callmanager "muster/feature/telephony/cucm/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"

@@ -15,12 +15,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/feature/compliance"
-	record "muster/feature/compliance/state"
 	uploads "muster/feature/filetransfer/files"
 	files "muster/feature/filetransfer/files/state"
 	directory "muster/feature/identity/groups/state"
 	retention "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
+	record "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	cucm "muster/feature/identity/cucm/state"
+	"muster/feature/identity/dialplan"
+	phones "muster/feature/identity/phones/state"
 	"muster/feature/presence/composed"
-	cucm "muster/feature/telephony/cucm/state"
-	"muster/feature/telephony/dialplan"
-	phones "muster/feature/telephony/phones/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 )

@@ -7,11 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/compliance/walls"
+	blockingstate "muster/feature/contacts/blocking/state"
 	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
+	roomstate "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -187,7 +189,7 @@ func TestLargeGroupIsNoRoster(t *testing.T) {
 		if want := "[2100 true [] 2099 true [p1@example.com]]"; fmt.Sprint(got) != want {
 			t.Errorf("got %v, want %s", got, want)
 		}
-		if n := groups.Compare(w.machine, state.LDAP, []person.Group{all, team}, false).Changes(); n != 0 {
+		if n := groups.New(blockingstate.EachWallGroup, roomstate.EachGroup).Compare(w.machine, state.LDAP, []person.Group{all, team}, false).Changes(); n != 0 {
 			t.Errorf("an unchanged synchronization has %d changes", n)
 		}
 		for i := range all.Members[3:] {

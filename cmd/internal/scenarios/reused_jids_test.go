@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering/relay"
-	peers "muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/telephony/phones/state"
+	"muster/feature/identity/phones/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 )

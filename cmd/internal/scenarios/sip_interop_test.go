@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"muster/feature/identity/phones/state"
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/phones"
-	"muster/feature/telephony/phones/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/internal/security/certs"

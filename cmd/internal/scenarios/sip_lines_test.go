@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/presence/composed"
-	callmanager "muster/feature/telephony/cucm/state"
 )
 
 // TestCallManagerLines: a phone that is known by the number which the call manager reports speaks for all who have it.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/telephony/phones/state"
+	"muster/feature/identity/phones/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/jid"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	"muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"

@@ -1,7 +1,6 @@
 package disco
 
 import (
-	"strings"
 	"testing"
 
 	"muster/fsm/cluster"
@@ -34,10 +33,6 @@ func TestCapsHash(t *testing.T) {
 	d.Forms = [][]byte{[]byte("<x xmlns='jabber:x:data'><field var='a'/></x>"), []byte("<broken"), []byte(form)}
 	if capsHash(d) != with {
 		t.Error("forms without a type are hashed")
-	}
-	lines := strings.Join(sortedForms(d.Forms)[0], "<")
-	if lines != "urn:xmpp:dataforms:softwareinfo<ip_version<ipv4<ipv6<os<Mac" {
-		t.Errorf("the form is hashed as %s", lines)
 	}
 }
 

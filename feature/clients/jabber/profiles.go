@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"muster/feature/clients/jabber/state"
-	cucm "muster/feature/telephony/cucm/state"
-	phones "muster/feature/telephony/phones/state"
+	cucm "muster/feature/identity/cucm/state"
+	phones "muster/feature/identity/phones/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"

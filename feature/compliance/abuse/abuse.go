@@ -1,7 +1,7 @@
 // Package abuse lets administrators review the spam and abuse reports that users file when they block a JID (XEP-0377).
 //
 // A report shows only the messages that the reporter named, received, and that the reported JID sent. feature/contacts/blocking
-// accepts the reports, and feature/operations/reports/state stores them.
+// accepts the reports, and feature/records/reports/state stores them.
 //
 // Scenarios: cmd/internal/scenarios/abuse_reports_test.go.
 package abuse
@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	message "muster/feature/messaging/message/state"
-	"muster/feature/operations/reports/state"
+	"muster/feature/records/reports/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"

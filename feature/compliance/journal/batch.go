@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 )
 

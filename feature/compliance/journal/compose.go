@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"

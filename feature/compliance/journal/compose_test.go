@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // composed returns the emails of all records.

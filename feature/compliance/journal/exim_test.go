@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/outside"
 	"muster/internal/testutil/freeport"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/restore"
 	"muster/log"
 	"muster/router"

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/operation"

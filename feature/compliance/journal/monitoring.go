@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/process/metric"
 	"muster/monitor"

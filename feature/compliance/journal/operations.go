@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/internal/draft"
 	"muster/internal/fault"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/fsm/restore"
 )

@@ -3,8 +3,8 @@ package postgres
 import (
 	"math"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/router"

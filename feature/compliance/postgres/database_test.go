@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"muster/feature/compliance/postgres/postgrestest"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/feature/compliance/deletiontest"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 )
 

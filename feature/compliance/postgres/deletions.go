@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // No backup of the cluster has the rows that exist only here. So each deletion is listed in muster.deletions for the

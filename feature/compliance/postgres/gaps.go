@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 //go:embed gaps.sql

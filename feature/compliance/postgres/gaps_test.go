@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/log"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
 	messagestate "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 )
 
 // secureJIDs is the number of JIDs that one step secures, during which the export waits.

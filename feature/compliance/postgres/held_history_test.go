@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/storage/fileid"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // inserter writes rows and their text index. It is not safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // storeLoss stores the gap between the database's last message and the first that the nodes still have from a number on.

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/process/metric"
 	"muster/monitor"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/log"
 )
 

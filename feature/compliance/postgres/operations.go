@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"

@@ -16,7 +16,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	backups "muster/feature/operations/backups/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -60,7 +59,10 @@ var (
 )
 
 // New returns the feature. It must be set up after all features whose filters may rewrite or reject a message.
-func New() *Feature { return &Feature{restoreWindow: backups.RestoreWindow} }
+// Deleted rows stay in PostgreSQL for restoreWindow, the time that backups reach back.
+func New(restoreWindow func(fsm.Reader) time.Duration) *Feature {
+	return &Feature{restoreWindow: restoreWindow}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "postgres" }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // After a takeover, the database still shows the renames and deletions that the cluster has gone back on. A recovery

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/fsm/restore"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

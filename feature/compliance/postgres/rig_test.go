@@ -15,9 +15,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"muster/feature/compliance/postgres/postgrestest"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"

@@ -10,10 +10,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/router/stanza"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"muster/feature/compliance/postgres/postgrestest"
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/testutil/freeport"
 )
 

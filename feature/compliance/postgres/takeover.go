@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/log"

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 )
 
 // FuzzText checks that any stanza yields valid text columns, and that a block's filter has the bits of each substring.

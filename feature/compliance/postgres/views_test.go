@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/jid"
 )
 

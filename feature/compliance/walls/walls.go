@@ -16,8 +16,8 @@ import (
 
 	"muster/feature/contacts/blocking/state"
 	groups "muster/feature/identity/groups/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/internal/phrase"

@@ -14,7 +14,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
-	reports "muster/feature/operations/reports/state"
+	reports "muster/feature/records/reports/state"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/internal/process/metric"

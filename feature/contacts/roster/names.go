@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/roster/state"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"muster/feature/contacts/roster/state"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

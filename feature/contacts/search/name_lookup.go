@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/person"

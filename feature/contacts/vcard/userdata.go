@@ -2,7 +2,6 @@ package vcard
 
 import (
 	"muster/feature/contacts/vcard/state"
-	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -17,8 +16,6 @@ func (f *Feature) UserData() []userdata.Kind {
 	return []userdata.Kind{{Name: "vcard", First: true, Profile: true, Export: exportCard, Mirror: f.mirrorCard,
 		Import: map[string]func(*userdata.Import, *stanza.Element){stanza.NSVCard + " vCard": f.importCard}}}
 }
-
-const avatarNode = "urn:xmpp:avatar:metadata"
 
 // mirrorCard derives the vCard from a vCard4 item.
 func (f *Feature) mirrorCard(im *userdata.Import, node string, payload *stanza.Element) (with []*log.Entry, instead bool) {
@@ -57,7 +54,7 @@ func (f *Feature) cardEntries(im *userdata.Import, el *stanza.Element) (entries 
 	if !ok {
 		return nil, false
 	}
-	if n, _ := pubsub.GetNode(im.State, im.User, avatarNode); n.Items == 0 {
+	if !f.pictures.Published(im.State, im.User) {
 		entries = avatar
 	}
 	u, _ := user.Get(im.State, im.User.String())

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"muster/feature/contacts/vcard/state"
-	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/log"
@@ -26,6 +25,10 @@ type Pictures interface {
 	Photo(r fsm.Reader, owner, asker jid.JID) *stanza.Element
 	// Keep returns the card as it is to be stored, and the entries that keep its picture, or remove the one there is.
 	Keep(r fsm.Reader, owner jid.JID, card *stanza.Element) (rest *stanza.Element, entries []*log.Entry)
+	// Published reports whether the user has published avatar metadata, which may also say that there is no avatar.
+	Published(r fsm.Reader, owner jid.JID) bool
+	// Usable reports whether the cluster version has PEP.
+	Usable(r fsm.Reader) bool
 }
 
 // Feature serves vCards.
@@ -56,7 +59,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSVCard, "vCard", f.handle)
 	reg.Advertise(router.Domain, stanza.NSVCard)
 	reg.Advertise(router.Account, stanza.NSVCard)
-	reg.AdvertiseWhile(func() bool { return pubsub.Usable(reg.Router().State()) }, router.Account, "urn:ietf:params:xml:ns:vcard-4.0") // in a node (XEP-0292)
+	reg.AdvertiseWhile(func() bool { return f.pictures.Usable(reg.Router().State()) }, router.Account, "urn:ietf:params:xml:ns:vcard-4.0") // in a node (XEP-0292)
 	return nil
 }
 

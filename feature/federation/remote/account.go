@@ -3,7 +3,6 @@ package remote
 import (
 	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
-	move "muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -22,8 +21,8 @@ func queueChangesOwner(r fsm.Reader, name string) bool {
 
 // copiedByMove reports whether the peer already has an offline message of an account that has moved there. The move
 // removes such messages before it ends, but this node's message log may be behind its control log.
-func copiedByMove(r fsm.Reader, m *message.Message) bool {
-	return !m.ForPeer && m.Number <= move.Finished(r, m.To).GetForwarded()
+func (f *Feature) copiedByMove(r fsm.Reader, m *message.Message) bool {
+	return !m.ForPeer && m.Number <= f.copied(r, m.To)
 }
 
 func (f *Feature) bind(to jid.JID) router.Binding {

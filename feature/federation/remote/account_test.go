@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	roster "muster/feature/contacts/roster/state"
+	peering "muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	message "muster/feature/messaging/message/state"
 	move "muster/feature/peering/move/state"
-	peering "muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -45,7 +45,7 @@ func TestCopiedByMove(t *testing.T) {
 		{"queued for the peer", message.Message{To: bob, Number: copied, ForPeer: true}, false},
 		{"for another user", message.Message{To: "mo@example.com", Number: copied}, false},
 	} {
-		if got := copiedByMove(r.M, &c.m); got != c.want {
+		if got := New(move.Copied).copiedByMove(r.M, &c.m); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"

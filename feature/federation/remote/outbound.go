@@ -153,7 +153,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 	to := c.User()
 	q.flying[m.Number] = true
 	p, err := stanza.ParsePacket(m.XML)
-	if err != nil || copiedByMove(c.State(), m) || f.endsWithSender(p) && m.FromFormerAccount(c.State(), c.Messages()) {
+	if err != nil || f.copiedByMove(c.State(), m) || f.endsWithSender(p) && m.FromFormerAccount(c.State(), c.Messages()) {
 		f.windows.release(destination, len(m.XML))
 		f.r.AcknowledgeMessages(to, m.Number)
 		return

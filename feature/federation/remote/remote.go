@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/compliance/capture"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -40,6 +40,7 @@ type Feature struct {
 	recorder *capture.Recorder
 
 	r          *router.Router
+	copied     func(r fsm.Reader, name string) uint64
 	keeps      []Keep
 	observers  []func(c *router.Ctx, p *stanza.Packet) bool
 	onBounce   func(p *stanza.Packet, reason string)
@@ -57,8 +58,11 @@ type Feature struct {
 
 var _ router.Feature = (*Feature)(nil)
 
-// New returns the feature.
-func New(keeps ...Keep) *Feature { return &Feature{keeps: keeps, onSent: func(*stanza.Packet) {}} }
+// New returns the feature. copied returns the number up to which the move of a user to a peer cluster has copied the
+// user's offline messages; 0 if the user has not moved.
+func New(copied func(r fsm.Reader, name string) uint64, keeps ...Keep) *Feature {
+	return &Feature{copied: copied, keeps: keeps, onSent: func(*stanza.Packet) {}}
+}
 
 // Register adds a transport, before the router starts. The first transport that serves a domain gets it.
 func (f *Feature) Register(t router.Transport) { f.transports = append(f.transports, t) }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/storage/blob"
@@ -32,7 +32,7 @@ func (f *Feature) recordUpload(ctx context.Context, file state.File, ip string) 
 	if !f.covered(file.Owner) {
 		return nil
 	}
-	return f.recorder.Write(ctx, compliance.RecordEntry(compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
+	return capture.Write(ctx, f.r, compliance.RecordEntry(compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
 		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}.Identified(f.r.State()), []byte("upload "+file.ID)))
 }
 
@@ -50,7 +50,7 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 	if len(entries) == 0 {
 		return nil
 	}
-	return f.recorder.Write(ctx, entries...)
+	return capture.Write(ctx, f.r, entries...)
 }
 
 // Evidence opens a file for a compliance export, also a withdrawn one or that of a peer cluster. Faults: those of Find.

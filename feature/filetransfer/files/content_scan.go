@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"

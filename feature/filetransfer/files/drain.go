@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/jid"

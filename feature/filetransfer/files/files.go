@@ -30,8 +30,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"muster/feature/compliance/capture"
 	"muster/feature/filetransfer/files/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/jid"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/storage/blob"

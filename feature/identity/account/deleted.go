@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	callmanager "muster/feature/telephony/cucm/state"
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

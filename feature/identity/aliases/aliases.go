@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"muster/auth/names"
+	cucm "muster/feature/identity/cucm/state"
+	"muster/feature/identity/dialplan"
 	scheme "muster/feature/identity/scheme/state"
-	cucm "muster/feature/telephony/cucm/state"
-	"muster/feature/telephony/dialplan"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	push "muster/feature/messaging/push/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -38,7 +37,7 @@ func (f *Feature) scheduledScope(ctx context.Context) pollScope {
 			connected[name] = true
 		}
 	}
-	for _, key := range fsm.Keys(f.router.State(), push.Services, nil) {
+	for _, key := range fsm.Keys(f.router.State(), f.dependents.Push, nil) {
 		connected[fsm.SplitKey(key)[0]] = true
 	}
 	return func(who jid.JID, u user.User) bool {

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/identity/directory/state"
-	"muster/feature/peering"
+	"muster/feature/identity/groups"
+	"muster/feature/identity/peers"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -44,17 +44,19 @@ type Client interface {
 
 // Feature has the operations.
 type Feature struct {
-	router    *router.Router
-	mesh      *peering.Feature
-	client    Client
-	reading   reading
-	accounts  AccountReader
-	polling   polling
-	users     UserReader
-	syncing   syncing
-	confirmed confirmations
-	newcomers atomic.Bool // there are accounts that the last reading did not know
-	reused    atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
+	router     *router.Router
+	mesh       peers.Mesh
+	userGroups *groups.Feature
+	dependents Dependents
+	client     Client
+	reading    reading
+	accounts   AccountReader
+	polling    polling
+	users      UserReader
+	syncing    syncing
+	confirmed  confirmations
+	newcomers  atomic.Bool // there are accounts that the last reading did not know
+	reused     atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
 }
 
 var (
@@ -63,9 +65,15 @@ var (
 	_ metric.Source    = (*Feature)(nil)
 )
 
+// Dependents are the tables of other features that decide what is read from LDAP.
+type Dependents struct {
+	Walls []*fsm.Table // a change may alter which members of groups are stored
+	Push  *fsm.Table   // its keys start with the JIDs of users who receive messages without a session
+}
+
 // New returns the feature.
-func New(mesh *peering.Feature) *Feature {
-	return &Feature{mesh: mesh, reading: reading{wake: jobs.NewSignal()}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)}}
+func New(mesh peers.Mesh, userGroups *groups.Feature, dependents Dependents) *Feature {
+	return &Feature{mesh: mesh, userGroups: userGroups, dependents: dependents, reading: reading{wake: jobs.NewSignal()}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)}}
 }
 
 // Name implements router.Feature.
@@ -85,7 +93,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(callSessions, f.unavailableUsers)
 	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
-	for _, t := range []*fsm.Table{blocking.Walls, blocking.PeerWalls, cluster.InfoTable} { // they decide which members are stored
+	for _, t := range append([]*fsm.Table{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored
 		reg.Watch(t, f.readSoon)
 	}
 	reg.Watch(user.Table, func(c fsm.Change) {

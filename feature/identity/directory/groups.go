@@ -185,7 +185,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 			return err
 		}
 	}
-	plan := groups.Compare(f.router.State(), state.LDAP, reported, agreed)
+	plan := f.userGroups.Compare(f.router.State(), state.LDAP, reported, agreed)
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
 	err := plan.Write(ctx, f.router, "muster ldap sync-groups --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
 	if err != nil {
@@ -210,7 +210,7 @@ func (f *Feature) prepareWalls(ctx context.Context) {
 		return
 	}
 	if reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {}); err == nil {
-		_ = groups.Compare(r, state.LDAP, reported, false).Restrictions().Write(ctx, f.router, "", func(int) {})
+		_ = f.userGroups.Compare(r, state.LDAP, reported, false).Restrictions().Write(ctx, f.router, "", func(int) {})
 	}
 }
 

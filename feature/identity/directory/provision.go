@@ -3,8 +3,8 @@ package directory
 import (
 	"context"
 
+	peering "muster/feature/identity/peers/state"
 	scheme "muster/feature/identity/scheme/state"
-	peering "muster/feature/peering/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/peering"
+	"muster/feature/identity/peers"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -21,7 +21,7 @@ const (
 	peerTimeout    = 15 * time.Second // for one call
 )
 
-func (f *Feature) serveAccounts(ctx context.Context, _ peering.Peer, body []byte) ([]byte, error) {
+func (f *Feature) serveAccounts(ctx context.Context, _ peers.Peer, body []byte) ([]byte, error) {
 	var ids []string
 	if err := json.Unmarshal(body, &ids); err != nil || len(ids) > idsPerCall {
 		return nil, fault.New(fault.BadRequest, methodAccounts, "", "a peer cluster sent a malformed lookup of LDAP accounts; check that both clusters run compatible releases")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	cucm "muster/feature/telephony/cucm/state"
+	cucm "muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"

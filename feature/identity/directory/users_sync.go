@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/feature/identity/directory/state"
+	peering "muster/feature/identity/peers/state"
 	scheme "muster/feature/identity/scheme/state"
-	peering "muster/feature/peering/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -197,12 +197,12 @@ func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
 	}
 	r = f.r.State()
 	g, _ = state.Get(r, g.ID)
-	return &List{[]Line{lineOf(ctx, r, g, usesOf(r, []state.Group{g})[g.ID])}}, nil
+	return &List{[]Line{lineOf(ctx, r, g, f.usesOf(r, []state.Group{g})[g.ID])}}, nil
 }
 
 // checkUnused refuses to delete a group that something names. The group's own rights end with it.
-func checkUnused(r fsm.Reader, g state.Group) error {
-	if used := usesOf(r, nil)[g.ID]; len(used) > 0 {
+func (f *Feature) checkUnused(r fsm.Reader, g state.Group) error {
+	if used := f.usesOf(r, nil)[g.ID]; len(used) > 0 {
 		return fault.New(fault.Conflict, "usergroup", g.Name, textInUse.Text(g.Name, describeUses(used)))
 	}
 	return nil
@@ -218,7 +218,7 @@ func (f *Feature) delete(ctx context.Context, in *Name) (*Done, error) {
 		return nil, err
 	} else if g.Source() != state.Local && !g.Gone {
 		return nil, errNotLocal(g)
-	} else if err := checkUnused(r, g); err != nil {
+	} else if err := f.checkUnused(r, g); err != nil {
 		return nil, err
 	}
 	if g.Role != "" { // in the same transaction, each member's lookup would pass the deleted rows of all others

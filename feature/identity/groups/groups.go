@@ -16,7 +16,8 @@ import (
 
 // Feature has the operations on groups.
 type Feature struct {
-	r *router.Router
+	r            *router.Router
+	walls, rooms References
 
 	mu      sync.Mutex
 	index   uint64 // of the control log, when summary was computed
@@ -29,8 +30,8 @@ type summary struct {
 	problems            []string
 }
 
-// New returns the feature.
-func New() *Feature { return &Feature{} }
+// New returns the feature. A group that ethical walls or MUC rooms refer to cannot be deleted.
+func New(walls, rooms References) *Feature { return &Feature{walls: walls, rooms: rooms} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "groups" }
@@ -55,12 +56,12 @@ func (f *Feature) summarize() summary {
 	defer f.mu.Unlock()
 	r := f.r.State()
 	if index := r.Index(); index != f.index {
-		f.index, f.summary = index, summaryOf(r)
+		f.index, f.summary = index, f.summaryOf(r)
 	}
 	return f.summary
 }
 
-func summaryOf(r fsm.Reader) (s summary) {
+func (f *Feature) summaryOf(r fsm.Reader) (s summary) {
 	all := state.All(r)
 	var used uses
 	for _, g := range all {
@@ -70,7 +71,7 @@ func summaryOf(r fsm.Reader) (s summary) {
 			continue
 		}
 		if used == nil {
-			used = usesOf(r, all)
+			used = f.usesOf(r, all)
 		}
 		for _, u := range used[g.ID] {
 			if u.kind != byWall { // those have their own alarm

@@ -90,7 +90,7 @@ func lineOf(ctx context.Context, r fsm.Reader, g state.Group, all []use) Line {
 func (f *Feature) list(ctx context.Context, in *Query) (*List, error) {
 	r, search := f.r.State(), strings.ToLower(strings.TrimSpace(in.Search))
 	all := visible(ctx, state.All(r))
-	out, used := &List{Groups: []Line{}}, usesOf(r, all)
+	out, used := &List{Groups: []Line{}}, f.usesOf(r, all)
 	for _, g := range all {
 		if strings.Contains(strings.ToLower(g.Name), search) {
 			out.Groups = append(out.Groups, lineOf(ctx, r, g, used[g.ID]))

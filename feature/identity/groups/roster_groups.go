@@ -152,7 +152,7 @@ func (f *Feature) changeRoster(ctx context.Context, g state.Group, joined, left 
 	r := operation.Pending(ctx, f.r.State())
 	emptied := len(joined)+len(without(state.JIDs(r, g.ID), left)) == 0
 	if emptied {
-		if err := checkRosterUnused(r, g); err != nil {
+		if err := f.checkRosterUnused(r, g); err != nil {
 			return nil, err
 		}
 	}
@@ -167,12 +167,12 @@ func (f *Feature) changeRoster(ctx context.Context, g state.Group, joined, left 
 	return &Done{textRosterDeleted.Text(g.Name)}, nil
 }
 
-func checkRosterUnused(r fsm.Reader, g state.Group) error {
-	switch used := usesOf(r, nil)[g.ID]; {
+func (f *Feature) checkRosterUnused(r fsm.Reader, g state.Group) error {
+	switch used := f.usesOf(r, nil)[g.ID]; {
 	case len(used) > 0 && used[0].kind == byWall:
 		return fault.New(fault.Conflict, "roster.group", g.Name, textRosterInWall.Text(g.Name, used[0].name))
 	case len(used) > 0 && used[0].kind == byRule:
 		return fault.New(fault.Conflict, "roster.group", g.Name, textRosterInRule.Text(g.Name))
 	}
-	return checkUnused(r, g)
+	return f.checkUnused(r, g)
 }

@@ -34,9 +34,9 @@ type Plan struct {
 }
 
 // Compare plans a synchronization. confirmed also removes the members whose removal is in doubt.
-func Compare(r fsm.Reader, source state.Source, reported []person.Group, confirmed bool) *Plan {
+func (f *Feature) Compare(r fsm.Reader, source state.Source, reported []person.Group, confirmed bool) *Plan {
 	stored := state.All(r)
-	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: usesOf(r, stored), confirmed: confirmed, accounts: map[string]bool{}}
+	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed, accounts: map[string]bool{}}
 	unreported := map[string]state.Group{}
 	for _, g := range stored {
 		if g.Source() == source {

@@ -12,18 +12,18 @@ import (
 const wallsElement = "walls"
 
 // UserData implements userdata.Declarer. A move needs no data: the source cluster's groups keep the user.
-func (*Feature) UserData() []userdata.Kind {
-	return []userdata.Kind{{Name: "ethical walls", First: true, Export: exportWalls,
-		Import: map[string]func(*userdata.Import, *stanza.Element){migrate.NSAccount + " " + wallsElement: userdata.Each(importWall)}}}
+func (f *Feature) UserData() []userdata.Kind {
+	return []userdata.Kind{{Name: "ethical walls", First: true, Export: f.exportWalls,
+		Import: map[string]func(*userdata.Import, *stanza.Element){migrate.NSAccount + " " + wallsElement: userdata.Each(f.importWall)}}}
 }
 
 // exportWalls writes the user's groups that are the side of a wall.
-func exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
+func (f *Feature) exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
 	ids := state.Of(r, who.String())
 	if len(ids) == 0 {
 		return
 	}
-	walled, open := wallUses(r), false
+	walled, open := f.wallUses(r), false
 	for _, id := range ids {
 		if g, _ := state.Get(r, id); walled.has(id, byWall) {
 			if !open {
@@ -39,11 +39,11 @@ func exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
 }
 
 // importWall restricts the membership, so that a file can grant no role or room.
-func importWall(im *userdata.Import, el *stanza.Element) {
+func (f *Feature) importWall(im *userdata.Import, el *stanza.Element) {
 	id, name := el.Attr("id"), im.User.String()
 	it := userdata.Item{Kind: migrate.Other, What: "ethical wall group " + el.Attr("name")}
 	g, exists := state.Get(im.State, id)
-	if !exists && id == state.LocalID(el.Attr("name")) && wallUses(im.State).has(id, byWall) { // a peer's wall counts this cluster's group with that ID too
+	if !exists && id == state.LocalID(el.Attr("name")) && f.wallUses(im.State).has(id, byWall) { // a peer's wall counts this cluster's group with that ID too
 		g.Name, exists = el.Attr("name"), true
 	}
 	if !exists || !state.Unified(im.State) {

@@ -3,10 +3,8 @@ package groups
 import (
 	"slices"
 
-	compliance "muster/feature/compliance/state"
-	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/identity/groups/state"
-	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 )
 
@@ -38,27 +36,19 @@ type uses map[string][]use
 
 func (all uses) add(id string, u use) { all[id] = append(all[id], u) }
 
+// References calls fn for each reference to a group, with the group's ID and the name of what refers to it.
+type References func(r fsm.Reader, fn func(id, name string))
+
 // wallUses returns the uses by the walls of this cluster and of its peers.
-func wallUses(r fsm.Reader) uses {
+func (f *Feature) wallUses(r fsm.Reader) uses {
 	all := uses{}
-	for _, cluster := range append([]blocking.PeerCopy{{Walls: blocking.AllWalls(r)}}, blocking.PeerCopies(r)...) {
-		for _, wall := range cluster.Walls {
-			if cluster.ID != "" {
-				wall.Name += " (" + cluster.Name + ")"
-			}
-			for _, p := range slices.Concat(wall.Sides[0], wall.Sides[1]) {
-				if p.Kind == blocking.LDAPGroup || p.Kind == blocking.LocalGroup && cluster.ID == "" {
-					all.add(p.GroupID(), use{byWall, wall.Name})
-				}
-			}
-		}
-	}
+	f.walls(r, func(id, wall string) { all.add(id, use{byWall, wall}) })
 	return all
 }
 
 // usesOf returns all uses. Roles and room creation are listed for the given groups.
-func usesOf(r fsm.Reader, groups []state.Group) uses {
-	all := wallUses(r)
+func (f *Feature) usesOf(r fsm.Reader, groups []state.Group) uses {
+	all := f.wallUses(r)
 	for _, rule := range compliance.Rules(r) {
 		if rule.Scope == compliance.Group {
 			all.add(rule.Name, use{kind: byRule})
@@ -69,7 +59,7 @@ func usesOf(r fsm.Reader, groups []state.Group) uses {
 			all.add(id, use{byHold, hold.Name})
 		}
 	}
-	rooms.EachGroup(r, func(id, room string) { all.add(id, use{byRoom, room}) })
+	f.rooms(r, func(id, room string) { all.add(id, use{byRoom, room}) })
 	for _, g := range groups {
 		if g.Role != "" {
 			all.add(g.ID, use{byRole, string(g.Role)})

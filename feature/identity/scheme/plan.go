@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	bots "muster/feature/messaging/bots/state"
-	callmanager "muster/feature/telephony/cucm/state"
+	bots "muster/feature/identity/bots/state"
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

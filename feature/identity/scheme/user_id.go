@@ -3,8 +3,8 @@ package scheme
 import (
 	"context"
 
+	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/identity/scheme/state"
-	callmanager "muster/feature/telephony/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

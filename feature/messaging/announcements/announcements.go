@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/announcements/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/router"

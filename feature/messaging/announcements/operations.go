@@ -9,8 +9,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/announcements/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -3,8 +3,8 @@ package archive
 import (
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"

@@ -12,10 +12,10 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
+	peers "muster/feature/identity/peers/state"
 	archive "muster/feature/messaging/archive/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
-	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/router"
 	"muster/router/stanza"

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 
 	"muster/auth"
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/message"
 	"muster/feature/messaging/rooms"
 	roomstate "muster/feature/messaging/rooms/state"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/archive"
-	"muster/feature/messaging/bots/state"
 	message "muster/feature/messaging/message/state"
 	"muster/internal/phrase"
 	"muster/monitor"

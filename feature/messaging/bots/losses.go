@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/model/botapi"

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/archive"
-	"muster/feature/messaging/bots/state"
 	message "muster/feature/messaging/message/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"

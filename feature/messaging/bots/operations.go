@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/rooms"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	compliance "muster/feature/compliance/state"
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	roomstate "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/format/slack"
 	"muster/internal/format/text"

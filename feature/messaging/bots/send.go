@@ -11,7 +11,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms"
 	"muster/fsm/user"

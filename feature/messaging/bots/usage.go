@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/messaging/bots/state"
+	"muster/feature/identity/bots/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/model/botapi"

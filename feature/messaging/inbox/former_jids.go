@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	archive "muster/feature/messaging/archive/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/router"

@@ -19,9 +19,9 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
+	"muster/feature/identity/peers"
 	"muster/feature/messaging/membership/state"
 	pubsub "muster/feature/messaging/pubsub/state"
-	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -67,7 +67,7 @@ type Routes interface {
 type Feature struct {
 	rooms  Rooms
 	legacy Legacy
-	mesh   *peering.Feature
+	mesh   peers.Mesh
 	routes Routes
 
 	r       *router.Router
@@ -79,7 +79,7 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(rooms Rooms, legacy Legacy, mesh *peering.Feature, routes Routes) *Feature {
+func New(rooms Rooms, legacy Legacy, mesh peers.Mesh, routes Routes) *Feature {
 	return &Feature{rooms: rooms, legacy: legacy, mesh: mesh, routes: routes, wake: jobs.NewSignal(), wakePeers: jobs.NewSignal()}
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/identity/peers"
 	"muster/feature/messaging/membership/state"
-	"muster/feature/peering"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -24,7 +24,7 @@ const methodUpdate = "membership.update"
 // peerRetry is the interval for updates that a peer has postponed, or that its release or cluster version cannot apply.
 const peerRetry = 30 * time.Second
 
-func (f *Feature) peerJob(p peering.Peer) router.Job {
+func (f *Feature) peerJob(p peers.Peer) router.Job {
 	var postponed []pair
 	var due time.Time
 	return router.Job{Every: peerRetry, Step: func(ctx context.Context) (more bool, err error) {
@@ -82,7 +82,7 @@ func (f *Feature) send(ctx context.Context, peerID string, batch []pair) (postpo
 }
 
 // serveUpdate accepts updates only for the calling peer's own rooms.
-func (f *Feature) serveUpdate(ctx context.Context, from peering.Peer, request []byte) ([]byte, error) {
+func (f *Feature) serveUpdate(ctx context.Context, from peers.Peer, request []byte) ([]byte, error) {
 	if !f.usable() {
 		return nil, fault.New(fault.NotSupported, methodUpdate, "", "room bookmarks require cluster version 7")
 	}

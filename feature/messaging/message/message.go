@@ -19,8 +19,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/capture"
 	"muster/feature/messaging/message/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

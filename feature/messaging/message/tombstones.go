@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"

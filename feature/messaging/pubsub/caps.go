@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/feature/clients/disco"
+	entitycaps "muster/feature/presence/caps"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -227,7 +227,7 @@ func read(info *stanza.Element, c caps) (nodes []string, proven bool) {
 		slices.ContainsFunc(forms, func(x []byte) bool { return bytes.Contains(x, []byte("&lt;")) }) {
 		return nodes, false
 	}
-	return nodes, c.hash == "sha-1" && disco.Hash(identities, features, forms) == c.ver
+	return nodes, c.hash == "sha-1" && entitycaps.Hash(identities, features, forms) == c.ver
 }
 
 func langOf(el *stanza.Element) string {

@@ -1,8 +1,8 @@
 package pubsub
 
 import (
-	"muster/feature/compliance/capture"
 	"muster/feature/messaging/pubsub/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/router"
 	"muster/router/stanza"

@@ -17,10 +17,10 @@ package pubsub
 import (
 	"time"
 
-	"muster/feature/compliance/capture"
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
 	"muster/feature/messaging/pubsub/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/log"

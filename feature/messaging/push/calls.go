@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/messaging/jingle"
 	message "muster/feature/messaging/message/state"
-	"muster/feature/telephony/calls/jingle"
 	"muster/router/stanza"
 )
 

@@ -5,9 +5,9 @@ import (
 	"encoding/hex"
 	"strconv"
 
+	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
-	"muster/feature/telephony/calls/jingle"
 	"muster/router/stanza"
 )
 

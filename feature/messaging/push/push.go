@@ -23,6 +23,7 @@ import (
 	"time"
 
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/jingle"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
@@ -30,7 +31,6 @@ import (
 	"muster/feature/messaging/revision"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/messaging/wanted"
-	"muster/feature/telephony/calls/jingle"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

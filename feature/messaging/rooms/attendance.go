@@ -6,8 +6,8 @@ import (
 	"crypto/rand"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/internal/operation"

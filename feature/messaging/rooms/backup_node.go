@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/jid"
 	"muster/router"
 )

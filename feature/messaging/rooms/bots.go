@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	bots "muster/feature/messaging/bots/state"
+	bots "muster/feature/identity/bots/state"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"

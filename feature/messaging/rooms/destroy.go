@@ -4,9 +4,10 @@ import (
 	"context"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
 	"muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -100,7 +101,7 @@ func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err 
 		r.sweep(c, before, false, done)
 		return
 	}
-	c.Async(func(ctx context.Context) error { return r.f.recorder.PreserveArchive(ctx, r.jid.String()) }, func(c *router.Ctx, err error) {
+	c.Async(func(ctx context.Context) error { return preserve.Archive(ctx, r.f.r, r.jid.String()) }, func(c *router.Ctx, err error) {
 		if err != nil {
 			done(c, err)
 			return

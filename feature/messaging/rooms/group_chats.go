@@ -5,10 +5,10 @@ import (
 	"regexp"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"

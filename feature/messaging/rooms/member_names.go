@@ -1,7 +1,7 @@
 package rooms
 
 import (
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"

@@ -26,11 +26,11 @@ import (
 	"sync/atomic"
 
 	usernames "muster/auth/names"
-	"muster/feature/compliance/capture"
 	groups "muster/feature/identity/groups/state"
 	rolestate "muster/feature/identity/roles/state"
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/rooms/state"
+	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

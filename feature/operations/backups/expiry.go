@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/operations/backups/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/storage/backupfile"

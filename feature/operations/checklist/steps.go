@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"

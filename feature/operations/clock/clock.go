@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"muster/auth"
-	bots "muster/feature/messaging/bots/state"
+	bots "muster/feature/identity/bots/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/operations/migration/state"
 	"muster/fsm/config"

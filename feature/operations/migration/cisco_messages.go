@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/migrate"

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/migrate"
 	"muster/log"
@@ -44,9 +44,9 @@ func (b *ciscoBatch) records(m *ciscoMessage) (entries []*log.Entry) {
 	for i, c := range candidates {
 		suffix := supplementSuffix(c.ID(c.To))
 		switch {
-		case seen[suffix], b.recording.expired(&c), b.hasRecord(m, suffix), i < len(m.stored) && capture.HasImportedRecord(b.ids.archives, &c):
+		case seen[suffix], b.recording.expired(&c), b.hasRecord(m, suffix), i < len(m.stored) && preserve.HasImportedRecord(b.ids.archives, &c):
 		case !b.recording.exported || i >= len(m.stored) && m.refusal == "":
-			if e, ok := capture.ImportedEntry(&c); ok {
+			if e, ok := preserve.ImportedEntry(&c); ok {
 				entries = append(entries, e)
 			}
 		case i < len(m.stored):
@@ -73,7 +73,7 @@ func supplementSuffix(id string) string {
 func (b *ciscoBatch) hasRecord(m *ciscoMessage, suffix string) bool {
 	margin := m.key.tolerance - time.Microsecond
 	q := compliance.Query{With: m.to.Bare().String(), Start: m.key.sent.Add(-margin), End: m.key.sent.Add(margin)}
-	return capture.HasPreserved(b.ids.archives, q, func(r compliance.Record) bool {
+	return preserve.HasPreserved(b.ids.archives, q, func(r compliance.Record) bool {
 		return strings.Contains(r.RecipientID, m.key.content) && supplementSuffix(r.RecipientID) == suffix
 	})
 }

@@ -78,7 +78,7 @@ func boolField(name string, value bool, set func(bool)) field {
 }
 
 // Portable encodes the declared fields of an account for user.AdmitEntry.
-func Portable(u user.User) []byte {
+func (*Feature) Portable(u user.User) []byte {
 	var moved user.User
 	for i, f := range accountFields(&u) {
 		accountFields(&moved)[i].set(f.value)

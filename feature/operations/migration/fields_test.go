@@ -23,7 +23,7 @@ func TestPortable(t *testing.T) {
 		want := user.CreateEntry(u).Body
 		u.Name, u.Admin = "mo@example.com", true
 		want = append(append(want, 11<<3|2, 16), u.ID()...) // from cluster version 7
-		if got := Portable(u); !bytes.Equal(got, want) {
+		if got := new(Feature).Portable(u); !bytes.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/operations/migration/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"

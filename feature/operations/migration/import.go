@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/compliance/capture"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
 	"muster/feature/operations/migration/state"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -55,7 +55,7 @@ func (im *imported) write(ctx context.Context) (*Taken, error) {
 		}
 	}
 	for items := range slices.Chunk(append(im.letters, im.history.items...), historyRecord) {
-		if err := im.propose(ctx, capture.ImportLog{Router: im.f.r}, items); err != nil {
+		if err := im.propose(ctx, preserve.ImportLog{Router: im.f.r}, items); err != nil {
 			return nil, err
 		}
 	}

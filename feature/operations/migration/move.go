@@ -12,22 +12,22 @@ import (
 )
 
 // ExportProfile returns a part of the data that is declared as Profile, for a move to a peer cluster.
-// after is empty, or the Next of the previous part. rewrite may change the part, as the children of one element.
-func (f *Feature) ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (part *Part, err error) {
-	if part, err = f.part(ctx, &user.User{Name: who.String()}, after, true); err != nil {
-		return nil, err
+// after is empty, or the next value of the previous part. rewrite may change the part, as the children of one element.
+func (f *Feature) ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (xml, next string, err error) {
+	part, err := f.part(ctx, &user.User{Name: who.String()}, after, true)
+	if err != nil {
+		return "", "", err
 	}
 	el, err := parse(part.XML)
 	if err != nil {
-		return nil, fault.New(fault.NotAcceptable, "move.profile", who.String(), "the data of "+who.String()+" cannot be exported: "+err.Error())
+		return "", "", fault.New(fault.NotAcceptable, "move.profile", who.String(), "the data of "+who.String()+" cannot be exported: "+err.Error())
 	}
 	rewrite(el)
-	var xml []byte
+	var children []byte
 	for _, child := range el.Elements() {
-		xml = child.Append(xml)
+		children = child.Append(children)
 	}
-	part.XML = string(xml)
-	return part, nil
+	return string(children), part.Next, nil
 }
 
 // ImportProfile imports a part from ExportProfile into an existing account, and can be repeated. It accepts no

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
+	compliance "muster/feature/records/state"
 	"muster/internal/migrate"
 	"muster/router/stanza"
 	"muster/router/userdata"
@@ -81,7 +81,7 @@ func (im *imported) letter(el *stanza.Element) {
 	}
 	var ids [16]byte
 	_, _ = rand.Read(ids[:]) // never fails
-	it.Entries = append(it.Entries, capture.OfflineEntry(im.offline.held, message.Put{From: p.From.Bare().String(), To: im.User.String(), XML: p.AppendTo(nil), KeepReceived: true,
+	it.Entries = append(it.Entries, preserve.OfflineEntry(im.offline.held, message.Put{From: p.From.Bare().String(), To: im.User.String(), XML: p.AppendTo(nil), KeepReceived: true,
 		Origin: origin, Limit: partMessages * 100, SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
 	im.letters = append(im.letters, it)
 }

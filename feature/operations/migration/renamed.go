@@ -3,8 +3,8 @@ package migration
 import (
 	"slices"
 
-	compliance "muster/feature/compliance/state"
 	rooms "muster/feature/messaging/rooms/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -4,7 +4,7 @@
 package reports
 
 import (
-	"muster/feature/operations/reports/state"
+	"muster/feature/records/reports/state"
 	"muster/fsm"
 	"muster/router"
 )

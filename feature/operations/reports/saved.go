@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/operations/reports/state"
+	"muster/feature/records/reports/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/format/report"

@@ -3,9 +3,9 @@ package move
 import (
 	"slices"
 
+	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/process/pause"

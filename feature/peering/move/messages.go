@@ -8,11 +8,11 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"muster/feature/compliance/capture"
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -185,12 +185,12 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 			return nothing{}, fault.New(fault.BadRequest, methodMessages, m.User, "the user's move failed, because the source cluster sent a malformed message stanza; check that both clusters run compatible releases")
 		}
 		if p = f.aliases.MapStanza(p, false); i < len(in.Offline) {
-			entries = append(entries, capture.OfflineEntry(held, offlinePut(m, p, stored)))
+			entries = append(entries, preserve.OfflineEntry(held, offlinePut(m, p, stored)))
 		} else if e := f.archiveEntry(m, p, stored); e != nil {
 			entries = append(entries, e)
 		}
 	}
-	if err := writeTo(ctx, capture.ImportLog{Router: f.r}.Propose, entries); err != nil || !m.Incoming {
+	if err := writeTo(ctx, preserve.ImportLog{Router: f.r}.Propose, entries); err != nil || !m.Incoming {
 		return nothing{}, err
 	}
 	return nothing{}, f.update(ctx, m, func(m *state.Move) { m.Messages += uint64(len(entries)) })

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
-	"muster/feature/operations/migration"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -43,8 +43,9 @@ const (
 
 // Accounts reads and writes the data of accounts.
 type Accounts interface {
-	ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (*migration.Part, error)
+	ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (xml, next string, err error)
 	ImportProfile(ctx context.Context, who jid.JID, xml string, rewrite func(*stanza.Element)) error
+	Portable(u user.User) []byte
 	Kinds() []userdata.Kind
 	ReadArchive(ctx context.Context, q message.Query) (message.Page, error)
 }

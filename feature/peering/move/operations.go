@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/peering/move/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -21,12 +21,12 @@ func (f *Feature) copyProfile(ctx context.Context, m *state.Move) error {
 		return err
 	}
 	for after := ""; ; {
-		part, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, f.mapProfile(true))
+		xml, next, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, f.mapProfile(true))
 		if err != nil {
 			return err
 		}
-		out := profilePart{refOf(m), part.XML}
-		if after = part.Next; after == "" {
+		out := profilePart{refOf(m), xml}
+		if after = next; after == "" {
 			return f.sendValues(ctx, m, methodProfile, out, true)
 		}
 		if err := f.call(ctx, m.Peer, methodProfile, out, nil); err != nil {

@@ -43,7 +43,7 @@ type accountData struct {
 	ref
 	Account  []byte // transfer.Portable
 	Roster   []byte // Rosters.Snapshot
-	Identity uint64 `json:",omitempty"` // see feature/peering/state
+	Identity uint64 `json:",omitempty"` // see feature/identity/peers/state
 }
 
 // profilePart is a part of the profile. The last one also has the fields of the values that are declared as Last.

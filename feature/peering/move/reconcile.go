@@ -7,9 +7,9 @@ import (
 	"time"
 
 	roster "muster/feature/contacts/roster/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -7,11 +7,10 @@ import (
 	"sync"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
-	"muster/feature/operations/migration"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -127,7 +126,7 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked for its move to the peer cluster, so the move cannot continue; see muster move status")
 	}
 	roster, unchanged := f.rosters.Snapshot(r, who)
-	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), migration.Portable(u), roster, peers.Identity(r, m.User)}, nil); err != nil {
+	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), f.accounts.Portable(u), roster, peers.Identity(r, m.User)}, nil); err != nil {
 		return err
 	}
 	if !m.Complete {

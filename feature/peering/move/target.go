@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
-	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -3,8 +3,8 @@ package relay
 import (
 	"encoding/binary"
 
+	"muster/feature/identity/peers/state"
 	moves "muster/feature/peering/move/state"
-	"muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"muster/feature/federation/remote"
+	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
-	"muster/feature/peering/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"

@@ -1,7 +1,7 @@
 package relay
 
 import (
-	"muster/feature/peering/state"
+	"muster/feature/identity/peers/state"
 	"muster/fsm"
 )
 

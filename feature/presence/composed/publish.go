@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/telephony/dialplan"
+	"muster/feature/identity/dialplan"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	peers "muster/feature/peering/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"

@@ -17,7 +17,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
-	peers "muster/feature/peering/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/presence/composed"
 	"muster/fsm"
 	"muster/fsm/user"

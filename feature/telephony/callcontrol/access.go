@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/telephony/dialplan"
+	"muster/feature/identity/dialplan"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"

@@ -16,10 +16,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	cucm "muster/feature/identity/cucm/state"
+	"muster/feature/identity/dialplan"
+	phones "muster/feature/identity/phones/state"
 	"muster/feature/telephony/callcontrol/state"
-	cucm "muster/feature/telephony/cucm/state"
-	"muster/feature/telephony/dialplan"
-	phones "muster/feature/telephony/phones/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/jid"

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/compliance/capture"
+	"muster/feature/records/capture"
 	"muster/feature/telephony/calls/state"
 	"muster/fsm"
 	"muster/fsm/cluster"

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"muster/feature/contacts/blocking/reach"
+	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/message"
 	archive "muster/feature/messaging/message/state"
-	"muster/feature/telephony/calls/jingle"
 	"muster/feature/telephony/calls/state"
 	"muster/internal/jid"
+	"muster/internal/model/signaling"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -53,10 +54,10 @@ func (f *Feature) doNotDisturb(c *router.Ctx, p *stanza.Packet) router.Verdict {
 	s, ok := jingle.Read(p)
 	switch {
 	case !ok, p.Kind == stanza.KindMessage && p.Number == 0 && !message.IsTransient(p): // filtered again once it is persisted
-	case s.Action == state.End && p.Kind == stanza.KindMessage:
+	case s.Action == signaling.End && p.Kind == stanza.KindMessage:
 		release(c, p.From, s.ID, false)
 	case !s.Action.Offers() || !f.presence.DoNotDisturb(c.User()):
-	case s.Action == state.Propose:
+	case s.Action == signaling.Propose:
 		return f.withhold(c, p, s)
 	default:
 		return f.declineDirect(c, p, s)
@@ -122,7 +123,7 @@ func (f *Feature) declineDirect(c *router.Ctx, p *stanza.Packet, s jingle.Signal
 		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 	busy := jingle.Terminate(p.To, p.From, s.ID, "busy")
-	f.observe(c, busy, jingle.Signal{Action: state.End, ID: s.ID, Reason: "busy"})
+	f.observe(c, busy, jingle.Signal{Action: signaling.End, ID: s.ID, Reason: "busy"})
 	c.Reply(p.Result(nil))
 	c.Route(busy)
 	return router.Drop

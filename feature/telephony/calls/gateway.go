@@ -1,8 +1,8 @@
 package calls
 
 import (
-	"muster/feature/telephony/calls/jingle"
-	"muster/feature/telephony/calls/state"
+	"muster/feature/messaging/jingle"
+	"muster/internal/model/signaling"
 	"muster/internal/model/softphone"
 	"muster/router/stanza"
 )
@@ -19,7 +19,7 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 		return s, ok
 	}
 	switch {
-	case s.Action == state.Proceed:
+	case s.Action == signaling.Proceed:
 		return s, false
 	case s.Reason == softphone.NotAllowed.Condition:
 		s.Reason = reasonRefused
@@ -29,7 +29,7 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 	case p.Element(payload).Find(softphone.Namespace, "early") != nil:
 		return s, false
 	case p.Element(payload).Find("urn:xmpp:jingle:apps:rtp:info:1", "active") != nil:
-		return jingle.Signal{Action: state.Accept, ID: p.Element(payload).Attr("sid")}, true
+		return jingle.Signal{Action: signaling.Accept, ID: p.Element(payload).Attr("sid")}, true
 	}
 	return s, ok
 }

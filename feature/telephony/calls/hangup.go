@@ -3,7 +3,7 @@ package calls
 import (
 	"context"
 
-	"muster/feature/telephony/calls/jingle"
+	"muster/feature/messaging/jingle"
 	"muster/feature/telephony/calls/state"
 	"muster/router"
 	"muster/router/stanza"

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"muster/feature/messaging/archive"
+	"muster/feature/messaging/jingle"
 	message "muster/feature/messaging/message/state"
-	"muster/feature/telephony/calls/jingle"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router"

@@ -3,12 +3,14 @@ package calls
 import (
 	"time"
 
-	compliance "muster/feature/compliance/state"
-	"muster/feature/telephony/calls/jingle"
+	"muster/feature/messaging/jingle"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
 	"muster/feature/telephony/calls/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/signaling"
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 	"muster/router"
@@ -29,10 +31,10 @@ func (f *Feature) filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	if err := f.refusal(p, s); err != nil {
 		return err
 	}
-	if s.Action == state.Proceed {
+	if s.Action == signaling.Proceed {
 		noteProceeded(c, p.To, s.ID)
 	}
-	if p.Kind == stanza.KindIQ && (!c.ReadOnly() || s.Action == state.End) {
+	if p.Kind == stanza.KindIQ && (!c.ReadOnly() || s.Action == signaling.End) {
 		f.observe(c, p, s)
 	}
 	return nil
@@ -92,7 +94,7 @@ func (f *Feature) observe(c *router.Ctx, p *stanza.Packet, s jingle.Signal) {
 	case p.To.IsZero() || !f.tracking():
 	case f.r.Resolve(p.To).Class != router.ServiceJID:
 		f.submit(c, p, f.event(p, s, p.To))
-	case s.Action == state.End: // the room rejects it if either party has left
+	case s.Action == signaling.End: // the room rejects it if either party has left
 		sender := p.From.Bare().String()
 		for _, call := range state.OpenOf(c.Messages(), sender) {
 			if _, other := state.Sides(call, sender); call.Id == s.ID && shownJID(other).Bare() == p.To.Bare() {
@@ -126,7 +128,7 @@ func (f *Feature) sessionOf(device jid.JID) uint64 {
 
 // submit writes an event, unless it concerns no local user or adds nothing, like an ICE candidate.
 func (f *Feature) submit(c *router.Ctx, p *stanza.Packet, e *state.Event) {
-	from, to, action := realJID(e.From), realJID(e.To), state.Action(e.Action)
+	from, to, action := realJID(e.From), realJID(e.To), signaling.Action(e.Action)
 	if len(e.Id) > state.MaxID || from.Bare() == to.Bare() || !f.r.IsUser(from.Bare()) && !f.r.IsUser(to.Bare()) {
 		return
 	}
@@ -135,12 +137,12 @@ func (f *Feature) submit(c *router.Ctx, p *stanza.Packet, e *state.Event) {
 	}
 	switch call := state.Get(c.Messages(), e); {
 	case action.Offers():
-		if f.blocks(e.To, e.From, action == state.Initiate, e.Anonymous) {
+		if f.blocks(e.To, e.From, action == signaling.Initiate, e.Anonymous) {
 			e.Reason = reasonRefused
 		}
-	case call.GetEnded() != 0, action == state.Update && !changes(call, e):
+	case call.GetEnded() != 0, action == signaling.Update && !changes(call, e):
 		return
-	case call.GetInitiated() && (action == state.End || action == state.Reject):
+	case call.GetInitiated() && (action == signaling.End || action == signaling.Reject):
 		sender, other := state.Sides(call, state.Bare(e.From))
 		if sender.Joined && sender.Jid != e.From.Jid {
 			return // a Jingle session is between two full JIDs, so it goes on
@@ -177,7 +179,7 @@ func (f *Feature) retry(e *state.Event, err error) {
 	defer f.retries.Add(-1)
 	allowed := f.retries.Add(1) <= maxRetries
 	for allowed && !fault.Is(err, fault.TooLarge) && !fault.Is(err, fault.BadRequest) && pause.For(f.running, retryPause) == nil {
-		if err = f.recorder.Write(f.running, state.Entry(e)); err == nil {
+		if err = capture.Write(f.running, f.r, state.Entry(e)); err == nil {
 			return
 		}
 	}

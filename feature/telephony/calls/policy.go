@@ -3,10 +3,11 @@ package calls
 import (
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
-	"muster/feature/telephony/calls/jingle"
+	"muster/feature/messaging/jingle"
 	"muster/feature/telephony/calls/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/model/signaling"
 	"muster/router/stanza"
 )
 
@@ -33,7 +34,7 @@ func (f *Feature) refusal(p *stanza.Packet, s jingle.Signal) (err *stanza.Error)
 		return nil
 	case !f.r.Live().Bool(enabled):
 		err = stanza.NewError(stanza.NotAllowed, "calls are disabled by the administrator")
-	case s.Media&state.Screen != 0 && !f.r.Live().Bool(screenSharing):
+	case s.Media&signaling.Screen != 0 && !f.r.Live().Bool(screenSharing):
 		err = stanza.NewError(stanza.NotAllowed, "screen sharing is disabled by the administrator")
 	case len(s.ID) > state.MaxID:
 		err = stanza.NewError(stanza.NotAcceptable, "the Jingle session ID is longer than 256 bytes")

@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/feature/telephony/calls/state"
 	"muster/internal/jid"
+	"muster/internal/model/signaling"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -51,7 +52,7 @@ func (f *Feature) record(call *state.Call) *log.Entry {
 // details returns a body for readers and an element for programs.
 func details(call *state.Call) []byte {
 	stamp := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-	media, answered, duration := state.Media(call.Media).String(), "", time.Duration(0)
+	media, answered, duration := signaling.Media(call.Media).String(), "", time.Duration(0)
 	text := fmt.Sprintf("Call (%s) at %s: %s", media, stamp(call.Offered), outcome(call))
 	if state.Answered(call) {
 		answered, duration = stamp(call.Callee.Accepted), (time.Duration(max(call.Ended-call.Callee.Accepted, 0)) * time.Millisecond).Round(time.Second)

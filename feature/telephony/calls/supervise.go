@@ -11,10 +11,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/capture"
 	"muster/feature/telephony/calls/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/signaling"
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
@@ -104,14 +106,14 @@ func (s *supervisor) step(ctx context.Context) (more bool, err error) {
 func (s *supervisor) deleteEnded(ctx context.Context, ended []*state.Call) error {
 	var entries []*log.Entry
 	for _, call := range s.confirmEnded(ctx, ended) {
-		entries = append(entries, state.Entry(state.ServerEvent(state.Delete, call)))
+		entries = append(entries, state.Entry(state.ServerEvent(signaling.Delete, call)))
 	}
 	return s.commit(ctx, entries)
 }
 
 func (f *Feature) commit(ctx context.Context, entries []*log.Entry) error {
 	for batch := range slices.Chunk(entries, maxBatch) {
-		if err := f.recorder.Write(ctx, batch...); err != nil {
+		if err := capture.Write(ctx, f.r, batch...); err != nil {
 			return err
 		}
 	}
@@ -204,7 +206,7 @@ func (s *supervisor) verdict(call *state.Call) *state.Event {
 }
 
 func abort(call *state.Call, reason string, at time.Time) *state.Event {
-	e := state.ServerEvent(state.Abort, call)
+	e := state.ServerEvent(signaling.Abort, call)
 	e.Reason, e.Time = reason, at.UnixMilli()
 	return e
 }
@@ -246,7 +248,7 @@ func (s *supervisor) finishEnded(ctx context.Context) error {
 			if e := s.record(call); e != nil {
 				records = append(records, e)
 			}
-			done = append(done, state.Entry(state.ServerEvent(state.Dequeue, call)))
+			done = append(done, state.Entry(state.ServerEvent(signaling.Dequeue, call)))
 		}
 		if err := s.commit(ctx, records); err != nil {
 			return err

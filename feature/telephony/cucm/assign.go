@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"

@@ -17,7 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
+	"muster/feature/identity/groups"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -96,7 +97,8 @@ type Feature struct {
 	r  *router.Router
 	cm CallManager
 
-	presence Presence // nil: do not disturb is not written back
+	userGroups *groups.Feature
+	presence   Presence // nil: do not disturb is not written back
 
 	mu      sync.Mutex
 	running map[string]*follower // by call manager, while this node synchronises
@@ -127,7 +129,9 @@ var (
 )
 
 // New returns the feature.
-func New() *Feature { return &Feature{running: map[string]*follower{}} }
+func New(userGroups *groups.Feature) *Feature {
+	return &Feature{userGroups: userGroups, running: map[string]*follower{}}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "sync" }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	compliance "muster/feature/compliance/state"
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/identity/cucm/state"
 	"muster/feature/presence/composed"
-	"muster/feature/telephony/cucm/state"
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/internal/fault"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

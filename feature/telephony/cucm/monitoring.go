@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/process/metric"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm/cluster"
 	"muster/internal/draft"
 	"muster/internal/fault"

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	bots "muster/feature/identity/bots/state"
+	"muster/feature/identity/cucm/state"
 	scheme "muster/feature/identity/scheme/state"
-	bots "muster/feature/messaging/bots/state"
-	"muster/feature/telephony/cucm/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )

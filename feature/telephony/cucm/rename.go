@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	bots "muster/feature/messaging/bots/state"
+	bots "muster/feature/identity/bots/state"
+	"muster/feature/identity/cucm/state"
 	move "muster/feature/peering/move/state"
-	"muster/feature/telephony/cucm/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"

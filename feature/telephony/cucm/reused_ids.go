@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/telephony/cucm/state"
+	"muster/feature/identity/cucm/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"

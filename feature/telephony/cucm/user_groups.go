@@ -5,14 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/identity/cucm/state"
 	"muster/feature/identity/groups"
 	groupstate "muster/feature/identity/groups/state"
-	"muster/feature/telephony/cucm/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
-	"muster/router"
 )
 
 var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
@@ -40,7 +39,7 @@ func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []s
 		return []string{"access control groups cannot be read, so their last known members are kept: " + fault.Public(err)}, f.reportUserGroups(ctx, err)
 	}
 	if err == nil {
-		err = storeUserGroups(ctx, f.r, groupstate.CUCMSource(f.name), reported)
+		err = f.storeUserGroups(ctx, groupstate.CUCMSource(f.name), reported)
 	}
 	if err != nil {
 		return nil, err
@@ -53,11 +52,11 @@ func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []s
 	return problems, nil
 }
 
-func storeUserGroups(ctx context.Context, r *router.Router, source groupstate.Source, reported []person.Group) error {
-	if err := groups.Compare(r.State(), source, reported, false).Write(ctx, r, "", func(int) {}); err != nil {
+func (f *Feature) storeUserGroups(ctx context.Context, source groupstate.Source, reported []person.Group) error {
+	if err := f.userGroups.Compare(f.r.State(), source, reported, false).Write(ctx, f.r, "", func(int) {}); err != nil {
 		return err
 	}
-	return groups.ReportSource(ctx, r, source, nil)
+	return groups.ReportSource(ctx, f.r, source, nil)
 }
 
 // reportUserGroups records that the groups cannot be synchronized, if there are any to synchronize.
@@ -77,7 +76,7 @@ func (f *Feature) retireUserGroups(ctx context.Context) (bool, error) {
 	for _, g := range groupstate.All(f.r.State()) {
 		if !done[g.Source()] {
 			done[g.Source()] = true
-			if err := storeUserGroups(ctx, f.r, g.Source(), nil); err != nil {
+			if err := f.storeUserGroups(ctx, g.Source(), nil); err != nil {
 				return false, err
 			}
 		}

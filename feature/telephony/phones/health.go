@@ -3,7 +3,7 @@ package phones
 import (
 	"context"
 
-	"muster/feature/telephony/dialplan"
+	"muster/feature/identity/dialplan"
 	"muster/internal/operation"
 	"muster/monitor/health"
 )

@@ -9,9 +9,9 @@ import (
 	"context"
 	"slices"
 
-	callmanager "muster/feature/telephony/cucm/state"
-	"muster/feature/telephony/dialplan"
-	"muster/feature/telephony/phones/state"
+	callmanager "muster/feature/identity/cucm/state"
+	"muster/feature/identity/dialplan"
+	"muster/feature/identity/phones/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

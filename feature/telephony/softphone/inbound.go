@@ -8,10 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/telephony/calls/jingle"
+	"muster/feature/messaging/jingle"
 	calls "muster/feature/telephony/calls/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/model/signaling"
 	"muster/internal/model/softphone"
 	"muster/router/stanza"
 )
@@ -162,9 +163,9 @@ func (f *Feature) serveStart(body []byte) []byte {
 	return response
 }
 
-var actions = map[calls.Action]softphone.Action{
-	calls.Propose: softphone.Propose, calls.Proceed: softphone.Proceed, calls.Reject: softphone.HangUp,
-	calls.Initiate: softphone.Initiate, calls.Accept: softphone.Accept, calls.End: softphone.HangUp,
+var actions = map[signaling.Action]softphone.Action{
+	signaling.Propose: softphone.Propose, signaling.Proceed: softphone.Proceed, signaling.Reject: softphone.HangUp,
+	signaling.Initiate: softphone.Initiate, signaling.Accept: softphone.Accept, signaling.End: softphone.HangUp,
 }
 
 // readRequest returns the meaning of a client's stanza for a call. It reads the steps that begin and end a call as

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/identity/dialplan"
 	groups "muster/feature/identity/groups/state"
 	calls "muster/feature/telephony/calls/state"
-	"muster/feature/telephony/dialplan"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"

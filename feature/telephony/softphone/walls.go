@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/auth/names"
-	"muster/feature/telephony/dialplan"
+	"muster/feature/identity/dialplan"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"

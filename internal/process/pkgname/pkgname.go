@@ -13,6 +13,10 @@ var renamed = map[string]string{
 	"feature/compliance/abuse":     "feature/reports",
 	"feature/compliance/server":    "feature/policy",
 	"feature/compliance/walls":     "feature/blocking",
+	"feature/identity/cucm":        "feature/sync",
+	"feature/identity/peers":       "feature/peering",
+	"feature/records/capture":      "feature/compliance/capture",
+	"feature/records/state":        "feature/compliance/state",
 	"feature/operations/migration": "feature/transfer",
 	"feature/telephony/cucm":       "feature/sync",
 	"feature/telephony/turn":       "feature/calls",
@@ -20,15 +24,15 @@ var renamed = map[string]string{
 
 var (
 	// grouped matches a package below a folder that groups packages by subject.
-	grouped = regexp.MustCompile(`^(feature/(clients|compliance|contacts|federation|filetransfer|identity|messaging|operations|presence|telephony)|` +
+	grouped = regexp.MustCompile(`^(feature/(clients|compliance|contacts|federation|filetransfer|identity|messaging|operations|presence|records|telephony)|` +
 		`internal/(format|model|network|process|security|sip|storage|testutil))/`)
 	// part matches the sub-packages of a feature whose folder also groups other features.
 	part = regexp.MustCompile(`^feature/\w+/(state|capture|deletiontest)(/|$)`)
 )
 
-// Ungrouped removes the subject folder from a path below the module root: "feature/messaging/rooms/state" becomes
+// ungrouped removes the subject folder from a path below the module root: "feature/messaging/rooms/state" becomes
 // "feature/rooms/state".
-func Ungrouped(path string) string {
+func ungrouped(path string) string {
 	group := grouped.FindString(path)
 	if group == "" || part.MatchString(path) {
 		return path
@@ -44,5 +48,5 @@ func Public(path string) string {
 			return public + path[len(folder):]
 		}
 	}
-	return Ungrouped(path)
+	return ungrouped(path)
 }

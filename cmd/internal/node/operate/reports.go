@@ -12,8 +12,8 @@ import (
 
 	"muster/edges/http/adminapi"
 	roster "muster/feature/contacts/roster/state"
+	bots "muster/feature/identity/bots/state"
 	roles "muster/feature/identity/roles/state"
-	bots "muster/feature/messaging/bots/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"

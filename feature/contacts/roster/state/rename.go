@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"muster/feature/contacts/roster/state/rosterpb"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state/filespb"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

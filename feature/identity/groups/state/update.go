@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

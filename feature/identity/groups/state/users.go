@@ -3,9 +3,9 @@ package state
 import (
 	"cmp"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 )

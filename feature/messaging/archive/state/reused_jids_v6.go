@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	peers "muster/feature/peering/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/fsm"
 	"muster/fsm/user"
 )

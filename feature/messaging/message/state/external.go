@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/log"
 )

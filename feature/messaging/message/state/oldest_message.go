@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	compliance "muster/feature/compliance/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 )
 

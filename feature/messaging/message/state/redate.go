@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 )

@@ -21,8 +21,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -3,8 +3,8 @@ package state
 import (
 	"slices"
 
-	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/log"

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	bots "muster/feature/identity/bots/state"
 	groups "muster/feature/identity/groups/state"
-	bots "muster/feature/messaging/bots/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/internal/fault"

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	roster "muster/feature/contacts/roster/state"
-	peering "muster/feature/peering/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	roster "muster/feature/contacts/roster/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/feature/peering/move/state/movepb"
-	peering "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

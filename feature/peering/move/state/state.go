@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	roster "muster/feature/contacts/roster/state"
+	peering "muster/feature/identity/peers/state"
 	"muster/feature/peering/move/state/movepb"
-	peering "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -97,6 +97,9 @@ func Active(r fsm.Reader, name string) *Move { return get(r, ActiveTable, name) 
 
 // Finished returns a user's latest finished move, or nil.
 func Finished(r fsm.Reader, name string) *Move { return get(r, finished, name) }
+
+// Copied returns the message number up to which a user's latest finished move has copied offline messages, or 0.
+func Copied(r fsm.Reader, name string) uint64 { return Finished(r, name).GetForwarded() }
 
 // EachActive calls fn for the unfinished moves, in order of JID.
 func EachActive(r fsm.Reader, fn func(*Move)) { each(r, ActiveTable, fn) }

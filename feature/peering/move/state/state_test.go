@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	roster "muster/feature/contacts/roster/state"
+	peering "muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/feature/peering/move/state"
-	peering "muster/feature/peering/state"
-	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"

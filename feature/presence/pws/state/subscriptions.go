@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	peers "muster/feature/peering/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/presence/pws/state/pwspb"
 	"muster/fsm"
 	"muster/internal/fault"

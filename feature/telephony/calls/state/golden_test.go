@@ -7,11 +7,12 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/goldentest"
+	"muster/internal/model/signaling"
 )
 
 func TestGolden(t *testing.T) {
 	goldentest.Message(t, []fsm.Module{state.Module()},
 		goldentest.Setup(cluster.MessageVersionEntry(state.Since)),
-		goldentest.Record(state.Entry(event(state.Initiate, alice, bob))),
+		goldentest.Record(state.Entry(event(signaling.Initiate, alice, bob))),
 	)
 }

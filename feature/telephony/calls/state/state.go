@@ -15,6 +15,7 @@ import (
 	"muster/feature/telephony/calls/state/callspb"
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/model/signaling"
 	"muster/log"
 )
 
@@ -35,47 +36,6 @@ type (
 	Call  = callspb.Call
 )
 
-// Action is the type of an event. The values are stored.
-type Action uint32
-
-// The actions. The last three are the server's own.
-const (
-	Propose  Action = iota + 1
-	Proceed         // a device takes the proposal
-	Reject          // a device declines the proposal
-	Initiate        // session-initiate
-	Accept          // session-accept
-	Update          // new media, or a party's new session
-	End             // retract, finish or session-terminate
-	Abort           // the server ends the call
-	Dequeue         // the ended call is recorded
-	Delete          // no more events are expected
-)
-
-// Offers reports whether the action starts a call.
-func (a Action) Offers() bool { return a == Propose || a == Initiate }
-
-// Media is a set of media types. The values are stored.
-type Media uint32
-
-// The media types.
-const (
-	Audio Media = 1 << iota
-	Video
-	Screen
-)
-
-// String lists the media types, separated by commas.
-func (m Media) String() string {
-	var names []string
-	for i, name := range []string{"audio", "video", "screen"} {
-		if m&(1<<i) != 0 {
-			names = append(names, name)
-		}
-	}
-	return strings.Join(names, ", ")
-}
-
 // The tables.
 var (
 	Calls  = fsm.NewTable("calls.calls").Since(Since)   // both bare JIDs in sorted order, session ID → Call
@@ -92,7 +52,7 @@ func Module() fsm.Module {
 func Entry(e *Event) *log.Entry { return log.New(log.CallEvent, e) }
 
 // ServerEvent returns an Abort, Dequeue or Delete event. It does not affect a later call with the same session ID.
-func ServerEvent(a Action, c *Call) *Event {
+func ServerEvent(a signaling.Action, c *Call) *Event {
 	return &Event{Action: uint32(a), Id: c.Id, From: c.Caller, To: c.Callee, Number: c.Number, Time: c.Updated}
 }
 
@@ -186,15 +146,15 @@ func apply(tx *fsm.Tx, entry *log.Entry) error {
 	if Bare(e.From) == "" || Bare(e.To) == "" || Bare(e.From) == Bare(e.To) || len(e.Id) > MaxID || e.Time <= 0 || strings.Contains(e.From.Jid+e.To.Jid+e.Quota+e.Id, "\x00") {
 		return fault.New(fault.BadRequest, "calls.event", "", "a call event requires two parties, a time and a valid session ID")
 	}
-	key, action := keyOf(e), Action(e.Action)
+	key, action := keyOf(e), signaling.Action(e.Action)
 	c := load(tx, key)
 	switch {
-	case action == Dequeue:
+	case action == signaling.Dequeue:
 		tx.Delete(Ended, numberKey(e.Number))
 		return nil
-	case action >= Abort && c.GetNumber() != e.Number, c == nil && (action == Update || action >= Abort):
+	case action >= signaling.Abort && c.GetNumber() != e.Number, c == nil && (action == signaling.Update || action >= signaling.Abort):
 		return nil
-	case action == Delete:
+	case action == signaling.Delete:
 		if !Open(c) {
 			tx.Delete(Calls, key)
 			for _, k := range indexKeys(c, key) {
@@ -213,7 +173,7 @@ func apply(tx *fsm.Tx, entry *log.Entry) error {
 			tx.Put(byUser, k, nil)
 		}
 	case c.Offered != 0 && c.Ended != 0:
-		if action != Initiate || e.Time < c.Ended || c.Initiated && e.Request == c.Request {
+		if action != signaling.Initiate || e.Time < c.Ended || c.Initiated && e.Request == c.Request {
 			return nil
 		}
 		c = newCall(tx, e, c.Quota) // the clients went on after all, or reuse the ID
@@ -232,7 +192,7 @@ func newCall(tx *fsm.Tx, e *Event, quota string) *Call {
 }
 
 func advance(c *Call, e *Event) {
-	action := Action(e.Action)
+	action := signaling.Action(e.Action)
 	sender, other := Sides(c, Bare(e.From))
 	c.Updated, c.Media, c.Recorded = max(c.Updated, e.Time), c.Media|e.Media, c.Recorded || e.Recorded
 	join := func() {
@@ -244,14 +204,14 @@ func advance(c *Call, e *Event) {
 		}
 	}
 	switch action {
-	case Propose, Initiate:
+	case signaling.Propose, signaling.Initiate:
 		if c.Offered == 0 {
 			c.Caller, c.Callee, c.Offered = sender, other, e.Time
 		}
-		if Answered(c) || action == Propose && c.Initiated {
+		if Answered(c) || action == signaling.Propose && c.Initiated {
 			return
 		}
-		if join(); action == Initiate {
+		if join(); action == signaling.Initiate {
 			c.Caller, c.Callee, c.Initiated, c.Request = sender, other, true, e.Request
 			if other.Accepted == 0 && other.Jid != e.To.Jid { // the caller chooses among the devices that proceeded
 				other.Jid, other.Session, other.Joined = e.To.Jid, 0, false
@@ -260,24 +220,24 @@ func advance(c *Call, e *Event) {
 		if e.Reason != "" {
 			end("")
 		}
-	case Proceed:
+	case signaling.Proceed:
 		if !sender.Joined {
 			join()
 		}
-	case Accept:
+	case signaling.Accept:
 		join()
 		sender.Accepted = cmp.Or(sender.Accepted, e.Time)
-	case Update:
+	case signaling.Update:
 		if sender.Joined {
 			join()
 		}
-	case Reject:
+	case signaling.Reject:
 		if !sender.Joined || sender.Jid == e.From.Jid { // otherwise another device has taken the call
 			end(Bare(sender))
 		}
-	case End:
+	case signaling.End:
 		end(Bare(sender))
-	case Abort:
+	case signaling.Abort:
 		end("")
 	}
 }

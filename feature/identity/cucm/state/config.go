@@ -1,0 +1,134 @@
+package state
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/feature/identity/cucm/state/syncpb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// SinceConfig is the cluster version that stores CUCM's configuration.
+const SinceConfig log.ClusterVersion = 5
+
+// MaxConfig is the size limit of one CUCM cluster's configuration, in bytes: about 1,000 service profiles.
+const MaxConfig = 900 << 10
+
+var (
+	configs  = fsm.NewTable("sync.config").Since(SinceConfig)   // source and a zero byte → Config without profiles
+	profiles = fsm.NewTable("sync.profiles").Since(SinceConfig) // source, UUID → Profile
+)
+
+// The parts of CUCM's configuration; sync.proto describes them.
+type (
+	Config   = syncpb.Config
+	Profile  = syncpb.Profile
+	Service  = syncpb.Service
+	LDAP     = syncpb.LDAP
+	LDAPHost = syncpb.LDAPHost
+	Group    = syncpb.Group
+)
+
+// ConfigEntry replaces the configuration of the CUCM cluster c.Source. Fault: TooLarge above MaxConfig.
+func ConfigEntry(c *Config) *log.Entry { return log.New(log.SyncConfig, c) }
+
+// GetConfig returns the configuration of a CUCM cluster, with its profiles in order of UUID. It is empty if none was read.
+func GetConfig(r fsm.Reader, source string) *Config {
+	c := configRow(r, source)
+	c.DefaultProfile = ""
+	r.Scan(profiles, fsm.Prefix(source), nil, func(_, v []byte) bool {
+		p := &Profile{}
+		fsm.Decode(profiles, v, p)
+		c.Profiles = append(c.Profiles, p)
+		return true
+	})
+	return c
+}
+
+// SameConfig reports whether c is stored. Its profiles must be in order of UUID.
+func SameConfig(r fsm.Reader, c *Config) bool { return proto.Equal(GetConfig(r, c.Source), c) }
+
+func configRow(r fsm.Reader, source string) *Config {
+	c := &Config{Source: source}
+	fsm.Load(r, configs, fsm.Prefix(source), c)
+	return c
+}
+
+// ProfileOf returns the service profile assigned to a CUCM user, or else the default one of the user's CUCM cluster.
+// It returns nil if there is neither, and for users who are not from CUCM or are deprovisioned.
+func ProfileOf(r fsm.Reader, address string) (p *Profile, assigned bool) {
+	who, ok := Get(r, address)
+	if !ok || who.Gone != "" {
+		return nil, false
+	}
+	p = &Profile{}
+	if who.Profile != "" && fsm.Load(r, profiles, fsm.Key(who.Source, who.Profile), p) {
+		return p, true
+	}
+	if fsm.Load(r, profiles, fsm.Key(who.Source, configRow(r, who.Source).DefaultProfile), p) {
+		return p, false
+	}
+	return nil, false
+}
+
+// LDAPServers returns the URLs of the hosts against which CUCM authenticates end users, by priority.
+func LDAPServers(ldap *LDAP) (urls []string) {
+	if ldap.GetEnabled() {
+		for _, h := range ldap.Hosts {
+			urls = append(urls, URL(h))
+		}
+	}
+	return urls
+}
+
+// URL returns an LDAP host in the form of the setting directory.servers.
+func URL(h *LDAPHost) string {
+	scheme := "ldap://"
+	if h.Tls {
+		scheme = "ldaps://"
+	}
+	host := h.Host
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return scheme + host + ":" + strconv.Itoa(int(h.Port))
+}
+
+func setConfig(tx *fsm.Tx, e *log.Entry) error {
+	var body Config
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	switch {
+	case len(e.Body) > MaxConfig:
+		return fault.New(fault.TooLarge, "sync.config", body.Source, "CUCM's configuration is too large")
+	case strings.Contains(body.Source, "\x00"):
+		return badSource(body.Source)
+	case slices.ContainsFunc(body.Profiles, func(p *Profile) bool { return p.Uuid == "" }):
+		return fault.New(fault.BadRequest, "sync.config", body.Source, "a service profile has no UUID")
+	}
+	dropRows(tx, body.Source, profiles)
+	body.DefaultProfile = ""
+	for _, p := range body.Profiles {
+		if tx.Save(profiles, fsm.Key(body.Source, p.Uuid), p); p.IsDefault {
+			body.DefaultProfile = p.Uuid
+		}
+	}
+	body.Profiles = nil
+	tx.Save(configs, fsm.Prefix(body.Source), &body)
+	return nil
+}
+
+// dropRows deletes the rows of one CUCM cluster.
+func dropRows(tx *fsm.Tx, source string, tables ...*fsm.Table) {
+	for _, t := range tables {
+		for _, key := range fsm.Keys(tx, t, fsm.Prefix(source)) {
+			tx.Delete(t, key)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package state
+
+import (
+	"strings"
+
+	"muster/feature/identity/cucm/state/syncpb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// dndSet lets the next synchronizing node turn off what this one turned on. It is keyed by UUID, because the phones of a
+// renamed or deleted user need that too.
+var dndSet = fsm.NewTable("sync.dnd").Since(SinceConfig) // source, UUID → empty
+
+// DNDEntry records that do not disturb is being turned on for CUCM users, or has been turned off.
+func DNDEntry(source string, uuids []string, on bool) *log.Entry {
+	return log.New(log.SyncDND, &syncpb.DND{Source: source, Uuids: uuids, On: on})
+}
+
+// DNDSet returns the UUIDs of the users for whom this cluster has turned do not disturb on.
+func DNDSet(r fsm.Reader, source string) (uuids []string) {
+	for _, key := range fsm.Keys(r, dndSet, fsm.Prefix(source)) {
+		uuids = append(uuids, string(key[len(source)+1:]))
+	}
+	return uuids
+}
+
+func setDND(tx *fsm.Tx, e *log.Entry) error {
+	var body syncpb.DND
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	switch {
+	case len(body.Uuids) > MaxPeople:
+		return fault.New(fault.TooLarge, "sync.dnd", body.Source, "too many users in one entry")
+	case strings.Contains(body.Source, "\x00"):
+		return badSource(body.Source)
+	}
+	for _, id := range body.Uuids {
+		if body.On {
+			tx.Put(dndSet, fsm.Key(body.Source, id), nil)
+		} else {
+			tx.Delete(dndSet, fsm.Key(body.Source, id))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,282 @@
+// Package state stores the replicated state of CUCM synchronization: the users that came from CUCM, their last known
+// attributes, and the result of the last full synchronization.
+//
+// Callers: package cucm proposes and reads. Invariants: only existing users have a row, which is deleted with them;
+// entries are idempotent.
+package state
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/feature/identity/cucm/state/syncpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Limits of an entry.
+const (
+	MaxPeople = 1000 // in one entry
+	MaxListed = 100  // pairs, refusals and losses that a status names
+)
+
+var (
+	people = fsm.NewTable("sync.people") // address → Person without its address
+	about  = fsm.NewTable("sync.about")  // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
+)
+
+func statusKey(source string) []byte    { return aboutKey("status", source) }
+func confirmedKey(source string) []byte { return aboutKey("confirmed", source) }
+
+func aboutKey(what, source string) []byte {
+	if source == "" {
+		return []byte(what)
+	}
+	return fsm.Key(what, source)
+}
+
+// UserTable holds the Person of each synchronized user, by JID.
+var UserTable = people
+
+// Module returns the module of the synchronisation.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:   "feature/identity/cucm/state",
+		Tables: []*fsm.Table{people, about, lines, reach, managers, configs, profiles, dndSet},
+		Handlers: map[log.Kind]fsm.Handler{log.SyncUsers: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines,
+			log.SyncManager: setManager, log.SyncConfig: setConfig, log.SyncDND: setDND},
+		UserDeleted:  forget,
+		UserRenamed:  renameUser,
+		UserRetained: user.KeepRow(people), // the next synchronization brings the lines back
+		UserRestored: user.RestoreRow(people),
+	}
+}
+
+// Person is what the call manager last said of a user.
+type Person struct {
+	UUID, UserID string
+	Name, Email  string
+	Gone         string // why the person is no user here any more; "": is one
+	Source       string // call manager; "": that of the settings
+	Profile      string // UUID of the assigned service profile; "": the default one
+	Confirmed    bool   // with Gone: an administrator confirmed it
+	URI          string // directory URI
+}
+
+// Status is what the last complete reading came to.
+type Status struct {
+	Source                  string // call manager; "": that of the settings
+	Server, Release, Schema string
+	Read, Enabled           int
+	Disabled                int // users who came from the call manager and are none there now
+	Pairs                   []Pair
+	AllPairs                int // also those that are not listed
+	Refusals                []Refusal
+	AllRefusals             int
+	Losses                  int      // users who would be disabled, and wait for a confirmation
+	Lost                    []string // some of them
+	Time                    time.Time
+}
+
+// Pair is two people whose user ids make one address, each with the call manager.
+type Pair struct{ Address, User, Other, UserSource, OtherSource string }
+
+// Refusal is somebody who cannot be a user.
+type Refusal struct{ UserID, Why string }
+
+// PeopleEntry notes what the call manager says of users, by address.
+func PeopleEntry(addresses []string, said map[string]Person) *log.Entry {
+	body := &syncpb.People{}
+	for _, a := range addresses {
+		p := said[a]
+		body.People = append(body.People, &syncpb.Person{Address: a, Uuid: fsm.Text(p.UUID), Userid: fsm.Text(p.UserID), Name: fsm.Text(p.Name), Email: fsm.Text(p.Email), Gone: p.Gone, Source: p.Source,
+			Profile: fsm.Text(p.Profile), Confirmed: p.Confirmed, Uri: fsm.Text(p.URI)})
+	}
+	return log.New(log.SyncUsers, body)
+}
+
+// StatusEntry notes what a complete reading came to; s.Time is ignored.
+func StatusEntry(s Status) *log.Entry { return log.New(log.SyncStatus, s.encode()) }
+
+// ConfirmEntry lets up to so many users be disabled, until a time.
+func ConfirmEntry(source string, losses int, until time.Time) *log.Entry {
+	return log.New(log.SyncConfirm, &syncpb.Confirm{Losses: uint64(losses), Until: until.UnixNano(), Source: source})
+}
+
+// Get returns what the call manager last said of a user.
+func Get(r fsm.Reader, address string) (Person, bool) {
+	b, ok := r.Get(people, []byte(address))
+	if !ok {
+		return Person{}, false
+	}
+	return decode(b), true
+}
+
+// GoneSince calls fn with all users who have been none at the call manager since before a time, in order of address, until it returns false.
+func GoneSince(r fsm.Reader, before time.Time, fn func(address string, p Person, since time.Time) bool) {
+	r.Scan(people, nil, nil, func(k, v []byte) bool {
+		var row syncpb.Person
+		fsm.Decode(people, v, &row)
+		return row.Gone == "" || row.Since >= before.UnixNano() || fn(string(k), decode(v), time.Unix(0, row.Since).UTC())
+	})
+}
+
+// Each calls fn with all users who came from the call manager, in order of address.
+func Each(r fsm.Reader, fn func(address string, p Person)) {
+	r.Scan(people, nil, nil, func(k, v []byte) bool {
+		fn(string(k), decode(v))
+		return true
+	})
+}
+
+func decode(b []byte) Person {
+	var row syncpb.Person
+	fsm.Decode(people, b, &row)
+	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source, row.Profile, row.Confirmed, row.Uri}
+}
+
+// GetStatus returns what the last complete reading of a call manager came to; false if there was none.
+func GetStatus(r fsm.Reader, source string) (s Status, ok bool) {
+	b, ok := r.Get(about, statusKey(source))
+	if !ok {
+		return s, false
+	}
+	var row syncpb.Status
+	fsm.Decode(about, b, &row)
+	s = Status{Source: source, Server: row.Server, Release: row.Release, Schema: row.Schema, Read: int(row.Read), Enabled: int(row.Enabled), Disabled: int(row.Disabled), AllPairs: int(row.AllPairs),
+		AllRefusals: int(row.AllRefusals), Losses: int(row.Losses), Lost: row.Lost, Time: time.Unix(0, row.Time).UTC()}
+	for _, p := range row.Pairs {
+		s.Pairs = append(s.Pairs, Pair{p.Address, p.User, p.Other, p.UserSource, p.OtherSource})
+	}
+	for _, f := range row.Refusals {
+		s.Refusals = append(s.Refusals, Refusal{f.Userid, f.Why})
+	}
+	return s, true
+}
+
+func (s Status) encode() *syncpb.Status {
+	row := &syncpb.Status{Source: s.Source, Server: fsm.Text(s.Server), Release: fsm.Text(s.Release), Schema: s.Schema, Read: uint64(s.Read), Enabled: uint64(s.Enabled), Disabled: uint64(s.Disabled),
+		AllPairs: uint64(s.AllPairs), AllRefusals: uint64(s.AllRefusals), Losses: uint64(s.Losses), Lost: s.Lost}
+	for _, p := range s.Pairs {
+		row.Pairs = append(row.Pairs, &syncpb.Pair{Address: p.Address, User: fsm.Text(p.User), Other: fsm.Text(p.Other), UserSource: p.UserSource, OtherSource: p.OtherSource})
+	}
+	for _, f := range s.Refusals {
+		row.Refusals = append(row.Refusals, &syncpb.Refusal{Userid: fsm.Text(f.UserID), Why: fsm.Text(f.Why)})
+	}
+	return row
+}
+
+// Same reports whether two readings came to the same, whenever that was.
+func (s Status) Same(other Status) bool { return proto.Equal(s.encode(), other.encode()) }
+
+// Confirmed returns how many users may be disabled now, though they are many.
+func Confirmed(r fsm.Reader, source string, now time.Time) int {
+	b, ok := r.Get(about, confirmedKey(source))
+	if !ok {
+		return 0
+	}
+	var row syncpb.Confirm
+	fsm.Decode(about, b, &row)
+	if now.UnixNano() > row.Until {
+		return 0
+	}
+	return int(row.Losses)
+}
+
+func forget(tx *fsm.Tx, name string) error {
+	tx.Delete(people, []byte(name))
+	putLines(tx, name, nil)
+	return nil
+}
+
+func renameUser(tx *fsm.Tx, from, to string) error {
+	var had syncpb.Holder
+	if fsm.Load(tx, lines, []byte(from), &had) {
+		putLines(tx, to, had.Lines)
+	}
+	tx.MovePrefix(people, from, to)
+	return nil
+}
+
+// RecentlyGone counts the users of a CUCM cluster who were disabled after a time and after the last confirmed deletion.
+func RecentlyGone(r fsm.Reader, source string, after time.Time) (n int) {
+	var unconfirmed []int64
+	start := after.UnixNano()
+	r.Scan(people, nil, nil, func(_, v []byte) bool {
+		var row syncpb.Person
+		switch fsm.Decode(people, v, &row); {
+		case row.Source != source || row.Gone == "":
+		case row.Confirmed:
+			start = max(start, row.Since)
+		default:
+			unconfirmed = append(unconfirmed, row.Since)
+		}
+		return true
+	})
+	for _, since := range unconfirmed {
+		if since > start {
+			n++
+		}
+	}
+	return n
+}
+
+func setPeople(tx *fsm.Tx, e *log.Entry) error {
+	var body syncpb.People
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if len(body.People) > MaxPeople {
+		return fault.New(fault.TooLarge, "sync.people", "", "too many people in one entry")
+	}
+	for _, p := range body.People {
+		if !user.Exists(tx, p.Address) {
+			continue // deleted meanwhile
+		}
+		key := []byte(p.Address)
+		p.Address, p.Since = "", 0
+		if p.Gone != "" {
+			var was syncpb.Person
+			if p.Since = tx.Time().UnixNano(); fsm.Load(tx, people, key, &was) && was.Gone != "" {
+				p.Since = was.Since
+			}
+		}
+		tx.Save(people, key, p)
+	}
+	return nil
+}
+
+func setStatus(tx *fsm.Tx, e *log.Entry) error {
+	var body syncpb.Status
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if max(len(body.Pairs), len(body.Refusals), len(body.Lost)) > MaxListed {
+		return fault.New(fault.TooLarge, "sync.status", "", "the lists are too long")
+	}
+	if strings.Contains(body.Source, "\x00") {
+		return badSource(body.Source)
+	}
+	if body.Losses == 0 {
+		tx.Delete(about, confirmedKey(body.Source))
+	}
+	body.Time = tx.Time().UnixNano()
+	tx.Save(about, statusKey(body.Source), &body)
+	return nil
+}
+
+func confirm(tx *fsm.Tx, e *log.Entry) error {
+	var body syncpb.Confirm
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if strings.Contains(body.Source, "\x00") {
+		return badSource(body.Source)
+	}
+	tx.Save(about, confirmedKey(body.Source), &body)
+	return nil
+}

@@ -1,0 +1,95 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"muster/feature/records/reports/state/reportspb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Limits of reports that are kept. Older ones make room.
+const (
+	MaxKept      = 200
+	MaxKeptBytes = 64 << 20
+	maxName      = 100 // bytes of an id, and of a kind
+)
+
+var (
+	kept     = fsm.NewTable("reports.kept")     // id → Kept
+	contents = fsm.NewTable("reports.contents") // id → packed report
+)
+
+// Kept is a stored report without its content.
+type Kept struct {
+	ID, Kind, By string
+	Rows         int
+	Time         time.Time
+	Size         uint64
+}
+
+// KeepEntry stores a report, whose content package internal/format/report packed.
+func KeepEntry(id, kind, by string, rows int, content []byte) *log.Entry {
+	return log.New(log.ReportSave, &reportspb.Keep{Id: id, Kind: kind, By: fsm.Text(by), Rows: uint32(rows), Content: content})
+}
+
+// DropEntry forgets a stored report.
+func DropEntry(id string) *log.Entry {
+	return log.New(log.ReportDrop, &reportspb.Drop{Id: fsm.Text(id)})
+}
+
+// AllKept returns the stored reports, the latest first.
+func AllKept(r fsm.Reader) (all []Kept) {
+	r.Scan(kept, nil, nil, func(k, v []byte) bool {
+		var row reportspb.Kept
+		fsm.Decode(kept, v, &row)
+		all = append(all, Kept{string(k), row.Kind, row.By, int(row.Rows), time.Unix(0, row.Time).UTC(), row.Size})
+		return true
+	})
+	slices.SortStableFunc(all, func(a, b Kept) int { return b.Time.Compare(a.Time) })
+	return all
+}
+
+// Content returns a stored report as it was packed.
+func Content(r fsm.Reader, id string) ([]byte, bool) { return r.Get(contents, []byte(id)) }
+
+func keep(tx *fsm.Tx, e *log.Entry) error {
+	var body reportspb.Keep
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if _, taken := tx.Get(kept, []byte(body.Id)); taken {
+		return fault.New(fault.Conflict, "report.keep", body.Id, "there is a report of this name already")
+	}
+	if body.Id == "" || len(body.Id) > maxName || len(body.Kind) > maxName || len(body.Content) == 0 {
+		return fault.New(fault.BadRequest, "report.keep", body.Id, "a report has a name and a content")
+	}
+	tx.Save(kept, []byte(body.Id), &reportspb.Kept{Kind: body.Kind, By: body.By, Rows: body.Rows, Time: tx.Time().UnixNano(), Size: uint64(len(body.Content))})
+	tx.Put(contents, []byte(body.Id), body.Content)
+	var bytes uint64
+	for i, k := range AllKept(tx) {
+		if bytes += k.Size; i > 0 && (i >= MaxKept || bytes > MaxKeptBytes) {
+			remove(tx, k.ID)
+		}
+	}
+	return nil
+}
+
+func drop(tx *fsm.Tx, e *log.Entry) error {
+	var body reportspb.Drop
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if _, ok := tx.Get(kept, []byte(body.Id)); !ok {
+		return fault.New(fault.NotFound, "report.drop", body.Id, "there is no such report")
+	}
+	remove(tx, body.Id)
+	return nil
+}
+
+func remove(tx *fsm.Tx, id string) {
+	tx.Delete(kept, []byte(id))
+	tx.Delete(contents, []byte(id))
+}

@@ -1,0 +1,118 @@
+// Package state stores the reports that administrators have saved, and users' spam and abuse reports (XEP-0377), in
+// replicated state.
+//
+// Callers: the blocking feature writes abuse reports, and administrative operations read them. Invariants: a user has
+// one abuse report per reported JID and at most MaxReports in total; the oldest are evicted.
+package state
+
+import (
+	"slices"
+	"time"
+
+	"muster/feature/records/reports/state/reportspb"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// Limits.
+const (
+	MaxReports  = 100  // of one user
+	MaxText     = 1000 // bytes; more is cut off
+	MaxMessages = 20   // of one report; more are left out
+	maxID       = 200  // bytes of a reason, and of a message's id
+)
+
+var reports = fsm.NewTable("reports.reports") // reporter, reported → Row
+
+// Module returns the module of reports.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/records/reports/state",
+		Tables:      []*fsm.Table{reports, kept, contents, mentions.Table},
+		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: put, log.ReportSave: keep, log.ReportDrop: drop},
+		UserDeleted: forget,
+		UserRenamed: renameUser,
+	}
+}
+
+// Usable reports whether the cluster's version knows reports.
+func Usable(r fsm.Reader) bool {
+	info, ok := cluster.Get(r)
+	kind, _ := log.ReportPut.Info()
+	return ok && info.Version >= kind.Since
+}
+
+// Report is what a user says about an address.
+type Report struct {
+	Reporter, Reported jid.JID
+	Reason             string // URN: urn:xmpp:reporting:spam
+	Text               string
+	Messages           []string // ids in the reporter's archive
+	Time               time.Time
+}
+
+// PutEntry keeps a report in place of an earlier one about the same address. It is never refused for what the user wrote.
+func PutEntry(r Report) *log.Entry {
+	body := &reportspb.Put{Reporter: r.Reporter.Bare().String(), Reported: r.Reported.String(), Reason: cut(r.Reason, maxID), Text: cut(r.Text, MaxText)}
+	for _, id := range r.Messages[:min(len(r.Messages), MaxMessages)] {
+		body.Messages = append(body.Messages, cut(id, maxID))
+	}
+	return log.New(log.ReportPut, body)
+}
+
+// CloseEntry forgets a report.
+func CloseEntry(reporter, reported jid.JID) *log.Entry {
+	return log.New(log.ReportPut, &reportspb.Put{Reporter: reporter.Bare().String(), Reported: reported.String()})
+}
+
+func cut(s string, most int) string { return fsm.Text(s[:min(len(s), most)]) }
+
+// List returns all reports, the latest first.
+func List(r fsm.Reader) []Report { return list(r, nil) }
+
+func list(r fsm.Reader, prefix []byte) (all []Report) {
+	r.Scan(reports, prefix, nil, func(k, v []byte) bool {
+		var row reportspb.Row
+		fsm.Decode(reports, v, &row)
+		parts := fsm.SplitKey(k)
+		all = append(all, Report{jid.MustParse(parts[0]), jid.MustParse(parts[1]), row.Reason, row.Text, row.Messages, time.Unix(0, row.Time).UTC()})
+		return true
+	})
+	slices.SortStableFunc(all, func(a, b Report) int { return b.Time.Compare(a.Time) })
+	return all
+}
+
+func put(tx *fsm.Tx, e *log.Entry) error {
+	var body reportspb.Put
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	reported, err := jid.Parse(body.Reported)
+	if err != nil || !user.Exists(tx, body.Reporter) {
+		return fault.New(fault.NotFound, "report.put", body.Reporter, "there is no such user")
+	}
+	key := fsm.Key(body.Reporter, reported.String())
+	if body.Reason == "" {
+		if _, ok := tx.Get(reports, key); !ok {
+			return fault.New(fault.NotFound, "report.put", body.Reported, "there is no such report")
+		}
+		tx.Delete(reports, key)
+		return nil
+	}
+	tx.Save(reports, key, &reportspb.Row{Reason: body.Reason, Text: body.Text, Messages: body.Messages, Time: tx.Time().UnixNano()})
+	if all := list(tx, fsm.Prefix(body.Reporter)); len(all) > MaxReports {
+		tx.Delete(reports, fsm.Key(body.Reporter, all[len(all)-1].Reported.String()))
+	}
+	return nil
+}
+
+func forget(tx *fsm.Tx, name string) error {
+	for _, r := range list(tx, fsm.Prefix(name)) {
+		tx.Delete(reports, fsm.Key(name, r.Reported.String()))
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package state
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/records/state/compliancepb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Limits of legal holds.
+const (
+	MaxHolds    = 1000
+	MaxHoldJIDs = 20_000 // of one hold without groups
+	MaxName     = 200    // bytes of a hold's name
+	MaxReason   = 1000   // bytes of the reason for a hold or an export
+)
+
+// SinceGroupHolds is the cluster version from which a hold can follow user groups.
+const SinceGroupHolds log.ClusterVersion = 7
+
+var groupHolds = fsm.NewTable("compliance.group-holds").Since(SinceGroupHolds) // group ID, hold → empty
+
+// Hold is a legal hold. It is on JIDs, not accounts: it covers every past and future holder of each.
+type Hold struct {
+	Name, Reason string
+	JIDs         []string // bare, sorted; a renamed user's former and new JIDs are added
+	By           string
+	Time         time.Time
+	Revision     uint64   // log index of its last change
+	Secured      bool     // the history of its JIDs has been copied from the message archive
+	Groups       []string // IDs of the user groups whose members are added, also later; nobody is removed
+}
+
+// PlaceEntry creates a hold, or adds JIDs to the hold with that name. Either way it has to be secured. Faults: BadRequest, TooLarge.
+// Groups require cluster version 7.
+func PlaceEntry(name, reason, by string, jids []string, groups ...string) *log.Entry {
+	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Hold: &compliancepb.Hold{Name: fsm.Text(name), Reason: fsm.Text(reason), By: fsm.Text(by), Jids: jids, Groups: groups}})
+}
+
+// SecureEntry marks a hold as secured, unless it has changed since that revision.
+func SecureEntry(name string, revision uint64) *log.Entry {
+	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Action: compliancepb.HoldChange_SECURE, Hold: &compliancepb.Hold{Name: name, Revision: revision}})
+}
+
+// ReleaseEntry ends a hold. Faults: NotFound.
+func ReleaseEntry(name string) *log.Entry {
+	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Action: compliancepb.HoldChange_RELEASE, Hold: &compliancepb.Hold{Name: fsm.Text(name)}})
+}
+
+// Holds returns all holds in order of name.
+func Holds(control fsm.Reader) (all []Hold) {
+	eachHold(control, func(h *compliancepb.Hold) {
+		all = append(all, Hold{h.Name, h.Reason, h.Jids, h.By, timeOf(h.Time), h.Revision, h.Secured, h.Groups})
+	})
+	return all
+}
+
+// Securing reports whether a hold's history is still being copied. Until then nothing may be removed from the message archive.
+func Securing(control fsm.Reader) bool {
+	return slices.ContainsFunc(Holds(control), func(h Hold) bool { return !h.Secured })
+}
+
+// Held returns the JIDs under a hold.
+func Held(control fsm.Reader) map[string]bool {
+	held := map[string]bool{}
+	eachHold(control, func(h *compliancepb.Hold) {
+		for _, j := range h.Jids {
+			held[j] = true
+		}
+	})
+	return held
+}
+
+func eachHold(r fsm.Reader, fn func(*compliancepb.Hold)) {
+	r.Scan(HoldTable, nil, nil, func(_, v []byte) bool {
+		var h compliancepb.Hold
+		fsm.Decode(HoldTable, v, &h)
+		fn(&h)
+		return true
+	})
+}
+
+func changeHold(tx *fsm.Tx, e *log.Entry) error {
+	var body compliancepb.HoldChange
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	var row compliancepb.Hold
+	name := body.Hold.GetName()
+	exists := name != "" && fsm.Load(tx, HoldTable, []byte(name), &row)
+	switch {
+	case body.Action == compliancepb.HoldChange_PLACE:
+		return place(tx, body.Hold, &row)
+	case body.Action == compliancepb.HoldChange_SECURE:
+		if exists && row.Revision == body.Hold.Revision {
+			row.Secured = true
+			tx.Save(HoldTable, []byte(name), &row)
+		}
+	case !exists:
+		return fault.New(fault.NotFound, "compliance.hold", name, "there is no legal hold with this name")
+	default:
+		tx.Delete(HoldTable, []byte(name))
+		for _, id := range row.Groups {
+			tx.Delete(groupHolds, fsm.Key(id, name))
+		}
+		if tx.Version() >= GuardSince {
+			tx.Save(released, []byte(name), &compliancepb.Hold{Time: max(tx.Time().UnixNano(), row.Time)})
+		}
+	}
+	return nil
+}
+
+func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
+	refuse := func(code fault.Code, text string) error {
+		return fault.New(code, "compliance.hold", in.GetName(), text)
+	}
+	switch {
+	case !wellFormed(in):
+		return refuse(fault.BadRequest, "a legal hold requires a name and at least one user or room")
+	case len(in.Name) > MaxName || len(in.Reason) > MaxReason:
+		return refuse(fault.TooLarge, "a legal hold's name is limited to 200 bytes and its reason to 1000")
+	case row.Name == "" && len(fsm.Keys(tx, HoldTable, nil)) >= MaxHolds:
+		return refuse(fault.TooLarge, "the limit of 1000 legal holds is reached; release one or add to an existing one")
+	case row.Name == "":
+		row.Name, row.By, row.Time = in.Name, in.By, tx.Time().UnixNano()
+	}
+	if in.Reason != "" {
+		row.Reason = in.Reason
+	}
+	if tx.Version() >= SinceGroupHolds {
+		row.Groups = slices.Compact(slices.Sorted(slices.Values(append(row.Groups, in.Groups...))))
+		for _, id := range in.Groups {
+			tx.Put(groupHolds, fsm.Key(id, row.Name), nil)
+		}
+	}
+	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs && len(row.Groups) == 0 { // a group's size must not leave members without the hold
+		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
+	}
+	row.Revision, row.Secured = tx.Index(), false
+	tx.Save(HoldTable, []byte(row.Name), row)
+	return nil
+}
+
+// HoldMembers extends the holds of a user group to those who join it, in the same transaction.
+func HoldMembers(tx *fsm.Tx, group string, joined []string) {
+	for _, key := range fsm.Keys(tx, groupHolds, fsm.Prefix(group)) {
+		var row compliancepb.Hold
+		fsm.Load(tx, HoldTable, key[len(group)+1:], &row)
+		missing := slices.DeleteFunc(slices.Clone(joined), func(name string) bool {
+			_, held := slices.BinarySearch(row.Jids, name)
+			return held || !user.Exists(tx, name)
+		})
+		if len(missing) > 0 {
+			addJIDs(tx, &row, missing)
+			row.Revision, row.Secured = tx.Index(), false
+			tx.Save(HoldTable, []byte(row.Name), &row)
+		}
+	}
+}
+
+func wellFormed(h *compliancepb.Hold) bool {
+	return h.GetName() != "" && len(h.Jids) > 0 && !slices.Contains(h.Jids, "") && !strings.Contains(strings.Join(h.Jids, ""), "\x00")
+}
+
+// addJIDs extends a hold to JIDs and to the former and later JIDs of their holders.
+func addJIDs(tx *fsm.Tx, row *compliancepb.Hold, jids []string) {
+	for _, j := range jids {
+		for _, p := range Names(tx, j) {
+			row.Jids = append(row.Jids, p.JID)
+		}
+		row.Jids = append(row.Jids, laterNames(tx, j)...)
+	}
+	slices.Sort(row.Jids)
+	row.Jids = slices.Compact(row.Jids)
+}
+
+// laterNames returns the JIDs to which the holders of a JID were renamed. The message archive has their history under those.
+func laterNames(tx *fsm.Tx, j string) []string {
+	all := []string{j}
+	for i := 0; i < len(all); i++ {
+		tx.Scan(formerNames, fsm.Prefix("", all[i]), nil, func(k, _ []byte) bool {
+			if to := fsm.SplitKey(k)[2]; !slices.Contains(all, to) {
+				all = append(all, to)
+			}
+			return true
+		})
+	}
+	return all[1:]
+}
+
+// renameUser notes the former JID, and extends the user's holds and export requests to the new one.
+func renameUser(tx *fsm.Tx, from, to string) error {
+	tx.Put(formerNames, binary.BigEndian.AppendUint64(fsm.Prefix(to), uint64(tx.Time().UnixNano())), []byte(from))
+	tx.Put(formerNames, fsm.Key("", from, to), nil)
+	eachHold(tx, func(h *compliancepb.Hold) {
+		if at, has := slices.BinarySearch(h.Jids, to); !has && slices.Contains(h.Jids, from) {
+			h.Jids, h.Revision = slices.Insert(h.Jids, at, to), tx.Index()
+			tx.Save(HoldTable, []byte(h.Name), h)
+		}
+	})
+	renameRequester(tx, from, to)
+	return nil
+}
