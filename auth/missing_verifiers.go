@@ -41,7 +41,7 @@ func (s *Service) commitVerifiers(ctx context.Context, a sasl.Account, sha256, s
 	}
 	entry := user.CompleteEntry(u, sha256, sha1)
 	if u.SHA256.IsZero() || u.SHA1.IsZero() {
-		if info, _ := cluster.Get(s.o.State); info.Version < user.SinceEpochs {
+		if !cluster.AtLeast(s.o.State, user.SinceEpochs) {
 			return nil // older nodes would take it for a password change
 		}
 		entry = user.UpgradeEntry(u, sha256, sha1)

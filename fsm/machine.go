@@ -29,6 +29,22 @@ import (
 // entry and tx. An error rejects the entry.
 type Handler func(tx *Tx, e *log.Entry) error
 
+// Handle returns the handler that decodes an entry's body and passes it to apply. A malformed body rejects the entry.
+func Handle[T any, P Message[T]](apply func(tx *Tx, body P) error) Handler {
+	return HandleEntry(func(tx *Tx, _ *log.Entry, body P) error { return apply(tx, body) })
+}
+
+// HandleEntry is Handle for a function that also needs the entry, for example its kind or actor.
+func HandleEntry[T any, P Message[T]](apply func(tx *Tx, e *log.Entry, body P) error) Handler {
+	return func(tx *Tx, e *log.Entry) error {
+		body := P(new(T))
+		if err := e.Unmarshal(body); err != nil {
+			return err
+		}
+		return apply(tx, e, body)
+	}
+}
+
 // Module holds the tables, handlers and hooks that a state package registers with a machine.
 type Module struct {
 	Name     string // package path relative to the repository root, such as "fsm/user"

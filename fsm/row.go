@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -21,6 +22,24 @@ func Load(r Reader, t *Table, key []byte, m proto.Message) bool {
 // row.
 func Decode(t *Table, value []byte, m proto.Message) {
 	must(proto.Unmarshal(value, m), "fsm.decode", t.name)
+}
+
+// Message is the constraint for a pointer to the protobuf message T.
+type Message[T any] interface {
+	*T
+	proto.Message
+}
+
+// Rows returns the decoded rows of t whose keys begin with prefix, in key order. A key is valid only during its
+// iteration; a row belongs to the caller. It panics on a corrupt row.
+func Rows[T any, P Message[T]](r Reader, t *Table, prefix []byte) iter.Seq2[[]byte, P] {
+	return func(yield func([]byte, P) bool) {
+		r.Scan(t, prefix, nil, func(key, value []byte) bool {
+			row := P(new(T))
+			Decode(t, value, row)
+			return yield(key, row)
+		})
+	}
 }
 
 // Field is one field of an encoded row.

@@ -62,7 +62,7 @@ func (r *Router) Audit(ctx context.Context, what, subject string, outcome error)
 
 func (r *Router) recordAudit(ctx context.Context, what, subject string, outcome error) error {
 	n := audit.Event{Operation: what, Subject: subject}
-	if info, _ := cluster.Get(r.State()); info.Version >= 5 {
+	if cluster.AtLeast(r.State(), 5) {
 		n.From = operation.CallerOf(ctx).IP()
 	}
 	if outcome != nil {

@@ -16,7 +16,7 @@ import (
 // issueResumeID returns an ID that only the JID's present account can use. Earlier releases cannot verify such an ID,
 // so below their cluster version it is bound to the JID alone.
 func (s *Server) issueResumeID(session uint64, who jid.JID) string {
-	if info, _ := cluster.Get(s.o.State); info.Version < user.SinceAccountIDs {
+	if !cluster.AtLeast(s.o.State, user.SinceAccountIDs) {
 		return newResumeID(s.o.Key, session, who)
 	}
 	return newResumeID(s.accountKey(who), session, who)

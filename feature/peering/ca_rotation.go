@@ -65,7 +65,7 @@ func (f *Feature) rotationJob() router.Job {
 		Tables: []*fsm.Table{cluster.NodeTable, cluster.InfoTable, state.LocalTable},
 		Step: func(ctx context.Context) (bool, error) {
 			r := f.router.State()
-			if info, _ := cluster.Get(r); f.host.Identity == nil || info.Version < state.RotationSince || state.LocalName(r) == "" {
+			if f.host.Identity == nil || !cluster.AtLeast(r, state.RotationSince) || state.LocalName(r) == "" {
 				return false, nil
 			}
 			if ca, err := f.currentCA(); err != nil || ca.RemovedNodes == len(removedNodes(r)) {
@@ -138,7 +138,7 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	if err := f.barrier(ctx); err != nil {
 		return nil, err
 	}
-	if info, _ := cluster.Get(f.router.State()); info.Version < state.RotationSince {
+	if !cluster.AtLeast(f.router.State(), state.RotationSince) {
 		return nil, fault.New(fault.NotAllowed, "peer.rotate-ca", "", fmt.Sprintf("rotating the peering CA requires cluster version %d; upgrade all nodes and run muster cluster version raise", state.RotationSince))
 	}
 	if f.host.Identity == nil {

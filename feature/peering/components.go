@@ -14,7 +14,7 @@ const componentsSince = 6
 
 // componentDomains returns the domains of this cluster's external components.
 func componentDomains(r fsm.Reader) (all []string) {
-	if info, _ := cluster.Get(r); info.Version < componentsSince {
+	if !cluster.AtLeast(r, componentsSince) {
 		return nil
 	}
 	listed, _, _ := config.Effective(r, "components.domains", 0)

@@ -95,7 +95,7 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 	}
 	r := f.router.State()
 	req := &peeringpb.PullRequest{Cluster: f.describe(), Digests: digests, Known: fingerprint(state.Peer(r, id)), Wait: wait}
-	if info, _ := cluster.Get(r); info.Version >= user.SinceHandover {
+	if cluster.AtLeast(r, user.SinceHandover) {
 		req.IdentityDigests, req.RenameCursor = state.IdentityDigests(r, id), user.RenameCursor(r, id)
 	}
 	body, err := f.Call(ctx, id, methodPull, fsm.Encode(req))

@@ -40,7 +40,7 @@ var (
 // Module returns the state machine module that stores the audit log.
 func Module() fsm.Module {
 	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable},
-		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: add, log.AuditBatch: addBatch, log.AuditProgress: progress}}
+		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: fsm.HandleEntry(add), log.AuditBatch: fsm.Handle(addBatch), log.AuditProgress: fsm.Handle(progress)}}
 }
 
 // Event is an audit entry: one action and its outcome.
@@ -71,18 +71,14 @@ func truncate(s string) string {
 	return fsm.Text(s)
 }
 
-func add(tx *fsm.Tx, e *log.Entry) error {
-	var body auditpb.Note
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func add(tx *fsm.Tx, e *log.Entry, body *auditpb.Note) error {
 	if body.Operation == "" || len(body.Operation) > 2*maxText || len(body.Subject) > 2*maxText || len(body.Text) > 2*maxText {
 		return fault.New(fault.BadRequest, "audit.note", "", "a note names what was done, in few words")
 	}
 	var count auditpb.CountRow
 	fsm.Load(tx, countTable, nil, &count)
 	count.Notes, count.Last = count.Notes+1, count.Last+1
-	row := &auditpb.NoteRow{Note: &body, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node}
+	row := &auditpb.NoteRow{Note: body, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node}
 	if most := uint64(MaxEntries.Get(tx, 0)); tx.Version() < 7 {
 		prune(tx, &count, most)
 	} else {

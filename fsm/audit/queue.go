@@ -133,11 +133,7 @@ func forward(tx *fsm.Tx, n Event) {
 	}
 }
 
-func addBatch(tx *fsm.Tx, e *log.Entry) error {
-	var body auditpb.Batch
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func addBatch(tx *fsm.Tx, body *auditpb.Batch) error {
 	if len(body.Events) > MaxBatch {
 		return fault.New(fault.TooLarge, "audit.batch", "", "too many events in one entry")
 	}
@@ -158,11 +154,7 @@ func addBatch(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func progress(tx *fsm.Tx, e *log.Entry) error {
-	var body auditpb.Progress
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func progress(tx *fsm.Tx, body *auditpb.Progress) error {
 	row := loadQueue(tx)
 	for end := min(body.Through, row.Last, row.Removed+MaxRemoved); row.Removed < end; {
 		row.Removed++

@@ -210,12 +210,8 @@ func evict(tx *fsm.Tx, node uint32) {
 	}
 }
 
-func putGroup(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.GroupPut
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if err := checkGroup(tx, &body); err != nil {
+func putGroup(tx *fsm.Tx, e *log.Entry, body *clusterpb.GroupPut) error {
+	if err := checkGroup(tx, body); err != nil {
 		return err
 	}
 	affected := slices.Clone(body.Nodes)
@@ -264,11 +260,7 @@ func checkGroup(tx *fsm.Tx, body *clusterpb.GroupPut) error {
 	return nil
 }
 
-func removeGroup(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.GroupRemove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func removeGroup(tx *fsm.Tx, body *clusterpb.GroupRemove) error {
 	g, ok := GroupByName(tx, body.Name)
 	if !ok {
 		return fault.New(fault.NotFound, "group.remove", body.Name, "no such group")
@@ -299,11 +291,7 @@ func setMode(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func assignUsers(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Assign
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func assignUsers(tx *fsm.Tx, body *clusterpb.Assign) error {
 	if len(body.Users) == 0 || len(body.Users) > MaxAssign {
 		return fault.New(fault.TooLarge, "assign.users", "", "name 1 to 10000 users at a time")
 	}
@@ -330,11 +318,7 @@ func assignUsers(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func rebalance(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Rebalance
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func rebalance(tx *fsm.Tx, body *clusterpb.Rebalance) error {
 	if body.Most == 0 || body.Most > MaxAssign {
 		return fault.New(fault.BadRequest, "assign.rebalance", "", "move 1 to 10000 users at a time")
 	}

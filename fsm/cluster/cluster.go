@@ -69,26 +69,26 @@ func Module() fsm.Module {
 		Tables: []*fsm.Table{InfoTable, NodeTable, TokenTable, GroupTable, AssignmentTable,
 			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.ClusterInit:       initCluster,
+			log.ClusterInit:       fsm.Handle(initCluster),
 			log.ClusterVersionSet: setVersion,
-			log.NodeToken:         addToken,
+			log.NodeToken:         fsm.Handle(addToken),
 			log.NodeJoin:          joinNode,
-			log.NodeRemove:        removeNode,
-			log.NodeStart:         startNode,
-			log.NodeDown:          downNode,
-			log.NodeUpdate:        updateNode,
-			log.NodeSite:          setSite,
+			log.NodeRemove:        fsm.HandleEntry(removeNode),
+			log.NodeStart:         fsm.HandleEntry(startNode),
+			log.NodeDown:          fsm.HandleEntry(downNode),
+			log.NodeUpdate:        fsm.Handle(updateNode),
+			log.NodeSite:          fsm.HandleEntry(setSite),
 			log.PublisherMove:     movePublisher,
-			log.GroupPut:          putGroup,
-			log.GroupRemove:       removeGroup,
+			log.GroupPut:          fsm.HandleEntry(putGroup),
+			log.GroupRemove:       fsm.Handle(removeGroup),
 			log.AssignMode:        setMode,
-			log.AssignUsers:       assignUsers,
-			log.Rebalance:         rebalance,
-			log.SecretPut:         putSecret,
-			log.ServiceSet:        setService,
-			log.GateOverride:      setOverride,
-			log.HAFailover:        failOver,
-			log.HAFallback:        fallBack,
+			log.AssignUsers:       fsm.Handle(assignUsers),
+			log.Rebalance:         fsm.Handle(rebalance),
+			log.SecretPut:         fsm.Handle(putSecret),
+			log.ServiceSet:        fsm.Handle(setService),
+			log.GateOverride:      fsm.Handle(setOverride),
+			log.HAFailover:        fsm.HandleEntry(failOver),
+			log.HAFallback:        fsm.HandleEntry(fallBack),
 			log.BalanceOrder:      requestBalance,
 			log.TimeRepair:        repairTime,
 			log.TimeConfirm:       confirmTime,
@@ -171,6 +171,12 @@ func Get(r fsm.Reader) (Info, bool) {
 		info.Upgraded = time.Unix(0, row.Upgraded).UTC()
 	}
 	return info, true
+}
+
+// AtLeast reports whether the cluster version is v or later. It is false before the cluster is created.
+func AtLeast(r fsm.Reader, v log.ClusterVersion) bool {
+	info, _ := Get(r)
+	return info.Version >= v
 }
 
 // Mode returns the user assignment mode.
@@ -286,12 +292,9 @@ func Counts(r fsm.Reader) map[uint32]int {
 	for _, n := range Nodes(r) {
 		out[n.ID] = 0
 	}
-	r.Scan(countTable, nil, nil, func(k, v []byte) bool {
-		var row clusterpb.CountRow
-		fsm.Decode(countTable, v, &row)
+	for k, row := range fsm.Rows[clusterpb.CountRow](r, countTable, nil) {
 		out[binary.BigEndian.Uint32(k)] = int(row.Homes)
-		return true
-	})
+	}
 	return out
 }
 

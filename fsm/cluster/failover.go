@@ -257,11 +257,7 @@ func reconcileFailover(tx *fsm.Tx, n Node, by string) {
 	}
 }
 
-func failOver(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Failover
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func failOver(tx *fsm.Tx, e *log.Entry, body *clusterpb.Failover) error {
 	row, err := loadServing(tx, "ha.failover", body.Node, "fail over")
 	if err != nil {
 		return err
@@ -326,11 +322,7 @@ func checkFailover(tx *fsm.Tx, n Node, critical bool) (back []uint32, err error)
 	return back, nil
 }
 
-func fallBack(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Fallback
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func fallBack(tx *fsm.Tx, e *log.Entry, body *clusterpb.Fallback) error {
 	row, err := loadNode(tx, "ha.fallback", body.Node)
 	if err != nil {
 		return err

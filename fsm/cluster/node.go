@@ -21,12 +21,8 @@ var (
 	clusterID   = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
 )
 
-func initCluster(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Init
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if err := checkInit(tx, &body); err != nil {
+func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
+	if err := checkInit(tx, body); err != nil {
 		return err
 	}
 	if err := checkFirstMember(log.ClusterVersion(body.Version), body.Node); err != nil {
@@ -218,11 +214,7 @@ func noNode(op string, id uint32) error {
 	return fault.New(fault.NotFound, op, strconv.FormatUint(uint64(id), 10), "no such node")
 }
 
-func addToken(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Token
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func addToken(tx *fsm.Tx, body *clusterpb.Token) error {
 	if len(body.Hash) != sha256.Size || body.Expires <= tx.Time().UnixNano() {
 		return fault.New(fault.BadRequest, "node.token", "", "a token needs a SHA-256 hash and an expiry to come")
 	}
@@ -290,11 +282,7 @@ func joinNode(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func removeNode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func removeNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Remove) error {
 	info, ok := Get(tx)
 	if !ok {
 		return noCluster("node.remove")
@@ -354,11 +342,7 @@ func loadNode(tx *fsm.Tx, op string, id uint32) (*clusterpb.NodeRow, error) {
 	return &row, nil
 }
 
-func startNode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Start
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func startNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Start) error {
 	row, err := loadNode(tx, "node.start", body.Node)
 	if err != nil {
 		return err
@@ -387,11 +371,7 @@ func startNode(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func downNode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Down
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func downNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Down) error {
 	row, err := loadNode(tx, "node.down", body.Node)
 	if err != nil {
 		return err
@@ -413,11 +393,7 @@ func downNode(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func updateNode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Update
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func updateNode(tx *fsm.Tx, body *clusterpb.Update) error {
 	row, err := loadNode(tx, "node.update", body.Node)
 	if err != nil {
 		return err
@@ -460,11 +436,7 @@ func movePublisher(tx *fsm.Tx, e *log.Entry) error {
 // The log handlers below store three kinds of data: an administrator's override of a node's startup checks, the
 // services stopped on a node, and encrypted secrets.
 
-func setOverride(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Override
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setOverride(tx *fsm.Tx, body *clusterpb.Override) error {
 	if _, err := loadNode(tx, "gate.override", body.Node); err != nil {
 		return err
 	}
@@ -479,11 +451,7 @@ func setOverride(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func setService(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Service
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setService(tx *fsm.Tx, body *clusterpb.Service) error {
 	if _, err := loadNode(tx, "service.set", body.Node); err != nil {
 		return err
 	}
@@ -502,11 +470,7 @@ func setService(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func putSecret(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Secret
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putSecret(tx *fsm.Tx, body *clusterpb.Secret) error {
 	if !nodeName.MatchString(body.Name) {
 		return fault.New(fault.BadRequest, "secret.put", body.Name, "malformed name of a secret")
 	}

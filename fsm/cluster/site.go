@@ -85,11 +85,7 @@ func loadServing(tx *fsm.Tx, op string, id uint32, action string) (*clusterpb.No
 	return row, err
 }
 
-func setSite(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Site
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setSite(tx *fsm.Tx, e *log.Entry, body *clusterpb.Site) error {
 	row, err := loadNode(tx, "node.site", body.Node)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 // message log entries are applied, and all nodes must switch at the same entry. The message log therefore needs its own
 // entry for each version change.
 func MessageModule() fsm.Module {
-	return fsm.Module{Name: "fsm/cluster", Handlers: map[log.Kind]fsm.Handler{log.MessageVersion: followVersion, log.MessageTimeRepair: repairTime}}
+	return fsm.Module{Name: "fsm/cluster", Handlers: map[log.Kind]fsm.Handler{log.MessageVersion: fsm.Handle(followVersion), log.MessageTimeRepair: repairTime}}
 }
 
 // MessageVersionEntry returns the log entry that raises the message log's cluster version to v. Propose it only after
@@ -22,11 +22,7 @@ func MessageVersionEntry(v log.ClusterVersion) *log.Entry {
 	return log.New(log.MessageVersion, &clusterpb.VersionSet{Version: uint32(v)})
 }
 
-func followVersion(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.VersionSet
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func followVersion(tx *fsm.Tx, body *clusterpb.VersionSet) error {
 	switch v := log.ClusterVersion(body.Version); {
 	case v < tx.Version():
 		return fault.New(fault.Conflict, "message.version", "", "the version never falls")

@@ -43,10 +43,10 @@ func Module(inUse ...InUse) fsm.Module {
 		Name:   "fsm/config",
 		Tables: []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.DomainAdd:    addDomain,
+			log.DomainAdd:    fsm.Handle(addDomain),
 			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },
-			log.SettingSet:   setSetting,
-			log.SettingReset: resetSetting,
+			log.SettingSet:   fsm.HandleEntry(setSetting),
+			log.SettingReset: fsm.HandleEntry(resetSetting),
 		},
 	}
 }
@@ -92,11 +92,7 @@ func IsDomain(r fsm.Reader, domain string) bool {
 	return ok
 }
 
-func addDomain(tx *fsm.Tx, e *log.Entry) error {
-	var body configpb.Domain
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func addDomain(tx *fsm.Tx, body *configpb.Domain) error {
 	j, err := jid.Parse(body.Name)
 	if err != nil || !j.IsDomain() || j.Domain != body.Name {
 		return fault.New(fault.BadRequest, "domain.add", body.Name, "not a domain name in lower case")
@@ -135,12 +131,8 @@ func settingKey(name string, node uint32) []byte {
 	return fsm.Key(name, strconv.FormatUint(uint64(node), 10))
 }
 
-func setSetting(tx *fsm.Tx, e *log.Entry) error {
-	var body configpb.Setting
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	d, err := declared(tx, &body)
+func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
+	d, err := declared(tx, body)
 	if err != nil {
 		return err
 	}
@@ -150,24 +142,20 @@ func setSetting(tx *fsm.Tx, e *log.Entry) error {
 	if err := d.checkGuard(tx, body.Value); err != nil {
 		return err
 	}
-	record(tx, e, &body, &body.Value)
+	record(tx, e, body, &body.Value)
 	tx.Put(SettingTable, settingKey(body.Name, body.Node), []byte(body.Value))
 	return nil
 }
 
-func resetSetting(tx *fsm.Tx, e *log.Entry) error {
-	var body configpb.Setting
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	d, err := declared(tx, &body)
+func resetSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
+	d, err := declared(tx, body)
 	if err != nil {
 		return err
 	}
 	if err := d.checkGuard(tx, d.Default); err != nil {
 		return err
 	}
-	record(tx, e, &body, nil)
+	record(tx, e, body, nil)
 	tx.Delete(SettingTable, settingKey(body.Name, body.Node))
 	return nil
 }

@@ -31,17 +31,14 @@ type Change struct {
 
 // History returns the latest setting changes, newest first. Changes are recorded only from cluster version 5 on.
 func History(r fsm.Reader) (all []Change) {
-	r.Scan(historyTable, nil, nil, func(_, v []byte) bool {
-		var row configpb.Change
-		fsm.Decode(historyTable, v, &row)
+	for _, row := range fsm.Rows[configpb.Change](r, historyTable, nil) {
 		for _, value := range []*string{row.Before, row.After} {
 			if value != nil {
 				*value = visible(row.Name, *value)
 			}
 		}
 		all = append(all, Change{row.Name, row.Node, row.Before, row.After, row.Actor, row.Surface, time.Unix(0, row.Time)})
-		return true
-	})
+	}
 	slices.Reverse(all)
 	return all
 }

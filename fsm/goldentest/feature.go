@@ -58,7 +58,7 @@ func Control(t *testing.T, modules []fsm.Module, script ...Step) {
 func Version(v log.ClusterVersion) Step { return Setup(cluster.VersionEntry(v)) }
 
 func raise(r *fsmtest.Rig, to log.ClusterVersion) {
-	if info, _ := cluster.Get(r.M); info.Version < to {
+	if !cluster.AtLeast(r.M, to) {
 		r.Must(cluster.VersionEntry(to))
 	}
 }

@@ -35,7 +35,7 @@ var (
 // Module returns the state machine module that records restores from backups.
 func Module() fsm.Module {
 	return fsm.Module{Name: "fsm/restore", Tables: []*fsm.Table{Table, deferred}, Redate: refuseRedate,
-		Handlers: map[log.Kind]fsm.Handler{log.RestoreRecord: record, log.RestoreConfirm: confirm, log.RestoreDeleted: deleted}}
+		Handlers: map[log.Kind]fsm.Handler{log.RestoreRecord: fsm.Handle(record), log.RestoreConfirm: confirm, log.RestoreDeleted: fsm.Handle(deleted)}}
 }
 
 // Source describes the original cluster whose backup was restored.
@@ -129,14 +129,10 @@ func DeletedEntry(system string, keys ...string) *log.Entry {
 	return log.New(log.RestoreDeleted, &restorepb.Deleted{System: system, Keys: keys})
 }
 
-func record(tx *fsm.Tx, e *log.Entry) error {
-	var body restorepb.Source
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func record(tx *fsm.Tx, body *restorepb.Source) error {
 	var row restorepb.InfoRow
 	fsm.Load(tx, Table, nil, &row)
-	if row.Sources = append(row.Sources, &body); len(row.Sources) > maxSources {
+	if row.Sources = append(row.Sources, body); len(row.Sources) > maxSources {
 		row.Sources = slices.Delete(row.Sources, 1, 2)
 	}
 	row.Restored, row.Confirmed = tx.Time().Unix(), false
@@ -154,11 +150,7 @@ func confirm(tx *fsm.Tx, _ *log.Entry) error {
 	return nil
 }
 
-func deleted(tx *fsm.Tx, e *log.Entry) error {
-	var body restorepb.Deleted
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func deleted(tx *fsm.Tx, body *restorepb.Deleted) error {
 	if len(body.Keys) > MaxDeleted {
 		return fault.New(fault.TooLarge, "restore.deleted", body.System, "too many keys in one entry")
 	}

@@ -43,7 +43,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "fsm/token",
 		Tables:   []*fsm.Table{clientTable, userTable},
-		Handlers: map[log.Kind]fsm.Handler{log.TokenRevoke: revoke},
+		Handlers: map[log.Kind]fsm.Handler{log.TokenRevoke: fsm.Handle(revoke)},
 		Revoked:  revoked,
 
 		UserDeleted: DeleteUser, UserDisabled: DisableUser,
@@ -112,25 +112,18 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 // deleteClients passes each of a user's per-client revocation rows to the callback, and deletes the row if the callback
 // returns true. It returns the number of rows that remain.
 func deleteClients(tx *fsm.Tx, name string, gone func(key []byte, before uint32) bool) (left int) {
-	tx.Scan(clientTable, clientPrefix(name), nil, func(k, v []byte) bool {
-		var row tokenpb.ClientRow
-		fsm.Decode(clientTable, v, &row)
+	for k, row := range fsm.Rows[tokenpb.ClientRow](tx, clientTable, clientPrefix(name)) {
 		if gone(k, row.Before) {
 			tx.Delete(clientTable, k)
 		} else {
 			left++
 		}
-		return true
-	})
+	}
 	return left
 }
 
 // revoke is the handler of RevokeEntry.
-func revoke(tx *fsm.Tx, e *log.Entry) error {
-	var body tokenpb.Void
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func revoke(tx *fsm.Tx, body *tokenpb.Void) error {
 	today := DayOf(tx.Time())
 	switch {
 	case len(body.Agent) != len(Agent{}):

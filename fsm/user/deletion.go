@@ -89,11 +89,7 @@ func decodeDeleted(alias string, v []byte) Deleted {
 	return Deleted{userOf(row.Name, row.Account), alias, time.Unix(0, row.Time).UTC(), time.Unix(0, row.Expires).UTC()}
 }
 
-func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Delete
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) remove(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 	name, kind := body.Name, plainTombstone
 	if body.Final && tx.Version() >= SinceAccountIDs {
 		kind = finalTombstone
@@ -151,11 +147,7 @@ func (h Hooks) retain(tx *fsm.Tx, name string, row *userpb.UserRow, period time.
 	return runRename(tx, name, alias, h.Retain)
 }
 
-func (h Hooks) restore(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 	var d userpb.Deleted
 	alias := body.From
 	if !fsm.Load(tx, DeletedTable, []byte(alias), &d) {

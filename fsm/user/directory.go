@@ -100,11 +100,7 @@ func decodeDirectory(d *userpb.Directory) Directory {
 	return Directory{DirectoryStatus(d.GetStatus()), d.GetId(), d.GetPasswordSet()}
 }
 
-func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.SetDirectory
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry, body *userpb.SetDirectory) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err

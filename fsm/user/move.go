@@ -136,11 +136,7 @@ func AdmitEntry(name string, portable []byte) *log.Entry {
 	return log.New(log.UserAdmit, &userpb.Admit{Name: name, Account: portable})
 }
 
-func (h Hooks) admit(tx *fsm.Tx, e *log.Entry) error {
-	var admit userpb.Admit
-	if err := e.Unmarshal(&admit); err != nil {
-		return err
-	}
+func (h Hooks) admit(tx *fsm.Tx, admit *userpb.Admit) error {
 	name := admit.Name
 	if !Moving(tx, name) || Departing(tx, name) {
 		return fault.New(fault.Conflict, "move.account", name, "the JID is not reserved for a move")
@@ -186,11 +182,7 @@ func DepartEntry(u User) *log.Entry {
 	return e
 }
 
-func (h Hooks) depart(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Delete
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) depart(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err

@@ -118,11 +118,7 @@ func queueRename(tx *fsm.Tx, from, to string, contacts []string) {
 	release(tx, from)
 }
 
-func renamed(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func renamed(tx *fsm.Tx, body *userpb.Rename) error {
 	all := pendingOf(tx, body.From)
 	if len(all) == 0 || all[0].Index != body.Index {
 		return nil

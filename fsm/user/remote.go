@@ -51,11 +51,7 @@ func IsLocal(r fsm.Reader, j jid.JID) bool {
 	return config.IsDomain(r, j.Domain) && RemoteTransport(r, j) == "" && !RoutedByDefault(r, j)
 }
 
-func (h Hooks) setRemote(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.SetRemote
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) setRemote(tx *fsm.Tx, body *userpb.SetRemote) error {
 	j, err := jid.Parse(body.Name)
 	switch {
 	case err != nil || j.Local == "" || !j.IsBare() || j.String() != body.Name:

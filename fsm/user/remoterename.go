@@ -56,11 +56,7 @@ func IsAccountJID(name string) bool {
 	return err == nil && j.Local != "" && j.IsBare() && j.String() == name
 }
 
-func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.RemoteRenames
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) remoteRenames(tx *fsm.Tx, body *userpb.RemoteRenames) error {
 	for _, r := range body.Renames {
 		if r.Index <= RenameCursor(tx, body.Peer) {
 			continue

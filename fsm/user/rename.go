@@ -52,11 +52,7 @@ func checkRename(tx *fsm.Tx, op, from, to string) error {
 	return nil
 }
 
-func (h Hooks) rename(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) rename(tx *fsm.Tx, e *log.Entry, body *userpb.Rename) error {
 	from, to := body.From, body.To
 	row, err := load(tx, e, from)
 	if err != nil {

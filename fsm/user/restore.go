@@ -84,11 +84,7 @@ func RevokeEntry(later User) *log.Entry {
 }
 
 // revokeAgain also applies to the last administrator, whose successor the restored state may lack.
-func (h Hooks) revokeAgain(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Revoke
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) revokeAgain(tx *fsm.Tx, e *log.Entry, body *userpb.Revoke) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err

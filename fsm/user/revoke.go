@@ -109,11 +109,7 @@ func RotateSIPEntry(name string) *log.Entry {
 	return log.New(log.UserRotateSIP, &userpb.RotateSIP{Name: fsm.Text(name)})
 }
 
-func (h Hooks) rotateSIP(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.RotateSIP
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) rotateSIP(tx *fsm.Tx, e *log.Entry, body *userpb.RotateSIP) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func (t Tenure) Contains(tick uint64) bool { return t.From <= tick && tick < t.U
 // Until another account can use the JID, that is its last holder, whose stanzas may still be in flight.
 func HolderTick(r fsm.Reader, name string) uint64 {
 	if Tick(r) == 0 {
-		if info, _ := cluster.Get(r); info.Version < SinceAccountIDs {
+		if !cluster.AtLeast(r, SinceAccountIDs) {
 			return 0
 		}
 		return firstTick

@@ -111,11 +111,7 @@ func PurgedEntry(t Tombstone) *log.Entry {
 	return log.New(log.UserPurged, &userpb.Purged{Name: fsm.Text(t.Name), Index: t.Index, MessageIndex: t.MessageIndex})
 }
 
-func purged(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Purged
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func purged(tx *fsm.Tx, body *userpb.Purged) error {
 	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
 		if v, ok := tx.Get(t, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
 			tx.Delete(t, []byte(body.Name))

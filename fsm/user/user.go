@@ -51,21 +51,21 @@ func ModuleWith(h Hooks) fsm.Module {
 		Name:   "fsm/user",
 		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, DeletedTable, kept},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.UserCreate:        h.create,
-			log.UserAdmit:         h.admit,
-			log.UserUpdate:        h.update,
-			log.UserPassword:      h.setPassword,
-			log.UserRotateSIP:     h.rotateSIP,
-			log.UserDirectory:     h.setDirectory,
-			log.UserRemote:        h.setRemote,
-			log.UserPurged:        purged,
-			log.UserRename:        h.rename,
-			log.UserRenamed:       renamed,
-			log.UserDepart:        h.depart,
-			log.UserRemoteRenames: h.remoteRenames,
-			log.UserDelete:        h.remove,
-			log.UserRestore:       h.restore,
-			log.UserRevoke:        h.revokeAgain,
+			log.UserCreate:        fsm.Handle(h.create),
+			log.UserAdmit:         fsm.Handle(h.admit),
+			log.UserUpdate:        fsm.HandleEntry(h.update),
+			log.UserPassword:      fsm.HandleEntry(h.setPassword),
+			log.UserRotateSIP:     fsm.HandleEntry(h.rotateSIP),
+			log.UserDirectory:     fsm.HandleEntry(h.setDirectory),
+			log.UserRemote:        fsm.Handle(h.setRemote),
+			log.UserPurged:        fsm.Handle(purged),
+			log.UserRename:        fsm.HandleEntry(h.rename),
+			log.UserRenamed:       fsm.Handle(renamed),
+			log.UserDepart:        fsm.HandleEntry(h.depart),
+			log.UserRemoteRenames: fsm.Handle(h.remoteRenames),
+			log.UserDelete:        fsm.HandleEntry(h.remove),
+			log.UserRestore:       fsm.Handle(h.restore),
+			log.UserRevoke:        fsm.HandleEntry(h.revokeAgain),
 		},
 		Revoked: revoked,
 		Redate:  refuseRedate,
@@ -255,11 +255,7 @@ func checkTexts(op string, row *userpb.UserRow, name string) error {
 	return nil
 }
 
-func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Create
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) create(tx *fsm.Tx, body *userpb.Create) error {
 	if !Exists(tx, body.Name) {
 		if err := checkNotMoving(tx, "user.create", body.Name); err != nil {
 			return err
@@ -270,7 +266,7 @@ func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 	}
 	transport, _ := tx.Get(RemoteTable, []byte(body.Name))
 	duplicate := string(transport) == PeerTransport
-	if err := h.insert(tx, &body); err != nil {
+	if err := h.insert(tx, body); err != nil {
 		return err
 	}
 	if duplicate {
@@ -347,11 +343,7 @@ func load(tx *fsm.Tx, e *log.Entry, name string) (*userpb.UserRow, error) {
 	return &row, fsm.CheckRevision(e, row.Revision)
 }
 
-func (h Hooks) update(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Update
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) update(tx *fsm.Tx, e *log.Entry, body *userpb.Update) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err
@@ -394,11 +386,7 @@ func set[T any](field *T, value *T) {
 	}
 }
 
-func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Password
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry, body *userpb.Password) error {
 	row, err := load(tx, e, body.Name)
 	if err != nil {
 		return err
@@ -406,7 +394,7 @@ func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkVerifiers("user.password", body.Name, body.Sha256, body.Sha1); err != nil {
 		return err
 	}
-	lost := lostByPassword(tx, row, &body)
+	lost := lostByPassword(tx, row, body)
 	if row.Sha256, row.Sha1 = body.Sha256, body.Sha1; lost != 0 {
 		row.Directory = nil
 	}

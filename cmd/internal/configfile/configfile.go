@@ -118,7 +118,7 @@ func (c Cluster) diff(ctx context.Context, in *input) (*Plan, error) {
 	if err := c.Executor.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if info, _ := cluster.Get(c.State); info.Version < fsm.ConfigurationSince {
+	if !cluster.AtLeast(c.State, fsm.ConfigurationSince) {
 		return nil, fault.New(fault.NotSupported, "config.diff", "", "configuration files require cluster version 6; upgrade all nodes and run muster cluster version raise")
 	}
 	return (&session{Cluster: c, Request: in.Body}).plan(ctx)

@@ -31,8 +31,7 @@ type export struct {
 }
 
 func storesPeerWalls(r fsm.Reader) bool {
-	info, _ := cluster.Get(r)
-	return info.Version >= state.SincePeerWalls
+	return cluster.AtLeast(r, state.SincePeerWalls)
 }
 
 func exportOf(r fsm.Reader) export {

@@ -71,8 +71,7 @@ type Suspended struct {
 }
 
 func (f *Feature) recordsAccounts() bool {
-	info, _ := cluster.Get(f.router.State())
-	return f.accounts != nil && info.Version >= user.SinceEpochs
+	return f.accounts != nil && cluster.AtLeast(f.router.State(), user.SinceEpochs)
 }
 
 // Follows reports whether the LDAP entries of a domain's users are polled, so that a change there revokes their access.

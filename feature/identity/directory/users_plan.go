@@ -33,8 +33,7 @@ type userPlan struct {
 // planUsers compares LDAP with the accounts in the given domains.
 func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan {
 	pl := &userPlan{targets: map[string]string{}, accounts: map[string]user.User{}, byID: map[string]*person.Entry{}, byJID: map[string]*person.Entry{}}
-	info, _ := cluster.Get(r)
-	pl.storesOrigins = info.Version >= user.SinceAccountIDs
+	pl.storesOrigins = cluster.AtLeast(r, user.SinceAccountIDs)
 	byName, domain := setMatchByName.Get(r, 0), strings.ToLower(setUsersDomain.Get(r, 0))
 	for i := range entries {
 		e := &entries[i]

@@ -54,7 +54,7 @@ func (f *Feature) polledDomains() []string {
 // checkSync returns why users cannot be synchronized now.
 func (f *Feature) checkSync() error {
 	r := f.router.State()
-	if info, _ := cluster.Get(r); info.Version < state.SinceUserSync || f.users == nil || f.accounts == nil || len(f.polledDomains()) == 0 {
+	if !cluster.AtLeast(r, state.SinceUserSync) || f.users == nil || f.accounts == nil || len(f.polledDomains()) == 0 {
 		return fault.New(fault.NotAcceptable, "directory.users", "", textUsersUnconfigured.Text())
 	}
 	if scheme.Changing(r) || peering.SchemesDiffer(r) {

@@ -106,8 +106,8 @@ func checkRoster(r fsm.Reader, g state.Group, exists bool, joined []string, stay
 	refuse := func(code fault.Code, format string, args ...any) error {
 		return fault.New(code, "roster.group", g.Name, fmt.Sprintf(format, args...))
 	}
-	switch info, _ := cluster.Get(r); {
-	case info.Version < sinceRosterGroups:
+	switch {
+	case !cluster.AtLeast(r, sinceRosterGroups):
 		return refuse(fault.NotAcceptable, "local roster groups require cluster version %d: run muster cluster version raise", sinceRosterGroups)
 	case len(joined)+staying > state.MaxRosterMembers:
 		return refuse(fault.TooLarge, "a shared roster group is limited to %d members: split the group", state.MaxRosterMembers)

@@ -30,6 +30,5 @@ func (f *Feature) UserData() []userdata.Kind {
 }
 
 func retainsUserIDs(r fsm.Reader) bool {
-	info, _ := cluster.Get(r)
-	return info.Version >= state.SinceUserIDs
+	return cluster.AtLeast(r, state.SinceUserIDs)
 }

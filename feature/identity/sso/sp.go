@@ -65,8 +65,7 @@ func (f *Feature) loadIdentity() (*identity, error) {
 func (f *Feature) ensureIdentity(ctx context.Context) error {
 	f.creating.Lock()
 	defer f.creating.Unlock()
-	info, _ := cluster.Get(f.router.State())
-	if info.Version < state.Since {
+	if !cluster.AtLeast(f.router.State(), state.Since) {
 		return fault.New(fault.NotSupported, "sso.key", "", "single sign-on requires cluster version 5: run muster cluster version raise")
 	}
 	if _, err := f.loadIdentity(); !fault.Is(err, fault.NotFound) {

@@ -24,7 +24,7 @@ func (f *Feature) UserData() []userdata.Kind {
 			if len(in.SSOBindings) == 0 {
 				return nil
 			}
-			if info, _ := cluster.Get(f.router.State()); info.Version < user.SinceAccountIDs {
+			if !cluster.AtLeast(f.router.State(), user.SinceAccountIDs) {
 				return nil
 			}
 			return []*log.Entry{state.BindEntry(who.String(), "", in.SSOBindings...)}

@@ -125,7 +125,7 @@ func (f *Feature) lossAlarms() []monitor.Alarm {
 func (f *Feature) Checks() []health.Check {
 	return []health.Check{{Name: "webhooks", Run: func(context.Context) ([]health.Result, error) {
 		all := state.All(f.r.State())
-		if info, _ := cluster.Get(f.r.State()); len(all) == 0 || info.Version < state.LimitedSince {
+		if len(all) == 0 || !cluster.AtLeast(f.r.State(), state.LimitedSince) {
 			return nil, nil
 		}
 		for _, c := range all {

@@ -111,8 +111,7 @@ func (f *Feature) begin() (end func()) {
 }
 
 func (f *Feature) usable() bool {
-	info, _ := cluster.Get(f.r.State())
-	return info.Version >= state.Since
+	return cluster.AtLeast(f.r.State(), state.Since)
 }
 
 // step compares one batch. It applies the differences of local users, and queues those of peers' users.

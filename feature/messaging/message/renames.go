@@ -72,8 +72,7 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 }
 
 func (t *Retention) evicts() bool {
-	info, _ := cluster.Get(t.Control)
-	return info.Version >= user.SinceAccountIDs
+	return cluster.AtLeast(t.Control, user.SinceAccountIDs)
 }
 
 // evictionDue reports whether a new account may be waiting for this job.

@@ -35,10 +35,9 @@ type request struct {
 
 // sender returns the from address and ID for a notification to s.
 func (f *Feature) sender(u jid.JID, s state.Service) (from jid.JID, id string) {
-	info, _ := cluster.Get(f.r.State())
 	mapped, _, _ := config.Effective(f.r.State(), "federation.email_domains", 0)
 	switch {
-	case info.Version < sinceAnonymous, f.r.Live().Bool(tellsRecipient),
+	case !cluster.AtLeast(f.r.State(), sinceAnonymous), f.r.Live().Bool(tellsRecipient),
 		f.r.IsLocal(s.JID), // a local account must be able to tell who publishes, and to block them
 		mapped != "":       // remote servers may be unable to verify the IM domain
 		return u, idOf(s)

@@ -22,7 +22,7 @@ const refusalResponseSince = 7
 // versioned reports whether the cluster has reached versionedSince.
 func (f *Feature) versioned() bool {
 	if !f.upgraded.Load() {
-		if info, _ := cluster.Get(f.r.State()); info.Version >= versionedSince {
+		if cluster.AtLeast(f.r.State(), versionedSince) {
 			f.upgraded.Store(true)
 		}
 	}
@@ -34,7 +34,7 @@ const stepsSince = 7
 
 func (f *Feature) sendsSteps() bool {
 	if !f.stepping.Load() {
-		if info, _ := cluster.Get(f.r.State()); info.Version >= stepsSince {
+		if cluster.AtLeast(f.r.State(), stepsSince) {
 			f.stepping.Store(true)
 		}
 	}

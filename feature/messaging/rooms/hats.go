@@ -234,7 +234,7 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 		r.refuse(c, iq, refusal)
 		return
 	}
-	if info, _ := cluster.Get(c.State()); info.Version < huesSince {
+	if !cluster.AtLeast(c.State(), huesSince) {
 		hat.Hue = ""
 	}
 	if node != createHat && node != destroyHat {

@@ -60,9 +60,8 @@ func (r *room) refuseJoin(c *router.Ctx, q *question, err *stanza.Error) {
 
 // found makes a new room of somebody who enters one that is not there.
 func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
-	info, _ := cluster.Get(c.State())
 	switch refusal := r.mayCreate(c, p.From); {
-	case info.Version < roomsSince:
+	case !cluster.AtLeast(c.State(), roomsSince):
 		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
 	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
 		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")

@@ -319,7 +319,7 @@ func (f *Feature) opFederation(ctx context.Context, q *RoomFederation) (*Done, e
 	if err != nil {
 		return nil, err
 	}
-	if info, _ := cluster.Get(f.r.State()); info.Version < state.AccessSince {
+	if !cluster.AtLeast(f.r.State(), state.AccessSince) {
 		return nil, fault.New(fault.NotAcceptable, "room.federation", q.Room, "opening a room to federation requires cluster version 5; run muster cluster version raise")
 	}
 	open := q.Access == "open"

@@ -39,8 +39,7 @@ func permissions(cfg *state.Config) []permission {
 
 // storesPins reports whether the cluster version stores pins and permissions.
 func storesPins(r fsm.Reader) bool {
-	info, _ := cluster.Get(r)
-	return info.Version >= state.PinsSince
+	return cluster.AtLeast(r, state.PinsSince)
 }
 
 // setPermission changes a permission to one of grantNames. An empty name changes nothing.

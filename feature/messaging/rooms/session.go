@@ -93,7 +93,7 @@ func (r *room) respond(c *router.Ctx, q *question, reply func([]byte, error)) fu
 		e, refused := errors.AsType[*stanza.Error](err)
 		if !refused {
 			reply(nil, err)
-		} else if info, _ := cluster.Get(c.State()); q.session != 0 && info.Version >= refusalResponseSince {
+		} else if q.session != 0 && cluster.AtLeast(c.State(), refusalResponseSince) {
 			reply(r.errorFor(q.packet, e).AppendTo(nil), nil)
 		} else {
 			r.refuse(c, q.packet, e)

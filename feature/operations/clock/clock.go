@@ -111,7 +111,7 @@ func (f *Feature) confirm(ctx context.Context, _ *None) (*Done, error) {
 }
 
 func (f *Feature) checkVersion(op string) error {
-	if info, _ := cluster.Get(f.r.State()); info.Version < cluster.TimeSince {
+	if !cluster.AtLeast(f.r.State(), cluster.TimeSince) {
 		return fault.New(fault.NotSupported, op, "", textVersion.Text(cluster.TimeSince))
 	}
 	return nil

@@ -61,8 +61,7 @@ func (f *Feature) reconcileJob() router.Job {
 // indexing reports whether the index of remote contacts has yet to be completed. Only a cluster with peers needs it.
 func (f *Feature) indexing() bool {
 	r := f.r.State()
-	info, _ := cluster.Get(r)
-	return info.Version >= user.SinceHandover && !roster.Indexed(r) && len(peers.Peers(r)) > 0
+	return cluster.AtLeast(r, user.SinceHandover) && !roster.Indexed(r) && len(peers.Peers(r)) > 0
 }
 
 // Reconcile cancels the local users' subscriptions that have no counterpart on a peer.

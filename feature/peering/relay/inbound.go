@@ -241,7 +241,7 @@ func (in *inbound) drain(sender jid.JID) bool {
 func (in *inbound) admit(lane []*incoming) ([]*incoming, verdict) {
 	lane = lane[:min(len(lane), maxBatch)]
 	var checked uint64 // read before the checks, so that the logs refuse a stanza if a release has followed them
-	if info, _ := cluster.Get(in.f.r.State()); info.Version >= user.SinceHandover {
+	if cluster.AtLeast(in.f.r.State(), user.SinceHandover) {
 		checked = in.f.r.State().Index()
 	}
 	for i, it := range lane {

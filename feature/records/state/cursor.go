@@ -42,11 +42,7 @@ func CursorEntry(target string, next uint64) *log.Entry {
 	return log.New(log.ComplianceCursor, &compliancepb.Cursor{Target: fsm.Text(target), Next: next})
 }
 
-func moveCursor(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Cursor
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func moveCursor(tx *fsm.Tx, body *compliancepb.Cursor) error {
 	c := ExportCursor(tx)
 	if c.Target == body.Target {
 		body.Next = max(body.Next, c.Next)
@@ -61,11 +57,7 @@ func ExpireEntry(numbers []uint64) *log.Entry {
 	return log.New(log.ComplianceExpire, &compliancepb.Expire{Numbers: numbers})
 }
 
-func expire(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Expire
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func expire(tx *fsm.Tx, body *compliancepb.Expire) error {
 	if len(body.Numbers) > MaxRemoved {
 		return fault.New(fault.TooLarge, "compliance.expire", "", "too many records at once")
 	}
@@ -87,11 +79,7 @@ func DropEntry(before uint64) *log.Entry {
 // More reports whether the result of a DropEntry says that there is more to drop.
 func More(value []byte) bool { return len(value) == 1 && value[0] == 1 }
 
-func drop(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Drop
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func drop(tx *fsm.Tx, body *compliancepb.Drop) error {
 	c := ExportCursor(tx)
 	if c.Target == "" {
 		return fault.New(fault.Conflict, "compliance.drop", "", "records cannot be dropped without an external store")

@@ -57,8 +57,7 @@ func (g Gap) Affects(q *Query) bool {
 
 // Extended reports whether the cluster version is at least ExtendedSince.
 func Extended(control fsm.Reader) bool {
-	info, _ := cluster.Get(control)
-	return info.Version >= ExtendedSince
+	return cluster.AtLeast(control, ExtendedSince)
 }
 
 // GapEntry stores a gap, or ends or extends the one with the same kind and start. Faults: BadRequest.
@@ -74,12 +73,9 @@ func GapEntry(g Gap) *log.Entry {
 
 // Gaps returns the stored gaps of a kind, oldest first.
 func Gaps(control fsm.Reader, kind GapKind) (all []Gap) {
-	control.Scan(GapTable, fsm.Prefix(string(kind)), nil, func(_, v []byte) bool {
-		var g compliancepb.Gap
-		fsm.Decode(GapTable, v, &g)
+	for _, g := range fsm.Rows[compliancepb.Gap](control, GapTable, fsm.Prefix(string(kind))) {
 		all = append(all, Gap{kind, timeOf(g.Start), timeOf(g.End)})
-		return true
-	})
+	}
 	return all
 }
 

@@ -86,11 +86,7 @@ func (m Member) save(tx *fsm.Tx, group string) {
 	tx.Put(members, fsm.Key(group, m.JID), row)
 }
 
-func setMembers(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Members
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setMembers(tx *fsm.Tx, body *compliancepb.Members) error {
 	if _, ok := tx.Get(RuleTable, fsm.Key(Group, body.Group)); !ok {
 		return nil
 	}

@@ -78,19 +78,12 @@ func Held(control fsm.Reader) map[string]bool {
 }
 
 func eachHold(r fsm.Reader, fn func(*compliancepb.Hold)) {
-	r.Scan(HoldTable, nil, nil, func(_, v []byte) bool {
-		var h compliancepb.Hold
-		fsm.Decode(HoldTable, v, &h)
-		fn(&h)
-		return true
-	})
+	for _, h := range fsm.Rows[compliancepb.Hold](r, HoldTable, nil) {
+		fn(h)
+	}
 }
 
-func changeHold(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.HoldChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changeHold(tx *fsm.Tx, body *compliancepb.HoldChange) error {
 	var row compliancepb.Hold
 	name := body.Hold.GetName()
 	exists := name != "" && fsm.Load(tx, HoldTable, []byte(name), &row)

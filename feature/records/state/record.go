@@ -189,18 +189,14 @@ func Append(tx *fsm.Tx, attachment, xml []byte, senderID, recipientID string) er
 	return insertAt(tx, tx.Number(), &pb)
 }
 
-func record(tx *fsm.Tx, e *log.Entry) error {
-	var pb compliancepb.Record
-	if err := e.Unmarshal(&pb); err != nil {
-		return err
-	}
+func record(tx *fsm.Tx, pb *compliancepb.Record) error {
 	if len(pb.Once) == 0 {
 		return fault.New(fault.BadRequest, "compliance.record", "", "a record requires an identity")
 	}
 	if pb.Archive != 0 && Has(tx, pb.Archive) {
 		return nil
 	}
-	return insertOnce(tx, &pb)
+	return insertOnce(tx, pb)
 }
 
 // insertOnce stores a record under the entry's number, unless one with the same identity is stored.

@@ -64,11 +64,7 @@ func MayLinkFiles(tx *fsm.Tx) bool {
 	return len(fsm.Keys(tx, HoldTable, nil)) > 0 || tx.Version() >= GuardSince && (RecordedNoted(tx) || Enabled.Get(tx, 0) || AwaitsAdoption(tx))
 }
 
-func storeFact(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Fact
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func storeFact(tx *fsm.Tx, body *compliancepb.Fact) error {
 	if body.Recorded {
 		tx.Put(facts, recordedKey, []byte{1})
 	}
@@ -126,11 +122,7 @@ func AdoptCopyEntry(r Record) *log.Entry {
 	return log.New(log.RecordAdopt, &compliancepb.Adopted{Record: pb})
 }
 
-func adoptRecord(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Adopted
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func adoptRecord(tx *fsm.Tx, body *compliancepb.Adopted) error {
 	if body.Record == nil || body.Number == 0 && len(body.Record.Once) == 0 || body.Number >= tx.Number() || slices.Contains(body.Record.Files, "") {
 		return fault.New(fault.BadRequest, "compliance.adopt-record", "", "an adopted record requires an earlier number")
 	}

@@ -95,8 +95,7 @@ func LimitSettings() []string {
 
 // HasGuard reports whether the cluster has version GuardSince.
 func HasGuard(control fsm.Reader) bool {
-	info, _ := cluster.Get(control)
-	return info.Version >= GuardSince
+	return cluster.AtLeast(control, GuardSince)
 }
 
 // Limits returns the settings and then the rules, including removed rules that still apply.
@@ -192,11 +191,7 @@ func LimitsEntry(all ...Limit) *log.Entry {
 	return log.New(log.ComplianceLimits, body)
 }
 
-func storeLimits(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Limits
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func storeLimits(tx *fsm.Tx, body *compliancepb.Limits) error {
 	for _, row := range body.Limits {
 		row.Restored = restoredAt(tx)
 		switch rule, isRule := (Limit{Name: row.Name}).Rule(NoRule); {

@@ -41,27 +41,20 @@ func RemoveRuleEntry(scope, name string) *log.Entry {
 
 // Rules returns all rules.
 func Rules(control fsm.Reader) (all []Rule) {
-	control.Scan(RuleTable, nil, nil, func(_, v []byte) bool {
-		var r compliancepb.Rule
-		fsm.Decode(RuleTable, v, &r)
+	for _, r := range fsm.Rows[compliancepb.Rule](control, RuleTable, nil) {
 		all = append(all, Rule{r.Scope, r.Name, r.Title, time.Duration(r.Period)})
-		return true
-	})
+	}
 	return all
 }
 
-func setRule(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Rule
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setRule(tx *fsm.Tx, body *compliancepb.Rule) error {
 	key := fsm.Key(body.Scope, body.Name)
 	_, exists := tx.Get(RuleTable, key)
 	switch {
 	case body.Scope != Domain && body.Scope != Group || body.Name == "" || strings.Contains(body.Name, "\x00") || body.Period < 0:
 		return fault.New(fault.BadRequest, "compliance.rule", body.Name, "a retention rule requires a domain or group and a period")
 	case !body.Remove:
-		tx.Save(RuleTable, key, &body)
+		tx.Save(RuleTable, key, body)
 		return nil
 	case !exists:
 		return fault.New(fault.NotFound, "compliance.rule", body.Name, "there is no retention rule for this "+body.Scope)

@@ -80,8 +80,8 @@ func MessageModule() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
 		Tables: []*fsm.Table{Records, index, once, Cursors},
-		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: record, log.ComplianceCursor: moveCursor,
-			log.ComplianceExpire: expire, log.ComplianceDrop: drop, log.ComplianceJournal: changeJournal, log.RecordAdopt: adoptRecord},
+		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: fsm.Handle(record), log.ComplianceCursor: fsm.Handle(moveCursor),
+			log.ComplianceExpire: fsm.Handle(expire), log.ComplianceDrop: fsm.Handle(drop), log.ComplianceJournal: changeJournal, log.RecordAdopt: fsm.Handle(adoptRecord)},
 	}
 }
 
@@ -90,9 +90,9 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
 		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts, groupHolds},
-		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
-			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
-			log.ComplianceLimits: storeLimits, log.ComplianceFact: storeFact, log.HoldAdopt: adoptHold},
+		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: fsm.Handle(changeHold), log.ComplianceRule: fsm.Handle(setRule),
+			log.ComplianceMembers: fsm.Handle(setMembers), log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
+			log.ComplianceLimits: fsm.Handle(storeLimits), log.ComplianceFact: fsm.Handle(storeFact), log.HoldAdopt: adoptHold},
 		UserRenamed:      renameUser,
 		UserRetained:     fsm.LeaveRows, // holds follow the messages
 		UserRestored:     fsm.LeaveRows,

@@ -76,8 +76,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // tracking reports whether the cluster version has the tables.
 func (f *Feature) tracking() bool {
-	info, _ := cluster.Get(f.r.State())
-	return info.Version >= state.Since && f.r.Messages() != nil
+	return cluster.AtLeast(f.r.State(), state.Since) && f.r.Messages() != nil
 }
 
 // realJID returns a party's JID, which was valid when it was stored.

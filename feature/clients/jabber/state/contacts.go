@@ -29,20 +29,13 @@ func ContactsEntry(c *ContactChanges) *log.Entry { return log.New(log.JabberCont
 
 // Contacts returns a user's non-presence contacts in order of ID.
 func Contacts(r fsm.Reader, name string) (all []*Contact) {
-	r.Scan(contacts, fsm.Prefix(name), nil, func(_, v []byte) bool {
-		c := &Contact{}
-		fsm.Decode(contacts, v, c)
+	for _, c := range fsm.Rows[Contact](r, contacts, fsm.Prefix(name)) {
 		all = append(all, c)
-		return true
-	})
+	}
 	return all
 }
 
-func changeContacts(tx *fsm.Tx, e *log.Entry) error {
-	var body ContactChanges
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changeContacts(tx *fsm.Tx, body *ContactChanges) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "jabber.contacts", body.User, text) }
 	if !user.Exists(tx, body.User) {
 		return refuse(fault.NotFound, "there is no user "+body.User)

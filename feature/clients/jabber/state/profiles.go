@@ -49,12 +49,9 @@ func GetProfile(r fsm.Reader, name string) *Profile {
 
 // Profiles returns all profiles in order of name.
 func Profiles(r fsm.Reader) (all []*Profile) {
-	r.Scan(profiles, nil, nil, func(_, v []byte) bool {
-		p := &Profile{}
-		fsm.Decode(profiles, v, p)
+	for _, p := range fsm.Rows[Profile](r, profiles, nil) {
 		all = append(all, p)
-		return true
-	})
+	}
 	return all
 }
 
@@ -84,11 +81,7 @@ func NoProfile(name string) error {
 	return fault.New(fault.NotFound, "profile", name, "there is no local service profile "+name)
 }
 
-func setProfile(tx *fsm.Tx, e *log.Entry) error {
-	var body jabberpb.SetProfile
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setProfile(tx *fsm.Tx, e *log.Entry, body *jabberpb.SetProfile) error {
 	name := body.Profile.GetName()
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "profile.set", name, text) }
 	switch exists := GetProfile(tx, name) != nil; {
@@ -107,11 +100,7 @@ func setProfile(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func deleteProfile(tx *fsm.Tx, e *log.Entry) error {
-	var body jabberpb.DeleteProfile
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func deleteProfile(tx *fsm.Tx, body *jabberpb.DeleteProfile) error {
 	if GetProfile(tx, body.Name) == nil {
 		return NoProfile(body.Name)
 	}
@@ -127,11 +116,7 @@ func deleteProfile(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func assign(tx *fsm.Tx, e *log.Entry) error {
-	var body jabberpb.Assign
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func assign(tx *fsm.Tx, body *jabberpb.Assign) error {
 	switch {
 	case len(body.Users) > MaxAssigned:
 		return fault.New(fault.TooLarge, "profile.assign", body.Profile, "at most 5000 users can be assigned at once")

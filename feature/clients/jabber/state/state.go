@@ -37,8 +37,8 @@ func Module() fsm.Module {
 		Name:   "feature/clients/jabber/state",
 		Tables: []*fsm.Table{profiles, assignments, contacts, logouts, userConfig},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.ProfileSet: setProfile, log.ProfileDelete: deleteProfile, log.ProfileAssign: assign,
-			log.JabberContacts: changeContacts, log.JabberLogout: logout, log.JabberUserConfig: setUserConfig,
+			log.ProfileSet: fsm.HandleEntry(setProfile), log.ProfileDelete: fsm.Handle(deleteProfile), log.ProfileAssign: fsm.Handle(assign),
+			log.JabberContacts: fsm.Handle(changeContacts), log.JabberLogout: fsm.Handle(logout), log.JabberUserConfig: fsm.Handle(setUserConfig),
 		},
 		UserDeleted: deleteUser,
 		Revoked:     revoked,
@@ -82,11 +82,7 @@ func logoutKey(session []byte, expires int64) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(expires)), session...)
 }
 
-func logout(tx *fsm.Tx, e *log.Entry) error {
-	var body jabberpb.Logout
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func logout(tx *fsm.Tx, body *jabberpb.Logout) error {
 	if len(body.Session) == 0 || len(body.Session) > maxSessionID {
 		return fault.New(fault.BadRequest, "jabber.logout", "", "invalid session ID")
 	}

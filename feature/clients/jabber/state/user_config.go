@@ -51,11 +51,7 @@ func CheckUserConfig(properties []*Field) error {
 	return nil
 }
 
-func setUserConfig(tx *fsm.Tx, e *log.Entry) error {
-	var body jabberpb.SetUserConfig
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setUserConfig(tx *fsm.Tx, body *jabberpb.SetUserConfig) error {
 	if !user.Exists(tx, body.User) {
 		return fault.New(fault.NotFound, "jabber.user-config", body.User, "there is no user "+body.User)
 	}

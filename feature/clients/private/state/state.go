@@ -35,7 +35,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/clients/private/state",
 		Tables:      []*fsm.Table{Elements, countTable},
-		Handlers:    map[log.Kind]fsm.Handler{log.PrivateSet: set},
+		Handlers:    map[log.Kind]fsm.Handler{log.PrivateSet: fsm.Handle(set)},
 		UserDeleted: DeleteUser,
 		UserRenamed: fsm.MoveRows(Elements, countTable),
 	}
@@ -75,11 +75,7 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	return nil
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body privatepb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *privatepb.Set) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "private.set", body.User, text) }
 	switch {
 	case !user.Exists(tx, body.User):

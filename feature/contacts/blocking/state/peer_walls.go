@@ -42,16 +42,13 @@ type PeerMember struct {
 
 // PeerCopies returns the copies in order of peer ID.
 func PeerCopies(r fsm.Reader) (all []PeerCopy) {
-	r.Scan(PeerWalls, nil, nil, func(k, v []byte) bool {
-		var row blockingpb.PeerWalls
-		fsm.Decode(PeerWalls, v, &row)
+	for k, row := range fsm.Rows[blockingpb.PeerWalls](r, PeerWalls, nil) {
 		c := PeerCopy{ID: string(k), Name: row.Name}
 		for _, w := range row.Walls {
 			c.Walls = append(c.Walls, decodeWall(w))
 		}
 		all = append(all, c)
-		return true
-	})
+	}
 	return all
 }
 
@@ -84,11 +81,7 @@ func PeerMembersEntry(peerID string, add, remove []PeerMember) *log.Entry {
 	return log.New(log.WallPeer, &blockingpb.PeerWallsChange{Peer: peerID, Add: encode(add), Remove: encode(remove)})
 }
 
-func changePeerWalls(tx *fsm.Tx, e *log.Entry) error {
-	var body blockingpb.PeerWallsChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 	if body.Peer == "" || len(body.Walls.GetWalls()) > MaxWalls {
 		return fault.New(fault.BadRequest, "wall.peer", body.Peer, "a list of a peer cluster's ethical walls needs the peer's name and may have at most 1000 walls")
 	}

@@ -34,8 +34,7 @@ var PrivacyTable = fsm.NewTable("blocking.privacy").Since(5) // user → all lis
 
 // Usable reports whether the cluster version has privacy lists and ethical walls.
 func Usable(r fsm.Reader) bool {
-	info, ok := cluster.Get(r)
-	return ok && info.Version >= 5
+	return cluster.AtLeast(r, 5)
 }
 
 // Traffic is a set of stanza classes that an item applies to.
@@ -227,11 +226,7 @@ func noList(e *log.Entry) error {
 	return fault.New(fault.NotFound, e.Kind.String(), "", "there is no such privacy list")
 }
 
-func putList(tx *fsm.Tx, e *log.Entry) error {
-	var body blockingpb.PutList
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putList(tx *fsm.Tx, e *log.Entry, body *blockingpb.PutList) error {
 	p, err := openPrivacy(tx, e, body.User)
 	if err != nil {
 		return err
@@ -261,11 +256,7 @@ func putList(tx *fsm.Tx, e *log.Entry) error {
 	return p.commit(tx, body.User)
 }
 
-func setDefault(tx *fsm.Tx, e *log.Entry) error {
-	var body blockingpb.SetDefault
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setDefault(tx *fsm.Tx, e *log.Entry, body *blockingpb.SetDefault) error {
 	p, err := openPrivacy(tx, e, body.User)
 	if err != nil {
 		return err

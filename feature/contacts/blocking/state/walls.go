@@ -88,12 +88,9 @@ func decodeWall(row *blockingpb.Wall) Wall {
 
 // AllWalls returns the walls in order of name.
 func AllWalls(r fsm.Reader) (all []Wall) {
-	r.Scan(Walls, nil, nil, func(_, v []byte) bool {
-		var row blockingpb.Wall
-		fsm.Decode(Walls, v, &row)
-		all = append(all, decodeWall(&row))
-		return true
-	})
+	for _, row := range fsm.Rows[blockingpb.Wall](r, Walls, nil) {
+		all = append(all, decodeWall(row))
+	}
 	return all
 }
 

@@ -13,11 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-func setItem(tx *fsm.Tx, e *log.Entry) error {
-	var body rosterpb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setItem(tx *fsm.Tx, e *log.Entry, body *rosterpb.Set) error {
 	owner, contact, err := pair("roster.set", body.User, body.Contact)
 	if err != nil {
 		return err
@@ -79,11 +75,7 @@ func bare(op, s string) (jid.JID, error) {
 
 func noUser(op, name string) error { return fault.New(fault.NotFound, op, name, "no such user") }
 
-func subscribe(tx *fsm.Tx, e *log.Entry) error {
-	var body rosterpb.Subscription
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func subscribe(tx *fsm.Tx, body *rosterpb.Subscription) error {
 	from, to, err := pair("roster.subscription", body.From, body.To)
 	if err != nil {
 		return err
@@ -237,11 +229,7 @@ func (f *flow) watch(owner, contact jid.JID, before, after Sub) {
 	}
 }
 
-func removeItem(tx *fsm.Tx, e *log.Entry) error {
-	var body rosterpb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func removeItem(tx *fsm.Tx, e *log.Entry, body *rosterpb.Remove) error {
 	owner, contact, err := pair("roster.remove", body.User, body.Contact)
 	if err != nil {
 		return err

@@ -18,11 +18,7 @@ func ConnectEntry(owner, contact jid.JID, oneWay bool) *log.Entry {
 	return log.New(log.RosterConnect, &rosterpb.Connect{User: owner.Bare().String(), Contact: contact.Bare().String(), OneWay: oneWay})
 }
 
-func connect(tx *fsm.Tx, e *log.Entry) error {
-	var body rosterpb.Connect
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func connect(tx *fsm.Tx, body *rosterpb.Connect) error {
 	owner, contact, err := pair("roster.connect", body.User, body.Contact)
 	if err != nil {
 		return err

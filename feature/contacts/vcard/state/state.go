@@ -25,7 +25,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/contacts/vcard/state",
 		Tables:      []*fsm.Table{Cards},
-		Handlers:    map[log.Kind]fsm.Handler{log.VCardSet: set},
+		Handlers:    map[log.Kind]fsm.Handler{log.VCardSet: fsm.Handle(set)},
 		UserDeleted: DeleteUser,
 		UserRenamed: fsm.MoveRows(Cards),
 	}
@@ -54,11 +54,7 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	return nil
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body vcardpb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *vcardpb.Set) error {
 	switch {
 	case !user.Exists(tx, body.User):
 		return fault.New(fault.NotFound, "vcard.set", body.User, "no such user")

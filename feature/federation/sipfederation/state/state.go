@@ -36,7 +36,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/federation/sipfederation/state",
 		Tables:      []*fsm.Table{Dialogs, user.ArrivalTable},
-		Handlers:    map[log.Kind]fsm.Handler{log.SIPDialogPut: put, log.SIPDialogDelete: remove, log.SIPUserAdopt: adopt},
+		Handlers:    map[log.Kind]fsm.Handler{log.SIPDialogPut: fsm.Handle(put), log.SIPDialogDelete: fsm.Handle(remove), log.SIPUserAdopt: fsm.Handle(adopt)},
 		UserDeleted: deleteUser, // also after a rename: the peer subscribed to the old address
 	}
 }
@@ -98,11 +98,7 @@ func isUserJID(text string) bool {
 	return err == nil && j.Local != "" && j.IsBare() && j.String() == text
 }
 
-func put(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Put
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func put(tx *fsm.Tx, body *pb.Put) error {
 	k := body.GetKey()
 	if !isUserJID(k.GetWatcher()) || k.GetId() == "" || body.Dialog == nil {
 		return fault.New(fault.BadRequest, "sipfederation.put", k.GetUser(), "malformed dialog")
@@ -139,11 +135,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Delete
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func remove(tx *fsm.Tx, body *pb.Delete) error {
 	key := rowKey(body.GetKey())
 	if value, ok := tx.Get(Dialogs, key); ok && Decode(sipdomain.DialogKey{}, value).Seen <= body.Seen {
 		tx.Delete(Dialogs, key)
@@ -151,11 +143,7 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func adopt(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Adopt
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func adopt(tx *fsm.Tx, body *pb.Adopt) error {
 	if _, arriving := tx.Get(user.ArrivalTable, []byte(body.User)); !arriving {
 		return nil // done before, or deleted since
 	}

@@ -54,11 +54,7 @@ func CopiedEntry(ids ...string) *log.Entry {
 	return log.New(log.FileCopied, &filespb.Copied{Ids: ids})
 }
 
-func copied(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Copied
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func copied(tx *fsm.Tx, body *filespb.Copied) error {
 	if len(body.Ids) > MaxFiles {
 		return fault.New(fault.TooLarge, "file.copied", "", "too many files at once")
 	}

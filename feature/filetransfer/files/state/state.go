@@ -56,8 +56,8 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/filetransfer/files/state",
 		Tables: []*fsm.Table{files, owned, usages, trail},
-		Handlers: map[log.Kind]fsm.Handler{log.FilePut: put, log.FileRemove: remove, log.FileHold: hold,
-			log.FileTrail: note, log.FileTrailTrim: forgetTrail, log.FileVerdict: judge, log.FileCopied: copied},
+		Handlers: map[log.Kind]fsm.Handler{log.FilePut: fsm.Handle(put), log.FileRemove: fsm.Handle(remove), log.FileHold: fsm.Handle(hold),
+			log.FileTrail: fsm.Handle(note), log.FileTrailTrim: fsm.Handle(forgetTrail), log.FileVerdict: fsm.Handle(judge), log.FileCopied: fsm.Handle(copied)},
 		UserDeleted:    forget,
 		UserRenamed:    renameUser,
 		UserDeparted:   fsm.KeepRows, // links in messages keep working until the files expire
@@ -75,8 +75,7 @@ func Since() log.ClusterVersion {
 
 // Usable reports whether the cluster's version knows files.
 func Usable(r fsm.Reader) bool {
-	info, ok := cluster.Get(r)
-	return ok && info.Version >= Since()
+	return cluster.AtLeast(r, Since())
 }
 
 // File is one that is kept.
@@ -206,11 +205,7 @@ func room(r fsm.Reader, owner string, size int64) error {
 	return nil
 }
 
-func put(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Put
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func put(tx *fsm.Tx, body *filespb.Put) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "file.put", body.Id, text) }
 	switch {
 	case body.Id == "" || len(body.Id) > maxID || body.Copy == "" || len(body.Copy) > 2*maxID || body.Size < 0 || len(body.Digest) != sha256.Size, len(body.Holders) == 0 && body.Object == "", len(body.Object) > maxKey:
@@ -269,11 +264,7 @@ func drop(tx *fsm.Tx, id string) {
 	}
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func remove(tx *fsm.Tx, body *filespb.Remove) error {
 	if len(body.Ids) > MaxFiles {
 		return fault.New(fault.TooLarge, "file.remove", "", "too many files at once")
 	}
@@ -292,11 +283,7 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func hold(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Hold
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func hold(tx *fsm.Tx, body *filespb.Hold) error {
 	if len(body.Files) > MaxFiles {
 		return fault.New(fault.TooLarge, "file.hold", "", "too many files at once")
 	}

@@ -85,11 +85,7 @@ func trailKey(at int64, mark uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(at)), mark)
 }
 
-func note(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Trail
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func note(tx *fsm.Tx, body *filespb.Trail) error {
 	if len(body.Events) > MaxEvents {
 		return fault.New(fault.TooLarge, "file.trail", "", "too many events at once")
 	}
@@ -102,11 +98,7 @@ func note(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func forgetTrail(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Forget
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func forgetTrail(tx *fsm.Tx, body *filespb.Forget) error {
 	var old [][]byte
 	tx.Scan(trail, nil, nil, func(k, _ []byte) bool {
 		if binary.BigEndian.Uint64(k) >= uint64(min(max(body.Before, 0), math.MaxInt64)) || len(old) == maxForget {
@@ -121,11 +113,7 @@ func forgetTrail(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func judge(tx *fsm.Tx, e *log.Entry) error {
-	var body filespb.Judge
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func judge(tx *fsm.Tx, body *filespb.Judge) error {
 	var row filespb.Row
 	if body.Id == "" || !fsm.Load(tx, files, []byte(body.Id), &row) {
 		return nil

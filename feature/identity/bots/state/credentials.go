@@ -40,12 +40,9 @@ func Get(r fsm.Reader, id string) *Credential {
 
 // All returns every credential.
 func All(r fsm.Reader) (all []*Credential) {
-	r.Scan(Credentials, nil, nil, func(_, value []byte) bool {
-		c := new(Credential)
-		fsm.Decode(Credentials, value, c)
+	for _, c := range fsm.Rows[Credential](r, Credentials, nil) {
 		all = append(all, c)
-		return true
-	})
+	}
 	return all
 }
 
@@ -161,11 +158,7 @@ func (rooms Ownership) grant(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func revoke(tx *fsm.Tx, e *log.Entry) error {
-	var body botspb.Revoke
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func revoke(tx *fsm.Tx, body *botspb.Revoke) error {
 	c := Get(tx, body.Id)
 	if c == nil {
 		return fault.New(fault.NotFound, "webhook.revoke", "", "no webhook has this ID")

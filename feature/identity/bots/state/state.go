@@ -39,7 +39,7 @@ func Module(rooms Ownership) fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/bots/state",
 		Tables:       []*fsm.Table{accounts, Credentials, byJID},
-		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: create, log.BotGrant: rooms.grant, log.BotRevoke: revoke, log.BotUsage: report},
+		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: fsm.Handle(create), log.BotGrant: rooms.grant, log.BotRevoke: fsm.Handle(revoke), log.BotUsage: fsm.Handle(report)},
 		UserDeleted:  userDeleted,
 		UserRevoked:  userRevoked,
 		UserRenamed:  userRenamed,
@@ -90,11 +90,7 @@ func checkJID(jid string) error {
 	return nil
 }
 
-func create(tx *fsm.Tx, e *log.Entry) error {
-	var body botspb.Create
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func create(tx *fsm.Tx, body *botspb.Create) error {
 	if err := checkJID(body.Jid); err != nil {
 		return err
 	}

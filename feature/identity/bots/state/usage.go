@@ -40,11 +40,7 @@ func Merge(a, b *Usage) *Usage {
 	return out
 }
 
-func report(tx *fsm.Tx, e *log.Entry) error {
-	var body botspb.Report
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func report(tx *fsm.Tx, body *botspb.Report) error {
 	for _, u := range body.Usage {
 		if tx.Version() < LimitedSince {
 			u.Limited, u.LimitedAt = 0, 0

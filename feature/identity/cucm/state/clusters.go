@@ -40,20 +40,13 @@ func ManagerEntry(m Manager) *log.Entry {
 
 // Managers returns the further call managers in order of name.
 func Managers(r fsm.Reader) (all []Manager) {
-	r.Scan(managers, nil, nil, func(k, v []byte) bool {
-		var row syncpb.Manager
-		fsm.Decode(managers, v, &row)
+	for k, row := range fsm.Rows[syncpb.Manager](r, managers, nil) {
 		all = append(all, Manager{string(k), row.Servers, row.User, row.Certificate})
-		return true
-	})
+	}
 	return all
 }
 
-func setManager(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.Manager
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setManager(tx *fsm.Tx, body *syncpb.Manager) error {
 	if !ManagerName.MatchString(body.Name) {
 		return badSource(body.Name)
 	}
@@ -73,6 +66,6 @@ func setManager(tx *fsm.Tx, e *log.Entry) error {
 	}
 	key := []byte(body.Name)
 	body.Name = ""
-	tx.Save(managers, key, &body)
+	tx.Save(managers, key, body)
 	return nil
 }

@@ -41,12 +41,9 @@ func ConfigEntry(c *Config) *log.Entry { return log.New(log.SyncConfig, c) }
 func GetConfig(r fsm.Reader, source string) *Config {
 	c := configRow(r, source)
 	c.DefaultProfile = ""
-	r.Scan(profiles, fsm.Prefix(source), nil, func(_, v []byte) bool {
-		p := &Profile{}
-		fsm.Decode(profiles, v, p)
+	for _, p := range fsm.Rows[Profile](r, profiles, fsm.Prefix(source)) {
 		c.Profiles = append(c.Profiles, p)
-		return true
-	})
+	}
 	return c
 }
 
@@ -99,11 +96,7 @@ func URL(h *LDAPHost) string {
 	return scheme + host + ":" + strconv.Itoa(int(h.Port))
 }
 
-func setConfig(tx *fsm.Tx, e *log.Entry) error {
-	var body Config
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setConfig(tx *fsm.Tx, e *log.Entry, body *Config) error {
 	switch {
 	case len(e.Body) > MaxConfig:
 		return fault.New(fault.TooLarge, "sync.config", body.Source, "CUCM's configuration is too large")
@@ -120,7 +113,7 @@ func setConfig(tx *fsm.Tx, e *log.Entry) error {
 		}
 	}
 	body.Profiles = nil
-	tx.Save(configs, fsm.Prefix(body.Source), &body)
+	tx.Save(configs, fsm.Prefix(body.Source), body)
 	return nil
 }
 

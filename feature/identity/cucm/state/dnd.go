@@ -26,11 +26,7 @@ func DNDSet(r fsm.Reader, source string) (uuids []string) {
 	return uuids
 }
 
-func setDND(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.DND
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setDND(tx *fsm.Tx, body *syncpb.DND) error {
 	switch {
 	case len(body.Uuids) > MaxPeople:
 		return fault.New(fault.TooLarge, "sync.dnd", body.Source, "too many users in one entry")

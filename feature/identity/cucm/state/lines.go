@@ -119,11 +119,7 @@ func WithNumber(r fsm.Reader, number string) iter.Seq2[string, Line] {
 // plain is how a number or a device is looked up: the call manager writes \+49 for +49, and devices in capitals.
 func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, `\`, "")) }
 
-func setLines(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.Lines
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setLines(tx *fsm.Tx, body *syncpb.Lines) error {
 	if len(body.Holders) > MaxPeople {
 		return fault.New(fault.TooLarge, "sync.lines", "", "too many people in one entry")
 	}

@@ -47,8 +47,8 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/identity/cucm/state",
 		Tables: []*fsm.Table{people, about, lines, reach, managers, configs, profiles, dndSet},
-		Handlers: map[log.Kind]fsm.Handler{log.SyncUsers: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines,
-			log.SyncManager: setManager, log.SyncConfig: setConfig, log.SyncDND: setDND},
+		Handlers: map[log.Kind]fsm.Handler{log.SyncUsers: fsm.Handle(setPeople), log.SyncStatus: fsm.Handle(setStatus), log.SyncConfirm: fsm.Handle(confirm), log.SyncLines: fsm.Handle(setLines),
+			log.SyncManager: fsm.Handle(setManager), log.SyncConfig: fsm.HandleEntry(setConfig), log.SyncDND: fsm.Handle(setDND)},
 		UserDeleted:  forget,
 		UserRenamed:  renameUser,
 		UserRetained: user.KeepRow(people), // the next synchronization brings the lines back
@@ -225,11 +225,7 @@ func RecentlyGone(r fsm.Reader, source string, after time.Time) (n int) {
 	return n
 }
 
-func setPeople(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.People
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setPeople(tx *fsm.Tx, body *syncpb.People) error {
 	if len(body.People) > MaxPeople {
 		return fault.New(fault.TooLarge, "sync.people", "", "too many people in one entry")
 	}
@@ -250,11 +246,7 @@ func setPeople(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func setStatus(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.Status
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setStatus(tx *fsm.Tx, body *syncpb.Status) error {
 	if max(len(body.Pairs), len(body.Refusals), len(body.Lost)) > MaxListed {
 		return fault.New(fault.TooLarge, "sync.status", "", "the lists are too long")
 	}
@@ -265,18 +257,14 @@ func setStatus(tx *fsm.Tx, e *log.Entry) error {
 		tx.Delete(about, confirmedKey(body.Source))
 	}
 	body.Time = tx.Time().UnixNano()
-	tx.Save(about, statusKey(body.Source), &body)
+	tx.Save(about, statusKey(body.Source), body)
 	return nil
 }
 
-func confirm(tx *fsm.Tx, e *log.Entry) error {
-	var body syncpb.Confirm
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func confirm(tx *fsm.Tx, body *syncpb.Confirm) error {
 	if strings.Contains(body.Source, "\x00") {
 		return badSource(body.Source)
 	}
-	tx.Save(about, confirmedKey(body.Source), &body)
+	tx.Save(about, confirmedKey(body.Source), body)
 	return nil
 }

@@ -27,7 +27,7 @@ var (
 
 // Module returns the module of LDAP user synchronization.
 func Module() fsm.Module {
-	return fsm.Module{Name: "feature/identity/directory/state", Handlers: map[log.Kind]fsm.Handler{log.DirectoryLosses: recordLosses}}
+	return fsm.Module{Name: "feature/identity/directory/state", Handlers: map[log.Kind]fsm.Handler{log.DirectoryLosses: fsm.Handle(recordLosses)}}
 }
 
 // LossesEntry records how many users who are missing from LDAP were just suspended, and how many await confirmation.
@@ -48,11 +48,7 @@ func Losses(r fsm.Reader, after time.Time) (recent, held int) {
 	return recent, int(row.Held)
 }
 
-func recordLosses(tx *fsm.Tx, e *log.Entry) error {
-	var body directorypb.RecordLosses
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func recordLosses(tx *fsm.Tx, body *directorypb.RecordLosses) error {
 	var row directorypb.LossesRow
 	fsm.Load(tx, head, lossesKey, &row)
 	if row.Held = body.Held; body.Suspended > 0 {

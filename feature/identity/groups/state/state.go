@@ -35,7 +35,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/identity/groups/state",
 		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions},
-		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: update, log.UserGroupSource: setSource, log.DirectoryGroup: updateRoster},
+		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: fsm.Handle(update), log.UserGroupSource: fsm.Handle(setSource), log.DirectoryGroup: fsm.Handle(updateRoster)},
 		UserCreated:    createUser,
 		UserDeleted:    deleteUser,
 		UserDeparted:   departUser,
@@ -52,8 +52,7 @@ func Module() fsm.Module {
 
 // Unified reports whether the cluster has reached Since. Unlike Tx.Version, it does so within the record that raises the version.
 func Unified(r fsm.Reader) bool {
-	info, _ := cluster.Get(r)
-	return info.Version >= Since
+	return cluster.AtLeast(r, Since)
 }
 
 // Source says where a group's members come from.

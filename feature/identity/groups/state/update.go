@@ -58,12 +58,8 @@ func Plain(jids ...string) (all []Member) {
 	return all
 }
 
-func update(tx *fsm.Tx, e *log.Entry) error {
-	var body groupspb.Update
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	return apply(tx, &body)
+func update(tx *fsm.Tx, body *groupspb.Update) error {
+	return apply(tx, body)
 }
 
 // rolesByPrecedence decides for a user whose groups have different roles.
@@ -192,11 +188,7 @@ func SourceEntry(source Source, problem string) *log.Entry {
 	return log.New(log.UserGroupSource, &groupspb.SourceStatus{Source: fsm.Text(string(source)), Problem: fsm.Text(problem)})
 }
 
-func setSource(tx *fsm.Tx, e *log.Entry) error {
-	var body groupspb.SourceStatus
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setSource(tx *fsm.Tx, body *groupspb.SourceStatus) error {
 	if body.Problem == "" {
 		tx.Delete(Sources, []byte(body.Source))
 	} else {

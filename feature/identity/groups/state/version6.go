@@ -77,11 +77,7 @@ func RosterEntry(id, name string, joined, left []string) *log.Entry {
 	return log.New(log.DirectoryGroup, &groupspb.RosterUpdate{Id: fsm.Text(id), Name: fsm.Text(name), Joined: joined, Left: left})
 }
 
-func updateRoster(tx *fsm.Tx, e *log.Entry) error {
-	var body groupspb.RosterUpdate
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func updateRoster(tx *fsm.Tx, body *groupspb.RosterUpdate) error {
 	if body.Id == "" || body.Name == "" || len(body.Id) > MaxName || len(body.Name) > MaxName {
 		return fault.New(fault.BadRequest, "directory.group", body.Id, "the group's name is empty or too long")
 	}

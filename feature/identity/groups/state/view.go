@@ -24,12 +24,9 @@ func All(r fsm.Reader) (all []Group) {
 	if !Unified(r) {
 		return earlierGroups(r)
 	}
-	r.Scan(Groups, nil, nil, func(k, v []byte) bool {
-		var row groupspb.GroupRow
-		fsm.Decode(Groups, v, &row)
-		all = append(all, groupOf(string(k), &row))
-		return true
-	})
+	for k, row := range fsm.Rows[groupspb.GroupRow](r, Groups, nil) {
+		all = append(all, groupOf(string(k), row))
+	}
 	return all
 }
 

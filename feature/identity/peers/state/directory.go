@@ -129,11 +129,7 @@ func addTo(tx *fsm.Tx, t *fsm.Table, key []byte, delta uint64) {
 	}
 }
 
-func applyDirectory(tx *fsm.Tx, e *log.Entry) error {
-	var body peeringpb.Directory
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func applyDirectory(tx *fsm.Tx, e *log.Entry, body *peeringpb.Directory) error {
 	peer := Peer(tx, body.Id)
 	switch {
 	case len(body.Add)+len(body.Remove) > MaxChanges:

@@ -53,7 +53,7 @@ func Module() fsm.Module {
 		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable, UnconfirmedTable, removedTable,
 			ownIdentities, listedIdentities, identityBuckets, grantees},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.PeerInvite: invite, log.PeerAdd: add, log.PeerUpdate: update, log.PeerRemove: remove, log.PeerDirectory: applyDirectory,
+			log.PeerInvite: fsm.Handle(invite), log.PeerAdd: fsm.Handle(add), log.PeerUpdate: fsm.HandleEntry(update), log.PeerRemove: fsm.HandleEntry(remove), log.PeerDirectory: fsm.HandleEntry(applyDirectory),
 		},
 		UserCreated:     userCreated,
 		UserDeleted:     userDeleted,
@@ -100,12 +100,9 @@ func Peer(r fsm.Reader, id string) *peeringpb.Cluster {
 
 // Peers returns all peers in order of ID.
 func Peers(r fsm.Reader) (all []*peeringpb.Cluster) {
-	r.Scan(PeerTable, nil, nil, func(_, v []byte) bool {
-		c := new(peeringpb.Cluster)
-		fsm.Decode(PeerTable, v, c)
+	for _, c := range fsm.Rows[peeringpb.Cluster](r, PeerTable, nil) {
 		all = append(all, c)
-		return true
-	})
+	}
 	return all
 }
 
@@ -208,11 +205,7 @@ func dropInvitations(tx *fsm.Tx, match func(*peeringpb.InvitationRow) bool) (lef
 	return left
 }
 
-func invite(tx *fsm.Tx, e *log.Entry) error {
-	var body peeringpb.Invite
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func invite(tx *fsm.Tx, body *peeringpb.Invite) error {
 	if dropInvitations(tx, func(*peeringpb.InvitationRow) bool { return false }) >= MaxInvitations {
 		return fault.New(fault.TooLarge, "peer.invite", "", "too many unexpired peering tokens; use one of them or wait until one expires")
 	}
@@ -232,11 +225,7 @@ func CheckInvitation(r fsm.Reader, hash []byte, id string, now time.Time) error 
 	return nil
 }
 
-func add(tx *fsm.Tx, e *log.Entry) error {
-	var body peeringpb.Add
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func add(tx *fsm.Tx, body *peeringpb.Add) error {
 	if err := Check(body.Peer); err != nil {
 		return err
 	}
@@ -273,15 +262,11 @@ func save(tx *fsm.Tx, c *peeringpb.Cluster) error {
 	return nil
 }
 
-func update(tx *fsm.Tx, e *log.Entry) error {
-	var c peeringpb.Cluster
-	if err := e.Unmarshal(&c); err != nil {
+func update(tx *fsm.Tx, e *log.Entry, c *peeringpb.Cluster) error {
+	if err := Check(c); err != nil {
 		return err
 	}
-	if err := Check(&c); err != nil {
-		return err
-	}
-	switch old := Peer(tx, ID(&c)); {
+	switch old := Peer(tx, ID(c)); {
 	case old == nil:
 		return noPeer(e, c.Name)
 	case c.Generation < old.Generation:
@@ -291,14 +276,10 @@ func update(tx *fsm.Tx, e *log.Entry) error {
 	case c.Name != old.Name:
 		return fault.New(fault.Conflict, "peer.update", c.Name, "peer "+old.Name+" is now named "+c.Name+"; pair the clusters again")
 	}
-	return save(tx, &c)
+	return save(tx, c)
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	var body peeringpb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func remove(tx *fsm.Tx, e *log.Entry, body *peeringpb.Remove) error {
 	if Peer(tx, body.Id) == nil {
 		return noPeer(e, body.Id)
 	}

@@ -28,7 +28,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/phones/state",
 		Tables:       []*fsm.Table{Lines, owners},
-		Handlers:     map[log.Kind]fsm.Handler{log.PhoneLine: set},
+		Handlers:     map[log.Kind]fsm.Handler{log.PhoneLine: fsm.Handle(set)},
 		UserDeleted:  forget,
 		UserRenamed:  renameUser,
 		UserRetained: user.KeepRow(Lines),
@@ -59,11 +59,7 @@ func valid(number string) bool {
 	return len(number) <= MaxNumber && digits != "" && strings.Trim(digits, "0123456789*#") == ""
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body phonespb.SetLine
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *phonespb.SetLine) error {
 	owner, taken := Owner(tx, body.Number)
 	switch {
 	case !user.Exists(tx, body.User):

@@ -35,7 +35,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/roles/state",
 		Tables:      []*fsm.Table{roles, derived, ended, tokens, TOTPTable},
-		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: set, log.ConsoleEnd: end, log.APIToken: putToken, log.APITokenRevoke: revokeToken, log.TOTPChange: changeTOTP},
+		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: fsm.Handle(set), log.ConsoleEnd: fsm.Handle(end), log.APIToken: fsm.Handle(putToken), log.APITokenRevoke: fsm.Handle(revokeToken), log.TOTPChange: fsm.Handle(changeTOTP)},
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(roles, TOTPTable),
 		UserRevoked: revoked,
@@ -80,11 +80,7 @@ func endedKey(session []byte, until int64) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(until)), session...)
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body rolespb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *rolespb.Set) error {
 	if old := Get(tx, body.User); old != "" && old != cmp.Or(operation.Role(body.Role), FromGroups(tx, body.User)) {
 		if err := user.RevokeRole(tx, body.User); err != nil {
 			return err
@@ -105,11 +101,7 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func end(tx *fsm.Tx, e *log.Entry) error {
-	var body rolespb.End
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func end(tx *fsm.Tx, body *rolespb.End) error {
 	now := tx.Time()
 	if len(body.Session) != SessionSize || body.Until > now.Add(MaxLife).Unix() {
 		return fault.New(fault.BadRequest, "console.end", "", "there can be no such session")

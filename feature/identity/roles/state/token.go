@@ -69,11 +69,7 @@ func decodeToken(key, b []byte) Token {
 		Expires: time.Unix(t.GetExpires(), 0).UTC(), Created: time.Unix(row.Created, 0).UTC()}
 }
 
-func putToken(tx *fsm.Tx, e *log.Entry) error {
-	var body rolespb.Token
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putToken(tx *fsm.Tx, body *rolespb.Token) error {
 	now := tx.Time()
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "token.create", body.Name, text) }
 	count, same := 0, false
@@ -99,15 +95,11 @@ func putToken(tx *fsm.Tx, e *log.Entry) error {
 	case count >= MaxTokens:
 		return refuse(fault.TooLarge, "there are too many tokens: revoke some first")
 	}
-	tx.Save(tokens, body.Hash, &rolespb.TokenRow{Token: &body, Created: now.Unix()})
+	tx.Save(tokens, body.Hash, &rolespb.TokenRow{Token: body, Created: now.Unix()})
 	return nil
 }
 
-func revokeToken(tx *fsm.Tx, e *log.Entry) error {
-	var body rolespb.TokenRevoke
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func revokeToken(tx *fsm.Tx, body *rolespb.TokenRevoke) error {
 	if dropTokens(tx, func(t Token) bool { return t.Name == body.Name }) == 0 {
 		return fault.New(fault.NotFound, "token.revoke", body.Name, "there is no token "+body.Name)
 	}

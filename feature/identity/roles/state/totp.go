@@ -93,11 +93,7 @@ func RemoveTOTPEntry(name string) *log.Entry {
 	return log.New(log.TOTPChange, &rolespb.TOTPChange{User: fsm.Text(name), Action: rolespb.TOTPChange_REMOVE})
 }
 
-func changeTOTP(tx *fsm.Tx, e *log.Entry) error {
-	var body rolespb.TOTPChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changeTOTP(tx *fsm.Tx, body *rolespb.TOTPChange) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "totp.change", body.User, text) }
 	row := &rolespb.TOTPRow{}
 	fsm.Load(tx, TOTPTable, []byte(body.User), row)

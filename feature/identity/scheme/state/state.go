@@ -33,7 +33,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/scheme/state",
 		Tables:       []*fsm.Table{ProgressTable, planned, skipped, UserIDTable},
-		Handlers:     map[log.Kind]fsm.Handler{log.SchemeStart: start, log.SchemeSkip: skip, log.SchemeUserID: setUserID},
+		Handlers:     map[log.Kind]fsm.Handler{log.SchemeStart: fsm.HandleEntry(start), log.SchemeSkip: fsm.Handle(skip), log.SchemeUserID: fsm.Handle(setUserID)},
 		UserDeleted:  deleteUser,
 		UserRenamed:  renameUser,
 		UserRetained: user.KeepRow(UserIDTable),
@@ -98,11 +98,7 @@ func Skipped(r fsm.Reader, limit int) (all []Rename) {
 	return all
 }
 
-func start(tx *fsm.Tx, e *log.Entry) error {
-	var body schemepb.Start
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func start(tx *fsm.Tx, e *log.Entry, body *schemepb.Start) error {
 	if Changing(tx) {
 		return fault.New(fault.Conflict, "scheme.change", body.Scheme, "a change of the IM address scheme is in progress; see muster scheme status")
 	}
@@ -137,11 +133,7 @@ func settle(tx *fsm.Tx, name string, count func(row *schemepb.Progress, to strin
 	tx.Save(ProgressTable, progressKey, &row)
 }
 
-func skip(tx *fsm.Tx, e *log.Entry) error {
-	var body schemepb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func skip(tx *fsm.Tx, body *schemepb.Rename) error {
 	settle(tx, body.From, func(row *schemepb.Progress, to string) {
 		row.Skipped++
 		tx.Save(skipped, []byte(body.From), &schemepb.Rename{To: to, Reason: body.Reason})

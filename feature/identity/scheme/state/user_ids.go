@@ -28,11 +28,7 @@ func UserIDEntry(who jid.JID, id string) *log.Entry {
 	return log.New(log.SchemeUserID, &schemepb.Rename{From: fsm.Text(id), To: who.String()})
 }
 
-func setUserID(tx *fsm.Tx, e *log.Entry) error {
-	var body schemepb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setUserID(tx *fsm.Tx, body *schemepb.Rename) error {
 	id, err := jid.Parse(body.From)
 	switch {
 	case err != nil || id.Local == "" || !id.IsBare():

@@ -65,11 +65,7 @@ func BoundUsers(r fsm.Reader) (all []string) {
 	return slices.Compact(all)
 }
 
-func bind(tx *fsm.Tx, e *log.Entry) error {
-	var body ssopb.Bind
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func bind(tx *fsm.Tx, body *ssopb.Bind) error {
 	for _, name := range body.ResetUsers {
 		unbind(tx, name)
 	}

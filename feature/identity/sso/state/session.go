@@ -56,12 +56,9 @@ func Session(r fsm.Reader, name, id string, now time.Time) *ssopb.Session {
 
 // Sessions returns a user's stored sessions, including invalid ones.
 func Sessions(r fsm.Reader, name string) (all []*ssopb.Session) {
-	r.Scan(sessions, sessionKey(name, ""), nil, func(_, v []byte) bool {
-		var s ssopb.Session
-		fsm.Decode(sessions, v, &s)
-		all = append(all, &s)
-		return true
-	})
+	for _, s := range fsm.Rows[ssopb.Session](r, sessions, sessionKey(name, "")) {
+		all = append(all, s)
+	}
 	return all
 }
 
@@ -124,11 +121,7 @@ func expiryKey(at int64, row byte, key []byte) []byte {
 	return append(append(encode(at), row), key...)
 }
 
-func login(tx *fsm.Tx, e *log.Entry) error {
-	var body ssopb.Login
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func login(tx *fsm.Tx, body *ssopb.Login) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.login", body.User, text) }
 	now, s, replay := tx.Time().Unix(), body.Session, append(hash(body.User), body.Assertion...)
 	u, exists := user.Get(tx, body.User)
@@ -178,11 +171,7 @@ func login(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func end(tx *fsm.Tx, e *log.Entry) error {
-	var body ssopb.End
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func end(tx *fsm.Tx, body *ssopb.End) error {
 	for _, k := range body.Sessions {
 		deleteSession(tx, sessionKey(k.User, k.Id))
 	}

@@ -37,7 +37,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/sso/state",
 		Tables:      []*fsm.Table{configs, sessions, subjects, replays, expiries, cutoffs, bindings},
-		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: configure, log.SSOLogin: login, log.SSOEnd: end, log.SSOBind: bind},
+		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: fsm.Handle(configure), log.SSOLogin: fsm.Handle(login), log.SSOEnd: fsm.Handle(end), log.SSOBind: fsm.Handle(bind)},
 		UserDeleted: userDeleted,
 		UserRenamed: userRenamed,
 		UserRevoked: userRevoked,
@@ -62,11 +62,7 @@ func inUse(r fsm.Reader) bool {
 	return issuer != "" || Config(r).Provider != nil
 }
 
-func configure(tx *fsm.Tx, e *log.Entry) error {
-	var body ssopb.Configure
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func configure(tx *fsm.Tx, body *ssopb.Configure) error {
 	row := Config(tx)
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.configure", "", text) }
 	if body.Provider != nil || body.Remove {

@@ -38,7 +38,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/announcements/state",
 		Tables:   []*fsm.Table{Table, received, counters},
-		Handlers: map[log.Kind]fsm.Handler{log.AnnouncementPut: put, log.AnnouncementRemove: remove, log.AnnouncementDelivered: delivered},
+		Handlers: map[log.Kind]fsm.Handler{log.AnnouncementPut: fsm.Handle(put), log.AnnouncementRemove: fsm.Handle(remove), log.AnnouncementDelivered: fsm.Handle(delivered)},
 		UserDeleted: func(tx *fsm.Tx, name string) error {
 			if Received(tx, name) != 0 {
 				tx.Delete(received, []byte(name))
@@ -96,12 +96,9 @@ func DeliveredEntry(receipts ...Receipt) *log.Entry {
 
 // All returns the stored announcements, oldest first, including expired ones.
 func All(r fsm.Reader) (all []Announcement) {
-	r.Scan(Table, nil, nil, func(key, value []byte) bool {
-		var row pb.Announcement
-		fsm.Decode(Table, value, &row)
+	for key, row := range fsm.Rows[pb.Announcement](r, Table, nil) {
 		all = append(all, Announcement{binary.BigEndian.Uint64(key), row.Subject, row.Body, time.Unix(row.Created, 0).UTC(), time.Unix(row.Expires, 0).UTC()})
-		return true
-	})
+	}
 	return all
 }
 
@@ -125,11 +122,7 @@ func number(r fsm.Reader, t *fsm.Table, key []byte) uint64 {
 	return 0
 }
 
-func put(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Announcement
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func put(tx *fsm.Tx, body *pb.Announcement) error {
 	active := Active(tx, tx.Time())
 	switch {
 	case body.Body == "" || len(body.Subject)+len(body.Body) > maxBytes:
@@ -141,16 +134,12 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 	}
 	id := encode(number(tx, counters, lastID) + 1)
 	tx.Put(counters, lastID, id)
-	tx.Save(Table, id, &body)
+	tx.Save(Table, id, body)
 	tx.SetResult(id)
 	return nil
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func remove(tx *fsm.Tx, body *pb.Remove) error {
 	if _, ok := tx.Get(Table, encode(body.Id)); !ok {
 		return fault.New(fault.NotFound, "announcement.remove", strconv.FormatUint(body.Id, 10), "no stored announcement has this ID; it may have expired")
 	}
@@ -159,11 +148,7 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func delivered(tx *fsm.Tx, e *log.Entry) error {
-	var body pb.Delivered
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func delivered(tx *fsm.Tx, body *pb.Delivered) error {
 	all, last := All(tx), number(tx, counters, lastID)
 	gained := make([]uint64, len(all))
 	for _, r := range body.Receipts {

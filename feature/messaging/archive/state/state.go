@@ -67,7 +67,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/archive/state",
 		Tables:         []*fsm.Table{Table, mentions.Table, reusedJIDs, occupantSeeds},
-		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
+		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: fsm.Handle(set)},
 		UserDeleted:    DeleteUser,
 		UserDeleting:   holderLeft,
 		ContactDeleted: func(tx *fsm.Tx, name string, _ []string) error { return holderLeft(tx, name) },
@@ -143,11 +143,7 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	return nil
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body archivepb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *archivepb.Set) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "archive.prefs", body.User, text) }
 	p := body.Prefs
 	switch {

@@ -33,7 +33,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/membership/state",
 		Tables:         []*fsm.Table{Records, byUser},
-		Handlers:       map[log.Kind]fsm.Handler{log.MembershipUpdate: update},
+		Handlers:       map[log.Kind]fsm.Handler{log.MembershipUpdate: fsm.Handle(update)},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
 		UserDeparted:   departUser,
@@ -85,11 +85,7 @@ func Refused(result []byte) []string {
 	return fsm.SplitKey(result)
 }
 
-func update(tx *fsm.Tx, e *log.Entry) error {
-	var body membershippb.Update
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func update(tx *fsm.Tx, body *membershippb.Update) error {
 	if len(body.Changes) > MaxChanges {
 		return fault.New(fault.TooLarge, "membership.update", "", "the entry has too many changes")
 	}

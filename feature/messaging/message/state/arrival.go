@@ -18,11 +18,7 @@ func EndHoldEntry(id uint64) *log.Entry {
 	return e
 }
 
-func endHold(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Hold
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func endHold(tx *fsm.Tx, body *messagepb.Hold) error {
 	tx.Put(endedHolds, numberKey(body.Id), nil)
 	return nil
 }

@@ -61,11 +61,7 @@ func Floor(r fsm.Reader) uint64 {
 	return row.Floor
 }
 
-func move(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Move
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func move(tx *fsm.Tx, body *messagepb.Move) error {
 	var at messagepb.BoundaryRow
 	fsm.Load(tx, boundary, boundaryKey, &at)
 	if tx.Version() >= compliance.GuardSince && body.Floor > at.Floor {

@@ -37,10 +37,10 @@ func CheckAccounts(control fsm.Reader, names ...string) Check {
 		}
 		fence := &messagepb.Fence{Name: name, Index: released}
 		j, _ := jid.Parse(name)
-		switch info, _ := cluster.Get(control); {
+		switch {
 		case !user.Exists(control, name) && user.IsLocal(control, j):
 			c.Index = min(c.Index, released-1)
-		case info.Version >= user.SinceAccountIDs && user.Vacating(control, name):
+		case cluster.AtLeast(control, user.SinceAccountIDs) && user.Vacating(control, name):
 			c.Index, c.fences = min(c.Index, released-1), append(c.fences, fence)
 		case user.Purging(control, name) && user.IsLocal(control, j): // keeps the message out of the purge
 			c.fences = append(c.fences, fence)
@@ -76,12 +76,8 @@ func refuses(tx *fsm.Tx, f *messagepb.Fence, checked uint64) bool {
 	return checked < f.GetIndex() && tx.Time().Sub(time.Unix(0, f.Time)) < user.MaxReleaseLag
 }
 
-func applyFence(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Fence
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	setFence(tx, &body)
+func applyFence(tx *fsm.Tx, body *messagepb.Fence) error {
+	setFence(tx, body)
 	return nil
 }
 

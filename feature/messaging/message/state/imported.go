@@ -32,7 +32,7 @@ func PastModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/message/state",
 		Tables:   []*fsm.Table{PastMessages, pastWith, pastIDs, pastTimes},
-		Handlers: map[log.Kind]fsm.Handler{log.PastPut: putPast, log.PastRemove: removePast},
+		Handlers: map[log.Kind]fsm.Handler{log.PastPut: fsm.Handle(putPast), log.PastRemove: fsm.Handle(removePast)},
 	}
 }
 
@@ -104,11 +104,7 @@ func placeOf(key []byte) place {
 	return place{binary.BigEndian.Uint64(key), binary.BigEndian.Uint64(key[8:])}
 }
 
-func putPast(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Past
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putPast(tx *fsm.Tx, body *messagepb.Past) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "past.put", body.Owner, text) }
 	switch {
 	case body.Owner == "" || body.Other == "" || body.Id == "" || len(body.Xml) == 0 || body.Time < 0 || strings.Contains(body.Owner+body.Other+body.Id, "\x00"):
@@ -131,11 +127,7 @@ func putPast(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func removePast(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.PastRemove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func removePast(tx *fsm.Tx, body *messagepb.PastRemove) error {
 	type row struct {
 		owner string
 		at    place

@@ -95,11 +95,7 @@ type rewriter struct {
 
 func (w *rewriter) full() bool { return w.rows >= MaxSweep || w.bytes >= renameBytes }
 
-func rename(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Rename
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func rename(tx *fsm.Tx, body *messagepb.Rename) error {
 	if body.From == "" || body.To == "" || body.Owner == "" || body.From == body.To || slices.Contains([]byte(body.From+body.To+body.Owner), 0) {
 		return fault.New(fault.BadRequest, "message.rename", body.From, "a rename requires two different JIDs and an owner")
 	}

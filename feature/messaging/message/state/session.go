@@ -85,12 +85,9 @@ func SessionByID(r fsm.Reader, id uint64) (Session, Progress, bool) {
 
 // EachRecorded calls fn for every session on record.
 func EachRecorded(r fsm.Reader, fn func(Session)) {
-	r.Scan(Sessions, nil, nil, func(_, v []byte) bool {
-		var row messagepb.Session
-		fsm.Decode(Sessions, v, &row)
-		fn(session(&row))
-		return true
-	})
+	for _, row := range fsm.Rows[messagepb.Session](r, Sessions, nil) {
+		fn(session(row))
+	}
 }
 
 // Recorded reports whether a session is on record.
@@ -168,11 +165,7 @@ func EachSession(r fsm.Reader, fn func(id uint64)) {
 	})
 }
 
-func putSession(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Session
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putSession(tx *fsm.Tx, body *messagepb.Session) error {
 	size := len(body.Presence)
 	for _, m := range body.Marks {
 		size += len(m.Key) + len(m.Value)
@@ -187,11 +180,11 @@ func putSession(tx *fsm.Tx, e *log.Entry) error {
 	switch exists := fsm.Load(tx, Sessions, numberKey(body.Id), &have); {
 	case exists && have.Claims > body.Claims:
 		return fault.New(fault.Stale, "session.put", body.User, "the session is at another node")
-	case !exists && mayBeForgotten(tx, &body):
+	case !exists && mayBeForgotten(tx, body):
 		return fault.New(fault.Stale, "session.put", body.User, "the session has ended")
 	}
 	body.Time, body.Requested, body.Began = tx.Time().UnixNano(), have.Requested, 0
-	tx.Save(Sessions, numberKey(body.Id), &body)
+	tx.Save(Sessions, numberKey(body.Id), body)
 	return nil
 }
 

@@ -58,9 +58,9 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
 		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten},
-		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageAck: taken, log.SessionDelete: forget,
-			log.MessageTrim: trim, log.MessageEndHold: endHold, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
-			log.SessionPut: putSession, log.SessionClaim: claim, log.MessageFence: applyFence},
+		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: fsm.Handle(put), log.MessageAck: fsm.Handle(taken), log.SessionDelete: fsm.Handle(forget),
+			log.MessageTrim: fsm.Handle(trim), log.MessageEndHold: fsm.Handle(endHold), log.MessagePurge: fsm.Handle(purge), log.MessageRename: fsm.Handle(rename), log.MessageMove: fsm.Handle(move),
+			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence)},
 		Redate: redate,
 	}
 }
@@ -227,11 +227,7 @@ func withKey(owner, other string, n uint64) []byte {
 // numberOf reads the number at the end of a key.
 func numberOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-func put(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Put
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func put(tx *fsm.Tx, body *messagepb.Put) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "message.put", body.To, text) }
 	switch {
 	case body.From == "" || body.To == "" || len(body.Xml) == 0 || strings.Contains(body.From+body.To, "\x00"):
@@ -241,14 +237,14 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 	case !body.KeepSent && !body.KeepReceived && body.Limit == 0:
 		return refuse(fault.BadRequest, "nobody keeps the message")
 	}
-	skipEndedHold(tx, &body)
+	skipEndedHold(tx, body)
 	p := progressOf(tx, body.Session)
 	if p.claims > body.Claims {
 		return refuse(fault.Stale, "the session was resumed at another node")
 	}
 	addRefusals(tx, body.Session, body.Refusals)
-	if n, repeat := before(tx, &body, p); repeat != New {
-		p.advance(tx, &body, n)
+	if n, repeat := before(tx, body, p); repeat != New {
+		p.advance(tx, body, n)
 		tx.SetResult(append(numberKey(n), byte(repeat)))
 		return nil
 	}
@@ -258,7 +254,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 			return err
 		}
 	}
-	if err := passFences(tx, &body); err != nil {
+	if err := passFences(tx, body); err != nil {
 		return err
 	}
 	n := tx.Number()
@@ -273,7 +269,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 		}
 		in.save(tx, body.To)
 	}
-	p.advance(tx, &body, n)
+	p.advance(tx, body, n)
 	if body.Origin != 0 {
 		tx.Put(origins, numberKey(body.Origin), numberKey(n))
 	}
@@ -281,7 +277,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 		SenderId: body.SenderId, RecipientId: body.RecipientId, Origin: body.Origin, KeepSent: body.KeepSent, KeepReceived: body.KeepReceived, Checked: body.Checked}
 	if tx.Version() >= peersSince {
 		row.ForPeer = body.ForPeer
-		noteTransfer(tx, &body, n)
+		noteTransfer(tx, body, n)
 	}
 	if body.Follows {
 		row.Session, row.Input = body.Session, body.Input
@@ -294,7 +290,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 		file(tx, body.From, body.To, Sent, n)
 	}
 	tx.SetResult(append(numberKey(n), byte(New)))
-	return record(tx, &body, message(n, row))
+	return record(tx, body, message(n, row))
 }
 
 // record adds a new message to the compliance record, if its entry asks for that.
@@ -396,11 +392,7 @@ func (in inbox) save(tx *fsm.Tx, owner string) {
 	tx.Save(Inboxes, []byte(owner), &messagepb.InboxRow{Steps: steps(in.numbers), Only: steps(in.only)})
 }
 
-func taken(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Taken
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func taken(tx *fsm.Tx, body *messagepb.Taken) error {
 	total := 0
 	for _, in := range body.Inboxes {
 		if total += len(in.Numbers); total > maxTaken {
@@ -453,11 +445,7 @@ func discard(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
 	}
 }
 
-func forget(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Forget
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func forget(tx *fsm.Tx, body *messagepb.Forget) error {
 	if len(body.Sessions) > maxTaken {
 		return fault.New(fault.TooLarge, "session.forget", "", "too many sessions at once")
 	}

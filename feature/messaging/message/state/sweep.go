@@ -7,15 +7,10 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
-	"muster/log"
 )
 
 // trim removes the oldest messages from all archives and inboxes.
-func trim(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Trim
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 	if tx.Version() >= compliance.GuardSince && len(body.Delivered) > 0 {
 		trimDelivered(tx, body.Delivered[:min(len(body.Delivered), MaxSweep)])
 		return nil
@@ -76,11 +71,7 @@ func without(numbers []uint64, n uint64) []uint64 {
 
 // purge removes one owner's old messages. What is in the other's archive or inbox stays there.
 // The inbox goes first: a row must not vanish that it refers to.
-func purge(tx *fsm.Tx, e *log.Entry) error {
-	var body messagepb.Purge
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 	if !body.KeepQueue || tx.Version() < 5 {
 		takeFrom(tx, body.Owner, slices.DeleteFunc(Inbox(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
 	}

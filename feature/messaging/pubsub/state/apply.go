@@ -11,7 +11,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 )
 
 // shelf is a user's node while an entry changes it.
@@ -88,11 +87,7 @@ func (s *shelf) create(c Config) error {
 	return nil
 }
 
-func publish(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Publish
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func publish(tx *fsm.Tx, body *pubsubpb.Publish) error {
 	s, err := open(tx, "pubsub.publish", body.User, body.Node)
 	if err != nil {
 		return err
@@ -207,11 +202,7 @@ func (s *shelf) trim() {
 	}
 }
 
-func retract(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Retract
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func retract(tx *fsm.Tx, body *pubsubpb.Retract) error {
 	s, err := existing(tx, "pubsub.retract", body.User, body.Node)
 	if err != nil {
 		return err
@@ -256,11 +247,7 @@ func (s *shelf) clear(t *fsm.Table, prefix, from []byte, which func(key []byte) 
 	}
 }
 
-func configure(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Configure
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func configure(tx *fsm.Tx, body *pubsubpb.Configure) error {
 	s, err := open(tx, "pubsub.configure", body.User, body.Node)
 	if err != nil {
 		return err
@@ -288,11 +275,7 @@ func configure(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Remove
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func remove(tx *fsm.Tx, body *pubsubpb.Remove) error {
 	s, err := existing(tx, "pubsub.remove", body.User, body.Node)
 	if err != nil {
 		return err
@@ -343,11 +326,7 @@ func (s *shelf) empty() {
 	}
 }
 
-func person(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Person
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func person(tx *fsm.Tx, body *pubsubpb.Person) error {
 	s, err := existing(tx, "pubsub.person", body.User, body.Node)
 	if err != nil {
 		return err

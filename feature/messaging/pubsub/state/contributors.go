@@ -44,11 +44,7 @@ func MayPublish(n Node, p Person) bool {
 	return n.Config.Get(PublishModel) == "open"
 }
 
-func contribute(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Contribute
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func contribute(tx *fsm.Tx, body *pubsubpb.Contribute) error {
 	s, err := existing(tx, "pubsub.contribute", body.User, body.Node)
 	if err != nil {
 		return err
@@ -178,11 +174,7 @@ func find(row *pubsubpb.PersonRow, who jid.JID) int {
 	return slices.IndexFunc(row.Subscriptions, func(sub *pubsubpb.Subscription) bool { return sub.Resource == who.Resource })
 }
 
-func subscribeWith(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Subscribe
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func subscribeWith(tx *fsm.Tx, body *pubsubpb.Subscribe) error {
 	s, err := existing(tx, "pubsub.subscribe", body.User, body.Node)
 	if err != nil {
 		return err
@@ -279,11 +271,7 @@ func LapseEntry(all []Lease) *log.Entry {
 	return log.New(log.PubSubLapse, body)
 }
 
-func lapse(tx *fsm.Tx, e *log.Entry) error {
-	var body pubsubpb.Lapse
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func lapse(tx *fsm.Tx, body *pubsubpb.Lapse) error {
 	for _, l := range body.Leases {
 		who, err := jid.Parse(l.Jid)
 		if err != nil {

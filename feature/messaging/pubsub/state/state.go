@@ -66,8 +66,8 @@ func Module() fsm.Module {
 		Name:   "feature/messaging/pubsub/state",
 		Tables: []*fsm.Table{Nodes, Items, order, Retracted, People, guests, accounts},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.PubSubPublish: publish, log.PubSubRetract: retract, log.PubSubConfigure: configure,
-			log.PubSubRemove: remove, log.PubSubEntity: person,
+			log.PubSubPublish: fsm.Handle(publish), log.PubSubRetract: fsm.Handle(retract), log.PubSubConfigure: fsm.Handle(configure),
+			log.PubSubRemove: fsm.Handle(remove), log.PubSubEntity: fsm.Handle(person),
 		},
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
@@ -84,7 +84,7 @@ func LaterModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/pubsub/state",
 		Tables:   []*fsm.Table{contributed, leases, served, owners, created, quotas},
-		Handlers: map[log.Kind]fsm.Handler{log.PubSubContribute: contribute, log.PubSubSubscribe: subscribeWith, log.PubSubLapse: lapse},
+		Handlers: map[log.Kind]fsm.Handler{log.PubSubContribute: fsm.Handle(contribute), log.PubSubSubscribe: fsm.Handle(subscribeWith), log.PubSubLapse: fsm.Handle(lapse)},
 	}
 }
 
@@ -209,12 +209,9 @@ func nodeOf(holder jid.JID, name string, row *pubsubpb.NodeRow) Node {
 
 // List returns a user's nodes in order of name.
 func List(r fsm.Reader, u jid.JID) (all []Node) {
-	r.Scan(Nodes, fsm.Prefix(u.Bare().String()), nil, func(k, v []byte) bool {
-		var row pubsubpb.NodeRow
-		fsm.Decode(Nodes, v, &row)
-		all = append(all, nodeOf(u, fsm.SplitKey(k)[1], &row))
-		return true
-	})
+	for k, row := range fsm.Rows[pubsubpb.NodeRow](r, Nodes, fsm.Prefix(u.Bare().String())) {
+		all = append(all, nodeOf(u, fsm.SplitKey(k)[1], row))
+	}
 	return all
 }
 

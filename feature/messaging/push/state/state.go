@@ -29,7 +29,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/messaging/push/state",
 		Tables:      []*fsm.Table{Services},
-		Handlers:    map[log.Kind]fsm.Handler{log.PushSet: set},
+		Handlers:    map[log.Kind]fsm.Handler{log.PushSet: fsm.Handle(set)},
 		UserDeleted: forget,
 		UserRevoked: revoked,
 	}
@@ -37,9 +37,8 @@ func Module() fsm.Module {
 
 // Usable reports whether the cluster's version knows push notifications.
 func Usable(r fsm.Reader) bool {
-	info, ok := cluster.Get(r)
 	kind, _ := log.PushSet.Info()
-	return ok && info.Version >= kind.Since
+	return cluster.AtLeast(r, kind.Since)
 }
 
 // Service is where one client of a user can be woken.
@@ -79,11 +78,7 @@ func list(r fsm.Reader, name string) (all []Service) {
 	return all
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body pushpb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *pushpb.Set) error {
 	service, err := jid.Parse(body.Service)
 	switch {
 	case err != nil:

@@ -92,8 +92,7 @@ func (s *Sender) parse(c *router.Ctx, el *stanza.Element) (*state.Browser, *stan
 	if _, err := ecdh.P256().NewPublicKey(b.PublicKey); err != nil || len(b.Auth) != authBytes || len(b.Language) > maxLanguage {
 		return nil, stanza.NewError(stanza.BadRequest, "the subscription's keys or language are malformed")
 	}
-	info, _ := cluster.Get(c.State())
-	b.Withdrawals = el.Attr("withdrawals") == "true" && info.Version >= state.WithdrawalsSince
+	b.Withdrawals = el.Attr("withdrawals") == "true" && cluster.AtLeast(c.State(), state.WithdrawalsSince)
 	if b.SsoSession = el.Attr("sso-session"); b.SsoSession == "" {
 		// The cutoff is the day of the last token that was used. Only the client knows whether it holds a newer one.
 		b.Credentials, b.TokenDay = loginOf(c.State(), c.User(), agent)

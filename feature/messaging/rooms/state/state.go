@@ -58,7 +58,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
 		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys},
-		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
+		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: fsm.Handle(set), log.RoomDestroy: fsm.Handle(destroy)},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
 		UserRetained:   retainUser,
@@ -184,11 +184,7 @@ func DestroyEntry(room jid.JID) *log.Entry {
 	return log.New(log.RoomDestroy, &roomspb.Destroy{Room: room.Bare().String()})
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body roomspb.Set
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *roomspb.Set) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "room.set", body.Room, text) }
 	if room, err := jid.Parse(body.Room); err != nil || room.Local == "" || !room.IsBare() || room.String() != body.Room {
 		return refuse(fault.BadRequest, "a room has an address such as lobby@conference.example.com")
@@ -201,11 +197,11 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	if !have {
 		row.Created, row.Config = tx.Time().UnixNano(), &Config{}
 	}
-	if text := tooLong(&body); text != "" {
+	if text := tooLong(body); text != "" {
 		return refuse(fault.TooLarge, text)
 	}
 	if body.Config != nil {
-		if err := countRoom(tx, row.Config, !have, &body); err != nil {
+		if err := countRoom(tx, row.Config, !have, body); err != nil {
 			return err
 		}
 		if tx.Version() >= AccessSince && row.Config.GetAnonymous() && !body.Config.Anonymous {
@@ -223,14 +219,14 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		if !have && body.Config == nil && (body.Federated != nil || body.Invite != "" || len(body.Kicks) > 0) {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		setRemoteAccess(&row, &body)
+		setRemoteAccess(&row, body)
 		addKicks(&row, body.Kicks, tx.Time())
 	}
 	if tx.Version() >= PinsSince && (body.Pin != "" || len(body.Unpin) > 0) {
 		if !have && body.Config == nil {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		if setPins(&row, &body); len(row.Pins) > MaxPins {
+		if setPins(&row, body); len(row.Pins) > MaxPins {
 			return refuse(fault.TooLarge, "the room has the maximum number of pinned messages; unpin one first")
 		}
 	}
@@ -238,7 +234,7 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		if !have && body.Config == nil {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		if setGroups(tx, &body); len(GroupsOf(tx, jid.MustParse(body.Room))) > MaxGroups {
+		if setGroups(tx, body); len(GroupsOf(tx, jid.MustParse(body.Room))) > MaxGroups {
 			return refuse(fault.TooLarge, "a room is limited to 100 groups")
 		}
 	}
@@ -393,11 +389,7 @@ func forgetOne(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	}
 }
 
-func destroy(tx *fsm.Tx, e *log.Entry) error {
-	var body roomspb.Destroy
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
 	var row roomspb.RoomRow
 	if !fsm.Load(tx, Rooms, []byte(body.Room), &row) {
 		return fault.New(fault.NotFound, "room.destroy", body.Room, "there is no such room")

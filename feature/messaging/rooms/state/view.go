@@ -110,12 +110,9 @@ func person(a *roomspb.Affiliation) Person {
 func People(r fsm.Reader, room jid.JID) []Person { return people(r, room.Bare().String()) }
 
 func people(r fsm.Reader, room string) (all []Person) {
-	r.Scan(Affiliations, fsm.Prefix(room), nil, func(_, v []byte) bool {
-		var a roomspb.Affiliation
-		fsm.Decode(Affiliations, v, &a)
-		all = append(all, person(&a))
-		return true
-	})
+	for _, a := range fsm.Rows[roomspb.Affiliation](r, Affiliations, fsm.Prefix(room)) {
+		all = append(all, person(a))
+	}
 	return all
 }
 

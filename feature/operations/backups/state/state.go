@@ -33,7 +33,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/backups/state",
 		Tables:   []*fsm.Table{attachments, progress},
-		Handlers: map[log.Kind]fsm.Handler{log.BackupAttach: attach, log.BackupProgress: advance},
+		Handlers: map[log.Kind]fsm.Handler{log.BackupAttach: fsm.Handle(attach), log.BackupProgress: fsm.Handle(advance)},
 	}
 }
 
@@ -99,12 +99,8 @@ func Attached(r fsm.Reader, repository string) bool {
 
 func nodeKey(node uint32) []byte { return binary.BigEndian.AppendUint32(nil, node) }
 
-func attach(tx *fsm.Tx, e *log.Entry) error {
-	var body backupspb.Attachment
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if body.Node == 0 || body.Location == "" || proto.Size(&body) > maxRow {
+func attach(tx *fsm.Tx, body *backupspb.Attachment) error {
+	if body.Node == 0 || body.Location == "" || proto.Size(body) > maxRow {
 		return fault.New(fault.BadRequest, "backup.attach", "", "the entry names no node or location, or is too long")
 	}
 	before := AttachmentOf(tx, body.Node)
@@ -118,12 +114,8 @@ func attach(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func advance(tx *fsm.Tx, e *log.Entry) error {
-	var body backupspb.Progress
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if proto.Size(&body) > maxRow {
+func advance(tx *fsm.Tx, body *backupspb.Progress) error {
+	if proto.Size(body) > maxRow {
 		return fault.New(fault.BadRequest, "backup.progress", "", "the entry is too long")
 	}
 	if Attached(tx, body.Repository) {

@@ -26,7 +26,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/integrations/state",
 		Tables:   []*fsm.Table{suspensions},
-		Handlers: map[log.Kind]fsm.Handler{log.IntegrationPause: suspend},
+		Handlers: map[log.Kind]fsm.Handler{log.IntegrationPause: fsm.Handle(suspend)},
 	}
 }
 
@@ -45,12 +45,8 @@ func Get(r fsm.Reader, system string) outside.Suspension {
 	return outside.Suspension{Fingerprint: row.Fingerprint, At: time.UnixMilli(row.At), Node: row.Node, Reason: row.Reason}
 }
 
-func suspend(tx *fsm.Tx, e *log.Entry) error {
-	var body integrationspb.Suspension
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if body.System == "" || proto.Size(&body) > maxRecord {
+func suspend(tx *fsm.Tx, body *integrationspb.Suspension) error {
+	if body.System == "" || proto.Size(body) > maxRecord {
 		return fault.New(fault.BadRequest, "integration.suspend", "", "the record names no system or is too long")
 	}
 	if time.UnixMilli(body.At).After(Get(tx, body.System).At) {

@@ -34,7 +34,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/operations/migration/state",
 		Tables:      []*fsm.Table{imported, vacated},
-		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: record},
+		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: fsm.Handle(record)},
 		UserDeleted: deleteUser,
 		UserRenamed: renameUser,
 	}
@@ -52,11 +52,7 @@ func Imported(r fsm.Reader, u jid.JID) []uint64 {
 	return row.Items
 }
 
-func record(tx *fsm.Tx, e *log.Entry) error {
-	var body transferpb.Record
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func record(tx *fsm.Tx, body *transferpb.Record) error {
 	if !user.Exists(tx, body.User) {
 		return fault.New(fault.NotFound, "import.record", body.User, "there is no such user")
 	}

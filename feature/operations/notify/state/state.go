@@ -34,15 +34,14 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/notify/state",
 		Tables:   []*fsm.Table{open, events, cursors},
-		Handlers: map[log.Kind]fsm.Handler{log.NotifyEvent: note, log.NotifySent: told},
+		Handlers: map[log.Kind]fsm.Handler{log.NotifyEvent: fsm.Handle(note), log.NotifySent: fsm.Handle(told)},
 	}
 }
 
 // Usable reports whether the cluster's version knows notifications.
 func Usable(r fsm.Reader) bool {
-	info, ok := cluster.Get(r)
 	kind, _ := log.NotifyEvent.Info()
-	return ok && info.Version >= kind.Since
+	return cluster.AtLeast(r, kind.Since)
 }
 
 // Alarm is an alarm of the cluster.
@@ -94,12 +93,9 @@ func ForgetEntry(channel string) *log.Entry {
 // Open returns the alarms that were noted and are not over, by name.
 func Open(r fsm.Reader) map[string]Alarm {
 	all := map[string]Alarm{}
-	r.Scan(open, nil, nil, func(_, v []byte) bool {
-		var row notifypb.Open
-		fsm.Decode(open, v, &row)
+	for _, row := range fsm.Rows[notifypb.Open](r, open, nil) {
 		all[row.Alarm.GetName()] = alarmOf(row.Alarm)
-		return true
-	})
+	}
 	return all
 }
 
@@ -132,11 +128,7 @@ func Cursor(r fsm.Reader, channel string) (uint64, bool) {
 
 func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
 
-func note(tx *fsm.Tx, e *log.Entry) error {
-	var body notifypb.Note
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func note(tx *fsm.Tx, body *notifypb.Note) error {
 	count := 0
 	tx.Scan(open, nil, nil, func(_, _ []byte) bool { count++; return true })
 	for _, a := range body.Raised {
@@ -176,11 +168,7 @@ func record(tx *fsm.Tx, number uint64, e *notifypb.Event) {
 	}
 }
 
-func told(tx *fsm.Tx, e *log.Entry) error {
-	var body notifypb.Told
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func told(tx *fsm.Tx, body *notifypb.Told) error {
 	var row notifypb.Cursor
 	known := fsm.Load(tx, cursors, fsm.Key(body.Channel), &row)
 	switch {

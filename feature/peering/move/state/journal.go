@@ -122,11 +122,7 @@ func ConfirmEntry(peerID string, position uint64) *log.Entry {
 	return log.New(log.MoveConfirm, &movepb.Confirm{Peer: peerID, Position: position})
 }
 
-func confirm(tx *fsm.Tx, e *log.Entry) error {
-	var body movepb.Confirm
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func confirm(tx *fsm.Tx, body *movepb.Confirm) error {
 	peering.Confirm(tx, body.Peer, body.Position)
 	return nil
 }

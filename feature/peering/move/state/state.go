@@ -40,7 +40,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/peering/move/state",
 		Tables:       []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors, releases, acquisitions},
-		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster, log.MoveConfirm: confirm},
+		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: fsm.Handle(start), log.MoveUpdate: fsm.HandleEntry(update), log.MoveRoster: fsm.Handle(adoptRoster), log.MoveConfirm: fsm.Handle(confirm)},
 		UserDeleting: journalDeletion,
 		UserRenamed:  journalRename,
 		UserRetained: fsm.LeaveRows,
@@ -115,19 +115,12 @@ func get(r fsm.Reader, t *fsm.Table, name string) *Move {
 }
 
 func each(r fsm.Reader, t *fsm.Table, fn func(*Move)) {
-	r.Scan(t, nil, nil, func(_, v []byte) bool {
-		m := new(Move)
-		fsm.Decode(t, v, m)
+	for _, m := range fsm.Rows[Move](r, t, nil) {
 		fn(m)
-		return true
-	})
+	}
 }
 
-func start(tx *fsm.Tx, e *log.Entry) error {
-	var body Move
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func start(tx *fsm.Tx, body *Move) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "move.start", body.User, text) }
 	exists := user.Exists(tx, body.User)
 	switch {
@@ -148,11 +141,7 @@ func start(tx *fsm.Tx, e *log.Entry) error {
 	return user.BeginMove(tx, m.User, target)
 }
 
-func update(tx *fsm.Tx, e *log.Entry) error {
-	var body movepb.Update
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func update(tx *fsm.Tx, e *log.Entry, body *movepb.Update) error {
 	to, name := body.GetNext(), body.GetNext().GetUser()
 	m := Active(tx, name)
 	if m == nil || m.Id != to.Id || m.Phase != body.Phase || to.Phase != m.Phase && !slices.Contains(next[m.Phase], to.Phase) ||
@@ -207,11 +196,7 @@ func finish(tx *fsm.Tx, m *Move) {
 	tx.Save(finished, key, m)
 }
 
-func adoptRoster(tx *fsm.Tx, e *log.Entry) error {
-	var body movepb.Roster
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func adoptRoster(tx *fsm.Tx, body *movepb.Roster) error {
 	if m := Active(tx, body.User); m == nil || m.Phase != Receiving || !user.Exists(tx, body.User) {
 		return fault.New(fault.Stale, "move.roster", body.User, "the account is not being received")
 	}

@@ -33,7 +33,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/presence/calendar/state",
 		Tables:      []*fsm.Table{Table},
-		Handlers:    map[log.Kind]fsm.Handler{log.CalendarUser: set},
+		Handlers:    map[log.Kind]fsm.Handler{log.CalendarUser: fsm.Handle(set)},
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(Table),
 	}
@@ -63,11 +63,7 @@ func ValidMailbox(text string) bool {
 	return ok && local != "" && domain != "" && len(text) <= MaxMailbox && !strings.ContainsAny(text, " \t\r\n<>\"(),;:\\") && !strings.Contains(domain, "@")
 }
 
-func set(tx *fsm.Tx, e *log.Entry) error {
-	var body calendarpb.SetPerson
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func set(tx *fsm.Tx, body *calendarpb.SetPerson) error {
 	switch {
 	case !user.Exists(tx, body.User):
 		return fault.New(fault.NotFound, "calendar.person", body.User, "there is no user "+body.User)

@@ -48,11 +48,7 @@ func checkSession(r fsm.Reader, s *Session) error {
 	return nil
 }
 
-func login(tx *fsm.Tx, e *log.Entry) error {
-	var body pwspb.Login
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func login(tx *fsm.Tx, body *pwspb.Login) error {
 	s := body.Session
 	refuse := func(code fault.Code, text string) error {
 		return fault.New(code, "pws.login", s.GetApplication(), text)
@@ -79,12 +75,8 @@ func login(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func logout(tx *fsm.Tx, e *log.Entry) error {
-	var s Session
-	if err := e.Unmarshal(&s); err != nil {
-		return err
-	}
-	if err := checkSession(tx, &s); err != nil {
+func logout(tx *fsm.Tx, s *Session) error {
+	if err := checkSession(tx, s); err != nil {
 		return err
 	}
 	endSession(tx, s.Application, s.User)

@@ -48,8 +48,8 @@ func Module() fsm.Module {
 		Name:   "feature/presence/pws/state",
 		Tables: []*fsm.Table{applications, SessionTable, EndpointTable, SubscriptionTable},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.PWSApplication: setApplication, log.PWSLogin: login, log.PWSLogout: logout,
-			log.PWSEndpoint: setEndpoint, log.PWSSubscription: setSubscription, log.PWSExpire: expire,
+			log.PWSApplication: fsm.Handle(setApplication), log.PWSLogin: fsm.Handle(login), log.PWSLogout: fsm.Handle(logout),
+			log.PWSEndpoint: fsm.Handle(setEndpoint), log.PWSSubscription: fsm.Handle(setSubscription), log.PWSExpire: expire,
 		},
 		Revoked: revoked,
 		UserDeleted: func(tx *fsm.Tx, name string) error {
@@ -98,20 +98,13 @@ func GetApplication(r fsm.Reader, name string) *Application {
 
 // Applications returns all application users in order of name.
 func Applications(r fsm.Reader) (all []*Application) {
-	r.Scan(applications, nil, nil, func(_, v []byte) bool {
-		a := &Application{}
-		fsm.Decode(applications, v, a)
+	for _, a := range fsm.Rows[Application](r, applications, nil) {
 		all = append(all, a)
-		return true
-	})
+	}
 	return all
 }
 
-func setApplication(tx *fsm.Tx, e *log.Entry) error {
-	var body pwspb.SetApplication
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setApplication(tx *fsm.Tx, body *pwspb.SetApplication) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "application.set", body.Name, text) }
 	app := GetApplication(tx, body.Name)
 	switch {

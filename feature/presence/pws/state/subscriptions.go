@@ -68,12 +68,9 @@ func GetEndpoint(r fsm.Reader, id uint32) *Endpoint {
 
 // Endpoints returns all endpoints in order of ID.
 func Endpoints(r fsm.Reader) (all []*Endpoint) {
-	r.Scan(EndpointTable, nil, nil, func(_, v []byte) bool {
-		e := &Endpoint{}
-		fsm.Decode(EndpointTable, v, e)
+	for _, e := range fsm.Rows[Endpoint](r, EndpointTable, nil) {
 		all = append(all, e)
-		return true
-	})
+	}
 	return all
 }
 
@@ -104,11 +101,7 @@ func HasSubscription(r fsm.Reader, application string, id uint32) (found bool) {
 	return found
 }
 
-func setEndpoint(tx *fsm.Tx, e *log.Entry) error {
-	var body EndpointChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setEndpoint(tx *fsm.Tx, body *EndpointChange) error {
 	if err := checkSession(tx, body.Session); err != nil {
 		return err
 	}
@@ -145,11 +138,7 @@ func setEndpoint(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func setSubscription(tx *fsm.Tx, e *log.Entry) error {
-	var body SubscriptionChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setSubscription(tx *fsm.Tx, body *SubscriptionChange) error {
 	if err := checkSession(tx, body.Session); err != nil {
 		return err
 	}

@@ -42,12 +42,9 @@ func DropEntry(id string) *log.Entry {
 
 // AllKept returns the stored reports, the latest first.
 func AllKept(r fsm.Reader) (all []Kept) {
-	r.Scan(kept, nil, nil, func(k, v []byte) bool {
-		var row reportspb.Kept
-		fsm.Decode(kept, v, &row)
+	for k, row := range fsm.Rows[reportspb.Kept](r, kept, nil) {
 		all = append(all, Kept{string(k), row.Kind, row.By, int(row.Rows), time.Unix(0, row.Time).UTC(), row.Size})
-		return true
-	})
+	}
 	slices.SortStableFunc(all, func(a, b Kept) int { return b.Time.Compare(a.Time) })
 	return all
 }
@@ -55,11 +52,7 @@ func AllKept(r fsm.Reader) (all []Kept) {
 // Content returns a stored report as it was packed.
 func Content(r fsm.Reader, id string) ([]byte, bool) { return r.Get(contents, []byte(id)) }
 
-func keep(tx *fsm.Tx, e *log.Entry) error {
-	var body reportspb.Keep
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func keep(tx *fsm.Tx, body *reportspb.Keep) error {
 	if _, taken := tx.Get(kept, []byte(body.Id)); taken {
 		return fault.New(fault.Conflict, "report.keep", body.Id, "there is a report of this name already")
 	}
@@ -77,11 +70,7 @@ func keep(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func drop(tx *fsm.Tx, e *log.Entry) error {
-	var body reportspb.Drop
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func drop(tx *fsm.Tx, body *reportspb.Drop) error {
 	if _, ok := tx.Get(kept, []byte(body.Id)); !ok {
 		return fault.New(fault.NotFound, "report.drop", body.Id, "there is no such report")
 	}

@@ -33,7 +33,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/records/reports/state",
 		Tables:      []*fsm.Table{reports, kept, contents, mentions.Table},
-		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: put, log.ReportSave: keep, log.ReportDrop: drop},
+		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: fsm.Handle(put), log.ReportSave: fsm.Handle(keep), log.ReportDrop: fsm.Handle(drop)},
 		UserDeleted: forget,
 		UserRenamed: renameUser,
 	}
@@ -41,9 +41,8 @@ func Module() fsm.Module {
 
 // Usable reports whether the cluster's version knows reports.
 func Usable(r fsm.Reader) bool {
-	info, ok := cluster.Get(r)
 	kind, _ := log.ReportPut.Info()
-	return ok && info.Version >= kind.Since
+	return cluster.AtLeast(r, kind.Since)
 }
 
 // Report is what a user says about an address.
@@ -75,22 +74,15 @@ func cut(s string, most int) string { return fsm.Text(s[:min(len(s), most)]) }
 func List(r fsm.Reader) []Report { return list(r, nil) }
 
 func list(r fsm.Reader, prefix []byte) (all []Report) {
-	r.Scan(reports, prefix, nil, func(k, v []byte) bool {
-		var row reportspb.Row
-		fsm.Decode(reports, v, &row)
+	for k, row := range fsm.Rows[reportspb.Row](r, reports, prefix) {
 		parts := fsm.SplitKey(k)
 		all = append(all, Report{jid.MustParse(parts[0]), jid.MustParse(parts[1]), row.Reason, row.Text, row.Messages, time.Unix(0, row.Time).UTC()})
-		return true
-	})
+	}
 	slices.SortStableFunc(all, func(a, b Report) int { return b.Time.Compare(a.Time) })
 	return all
 }
 
-func put(tx *fsm.Tx, e *log.Entry) error {
-	var body reportspb.Put
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func put(tx *fsm.Tx, body *reportspb.Put) error {
 	reported, err := jid.Parse(body.Reported)
 	if err != nil || !user.Exists(tx, body.Reporter) {
 		return fault.New(fault.NotFound, "report.put", body.Reporter, "there is no such user")

@@ -27,7 +27,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/telephony/callcontrol/state",
 		Tables:      []*fsm.Table{Forwarding, DoNotDisturb},
-		Handlers:    map[log.Kind]fsm.Handler{log.CallForwarding: setForwarding, log.CallDoNotDisturb: setDoNotDisturb},
+		Handlers:    map[log.Kind]fsm.Handler{log.CallForwarding: fsm.Handle(setForwarding), log.CallDoNotDisturb: fsm.Handle(setDoNotDisturb)},
 		UserDeleted: deleteUser,
 		UserRenamed: fsm.MoveRows(Forwarding, DoNotDisturb),
 	}
@@ -57,19 +57,11 @@ func Of(r fsm.Reader, u jid.JID, line string) Settings {
 	return Settings{string(number), on}
 }
 
-func setForwarding(tx *fsm.Tx, e *log.Entry) error {
-	var body callcontrolpb.SetForwarding
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setForwarding(tx *fsm.Tx, body *callcontrolpb.SetForwarding) error {
 	return set(tx, Forwarding, body.User, body.Line, body.Number)
 }
 
-func setDoNotDisturb(tx *fsm.Tx, e *log.Entry) error {
-	var body callcontrolpb.SetDoNotDisturb
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setDoNotDisturb(tx *fsm.Tx, body *callcontrolpb.SetDoNotDisturb) error {
 	value := ""
 	if body.On {
 		value = "on"

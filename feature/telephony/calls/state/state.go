@@ -107,12 +107,9 @@ func Used(r fsm.Reader, quota string) int { return len(fsm.Keys(r, byUser, fsm.P
 
 // All returns the rows of Calls or Ended.
 func All(r fsm.Reader, t *fsm.Table) (all []*Call) {
-	r.Scan(t, nil, nil, func(_, v []byte) bool {
-		c := &Call{}
-		fsm.Decode(t, v, c)
+	for _, c := range fsm.Rows[Call](r, t, nil) {
 		all = append(all, c)
-		return true
-	})
+	}
 	return all
 }
 
