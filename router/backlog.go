@@ -45,7 +45,7 @@ func (a *Actor) ready(at *Attached) {
 }
 
 // RecentlyDelivered reports whether the persisted message with the given number was recently sent to one of the user's
-// clients. The message may stay in the user's inbox (the queue of unacknowledged messages) until the client
+// clients. The message may stay in the user's offline queue until the client
 // acknowledges it, but it does not need to be sent again.
 func (a *Actor) RecentlyDelivered(number uint64) bool { return a.delivered.has(number) }
 
@@ -106,11 +106,11 @@ func (g *numberRing) remove(number uint64) {
 func (g *numberRing) has(number uint64) bool { return slices.Contains(g.ring, number) }
 
 // reroutePersisted handles a persisted message that was sent to a session but never acknowledged by the client. The
-// message is still in the user's inbox (the queue of unacknowledged messages).
+// message is still in the user's offline queue.
 //   - A message to the bare JID needs no action. Its first delivery already covered the other sessions.
 //   - A message to the session's full JID goes to the user's other sessions, as if that resource did not exist.
 //
-// A session that has already read the message from the inbox is skipped. This happens if the client reconnected before
+// A session that has already read the message from the offline queue is skipped. This happens if the client reconnected before
 // its old session reported the message as undelivered.
 func (a *Actor) reroutePersisted(p *stanza.Packet) {
 	a.delivered.remove(p.Number)

@@ -39,7 +39,7 @@ type MessageStore interface {
 	Arrived(ch fsm.Change) *Arrival
 	// Delivered is called with the sessions that were sent a persisted message.
 	Delivered(p *stanza.Packet, to []*Attached)
-	// Acknowledged is called for messages that can be removed from the inbox. It must not block.
+	// Acknowledged is called for messages that can be removed from the offline queue. It must not block.
 	Acknowledged(t Acknowledged)
 
 	// Ready sends the offline messages to c.Session, which has just become available with non-negative priority.
@@ -196,7 +196,7 @@ func (c *Ctx) receiveInOrder(p *stanza.Packet, follows Token) {
 }
 
 // receivePersisted delivers a persisted message to the sessions that RFC 6121 section 8.5 selects. If there are none,
-// it stays in the inbox.
+// it stays in the offline queue.
 func (a *Actor) receivePersisted(p *stanza.Packet) {
 	c := &a.self
 	a.from = p.From

@@ -137,7 +137,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		}
 	}
 	withNotice := both(noNotices, func(*accessCase) { noticeID["id"] = r.must("announcement.send", notice)["id"] })
-	queuedForBob := func() int { return len(messages.Inbox(r.node.MessageState(), bob)) }
+	queuedForBob := func() int { return len(messages.Queue(r.node.MessageState(), bob)) }
 	saveReport := func() string { return r.must("report.make", object{"kind": "overview", "keep": true})["id"].(string) }
 	canCheck := both(first("backup.passphrase", passphrase), func(*accessCase) {
 		r.await("the last check to end", has("backup.list", nil, fmt.Sprintf("%q", backupfile.Running), false))

@@ -442,7 +442,7 @@ func testBackupAndRestore(t *testing.T) {
 	}
 	n := r.nodes[0]
 	eventually(t, "five messages wait", func() string {
-		if len(messagestate.Inbox(n.MessageState(), "bob@"+domain)) == 5 {
+		if len(messagestate.Queue(n.MessageState(), "bob@"+domain)) == 5 {
 			return ""
 		}
 		return "not yet"

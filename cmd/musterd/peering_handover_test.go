@@ -284,7 +284,7 @@ func TestDeletionCancelsFederatedSubscriptions(t *testing.T) {
 		a.Must(roster.SubscriptionEntry(roster.Request{From: simnode.User("alice"), To: contact, Type: roster.Subscribe}), user.EraseEntry(mover))
 		a.Until("the user is purged", trafficWait, func() bool { return user.MessagesSettled(controlOf(a), mover) })
 		messages, queued := a.AnyReady().Node().Router().Messages(), ""
-		for _, n := range message.Inbox(messages, contact.String()) {
+		for _, n := range message.Queue(messages, contact.String()) {
 			stored, _ := message.ByNumber(messages, n)
 			queued += string(stored.XML)
 		}

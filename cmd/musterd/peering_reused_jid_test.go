@@ -88,12 +88,12 @@ func TestReusedJIDWithLaggingReceiver(t *testing.T) {
 		slow := lastFollower(a)
 		chatTo(c.Login(userHandledBy(t, m, c, a, slow), "desk", nil), "alice", "m old")
 		r := slow.Node().Router()
-		a.Until("the message is stored", trafficWait, func() bool { return len(message.Inbox(r.Messages(), mover)) == 1 })
+		a.Until("the message is stored", trafficWait, func() bool { return len(message.Queue(r.Messages(), mover)) == 1 })
 		slow.Lag(true)
 		renameAndSettle(a, mover, "alicia@sim.test")
 		createAtLeader(a, mover)
 		a.Until("the node knows the new account", trafficWait, func() bool { return user.Exists(r.State(), mover) && user.MessagesSettled(r.State(), mover) })
-		if all := message.Inbox(r.Messages(), mover); len(all) != 1 || !r.Unsettled(mover) {
+		if all := message.Queue(r.Messages(), mover); len(all) != 1 || !r.Unsettled(mover) {
 			t.Errorf("the lagging node has the offline messages %v, and would attach the new account's sessions", all)
 		}
 		slow.Stall(false)
@@ -164,7 +164,7 @@ func TestReusedJIDOfASender(t *testing.T) {
 		m.Heal(a, c)
 		expectOnce(t, carol, "m ", []string{"m old"})
 		a.Until("the message has bounced", trafficWait, func() bool {
-			return len(message.Inbox(a.AnyReady().Node().Router().Messages(), "dave@c.example")) == 0
+			return len(message.Queue(a.AnyReady().Node().Router().Messages(), "dave@c.example")) == 0
 		})
 		if got := carol.Received(`type="subscribe"`); len(got) > 0 {
 			t.Errorf("the deleted account's request arrived in the new one's name: %v", got)

@@ -30,7 +30,7 @@ type Messages interface {
 const (
 	maxTransient  = 200      // queued messages beyond which transient ones are dropped; offline.max_messages bounds the others
 	maxQueueBytes = 16 << 20 // of one phone's queue, as c2s.queue_bytes by default
-	maxDeferred   = 15_000   // the largest inbox: offline.max_messages plus the allowance for online users
+	maxDeferred   = 15_000   // the largest offline queue: offline.max_messages plus the allowance for online users
 	firstRetry    = 500 * time.Millisecond
 	longestRetry  = 30 * time.Second
 	probeAfter    = 3 // failures of one message before a later one is tried

@@ -107,7 +107,7 @@ func TestSameMessageLogSameState(t *testing.T) {
 }
 
 // checkMessages holds the invariants of the message log: what an archive or an
-// inbox refers to is there, what nobody refers to is not, and times follow numbers.
+// offline queue refers to is there, what nobody refers to is not, and times follow numbers.
 func checkMessages(rt *rapid.T, r *fsmtest.Rig) {
 	held := map[uint64]bool{}
 	for owner, ok := message.NextOwner(r.M, ""); ok; owner, ok = message.NextOwner(r.M, owner) {
@@ -126,11 +126,11 @@ func checkMessages(rt *rapid.T, r *fsmtest.Rig) {
 				rt.Fatalf("%s has message %+v", owner, m)
 			}
 		}
-		inbox := message.Inbox(r.M, owner)
-		if !slices.IsSorted(inbox) || len(inbox) > 3 {
-			rt.Fatalf("the inbox of %s is %v", owner, inbox)
+		queue := message.Queue(r.M, owner)
+		if !slices.IsSorted(queue) || len(queue) > 3 {
+			rt.Fatalf("the queue of %s is %v", owner, queue)
 		}
-		for _, n := range inbox {
+		for _, n := range queue {
 			held[n] = true
 			if m, ok := message.ByNumber(r.M, n); !ok || m.To != owner {
 				rt.Fatalf("%d waits for %s: %+v, %v", n, owner, m, ok)

@@ -49,7 +49,7 @@ func testInactiveAccountRefusesMessages(t *testing.T) {
 	send("service-unavailable.*the account max@x.test is disabled")
 	l.set("account.refuse_inactive", "false")
 	send("<iq")
-	l.await("the offline queue does not hold exactly the two accepted messages", func() bool { return len(message.Inbox(l.messageMachine, name)) == 2 })
+	l.await("the offline queue does not hold exactly the two accepted messages", func() bool { return len(message.Queue(l.messageMachine, name)) == 2 })
 }
 
 func TestLoginNames(t *testing.T) { nodetest.Run(t, testLoginNames) }

@@ -35,7 +35,7 @@ func BackupMachines() backup.Machines {
 			{Name: "users", Table: user.Table},
 			{Name: "messages", Table: messagestate.Messages},
 			{Name: "messages from other servers' archives", Table: messagestate.PastMessages},
-			{Name: "users for whom messages wait", Table: messagestate.Inboxes},
+			{Name: "users for whom messages wait", Table: messagestate.Queues},
 			{Name: "sessions on record", Table: messagestate.Sessions},
 		},
 	}
@@ -50,7 +50,7 @@ const (
 // forgetSessions returns the records that end all sessions of a state. Their
 // nodes are gone and their clients have moved on since the backup: nobody
 // may resume one, and each would wait for its client's time to end. What they had
-// not confirmed is in the inboxes.
+// not confirmed is in the offline queues.
 func forgetSessions(r fsm.Reader) (records [][]*log.Entry) {
 	var all []messagestate.Ended
 	flush := func() {

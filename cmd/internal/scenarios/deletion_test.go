@@ -124,7 +124,7 @@ func moveUsers(w *deletionWorld) {
 			w.t.Errorf("%s: moved is %v, %v", name, moved, err)
 		}
 	}
-	if len(message.Inbox(w.peer.messages, at("otto"))) != 1 {
+	if len(message.Queue(w.peer.messages, at("otto"))) != 1 {
 		w.t.Error("the peer lacks the undelivered message")
 	}
 }

@@ -18,7 +18,7 @@ type lingering struct{ client }
 func (c *lingering) End(stanza.StreamCondition, string) {}
 
 // TestGivenBackLate: a client that lost its connection logs in anew before its old session is over. What that
-// one gives back then comes to whoever has not got it from the inbox meanwhile, once.
+// one gives back then comes to whoever has not got it from the offline queue meanwhile, once.
 func TestGivenBackLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 1)
@@ -42,7 +42,7 @@ func TestGivenBackLate(t *testing.T) {
 		again := w.login("bob/pad")
 		again.send("<presence/>")
 		if n := count(again.take(), stanza.KindMessage); n != 1 {
-			t.Fatalf("the new session got %d messages from the inbox", n)
+			t.Fatalf("the new session got %d messages from the queue", n)
 		}
 		old.session.End(false, lost)
 		w.settle()
@@ -94,7 +94,7 @@ func TestRefusedThenKept(t *testing.T) {
 	})
 }
 
-// TestUnprovenHoldsUpNobody: a message that a client was given, and has not shown to have, stands in the inbox. It
+// TestUnprovenHoldsUpNobody: a message that a client was given, and has not shown to have, stands in the offline queue. It
 // is no reason for a later one to another client of the user to wait.
 func TestUnprovenHoldsUpNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

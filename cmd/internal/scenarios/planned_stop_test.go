@@ -354,7 +354,7 @@ func TestOfflineLimitDuringTakeover(t *testing.T) {
 		w.settle()
 		alice.chat("bob", "8", "9", "10")
 		alice.wantOnce("bounce 10")
-		if queued := state.Inbox(w.messages, "bob@example.com"); len(queued) != 2 {
+		if queued := state.Queue(w.messages, "bob@example.com"); len(queued) != 2 {
 			t.Errorf("%d offline messages, want 2", len(queued))
 		}
 	})

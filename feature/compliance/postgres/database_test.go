@@ -178,7 +178,7 @@ func testArchives(t *testing.T, r *rig) {
 	random := rand.New(rand.NewPCG(1, 2))
 	times := r.fill(random, 600)
 	r.apply(message.PastEntry(message.Past{Owner: alice, Other: bob, ID: "imported", Time: times[20].Add(time.Second), XML: chatXML(bob, alice, "imported")}))
-	original, offline := r.copy().messages, message.Inbox(r.messages, bob)
+	original, offline := r.copy().messages, message.Queue(r.messages, bob)
 	r.set("postgresql.local_retention", time.Since(times[len(times)*2/3]).String())
 	r.drain()
 	if moved, _ := message.Moved(r.messages); moved.Time.Before(times[len(times)/2]) || moved.Time.Equal(times[len(times)-1]) {

@@ -20,7 +20,7 @@ import (
 	"muster/router/stanza"
 )
 
-// queue is the outbound state of a remote JID's actor. The queue itself is the JID's inbox in the message log.
+// queue is the outbound state of a remote JID's actor. The stanzas themselves are in the message log, in the JID's offline queue.
 type queue struct {
 	sent      uint64          // the stanzas up to this number need not be sent again
 	flying    map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
@@ -122,15 +122,15 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 	if now := message.Rewritten(c.Messages()); now != q.rewritten { // a rename may have added older stanzas
 		q.sent, q.rewritten = 0, now
 	}
-	inbox := message.Inbox(c.Messages(), to.String())
-	if len(q.flying) > 2*len(inbox)+maxFinished {
-		finished := func(n uint64) bool { _, queued := slices.BinarySearch(inbox, n); return !queued }
+	numbers := message.Queue(c.Messages(), to.String())
+	if len(q.flying) > 2*len(numbers)+maxFinished {
+		finished := func(n uint64) bool { _, queued := slices.BinarySearch(numbers, n); return !queued }
 		maps.DeleteFunc(q.flying, func(n uint64, _ bool) bool { return finished(n) })
 		maps.DeleteFunc(q.breaks, func(n uint64, _ int) bool { return finished(n) })
 	}
-	first, _ := slices.BinarySearch(inbox, q.sent+1)
+	first, _ := slices.BinarySearch(numbers, q.sent+1)
 	destination := f.destination(to)
-	for _, n := range inbox[first:] {
+	for _, n := range numbers[first:] {
 		if q.stalled.Load() {
 			break
 		}

@@ -179,7 +179,7 @@ func (f *Feature) EachQueue(fn func(owner jid.JID, stanzas int)) {
 	if f.r.MessageLog() == nil {
 		return
 	}
-	message.EachInbox(f.r.Messages(), func(owner string, stanzas int) {
+	message.EachQueue(f.r.Messages(), func(owner string, stanzas int) {
 		if to, err := jid.Parse(owner); err == nil && !f.r.IsLocal(to) {
 			fn(to, stanzas)
 		}
@@ -209,7 +209,7 @@ func (f *Feature) retry(body []byte) []byte {
 }
 
 // Queued reports whether a JID has queued stanzas.
-func (f *Feature) Queued(to jid.JID) bool { return len(message.Inbox(f.r.Messages(), to.String())) > 0 }
+func (f *Feature) Queued(to jid.JID) bool { return len(message.Queue(f.r.Messages(), to.String())) > 0 }
 
 // Stalled reports whether a queued stanza for a recipient has failed and its retry has not begun. A transport fails
 // the later ones that it still holds: it may have been given one at the moment of the failure.
@@ -279,14 +279,14 @@ const RouteGrace = 30 * time.Second
 // peer cluster was removed or no longer has the recipient, or whose recipient's JID a local account has taken.
 func (f *Feature) expireUnroutable(ctx context.Context) error {
 	var owners []jid.JID
-	message.EachInbox(f.r.Messages(), func(name string, _ int) {
+	message.EachQueue(f.r.Messages(), func(name string, _ int) {
 		owner, err := jid.Parse(name)
 		if class := f.r.Resolve(owner).Class; err == nil && (class == router.UnknownJID || class == router.LocalJID && (!f.r.IsUser(owner) || !user.QueueCutoff(f.r.State(), name).IsZero())) {
 			owners = append(owners, owner)
 		}
 	})
 	for _, owner := range owners {
-		for _, n := range message.Inbox(f.r.Messages(), owner.String()) {
+		for _, n := range message.Queue(f.r.Messages(), owner.String()) {
 			m, ok := message.ByNumber(f.r.Messages(), n)
 			if ok && f.r.IsUser(owner) && !m.ForOtherAccount(f.r.State()) {
 				continue

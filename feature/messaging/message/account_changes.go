@@ -59,7 +59,7 @@ func (f *Feature) holder(owner string) (since time.Time, ok bool) {
 	case err != nil || class == router.LocalJID:
 	case class != router.UnknownJID:
 		return time.Time{}, true // a room deletes its own messages
-	case len(state.Inbox(f.r.Messages(), owner)) > 0:
+	case len(state.Queue(f.r.Messages(), owner)) > 0:
 		return time.Time{}, true // the outbound queue bounces these first
 	}
 	u, ok := user.Get(f.r.State(), owner)

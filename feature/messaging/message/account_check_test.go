@@ -69,13 +69,13 @@ func TestEvictionPrecedesTheNextHolder(t *testing.T) {
 				k.t.Error("a paused node's message is accepted after the eviction")
 			}
 			own := k.putChecked(reusedJID, steadyJID, k.check())
-			if k.unsettled(reusedJID) || own == 0 || len(state.Inbox(k.messages.M, reusedJID)) > 0 || !slices.Equal(k.authors(reusedJID), []string{reusedJID}) {
+			if k.unsettled(reusedJID) || own == 0 || len(state.Queue(k.messages.M, reusedJID)) > 0 || !slices.Equal(k.authors(reusedJID), []string{reusedJID}) {
 				k.t.Errorf("the next holder has the archive %v", k.authors(reusedJID))
 			}
 			if got := k.authors(steadyJID); !slices.Equal(got, []string{steadyJID, alias, reusedJID}) {
 				k.t.Errorf("the correspondent has messages from %v", got)
 			}
-			if kept := len(k.authors(alias)) + len(state.Inbox(k.messages.M, alias)); (kept == 3) != retained || !retained && kept != 0 {
+			if kept := len(k.authors(alias)) + len(state.Queue(k.messages.M, alias)); (kept == 3) != retained || !retained && kept != 0 {
 				k.t.Errorf("retained: %t, but the alias has %d archived and offline messages", retained, kept)
 			}
 		})
@@ -103,7 +103,7 @@ func TestEvictionFindsUnlinkedMessages(t *testing.T) {
 			k.start()
 			k.wait(2 * lookEvery)
 			senders := k.authors("carol@example.com")
-			for _, n := range state.Inbox(k.messages.M, steadyJID) {
+			for _, n := range state.Queue(k.messages.M, steadyJID) {
 				m, _ := state.ByNumber(k.messages.M, n)
 				senders = append(senders, m.From)
 			}

@@ -39,8 +39,8 @@ type collector struct {
 
 // gathered is what is to be written.
 type gathered struct {
-	inboxes  map[inbox][]uint64
-	arrivals []inbox // in order of arrival
+	queues   map[queue][]uint64
+	arrivals []queue // in order of arrival
 	numbers  int
 	steps    map[uint64]state.Step
 	told     map[uint64][]func() // by session: to be called when its step is written
@@ -51,14 +51,14 @@ type gathered struct {
 	deferred bool // of a batch: it left out a step, which waits for its session's record
 }
 
-// inbox is where messages are that a session's client has.
-type inbox struct {
+// queue is where messages are that a session's client has.
+type queue struct {
 	owner           string
 	session, claims uint64
 }
 
 func newGathered() gathered {
-	return gathered{inboxes: map[inbox][]uint64{}, steps: map[uint64]state.Step{}, told: map[uint64][]func(){}, sessions: map[uint64]*log.Entry{}}
+	return gathered{queues: map[queue][]uint64{}, steps: map[uint64]state.Step{}, told: map[uint64][]func(){}, sessions: map[uint64]*log.Entry{}}
 }
 
 func (g *gathered) empty() bool {
@@ -97,20 +97,20 @@ func (t *collector) schedule(after time.Duration) {
 func (t *collector) add(taken router.Acknowledged) {
 	t.gather(collectFor, func(g *gathered) {
 		if g.numbers+len(taken.Numbers) > collectMax && len(g.arrivals) > 0 {
-			g.numbers -= len(g.inboxes[g.arrivals[0]])
-			delete(g.inboxes, g.arrivals[0])
+			g.numbers -= len(g.queues[g.arrivals[0]])
+			delete(g.queues, g.arrivals[0])
 			g.arrivals = g.arrivals[1:]
 		}
-		g.addTaken(inbox{taken.User.String(), taken.Session, taken.Claims}, taken.Numbers)
+		g.addTaken(queue{taken.User.String(), taken.Session, taken.Claims}, taken.Numbers)
 	})
 }
 
 // addTaken adds messages that wait no longer.
-func (g *gathered) addTaken(in inbox, numbers []uint64) {
-	if _, known := g.inboxes[in]; !known {
+func (g *gathered) addTaken(in queue, numbers []uint64) {
+	if _, known := g.queues[in]; !known {
 		g.arrivals = append(g.arrivals, in)
 	}
-	g.inboxes[in] = append(g.inboxes[in], numbers...)
+	g.queues[in] = append(g.queues[in], numbers...)
 	g.numbers += len(numbers)
 }
 
@@ -210,9 +210,9 @@ func (g *gathered) part() gathered {
 	*g = newGathered()
 	taken := 0
 	for i, in := range out.arrivals {
-		if taken += len(out.inboxes[in]); taken > collectMost && i > 0 {
+		if taken += len(out.queues[in]); taken > collectMost && i > 0 {
 			for _, later := range out.arrivals[i:] {
-				g.addTaken(later, out.inboxes[later])
+				g.addTaken(later, out.queues[later])
 			}
 			out.arrivals = out.arrivals[:i]
 			break
@@ -257,7 +257,7 @@ func (g *gathered) entries() (out []*log.Entry) {
 	if len(g.arrivals) > 0 || len(g.steps) > 0 || g.barrier {
 		taken := make([]state.Taken, 0, len(g.arrivals))
 		for _, in := range g.arrivals {
-			taken = append(taken, state.Taken{Owner: in.owner, Session: in.session, Claims: in.claims, Numbers: g.inboxes[in]})
+			taken = append(taken, state.Taken{Owner: in.owner, Session: in.session, Claims: in.claims, Numbers: g.queues[in]})
 		}
 		steps := make([]state.Step, 0, len(g.steps))
 		for _, s := range g.steps {
@@ -274,7 +274,7 @@ func (g *gathered) entries() (out []*log.Entry) {
 // putBack takes in again what could not be written; what came since is newer.
 func (g *gathered) putBack(old *gathered) {
 	for _, in := range old.arrivals {
-		g.addTaken(in, old.inboxes[in])
+		g.addTaken(in, old.queues[in])
 	}
 	for id, step := range old.steps {
 		g.steps[id] = sum(step, g.steps[id])

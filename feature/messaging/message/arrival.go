@@ -30,7 +30,7 @@ func holds(c *router.Ctx, from, to string) bool {
 	if stage := user.ArrivalOf(c.State(), to); stage != user.Releasing {
 		return stage == user.Holding
 	}
-	for _, n := range slices.Backward(state.OwnInbox(c.State(), c.Messages(), to)) {
+	for _, n := range slices.Backward(state.OwnQueue(c.State(), c.Messages(), to)) {
 		if m, ok := state.ByNumber(c.Messages(), n); ok && m.From == from && isHeld(&m) {
 			return true
 		}
@@ -54,7 +54,7 @@ func (f *Feature) EndHoldEntry(to jid.JID) *log.Entry {
 func (f *Feature) ReleaseEntries(to jid.JID) (store []*log.Entry, remove *log.Entry) {
 	owner, size := to.String(), 0
 	var numbers []uint64
-	for _, n := range state.OwnInbox(f.r.State(), f.r.Messages(), owner) {
+	for _, n := range state.OwnQueue(f.r.State(), f.r.Messages(), owner) {
 		m, ok := state.ByNumber(f.r.Messages(), n)
 		if !ok || !isHeld(&m) {
 			continue

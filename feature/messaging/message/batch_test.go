@@ -35,7 +35,7 @@ func TestWrittenTogether(t *testing.T) {
 	})
 }
 
-// TestTogetherAtTheLimit: of messages that go into the log together, exactly those are refused that have no room in the inbox.
+// TestTogetherAtTheLimit: of messages that go into the log together, exactly those are refused that have no room in the offline queue.
 func TestTogetherAtTheLimit(t *testing.T) {
 	serve(t, func(s *server) {
 		s.control.Must(config.SetEntry("offline.max_messages", "5", 0))
@@ -51,7 +51,7 @@ func TestTogetherAtTheLimit(t *testing.T) {
 				refused = append(refused, p.ID)
 			}
 		}
-		if !slices.Equal(refused, []string{"m5", "m6", "m7"}) || len(state.Inbox(s.messages.M, "bob@example.com")) != 5 {
+		if !slices.Equal(refused, []string{"m5", "m6", "m7"}) || len(state.Queue(s.messages.M, "bob@example.com")) != 5 {
 			t.Errorf("refused are %v", refused)
 		}
 		s.online("bob@example.com/desk").want("0", "1", "2", "3", "4")

@@ -79,5 +79,5 @@ func hasCopy(c *router.Ctx, p *stanza.Packet) bool {
 	if has == nil || p.To.Resource == "" || p.To.Resource == c.Session.JID.Resource {
 		return false
 	}
-	return has.Has(p.Number) || p.Number <= has.Received && !slices.Contains(state.Inbox(c.Messages(), c.User().String()), p.Number)
+	return has.Has(p.Number) || p.Number <= has.Received && !slices.Contains(state.Queue(c.Messages(), c.User().String()), p.Number)
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	backlog        = router.BacklogAttr // its values:
-	backlogInbox   = "inbox"            // what waits
+	backlogQueue   = "inbox"            // what waits
 	backlogAll     = "all"              // all that came
 	handledOffline = "offline-handled"  // mark of a session whose client looks at what waits by itself (XEP-0013)
 )
@@ -25,7 +25,7 @@ func (f *Feature) Ready(c *router.Ctx) {
 		c.Session.SetOffered(state.Last(c.Messages()))
 		return
 	}
-	f.offer(c, backlogInbox)
+	f.offer(c, backlogQueue)
 }
 
 // handled reports whether one of the user's clients looks at what waits by itself.
@@ -50,7 +50,7 @@ func (f *Feature) Missed(c *router.Ctx) {
 
 // Pending implements router.MessageStore.
 func (f *Feature) Pending(user jid.JID, after uint64) bool {
-	queued := state.Inbox(f.r.Messages(), user.String())
+	queued := state.Queue(f.r.Messages(), user.String())
 	return len(queued) > 0 && queued[len(queued)-1] > after
 }
 
@@ -83,14 +83,14 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		}
 		at.SetOffered(n)
 		if m, ok := state.ByNumber(r, n); ok && !m.ForOtherAccount(c.State()) {
-			if mode == backlogInbox {
+			if mode == backlogQueue {
 				if revised == nil {
 					revised = queueRevisions(c).Queue(r, owner)
 				}
 				revised.Apply(&m)
 			}
 			if p := packet(&m, c.User()); p != nil && forSession(c, p) && !hasCopy(c, p) && c.Accepts(p) {
-				if mode == backlogInbox {
+				if mode == backlogQueue {
 					p = delayed(p, &m, c.User().Domain)
 				}
 				c.Deliver(at, p)
@@ -125,12 +125,12 @@ func due(c *router.Ctx, mode string) iter.Seq[uint64] {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
 	return func(yield func(uint64) bool) {
 		after := max(numberMark(at, router.BaselineAttr), at.Offered())
-		for _, n := range state.OwnInbox(c.State(), r, owner) {
-			if (mode == backlogInbox || n <= after) && !yield(n) {
+		for _, n := range state.OwnQueue(c.State(), r, owner) {
+			if (mode == backlogQueue || n <= after) && !yield(n) {
 				return
 			}
 		}
-		for more := mode != backlogInbox; more; {
+		for more := mode != backlogQueue; more; {
 			page := state.ReceivedSince(r, owner, after, portion)
 			for _, after = range page {
 				if !yield(after) {

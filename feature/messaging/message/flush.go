@@ -13,10 +13,10 @@ const flushRetry = 50 * time.Millisecond
 
 // waiter is a call of flush. It counts what was gathered before it, so that later additions do not delay it.
 type waiter struct {
-	inboxes, sessions int  // not handed to the log yet
-	begun             bool // a write has begun since the call
-	covered           bool // the write in progress began after the call, and holds the rest
-	done              chan struct{}
+	queues, sessions int  // not handed to the log yet
+	begun            bool // a write has begun since the call
+	covered          bool // the write in progress began after the call, and holds the rest
+	done             chan struct{}
 }
 
 // flush returns when the confirmations and session records gathered before are committed. It always waits for a record that is proposed after
@@ -30,7 +30,7 @@ func (t *collector) flush(ctx context.Context) error {
 		t.mu.Unlock()
 		return fault.New(fault.Unavailable, "message.flush", "", "the server is stopping")
 	}
-	w := &waiter{inboxes: len(t.now.arrivals), sessions: len(t.now.order), done: make(chan struct{})}
+	w := &waiter{queues: len(t.now.arrivals), sessions: len(t.now.order), done: make(chan struct{})}
 	t.waiters, t.now.barrier = append(t.waiters, w), true
 	t.schedule(collectSoon)
 	t.mu.Unlock()
@@ -52,8 +52,8 @@ func (t *collector) beginWrite(batch *gathered) {
 			w.sessions = len(batch.order) + len(t.now.order)
 		}
 		w.begun = true
-		w.inboxes, w.sessions = w.inboxes-len(batch.arrivals), w.sessions-len(batch.order)
-		if w.covered = w.inboxes <= 0 && w.sessions <= 0; !w.covered {
+		w.queues, w.sessions = w.queues-len(batch.arrivals), w.sessions-len(batch.order)
+		if w.covered = w.queues <= 0 && w.sessions <= 0; !w.covered {
 			t.now.barrier = true
 		}
 	}
@@ -72,7 +72,7 @@ func (t *collector) endWrite() {
 // restartWaiters counts again after a failed batch was put back. The caller holds mu.
 func (t *collector) restartWaiters() {
 	for _, w := range t.waiters {
-		w.inboxes, w.sessions, w.begun, w.covered = len(t.now.arrivals), len(t.now.order), false, false
+		w.queues, w.sessions, w.begun, w.covered = len(t.now.arrivals), len(t.now.order), false, false
 		t.now.barrier = true
 	}
 }

@@ -101,7 +101,7 @@ func (f *Feature) entryIfKept(c *router.Ctx, p *stanza.Packet, enters bool) *log
 }
 
 // BatchLimit implements router.MessageStore. Each message allows one less to wait than the one before it, so that all behind one
-// that is refused are refused. They are few enough for that to refuse nothing, unless others fill the inbox in the same moment.
+// that is refused are refused. They are few enough for that to refuse nothing, unless others fill the offline queue in the same moment.
 func (f *Feature) BatchLimit(c *router.Ctx, to jid.JID) int {
 	if f.r.Resolve(to).Class == router.ServiceJID {
 		return 1 // the service writes them, and must receive them in order
@@ -109,7 +109,7 @@ func (f *Feature) BatchLimit(c *router.Ctx, to jid.JID) int {
 	if user.ArrivalOf(c.State(), to.String()) != user.NotArriving {
 		return 1 // whether a message is held depends on the one before it
 	}
-	room := f.inboxLimit(to) - len(state.Inbox(c.Messages(), to.String()))
+	room := f.queueLimit(to) - len(state.Queue(c.Messages(), to.String()))
 	return (room + 1) / 2
 }
 
@@ -292,7 +292,7 @@ func outOfTurn(c *router.Ctx, m *state.Message, to jid.JID) bool {
 	if at == nil || at.Available() || slices.ContainsFunc(c.Sessions(), (*router.Attached).Eligible) {
 		return false
 	}
-	return slices.ContainsFunc(state.OwnInbox(c.State(), c.Messages(), c.User().String()), func(n uint64) bool {
+	return slices.ContainsFunc(state.OwnQueue(c.State(), c.Messages(), c.User().String()), func(n uint64) bool {
 		earlier, ok := state.ByNumber(c.Messages(), n)
 		return ok && n < m.Number && !at.DeliveredEarly(n) && !c.RecentlyDelivered(n) && earlier.From == m.From
 	})

@@ -18,10 +18,10 @@ var MaxWaiting = config.Int("offline.max_messages", 1000, 1, 10_000, config.Clus
 // into one log entry of confirmations.
 const onlineAllowance = 5000
 
-// inboxLimit returns how many unconfirmed messages the recipient may have. The inbox is the offline queue, but it also
+// queueLimit returns how many unconfirmed messages the recipient may have. The offline queue also
 // holds the messages that are on their way to a client. Presence rows decide, because every node has them and those of
 // resumable sessions outlive their node.
-func (f *Feature) inboxLimit(to jid.JID) int {
+func (f *Feature) queueLimit(to jid.JID) int {
 	limit := int(f.r.Live().Int(MaxWaiting))
 	receives := func(row presencestore.Row) bool {
 		return row.Session != 0 && (row.Priority >= 0 || row.Resource == to.Resource)
@@ -37,7 +37,7 @@ type batchLimitKey struct{}
 // entryLimit returns the limit for a message's log entry. It falls by one with each message of a batch (Together),
 // also if the recipient comes online meanwhile.
 func (f *Feature) entryLimit(c *router.Ctx, to jid.JID) int {
-	limit := f.inboxLimit(to)
+	limit := f.queueLimit(to)
 	if c.Session == nil {
 		return limit
 	}

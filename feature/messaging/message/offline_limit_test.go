@@ -9,8 +9,8 @@ import (
 	"muster/router/stanza"
 )
 
-// TestInboxLimit: the limit is exact unless a session receives the messages. One that never confirms has a fixed allowance.
-func TestInboxLimit(t *testing.T) {
+// TestQueueLimit: the limit is exact unless a session receives the messages. One that never confirms has a fixed allowance.
+func TestQueueLimit(t *testing.T) {
 	tests := []struct {
 		name, presence, to string
 		sent, queued       int
@@ -38,7 +38,7 @@ func TestInboxLimit(t *testing.T) {
 						bounced++
 					}
 				}
-				if queued := len(state.Inbox(s.messages.M, "bob@example.com")); queued != tt.queued || bounced != tt.sent-tt.queued {
+				if queued := len(state.Queue(s.messages.M, "bob@example.com")); queued != tt.queued || bounced != tt.sent-tt.queued {
 					t.Errorf("%d queued and %d bounced, want %d and %d", queued, bounced, tt.queued, tt.sent-tt.queued)
 				}
 			})

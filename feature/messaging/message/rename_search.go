@@ -59,9 +59,9 @@ func (t *Retention) findQueued(pending []user.Rename) map[string][]uint64 {
 		found[r.From] = []uint64{}
 	}
 	var owners []string
-	state.EachInbox(t.Messages, func(owner string, _ int) { owners = append(owners, owner) })
+	state.EachQueue(t.Messages, func(owner string, _ int) { owners = append(owners, owner) })
 	for _, owner := range owners {
-		for _, n := range state.Inbox(t.Messages, owner) {
+		for _, n := range state.Queue(t.Messages, owner) {
 			if m, _ := state.ByNumber(t.Messages, n); found[m.From] != nil && bytes.HasPrefix(m.XML, []byte("<message")) { // subscription stanzas concern the JID itself
 				found[m.From] = append(found[m.From], n)
 			}

@@ -65,7 +65,7 @@ func TestRenameContinuesAfterACrash(t *testing.T) {
 		k.say(ann, ben, false, true)  // only in ben's archive
 		k.say(cat, ann, false, false) // only in the offline queue
 		k.past("ann", 2, 1)
-		own, bens, queued := k.ids(ann, ""), k.ids(ben, ann), state.Inbox(k.messages.M, ann)
+		own, bens, queued := k.ids(ann, ""), k.ids(ben, ann), state.Queue(k.messages.M, ann)
 
 		k.must(user.RenameEntry(ann, anna))
 		pending, _ := user.PendingRename(k.control.M, ann)
@@ -76,8 +76,8 @@ func TestRenameContinuesAfterACrash(t *testing.T) {
 		k.start()
 		k.wait(time.Minute)
 
-		if !slices.Equal(k.ids(anna, ""), own) || !slices.Equal(k.ids(ben, anna), bens) || !slices.Equal(state.Inbox(k.messages.M, anna), queued) {
-			t.Errorf("%d of %d own messages, %d of %d of ben's, %d of %d queued", len(k.ids(anna, "")), len(own), len(k.ids(ben, anna)), len(bens), len(state.Inbox(k.messages.M, anna)), len(queued))
+		if !slices.Equal(k.ids(anna, ""), own) || !slices.Equal(k.ids(ben, anna), bens) || !slices.Equal(state.Queue(k.messages.M, anna), queued) {
+			t.Errorf("%d of %d own messages, %d of %d of ben's, %d of %d queued", len(k.ids(anna, "")), len(own), len(k.ids(ben, anna)), len(bens), len(state.Queue(k.messages.M, anna)), len(queued))
 		}
 		for key, value := range k.messages.Store.Rows() {
 			if bytes.Contains([]byte(key+value), []byte(ann)) {

@@ -89,7 +89,7 @@ func TestArchiveAtLogin(t *testing.T) {
 		bob.send("<presence/>")
 		bob.want("not archived", "after the login")
 		time.Sleep(time.Second)
-		if left := state.Inbox(s.messages.M, "bob@example.com"); len(left) != 0 {
+		if left := state.Queue(s.messages.M, "bob@example.com"); len(left) != 0 {
 			t.Errorf("%d messages wait still", len(left))
 		}
 	})

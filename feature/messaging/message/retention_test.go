@@ -284,7 +284,7 @@ func TestSizeLimitSparesUndelivered(t *testing.T) {
 				later = nil
 			}
 			k.want("bob", later...)
-			if got := state.Inbox(k.messages.M, "carol@example.com"); !slices.Equal(got, offline) {
+			if got := state.Queue(k.messages.M, "carol@example.com"); !slices.Equal(got, offline) {
 				t.Errorf("version %d: offline messages %v, want %v", version, got, offline)
 			}
 		})
@@ -356,7 +356,7 @@ func TestMessagesOfDeletedUsersGo(t *testing.T) {
 		k.want("bob")
 		k.want("carol", carols...)
 		k.want("alice", append(bobs, carols...)...)
-		if len(state.Inbox(k.messages.M, "bob@example.com")) > 0 {
+		if len(state.Queue(k.messages.M, "bob@example.com")) > 0 {
 			t.Error("messages still wait for bob")
 		}
 		k.must(user.EraseEntry("alice@example.com"))

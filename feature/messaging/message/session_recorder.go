@@ -95,7 +95,7 @@ func (r recorder) Claim(c *router.Ctx, q router.Claim, done func(router.Recorded
 			done(router.Recorded{}, state.ErrOvertaken(user))
 		default:
 			got, err := recorded(row, at)
-			if waiting := state.Inbox(c.Messages(), user); len(waiting) > 0 {
+			if waiting := state.Queue(c.Messages(), user); len(waiting) > 0 {
 				got.FirstQueued = waiting[0]
 			}
 			done(got, err)

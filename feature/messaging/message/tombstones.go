@@ -68,7 +68,7 @@ func (t *Retention) purgeOwner(ctx context.Context, dead user.Tombstone, noted u
 		if !since.IsZero() { // the logs' clocks may differ
 			before = min(before, state.FenceNumber(t.Messages, owner, dead.Index))
 		}
-		late, queued := state.InFlight(t.Messages, owner, dead.Index, before), state.Inbox(t.Messages, owner)
+		late, queued := state.InFlight(t.Messages, owner, dead.Index, before), state.Queue(t.Messages, owner)
 		if len(late) > 0 {
 			before = late[len(late)-1].Number + 1
 		}
@@ -101,7 +101,7 @@ func (t *Retention) purgeOwner(ctx context.Context, dead user.Tombstone, noted u
 
 // bounceRemoved bounces those of an owner's undelivered messages that a purge has removed.
 func (t *Retention) bounceRemoved(owner string, undelivered []state.Message) {
-	queued := state.Inbox(t.Messages, owner)
+	queued := state.Queue(t.Messages, owner)
 	for i := range undelivered {
 		if !slices.Contains(queued, undelivered[i].Number) {
 			t.Bounce(&undelivered[i])
@@ -113,7 +113,7 @@ func (t *Retention) bounceRemoved(owner string, undelivered []state.Message) {
 // peer cluster's user with the same JID. The outbound queue sends or bounces those.
 func (t *Retention) splitQueue(owner string, before uint64) (own []uint64, shared bool) {
 	onPeer := user.HeldByPeer(t.Control, owner)
-	for _, n := range state.Inbox(t.Messages, owner) {
+	for _, n := range state.Queue(t.Messages, owner) {
 		if m, _ := state.ByNumber(t.Messages, n); m.ForPeer && onPeer || m.ForOtherAccount(t.Control) {
 			shared = true
 		} else if n < before {

@@ -100,7 +100,7 @@ func returnedOf(all []*tracing.Trace, s tracing.TraceStep) (latest *tracing.Trac
 // traceOf returns what the log knows of a message.
 func (f *Feature) traceOf(m *state.Message) *tracing.Trace {
 	r := f.r.Messages()
-	t := &tracing.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Inbox(r, m.To), m.Number)}
+	t := &tracing.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Queue(r, m.To), m.Number)}
 	if p, err := stanza.ParsePacket(m.XML); err == nil {
 		t.From, t.To, t.ID = p.From.String(), p.To.String(), p.ID
 	}

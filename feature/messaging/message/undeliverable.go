@@ -46,7 +46,7 @@ func (f *Feature) onUndeliverable(c *router.Ctx, body []byte, reply func([]byte,
 		return
 	}
 	defer reply(nil, nil)
-	if p.Number != 0 && !slices.Contains(state.Inbox(c.Messages(), c.User().String()), p.Number) {
+	if p.Number != 0 && !slices.Contains(state.Queue(c.Messages(), c.User().String()), p.Number) {
 		return // another client has confirmed it
 	}
 	rejected := router.Value(c.Actor, rejectionsKey{}, func() *[]rejection { return new([]rejection) })

@@ -59,7 +59,7 @@ func (*Feature) Info(c *router.Ctx, node string) (router.Disco, bool) {
 	looked(c)
 	b := stanza.NewBuilder("").Open("x", stanza.NSData, "type", "result")
 	b.Open("field", "", "var", "FORM_TYPE", "type", "hidden").TextElement("value", "", stanza.NSOfflineNodes).Close()
-	b.Open("field", "", "var", "number_of_messages").TextElement("value", "", strconv.Itoa(len(state.OwnInbox(c.State(), c.Messages(), c.User().String())))).Close()
+	b.Open("field", "", "var", "number_of_messages").TextElement("value", "", strconv.Itoa(len(state.OwnQueue(c.State(), c.Messages(), c.User().String())))).Close()
 	return router.Disco{
 		Identities: []router.Identity{{Category: "automation", Type: "message-list"}},
 		Features:   []string{stanza.NSOfflineNodes},
@@ -74,7 +74,7 @@ func (*Feature) Items(c *router.Ctx, node string) ([]router.Item, bool) {
 	}
 	looked(c)
 	var items []router.Item
-	waiting := state.OwnInbox(c.State(), c.Messages(), c.User().String())
+	waiting := state.OwnQueue(c.State(), c.Messages(), c.User().String())
 	for _, n := range waiting[:min(len(waiting), maxHeaders)] {
 		if p := load(c, n); p != nil {
 			items = append(items, router.Item{JID: c.User(), Node: nodeOf(n), Name: p.From.String()})
@@ -112,7 +112,7 @@ func handle(c *router.Ctx, iq *stanza.Packet) {
 		return
 	}
 	payload, _ := iq.Payload()
-	numbers, refusal := wanted(iq.Type, iq.Element(payload), state.OwnInbox(c.State(), c.Messages(), c.User().String()))
+	numbers, refusal := wanted(iq.Type, iq.Element(payload), state.OwnQueue(c.State(), c.Messages(), c.User().String()))
 	switch {
 	case refusal != nil:
 		c.Reply(iq.ErrorReply(refusal))

@@ -277,7 +277,7 @@ func (f *Feature) consider(c *router.Ctx, s state.Service, n alert.Alert, again 
 		l.looking = true
 		c.After(lookAgain, func(c *router.Ctx) {
 			l.looking = false
-			if waits := message.Inbox(c.Messages(), c.User().String()); len(waits) > 0 && waits[len(waits)-1] >= n.Number {
+			if waits := message.Queue(c.Messages(), c.User().String()); len(waits) > 0 && waits[len(waits)-1] >= n.Number {
 				f.consider(c, s, n, true)
 			}
 		})
@@ -369,7 +369,7 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n alert.Alert) {
 	})
 	f.sent.Add(1)
 	live := f.r.Live()
-	inner := notification(s, len(message.OwnInbox(c.State(), c.Messages(), c.User().String())), n, live.Bool(tellsSender), live.Bool(tellsText))
+	inner := notification(s, len(message.OwnQueue(c.State(), c.Messages(), c.User().String())), n, live.Bool(tellsSender), live.Bool(tellsText))
 	from, id := f.sender(c.User(), s)
 	c.Route(stanza.WithInner(stanza.KindIQ, stanza.TypeSet, id, from, s.JID, inner))
 }

@@ -65,7 +65,7 @@ func (x *Index) Archive(ctx context.Context, r fsm.Reader, owner string, room bo
 // Queue returns a view of a user's offline messages, which need not be archived.
 func (x *Index) Queue(r fsm.Reader, owner string) *View {
 	x.validate(r, owner)
-	last, numbers := message.Last(r), message.Inbox(r, owner)
+	last, numbers := message.Last(r), message.Queue(r, owner)
 	load := func(n uint64) message.Message {
 		m, _ := message.ByNumber(r, n)
 		m.Number = n

@@ -109,7 +109,7 @@ func (f *Feature) writeArchive(ctx context.Context, b *stanza.Builder, who jid.J
 		return "archive:" + page.Last, nil
 	}
 	b.Open("offline-messages", "")
-	for _, n := range message.OwnInbox(f.r.State(), r, owner) {
+	for _, n := range message.OwnQueue(f.r.State(), r, owner) {
 		m, ok := message.ByNumber(r, n)
 		if !ok {
 			continue

@@ -24,7 +24,7 @@ type letterKey struct {
 // offline is what a piece knows about offline messages.
 type offline struct {
 	held   map[string]bool    // JIDs under a legal hold
-	queued map[letterKey]bool // in the account's inbox; nil: not read yet
+	queued map[letterKey]bool // in the account's offline queue; nil: not read yet
 	seen   map[letterKey]int  // in this piece
 }
 
@@ -67,7 +67,7 @@ func (im *imported) letter(el *stanza.Element) {
 		p.To = im.User
 	}
 	p = stampedBy(ownedBy(p, im.User), im.User.Domain)
-	im.readInbox()
+	im.readQueue()
 	key := keyOf(p)
 	origin := key.origin(im.offline.seen[key])
 	im.offline.seen[key]++
@@ -96,13 +96,13 @@ func stampedBy(p *stanza.Packet, domain string) *stanza.Packet {
 	return p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSDelay }).With(stamp.Bytes())
 }
 
-// readInbox lets an account's own export be imported without duplicates.
-func (im *imported) readInbox() {
+// readQueue lets an account's own export be imported without duplicates.
+func (im *imported) readQueue() {
 	if im.offline.queued != nil {
 		return
 	}
 	im.offline = offline{compliance.Held(im.State), map[letterKey]bool{}, map[letterKey]int{}}
-	for _, n := range message.OwnInbox(im.State, im.f.r.Messages(), im.User.String()) {
+	for _, n := range message.OwnQueue(im.State, im.f.r.Messages(), im.User.String()) {
 		m, _ := message.ByNumber(im.f.r.Messages(), n)
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
 			key := keyOf(p)

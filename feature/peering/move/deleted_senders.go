@@ -57,12 +57,12 @@ func (f *Feature) awaitQueued(ctx context.Context, peerID string, rows []user.Re
 func (f *Feature) backlogs(peerID string) map[string]backlog {
 	control, messages, all := f.r.State(), f.r.Messages(), map[string]backlog{}
 	var recipients []string
-	message.EachInbox(messages, func(owner string, _ int) { recipients = append(recipients, owner) })
+	message.EachQueue(messages, func(owner string, _ int) { recipients = append(recipients, owner) })
 	for _, owner := range recipients {
 		if !slices.Contains(peers.Homes(control, owner), peerID) {
 			continue
 		}
-		for _, n := range message.Inbox(messages, owner) {
+		for _, n := range message.Queue(messages, owner) {
 			m, _ := message.ByNumber(messages, n)
 			sender, known := m.DeletedSender(control, messages)
 			if !known {
@@ -85,7 +85,7 @@ func (f *Feature) awaitBacklogs(ctx context.Context, peerID, sender string, wait
 		left := 0
 		for _, b := range waiting {
 			for owner, last := range b { // order: a sum
-				ahead, _ := slices.BinarySearch(message.Inbox(f.r.Messages(), owner), last+1)
+				ahead, _ := slices.BinarySearch(message.Queue(f.r.Messages(), owner), last+1)
 				left += ahead
 			}
 		}

@@ -55,7 +55,7 @@ func (f *Feature) copyMessages(ctx context.Context, m *state.Move) (err error) {
 // What was queued for a peer is left to the outbound queue.
 func (f *Feature) eachOffline(m *state.Move, fn func(*message.Message) bool) {
 	r := f.r.Messages()
-	for _, n := range message.Inbox(r, m.User) {
+	for _, n := range message.Queue(r, m.User) {
 		if stored, ok := message.ByNumber(r, n); ok && !stored.ForPeer && !fn(&stored) {
 			return
 		}
@@ -107,7 +107,7 @@ func (f *Feature) copyArchive(ctx context.Context, m *state.Move, limit uint64) 
 		if i := slices.IndexFunc(page.Messages, func(stored message.Message) bool { return stored.Number > limit }); i >= 0 {
 			page.Messages, page.Complete = page.Messages[:i], true
 		}
-		batch, offline, fresh := messageBatch{ref: refOf(m)}, message.Inbox(f.r.Messages(), m.User), uint64(0)
+		batch, offline, fresh := messageBatch{ref: refOf(m)}, message.Queue(f.r.Messages(), m.User), uint64(0)
 		for i := range page.Messages {
 			stored := &page.Messages[i]
 			_, waits := slices.BinarySearch(offline, stored.Number)

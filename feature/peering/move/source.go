@@ -96,13 +96,13 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 // checkSent fails while stanzas of a user are queued for peers, which accept them only from the user's cluster.
 func (f *Feature) checkSent(name string) (err error) {
 	r := f.r.Messages()
-	message.EachInbox(r, func(owner string, _ int) {
+	message.EachQueue(r, func(owner string, _ int) {
 		to, bad := jid.Parse(owner)
 		component := len(f.mesh.ComponentHosts(to.Domain)) > 0
 		if err != nil || bad != nil || !f.r.IsPeer(to) && !component {
 			return
 		}
-		for _, n := range message.Inbox(r, owner) {
+		for _, n := range message.Queue(r, owner) {
 			if queued, ok := message.ByNumber(r, n); ok && queued.From == name && (queued.ForPeer || component) && !user.Departing(f.r.State(), owner) {
 				err = fault.New(fault.Unavailable, "move.copy", name, "the user's messages to "+owner+" are still in the outbound queue; the move can continue once they are delivered")
 				return

@@ -22,7 +22,7 @@ func TestMessageHeldTooLateIsArchived(t *testing.T) {
 	if err != nil || len(page.Messages) != 1 || string(page.Messages[0].XML) != "<late/>" || page.Messages[0].ForPeer {
 		t.Errorf("the archive has %v: %v", page.Messages, err)
 	}
-	if got := state.Inbox(r.M, bob); len(got) != 3 {
-		t.Errorf("the inbox has %v", got)
+	if got := state.Queue(r.M, bob); len(got) != 3 {
+		t.Errorf("the queue has %v", got)
 	}
 }

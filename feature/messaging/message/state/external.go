@@ -108,7 +108,7 @@ func unarchive(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
 	if row.KeepReceived {
 		unfile(tx, row.To, row.From, n)
 	}
-	in := inboxOf(tx, row.To)
+	in := queueOf(tx, row.To)
 	if !slices.Contains(in.numbers, n) {
 		discard(tx, n, row)
 		return

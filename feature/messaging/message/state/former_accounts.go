@@ -55,7 +55,7 @@ func InFlight(messages fsm.Reader, owner string, deletion, from uint64) (late []
 		return nil
 	}
 	end := FenceNumber(messages, owner, deletion)
-	numbers := slices.DeleteFunc(Inbox(messages, owner), func(n uint64) bool { return n < from || n >= end })
+	numbers := slices.DeleteFunc(Queue(messages, owner), func(n uint64) bool { return n < from || n >= end })
 	messages.Scan(archives, fsm.Prefix(owner), archiveKey(owner, from), func(k, _ []byte) bool {
 		if numberOf(k) >= end {
 			return false
@@ -80,14 +80,14 @@ func FenceNumber(messages fsm.Reader, owner string, release uint64) uint64 {
 	return math.MaxUint64
 }
 
-// OwnInbox is Inbox without the messages that were queued for a peer cluster's user with the same JID. From cluster
+// OwnQueue is Queue without the messages that were queued for a peer cluster's user with the same JID. From cluster
 // version 7, an eviction takes those away.
-func OwnInbox(control, messages fsm.Reader, owner string) []uint64 {
-	inbox := Inbox(messages, owner)
-	if len(inbox) == 0 || user.QueueCutoff(control, owner).IsZero() {
-		return inbox
+func OwnQueue(control, messages fsm.Reader, owner string) []uint64 {
+	queue := Queue(messages, owner)
+	if len(queue) == 0 || user.QueueCutoff(control, owner).IsZero() {
+		return queue
 	}
-	return slices.DeleteFunc(inbox, func(n uint64) bool {
+	return slices.DeleteFunc(queue, func(n uint64) bool {
 		m, _ := ByNumber(messages, n)
 		return m.ForOtherAccount(control)
 	})

@@ -33,7 +33,7 @@ func TestGolden(t *testing.T) {
 			[]string{"carbons", "interested"})),
 		goldentest.Record(state.ClaimEntry(&state.Claim{Session: 77, User: alice.String(), Key: []byte("key"), Node: 2, Incarnation: 9})),
 		goldentest.Record(log.New(log.MessageAck, &messagepb.Taken{ // as earlier builds wrote it
-			Inboxes:  []*messagepb.Inbox{{Owner: alice.String(), Numbers: []uint64{second}}, {Owner: bob.String(), Numbers: []uint64{second >> 1}}},
+			Queues:   []*messagepb.Queue{{Owner: alice.String(), Numbers: []uint64{second}}, {Owner: bob.String(), Numbers: []uint64{second >> 1}}},
 			Progress: []*messagepb.Progress{{Session: 77, Confirmed: 4, Cursor: second}}})),
 		goldentest.Record(state.ForgetEntry(state.Ended{Session: 77}, state.Ended{Session: 78})),
 		goldentest.Record(state.TrimEntry(second)),

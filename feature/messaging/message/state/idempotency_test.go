@@ -24,7 +24,7 @@ func TestIdempotencyKeys(t *testing.T) {
 			t.Fatalf("key %s: repeat is %d, want %d", key, got, want)
 		}
 	}
-	deliver := func() { r.Must(TakenEntry([]Taken{{Owner: "b@x", Numbers: Inbox(r.M, "b@x")}}, nil)) }
+	deliver := func() { r.Must(TakenEntry([]Taken{{Owner: "b@x", Numbers: Queue(r.M, "b@x")}}, nil)) }
 	r.Refused(entry("1", "one"), fault.Unavailable)
 	r.Must(cluster.MessageVersionEntry(keysSince))
 	send("1", "one", New)

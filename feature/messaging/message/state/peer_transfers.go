@@ -62,12 +62,12 @@ func pruneTransfers(tx *fsm.Tx) {
 	}
 }
 
-// QueuedForPeer reports whether an inbox begins with a stanza that was queued for a peer cluster.
+// QueuedForPeer reports whether an offline queue begins with a stanza that was queued for a peer cluster.
 func QueuedForPeer(r fsm.Reader, owner string) bool {
-	inbox := Inbox(r, owner)
-	if len(inbox) == 0 {
+	queue := Queue(r, owner)
+	if len(queue) == 0 {
 		return false
 	}
-	m, _ := ByNumber(r, inbox[0])
+	m, _ := ByNumber(r, queue[0])
 	return m.ForPeer
 }

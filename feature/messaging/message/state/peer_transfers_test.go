@@ -16,7 +16,7 @@ func TestTransfersAreStoredOnce(t *testing.T) {
 	if _, how := r.put(m); how != state.New || state.QueuedForPeer(r.M, bob) {
 		t.Fatal("the fields took effect before cluster version 5")
 	}
-	r.Must(state.TakenEntry([]state.Taken{{Owner: bob, Numbers: state.Inbox(r.M, bob)}}, nil))
+	r.Must(state.TakenEntry([]state.Taken{{Owner: bob, Numbers: state.Queue(r.M, bob)}}, nil))
 
 	r.Must(cluster.MessageVersionEntry(5))
 	first, _ := r.put(m)

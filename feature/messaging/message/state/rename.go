@@ -136,7 +136,7 @@ func (w *rewriter) rewriteNext(owner string) {
 	index, pastIndex, prefix := withTable, pastWith, fsm.Prefix(owner, w.from)
 	if owner == w.from {
 		index, pastIndex, prefix = archives, PastMessages, fsm.Prefix(owner)
-		for _, n := range Inbox(w.tx, owner) { // oldest first, the order of delivery
+		for _, n := range Queue(w.tx, owner) { // oldest first, the order of delivery
 			if !w.full() {
 				w.rewrite(n)
 			}
@@ -211,7 +211,7 @@ func (w *rewriter) moveQueued() {
 	if len(w.moved) == 0 {
 		return
 	}
-	from, to := inboxOf(w.tx, w.from), inboxOf(w.tx, w.to)
+	from, to := queueOf(w.tx, w.from), queueOf(w.tx, w.to)
 	move := func(from, to *[]uint64) {
 		for _, n := range w.moved {
 			if i, ok := slices.BinarySearch(*from, n); ok {

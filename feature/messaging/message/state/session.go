@@ -226,7 +226,7 @@ func (p progress) save(tx *fsm.Tx, session uint64) {
 
 // confirmed notes how many of its messages a recorded session's client has; false if the session has been claimed since:
 // what the client counts as handled may be others then, which it got at the other node, and these are offered again.
-func confirmed(tx *fsm.Tx, in *messagepb.Inbox) bool {
+func confirmed(tx *fsm.Tx, in *messagepb.Queue) bool {
 	p := progressOf(tx, in.Session)
 	if in.Claims < p.claims {
 		return false

@@ -117,13 +117,13 @@ func TestFence(t *testing.T) {
 	if _, p, _ := state.SessionByID(r.M, 7); !reflect.DeepEqual(p, state.Progress{Handled: 4}) {
 		t.Errorf("after what came late the session is at %+v", p)
 	}
-	r.want("inbox", state.Inbox(r.M, alice), forHer)
+	r.want("queue", state.Queue(r.M, alice), forHer)
 	other, how := r.put(state.Put{Session: 7, Input: 5, Claims: 1})
 	if how != state.New {
 		t.Errorf("the first input at the other node is repeated %v", how)
 	}
 	taken(1)
-	r.want("inbox", state.Inbox(r.M, alice))
+	r.want("queue", state.Queue(r.M, alice))
 	r.Must(state.ForgetEntry(state.Ended{Session: 7}))
 	if _, p, ok := state.SessionByID(r.M, 7); !ok || p.Handled != 9 || p.Cursor != forHer {
 		t.Errorf("after its end at the earlier node it is at %+v, %v", p, ok)

@@ -1,5 +1,5 @@
 // Package state is the state machine of the message log. It stores every acknowledged message, the archives that
-// contain it, and each recipient's inbox of undelivered messages.
+// contain it, and each recipient's offline queue of undelivered messages.
 //
 // Callers: the message feature proposes entries and delivers the messages that its watch reports; the archive feature
 // reads pages. Control state is not visible here, so the proposer must already have checked the recipient's existence,
@@ -7,7 +7,7 @@
 //
 // Invariants: a message has one number, its position in the total order of the log; a retry, identified by the
 // session's input or the account's Origin, never gets a second one. Timestamps never decrease as numbers increase. A
-// message's row exists as long as an archive or inbox refers to it; an inbox tracks the rows for which it holds the
+// message's row exists as long as an archive or offline queue refers to it; an offline queue tracks the rows for which it holds the
 // only reference.
 package state
 
@@ -50,14 +50,14 @@ var (
 	Sessions   = fsm.NewTable("message.sessions")             // session → Session
 	endedTable = fsm.NewTable("message.ended")                // number of the entry, place in it → session
 	refusals   = fsm.NewTable("message.refusals")             // session → Refusals
-	Inboxes    = fsm.NewTable("message.inboxes")              // owner → InboxRow
+	Queues     = fsm.NewTable("message.inboxes")              // owner → QueueRow
 )
 
 // Module returns the message log's module.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: fsm.Handle(put), log.MessageAck: fsm.Handle(taken), log.SessionDelete: fsm.Handle(forget),
 			log.MessageTrim: fsm.Handle(trim), log.MessageEndHold: fsm.Handle(endHold), log.MessagePurge: fsm.Handle(purge), log.MessageRename: fsm.Handle(rename), log.MessageMove: fsm.Handle(move),
 			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence)},
@@ -164,7 +164,7 @@ func TakenEntry(taken []Taken, steps []Step) *log.Entry {
 			Told: s.Told, Refusals: s.Refusals, Cursor: s.Cursor})
 	}
 	for _, t := range taken {
-		body.Inboxes = append(body.Inboxes, &messagepb.Inbox{Owner: t.Owner, Numbers: t.Numbers, Session: t.Session, Claims: t.Claims})
+		body.Queues = append(body.Queues, &messagepb.Queue{Owner: t.Owner, Numbers: t.Numbers, Session: t.Session, Claims: t.Claims})
 	}
 	return log.New(log.MessageAck, body)
 }
@@ -201,7 +201,7 @@ func TrimDeliveredEntry(numbers []uint64) *log.Entry {
 }
 
 // PurgeEntry removes an owner's messages below a number, MaxSweep at the most,
-// from archive and inbox. The result is 1 byte: whether there are more.
+// from archive and offline queue. The result is 1 byte: whether there are more.
 func PurgeEntry(owner string, before uint64) *log.Entry {
 	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep})
 }
@@ -259,7 +259,7 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 	}
 	n := tx.Number()
 	if body.Limit > 0 {
-		in := inboxOf(tx, body.To)
+		in := queueOf(tx, body.To)
 		if len(in.numbers) >= int(body.Limit) {
 			return refuse(fault.Overloaded, "too many messages wait for the recipient; try again later")
 		}
@@ -351,18 +351,18 @@ func unfile(tx *fsm.Tx, owner, other string, n uint64) {
 	tx.Delete(withTable, withKey(owner, other, n))
 }
 
-// inbox is a row of Inboxes.
-type inbox struct {
+// queue is a row of Queues.
+type queue struct {
 	numbers []uint64 // that wait, in order
-	only    []uint64 // of them, those that no archive refers to: with the inbox their rows go
+	only    []uint64 // of them, those that no archive refers to: with the offline queue their rows go
 }
 
-func inboxOf(r fsm.Reader, owner string) inbox {
-	var row messagepb.InboxRow
-	if !fsm.Load(r, Inboxes, []byte(owner), &row) {
-		return inbox{}
+func queueOf(r fsm.Reader, owner string) queue {
+	var row messagepb.QueueRow
+	if !fsm.Load(r, Queues, []byte(owner), &row) {
+		return queue{}
 	}
-	return inbox{summed(row.Steps), summed(row.Only)}
+	return queue{summed(row.Steps), summed(row.Only)}
 }
 
 // summed undoes steps, in place.
@@ -384,17 +384,17 @@ func steps(numbers []uint64) []uint64 {
 	return out
 }
 
-func (in inbox) save(tx *fsm.Tx, owner string) {
+func (in queue) save(tx *fsm.Tx, owner string) {
 	if len(in.numbers) == 0 {
-		tx.Delete(Inboxes, []byte(owner))
+		tx.Delete(Queues, []byte(owner))
 		return
 	}
-	tx.Save(Inboxes, []byte(owner), &messagepb.InboxRow{Steps: steps(in.numbers), Only: steps(in.only)})
+	tx.Save(Queues, []byte(owner), &messagepb.QueueRow{Steps: steps(in.numbers), Only: steps(in.only)})
 }
 
 func taken(tx *fsm.Tx, body *messagepb.Taken) error {
 	total := 0
-	for _, in := range body.Inboxes {
+	for _, in := range body.Queues {
 		if total += len(in.Numbers); total > maxTaken {
 			return fault.New(fault.TooLarge, "message.taken", strconv.Itoa(total), "too many messages at once")
 		}
@@ -411,13 +411,13 @@ func taken(tx *fsm.Tx, body *messagepb.Taken) error {
 	return nil
 }
 
-// takeFrom removes messages from an inbox, and those that nobody else refers to altogether.
+// takeFrom removes messages from an offline queue, and those that nobody else refers to altogether.
 func takeFrom(tx *fsm.Tx, owner string, numbers []uint64) {
 	gone := make(map[uint64]bool, len(numbers))
 	for _, n := range numbers {
 		gone[n] = true
 	}
-	in := inboxOf(tx, owner)
+	in := queueOf(tx, owner)
 	before := len(in.numbers)
 	for _, n := range in.only {
 		var row messagepb.MessageRow

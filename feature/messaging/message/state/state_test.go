@@ -101,7 +101,7 @@ func TestWhoKeepsAMessage(t *testing.T) {
 		{"both", state.Put{KeepSent: true, KeepReceived: true}, true, true, false},
 		{"the sender", state.Put{KeepSent: true}, true, false, false},
 		{"the recipient", state.Put{KeepReceived: true}, false, true, false},
-		{"the inbox", state.Put{Limit: 10}, false, false, true},
+		{"the queue", state.Put{Limit: 10}, false, false, true},
 		{"all three", state.Put{KeepSent: true, KeepReceived: true, Limit: 10}, true, true, true},
 	}
 	for _, tc := range cases {
@@ -119,7 +119,7 @@ func TestWhoKeepsAMessage(t *testing.T) {
 				{"alice's archive", r.archive(alice), tc.alice}, {"bob's archive", r.archive(bob), tc.bob},
 				{"alice with bob", r.with(alice, bob), tc.alice}, {"bob with alice", r.with(bob, alice), tc.bob},
 				{"alice with herself", r.with(alice, alice), false},
-				{"bob's inbox", state.Inbox(r.M, bob), tc.box}, {"alice's inbox", state.Inbox(r.M, alice), false},
+				{"bob's queue", state.Queue(r.M, bob), tc.box}, {"alice's queue", state.Queue(r.M, alice), false},
 			} {
 				if in := slices.Equal(c.got, []uint64{n}); in != c.in || len(c.got) > 1 {
 					t.Errorf("%s holds %v, want it in there: %v", c.what, c.got, c.in)
@@ -141,7 +141,7 @@ func TestMessageToOneself(t *testing.T) {
 			n, _ := r.put(state.Put{To: alice, KeepSent: tc.sent, KeepReceived: tc.received, Limit: 5, RecipientID: 7, SenderID: 8})
 			r.want("archive", r.archive(alice), n)
 			r.want("with herself", r.with(alice, alice), n)
-			r.want("inbox", state.Inbox(r.M, alice), n)
+			r.want("queue", state.Queue(r.M, alice), n)
 			m, _ := state.ByNumber(r.M, n)
 			if found, ok := state.ByID(r.M, alice, m.ID(alice)); !ok || found.Number != n {
 				t.Errorf("by its id: %+v, %v", found, ok)
@@ -270,21 +270,21 @@ func TestForget(t *testing.T) {
 	}
 }
 
-func TestInboxLimit(t *testing.T) {
+func TestQueueLimit(t *testing.T) {
 	r := newRig(t)
 	one, _ := r.put(state.Put{Limit: 2, KeepSent: true, Origin: state.Origin{ID: "first"}})
 	two, _ := r.put(state.Put{Limit: 2})
 	third := usual(state.Put{Limit: 2, KeepSent: true, Session: 3, Input: 1, Origin: state.Origin{ID: "x"}})
 	r.Refused(state.PutEntry(third), fault.Overloaded)
-	r.want("inbox", state.Inbox(r.M, bob), one, two)
-	r.put(state.Put{To: carol, Limit: 1}) // every inbox by itself
+	r.want("queue", state.Queue(r.M, bob), one, two)
+	r.put(state.Put{To: carol, Limit: 1}) // every offline queue by itself
 	r.put(state.Put{KeepSent: true})      // does not wait
 	if n, how := r.put(state.Put{Limit: 2, Origin: state.Origin{ID: "first"}}); n != one || how != state.SameOrigin {
 		t.Errorf("a retry of what waits already is %d, repeated %v", n, how)
 	}
 }
 
-func TestRefusedForAFullInboxMayBeTriedAgain(t *testing.T) {
+func TestRefusedForAFullQueueMayBeTriedAgain(t *testing.T) {
 	r := newRig(t)
 	one, _ := r.put(state.Put{Limit: 1})
 	again := state.Put{Limit: 1, Session: 3, Input: 1, Origin: state.Origin{ID: "x"}}
@@ -303,8 +303,8 @@ func TestTaken(t *testing.T) {
 	stays, _ := r.put(state.Put{Limit: 9})
 	other, _ := r.put(state.Put{To: carol, Limit: 9})
 	r.Must(state.TakenEntry([]state.Taken{{Owner: bob, Numbers: []uint64{sent, passing, kept, 12345, other}}, {Owner: "nobody@example.com", Numbers: []uint64{stays}}}, nil))
-	r.want("bob's inbox", state.Inbox(r.M, bob), stays)
-	r.want("carol's inbox", state.Inbox(r.M, carol), other)
+	r.want("bob's queue", state.Queue(r.M, bob), stays)
+	r.want("carol's queue", state.Queue(r.M, carol), other)
 	for n, want := range map[uint64]bool{kept: true, passing: false, sent: true, stays: true, other: true} {
 		if _, ok := state.ByNumber(r.M, n); ok != want {
 			t.Errorf("message %d is there: %v, want %v", n, ok, want)
@@ -315,7 +315,7 @@ func TestTaken(t *testing.T) {
 	}
 	r.Must(state.TakenEntry([]state.Taken{{Owner: bob, Numbers: []uint64{stays}}, {Owner: carol, Numbers: []uint64{other}}}, nil))
 	if rows := r.rows("message.inboxes"); len(rows) != 0 {
-		t.Errorf("empty inboxes have rows: %q", rows)
+		t.Errorf("empty queues have rows: %q", rows)
 	}
 	r.Verify()
 }
@@ -367,10 +367,10 @@ func TestPurge(t *testing.T) {
 		t.Error("more, although all is done")
 	}
 	r.want("alice's archive", r.archive(alice), later)
-	r.want("alice's inbox", state.Inbox(r.M, alice), later)
+	r.want("alice's queue", state.Queue(r.M, alice), later)
 	r.want("alice with bob", r.with(alice, bob), later)
 	r.want("bob's archive", r.archive(bob), sent, foreign, later)
-	r.want("bob's inbox", state.Inbox(r.M, bob), others)
+	r.want("bob's queue", state.Queue(r.M, bob), others)
 	r.want("carol's archive", r.archive(carol), received, foreign)
 	if _, ok := state.ByNumber(r.M, waiting); ok {
 		t.Error("a message that nobody has any more is still there")
@@ -387,7 +387,7 @@ func TestPurge(t *testing.T) {
 }
 
 // TestLastReference: a message goes with the last that refers to it, which may
-// be the inbox, also when it was archived first.
+// be the offline queue, also when it was archived first.
 func TestLastReference(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -415,7 +415,7 @@ func TestLastReference(t *testing.T) {
 			if _, ok := state.ByNumber(r.M, n); ok != tc.remains {
 				t.Errorf("the message is there: %v, want %v", ok, tc.remains)
 			}
-			if waiting := len(state.Inbox(r.M, bob)); waiting != 1 {
+			if waiting := len(state.Queue(r.M, bob)); waiting != 1 {
 				t.Errorf("%d messages wait", waiting)
 			}
 			r.Must(state.TrimEntry(n + 1))
@@ -427,7 +427,7 @@ func TestLastReference(t *testing.T) {
 	}
 }
 
-// TestPurgeInSteps: between the steps no inbox refers to a row that is gone.
+// TestPurgeInSteps: between the steps no offline queue refers to a row that is gone.
 func TestPurgeInSteps(t *testing.T) {
 	r := newRig(t)
 	var last uint64
@@ -436,7 +436,7 @@ func TestPurgeInSteps(t *testing.T) {
 	}
 	steps := 1
 	for ; state.More(r.Must(state.PurgeEntry(bob, last+1)).Value); steps++ {
-		for _, n := range state.Inbox(r.M, bob) {
+		for _, n := range state.Queue(r.M, bob) {
 			if _, ok := state.ByNumber(r.M, n); !ok {
 				t.Fatalf("message %d waits and is gone", n)
 			}
@@ -538,7 +538,7 @@ func TestChanges(t *testing.T) {
 		t.Errorf("the change shows %+v", seen)
 	}
 	for _, e := range []*log.Entry{
-		state.PurgeEntry(bob, n+1),   // does not touch it but for the inbox
+		state.PurgeEntry(bob, n+1),   // does not touch it but for the offline queue
 		state.PurgeEntry(alice, n+1), // removes it
 	} {
 		seen = nil

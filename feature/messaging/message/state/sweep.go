@@ -9,7 +9,7 @@ import (
 	"muster/fsm/user"
 )
 
-// trim removes the oldest messages from all archives and inboxes.
+// trim removes the oldest messages from all archives and offline queues.
 func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 	if tx.Version() >= compliance.GuardSince && len(body.Delivered) > 0 {
 		trimDelivered(tx, body.Delivered[:min(len(body.Delivered), MaxSweep)])
@@ -38,7 +38,7 @@ func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 		if row.KeepReceived {
 			unfile(tx, row.To, row.From, n)
 		}
-		if in := inboxOf(tx, row.To); slices.Contains(in.numbers, n) {
+		if in := queueOf(tx, row.To); slices.Contains(in.numbers, n) {
 			in.numbers, in.only = without(in.numbers, n), without(in.only, n)
 			in.save(tx, row.To)
 		}
@@ -52,7 +52,7 @@ func trimDelivered(tx *fsm.Tx, numbers []uint64) {
 	limit := compliance.ExportCursor(tx).Limit()
 	for _, n := range numbers {
 		var row messagepb.MessageRow
-		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(inboxOf(tx, row.To).numbers, n) {
+		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(queueOf(tx, row.To).numbers, n) {
 			unarchive(tx, n, &row)
 		}
 	}
@@ -69,11 +69,11 @@ func without(numbers []uint64, n uint64) []uint64 {
 	return slices.DeleteFunc(numbers, func(have uint64) bool { return have == n })
 }
 
-// purge removes one owner's old messages. What is in the other's archive or inbox stays there.
-// The inbox goes first: a row must not vanish that it refers to.
+// purge removes one owner's old messages. What is in the other's archive or offline queue stays there.
+// The offline queue goes first: a row must not vanish that it refers to.
 func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 	if !body.KeepQueue || tx.Version() < 5 {
-		takeFrom(tx, body.Owner, slices.DeleteFunc(Inbox(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
+		takeFrom(tx, body.Owner, slices.DeleteFunc(Queue(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
 	}
 	var refs []uint64
 	more := false
@@ -112,7 +112,7 @@ func leave(tx *fsm.Tx, owner string, n uint64) {
 		unfile(tx, owner, row.From, n)
 		row.KeepReceived = false
 	}
-	in := inboxOf(tx, row.To)
+	in := queueOf(tx, row.To)
 	waits, archived := slices.Contains(in.numbers, n), row.KeepSent || row.KeepReceived
 	if !waits && !archived {
 		discard(tx, n, &row)

@@ -19,7 +19,7 @@ func Of(r fsm.Reader, owner string, from, before uint64, limit int) []Message {
 		}
 		return n >= from && len(numbers) < limit
 	})
-	for _, n := range Inbox(r, owner) {
+	for _, n := range Queue(r, owner) {
 		if n >= from && n < before {
 			numbers = append(numbers, n)
 		}

@@ -98,8 +98,8 @@ func message(n uint64, row *messagepb.MessageRow) Message {
 		ForPeer: row.ForPeer, checked: row.Checked, senderID: row.SenderId, recipientID: row.RecipientId}
 }
 
-// Inbox returns the numbers of the messages that wait for an owner, in order.
-func Inbox(r fsm.Reader, owner string) []uint64 { return inboxOf(r, owner).numbers }
+// Queue returns the numbers of the messages that wait for an owner, in order.
+func Queue(r fsm.Reader, owner string) []uint64 { return queueOf(r, owner).numbers }
 
 // Recent returns the latest of the last messages from one address to another that same accepts, of those written since a time.
 func Recent(r fsm.Reader, from, to string, since time.Time, most int, same func(m *Message) bool) (number uint64, ok bool) {
@@ -114,7 +114,7 @@ func Recent(r fsm.Reader, from, to string, since time.Time, most int, same func(
 		most--
 		return !ok && most > 0
 	}
-	waiting, left := Inbox(r, to), most
+	waiting, left := Queue(r, to), most
 	for i := len(waiting) - 1; i >= 0 && look(waiting[i]); i-- {
 	}
 	if most = left; !ok {
@@ -123,10 +123,10 @@ func Recent(r fsm.Reader, from, to string, since time.Time, most int, same func(
 	return number, ok
 }
 
-// EachInbox calls fn with each owner for whom something waits, and how much it is.
-func EachInbox(r fsm.Reader, fn func(owner string, messages int)) {
-	r.Scan(Inboxes, nil, nil, func(k, v []byte) bool {
-		var row messagepb.InboxRow
+// EachQueue calls fn with each owner for whom something waits, and how much it is.
+func EachQueue(r fsm.Reader, fn func(owner string, messages int)) {
+	r.Scan(Queues, nil, nil, func(k, v []byte) bool {
+		var row messagepb.QueueRow
 		if proto.Unmarshal(v, &row) == nil {
 			fn(string(k), len(row.Steps))
 		}
@@ -180,16 +180,16 @@ const rowCost = 300
 
 // Weigh calls fn for the messages, oldest first, until it returns false. queued says that the recipient has not confirmed one.
 func Weigh(r fsm.Reader, fn func(number, bytes uint64, queued bool) bool) {
-	inboxes := map[string][]uint64{}
+	queues := map[string][]uint64{}
 	r.Scan(Messages, nil, nil, func(k, v []byte) bool {
 		var row messagepb.MessageRow
 		fsm.Decode(Messages, v, &row)
-		inbox, known := inboxes[row.To]
+		queue, known := queues[row.To]
 		if !known {
-			inbox = Inbox(r, row.To)
-			inboxes[row.To] = inbox
+			queue = Queue(r, row.To)
+			queues[row.To] = queue
 		}
-		_, queued := slices.BinarySearch(inbox, numberOf(k))
+		_, queued := slices.BinarySearch(queue, numberOf(k))
 		return fn(numberOf(k), uint64(len(v))+rowCost, queued)
 	})
 }
@@ -245,7 +245,7 @@ func ReceivedSince(r fsm.Reader, owner string, after uint64, limit int) []uint64
 		}
 		return len(out) < limit
 	})
-	for _, n := range Inbox(r, owner) {
+	for _, n := range Queue(r, owner) {
 		if n > after {
 			out = append(out, n)
 		}
@@ -268,7 +268,7 @@ func Archived(r fsm.Reader, owner string, n uint64) bool {
 	return ok
 }
 
-// NextOwner returns the first owner of an archive or an inbox whose address is
+// NextOwner returns the first owner of an archive or an offline queue whose address is
 // greater; false if there is none. It costs three lookups however large the archives are.
 func NextOwner(r fsm.Reader, after string) (owner string, ok bool) {
 	take := func(k []byte) {
@@ -281,7 +281,7 @@ func NextOwner(r fsm.Reader, after string) (owner string, ok bool) {
 		from = []byte(after + "\x01") // no address holds that: it is behind all of the last owner's keys
 	}
 	r.Scan(archives, nil, from, func(k, _ []byte) bool { take(k[:bytes.IndexByte(k, 0)]); return false })
-	r.Scan(Inboxes, nil, from, func(k, _ []byte) bool { take(k); return false })
+	r.Scan(Queues, nil, from, func(k, _ []byte) bool { take(k); return false })
 	r.Scan(PastMessages, nil, from, func(k, _ []byte) bool { take(k[:bytes.IndexByte(k, 0)]); return false })
 	return owner, ok
 }

@@ -454,7 +454,7 @@ func (x *MessageRow) GetChecked() uint64 {
 
 type Taken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Inboxes       []*Inbox               `protobuf:"bytes,1,rep,name=inboxes,proto3" json:"inboxes,omitempty"`
+	Queues        []*Queue               `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
 	Progress      []*Progress            `protobuf:"bytes,2,rep,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -490,9 +490,9 @@ func (*Taken) Descriptor() ([]byte, []int) {
 	return file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Taken) GetInboxes() []*Inbox {
+func (x *Taken) GetQueues() []*Queue {
 	if x != nil {
-		return x.Inboxes
+		return x.Queues
 	}
 	return nil
 }
@@ -509,7 +509,7 @@ type Progress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	Confirmed     uint64                 `protobuf:"varint,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"` // input that the client was told is handled; 0: unchanged
-	Cursor        uint64                 `protobuf:"varint,3,opt,name=cursor,proto3" json:"cursor,omitempty"`       // number of the last kept message that the client has; 0: unchanged. In earlier logs; Inbox says it now
+	Cursor        uint64                 `protobuf:"varint,3,opt,name=cursor,proto3" json:"cursor,omitempty"`       // number of the last kept message that the client has; 0: unchanged. In earlier logs; Queue says it now
 	Claims        uint64                 `protobuf:"varint,4,opt,name=claims,proto3" json:"claims,omitempty"`       // of the session when that was confirmed
 	Told          bool                   `protobuf:"varint,5,opt,name=told,proto3" json:"told,omitempty"`           // refusals are told, too: all that the client may not have
 	Refusals      [][]byte               `protobuf:"bytes,6,rep,name=refusals,proto3" json:"refusals,omitempty"`    // as in Put
@@ -951,7 +951,7 @@ func (x *Claim) GetClaims() uint64 {
 	return 0
 }
 
-type Inbox struct {
+type Queue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
 	Numbers       []uint64               `protobuf:"varint,2,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
@@ -961,20 +961,20 @@ type Inbox struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Inbox) Reset() {
-	*x = Inbox{}
+func (x *Queue) Reset() {
+	*x = Queue{}
 	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Inbox) String() string {
+func (x *Queue) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Inbox) ProtoMessage() {}
+func (*Queue) ProtoMessage() {}
 
-func (x *Inbox) ProtoReflect() protoreflect.Message {
+func (x *Queue) ProtoReflect() protoreflect.Message {
 	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -986,40 +986,40 @@ func (x *Inbox) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Inbox.ProtoReflect.Descriptor instead.
-func (*Inbox) Descriptor() ([]byte, []int) {
+// Deprecated: Use Queue.ProtoReflect.Descriptor instead.
+func (*Queue) Descriptor() ([]byte, []int) {
 	return file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *Inbox) GetOwner() string {
+func (x *Queue) GetOwner() string {
 	if x != nil {
 		return x.Owner
 	}
 	return ""
 }
 
-func (x *Inbox) GetNumbers() []uint64 {
+func (x *Queue) GetNumbers() []uint64 {
 	if x != nil {
 		return x.Numbers
 	}
 	return nil
 }
 
-func (x *Inbox) GetSession() uint64 {
+func (x *Queue) GetSession() uint64 {
 	if x != nil {
 		return x.Session
 	}
 	return 0
 }
 
-func (x *Inbox) GetClaims() uint64 {
+func (x *Queue) GetClaims() uint64 {
 	if x != nil {
 		return x.Claims
 	}
 	return 0
 }
 
-type InboxRow struct {
+type QueueRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Steps         []uint64               `protobuf:"varint,1,rep,packed,name=steps,proto3" json:"steps,omitempty"` // the numbers: the first one, then differences
 	Only          []uint64               `protobuf:"varint,2,rep,packed,name=only,proto3" json:"only,omitempty"`   // in the same way: those that are in no archive
@@ -1027,20 +1027,20 @@ type InboxRow struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *InboxRow) Reset() {
-	*x = InboxRow{}
+func (x *QueueRow) Reset() {
+	*x = QueueRow{}
 	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *InboxRow) String() string {
+func (x *QueueRow) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*InboxRow) ProtoMessage() {}
+func (*QueueRow) ProtoMessage() {}
 
-func (x *InboxRow) ProtoReflect() protoreflect.Message {
+func (x *QueueRow) ProtoReflect() protoreflect.Message {
 	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1052,19 +1052,19 @@ func (x *InboxRow) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use InboxRow.ProtoReflect.Descriptor instead.
-func (*InboxRow) Descriptor() ([]byte, []int) {
+// Deprecated: Use QueueRow.ProtoReflect.Descriptor instead.
+func (*QueueRow) Descriptor() ([]byte, []int) {
 	return file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *InboxRow) GetSteps() []uint64 {
+func (x *QueueRow) GetSteps() []uint64 {
 	if x != nil {
 		return x.Steps
 	}
 	return nil
 }
 
-func (x *InboxRow) GetOnly() []uint64 {
+func (x *QueueRow) GetOnly() []uint64 {
 	if x != nil {
 		return x.Only
 	}
@@ -2069,9 +2069,9 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	" \x01(\x04R\asession\x12\x14\n" +
 	"\x05input\x18\v \x01(\x04R\x05input\x12\x19\n" +
 	"\bfor_peer\x18\f \x01(\bR\aforPeer\x12\x18\n" +
-	"\achecked\x18\r \x01(\x04R\achecked\"~\n" +
-	"\x05Taken\x127\n" +
-	"\ainboxes\x18\x01 \x03(\v2\x1d.muster.feature.message.InboxR\ainboxes\x12<\n" +
+	"\achecked\x18\r \x01(\x04R\achecked\"|\n" +
+	"\x05Taken\x125\n" +
+	"\x06queues\x18\x01 \x03(\v2\x1d.muster.feature.message.QueueR\x06queues\x12<\n" +
 	"\bprogress\x18\x02 \x03(\v2 .muster.feature.message.ProgressR\bprogress\"\xa2\x01\n" +
 	"\bProgress\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1c\n" +
@@ -2112,12 +2112,12 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x05after\x18\a \x01(\x10R\x05after\x12\x14\n" +
 	"\x05local\x18\b \x01(\bR\x05local\x12\x16\n" +
 	"\x06claims\x18\t \x01(\x04R\x06claims\"i\n" +
-	"\x05Inbox\x12\x14\n" +
+	"\x05Queue\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x18\n" +
 	"\anumbers\x18\x02 \x03(\x04R\anumbers\x12\x18\n" +
 	"\asession\x18\x03 \x01(\x04R\asession\x12\x16\n" +
 	"\x06claims\x18\x04 \x01(\x04R\x06claims\"4\n" +
-	"\bInboxRow\x12\x14\n" +
+	"\bQueueRow\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\x04R\x05steps\x12\x12\n" +
 	"\x04only\x18\x02 \x03(\x04R\x04only\"<\n" +
 	"\x06Forget\x12\x1a\n" +
@@ -2223,8 +2223,8 @@ var file_feature_messaging_message_state_messagepb_message_proto_goTypes = []any
 	(*Refusals)(nil),    // 6: muster.feature.message.Refusals
 	(*Mark)(nil),        // 7: muster.feature.message.Mark
 	(*Claim)(nil),       // 8: muster.feature.message.Claim
-	(*Inbox)(nil),       // 9: muster.feature.message.Inbox
-	(*InboxRow)(nil),    // 10: muster.feature.message.InboxRow
+	(*Queue)(nil),       // 9: muster.feature.message.Queue
+	(*QueueRow)(nil),    // 10: muster.feature.message.QueueRow
 	(*Forget)(nil),      // 11: muster.feature.message.Forget
 	(*Trim)(nil),        // 12: muster.feature.message.Trim
 	(*Purge)(nil),       // 13: muster.feature.message.Purge
@@ -2243,7 +2243,7 @@ var file_feature_messaging_message_state_messagepb_message_proto_depIdxs = []int
 	22, // 0: muster.feature.message.Put.hold:type_name -> muster.feature.message.Hold
 	1,  // 1: muster.feature.message.Put.idempotency:type_name -> muster.feature.message.Idempotency
 	23, // 2: muster.feature.message.Put.fences:type_name -> muster.feature.message.Fence
-	9,  // 3: muster.feature.message.Taken.inboxes:type_name -> muster.feature.message.Inbox
+	9,  // 3: muster.feature.message.Taken.queues:type_name -> muster.feature.message.Queue
 	4,  // 4: muster.feature.message.Taken.progress:type_name -> muster.feature.message.Progress
 	7,  // 5: muster.feature.message.Session.marks:type_name -> muster.feature.message.Mark
 	6,  // [6:6] is the sub-list for method output_type
