@@ -206,7 +206,7 @@ func TestLargeRoomListsAndAttributes(t *testing.T) {
 			return text + query.Find(stanza.NSRSM, "set").Find(stanza.NSRSM, "count").Text()
 		}
 		for set, want := range map[string]string{"<max>0</max>": "5", "<max>2</max><after>u1 u1</after>": "u2 u3 5", "<after>u3</after>": "u3 u4 5",
-			"<max>1</max><before/>": "u4 5", "<before>u1 u1</before>": "u0 5", "<index>4</index>": "u4 5", "<index>9</index>": "5", "<max>-1</max>": "error"} {
+			"<max>1</max><before/>": "u4 5", "<before>u1 u1</before>": "u0 5", "<index>4</index>": "u4 5", "<index>9</index>": "5", "<max>-1</max>": "u0 u1 u2 u3 u4 5"} {
 			if got := list(set); got != want {
 				t.Errorf("%s: got %q, want %q", set, got, want)
 			}

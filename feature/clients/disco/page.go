@@ -2,8 +2,6 @@ package disco
 
 import (
 	"cmp"
-	"strconv"
-	"strings"
 
 	"muster/router"
 	"muster/router/stanza"
@@ -22,18 +20,12 @@ func cursor(it router.Item) string { return cmp.Or(it.Node, it.JID.String()) }
 // a result set even if the request had none (XEP-0045 section 6.3).
 func answerPage(c *router.Ctx, iq *stanza.Packet, pager router.Pager) *stanza.Packet {
 	query, _ := iq.Payload()
-	set, limit := iq.Element(query).Find(stanza.NSRSM, "set"), maxPage
-	if set.Find(stanza.NSRSM, "before") != nil || set.Find(stanza.NSRSM, "index") != nil {
+	page := stanza.ReadPage(iq.Element(query)).Trimmed()
+	if !page.ForwardOnly() {
 		return iq.ErrorReply(stanza.NewError(stanza.FeatureNotImplemented, "only forward paging is supported"))
 	}
-	if el := set.Find(stanza.NSRSM, "max"); el != nil {
-		n, err := strconv.Atoi(strings.TrimSpace(el.Text()))
-		if err != nil || n < 0 {
-			return iq.ErrorReply(stanza.NewError(stanza.BadRequest, "the result set (RSM) element max must be a non-negative number"))
-		}
-		limit = min(n, maxPage)
-	}
-	items := pager(c, strings.TrimSpace(set.Find(stanza.NSRSM, "after").Text()), limit+1)
+	limit := page.Size(maxPage, maxPage)
+	items := pager(c, page.After, limit+1)
 	more := len(items) > limit
 	items = items[:min(len(items), limit)]
 	for i, size := 0, 0; i < len(items); i++ {
@@ -45,11 +37,12 @@ func answerPage(c *router.Ctx, iq *stanza.Packet, pager router.Pager) *stanza.Pa
 	for _, it := range items {
 		b.Leaf("item", "", "jid", it.JID.String(), "node", it.Node, "name", it.Name)
 	}
-	if set != nil || more {
-		b.Open("set", stanza.NSRSM)
+	if page.Requested || more {
+		set := stanza.ResultSet{Index: stanza.Absent, Count: stanza.Absent}
 		if len(items) > 0 {
-			b.TextElement("first", "", cursor(items[0])).TextElement("last", "", cursor(items[len(items)-1]))
+			set.First, set.Last = cursor(items[0]), cursor(items[len(items)-1])
 		}
+		b.ResultSet(set)
 	}
 	return iq.Result(b.Bytes())
 }

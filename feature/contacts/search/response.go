@@ -2,58 +2,28 @@ package search
 
 import (
 	"slices"
-	"strconv"
 
 	"muster/internal/model/person"
 	"muster/router/stanza"
 )
 
-// page says which of the people found are wanted (XEP-0059).
-type page struct {
-	asked  bool // the client knows pages
-	most   int
-	after  string // address
-	before string
-	last   bool // the page at the end
-}
-
-func readPage(query *stanza.Element) (page, *stanza.Error) {
-	p := page{most: maxPage}
-	set := query.Find(stanza.NSRSM, "set")
-	if set == nil {
-		return p, nil
-	}
-	p.asked = true
-	if max := set.Find(stanza.NSRSM, "max"); max != nil {
-		n, err := strconv.Atoi(max.Text())
-		if err != nil || n < 0 {
-			return p, stanza.NewError(stanza.BadRequest, "the result set (RSM) element max must be an integer, 0 or more")
-		}
-		p.most = min(n, maxPage)
-	}
-	p.after = set.Find(stanza.NSRSM, "after").Text()
-	if before := set.Find(stanza.NSRSM, "before"); before != nil {
-		p.before, p.last = before.Text(), before.Text() == ""
-	}
-	return p, nil
-}
-
-// of returns the page, and how many people come before it. It goes by the order of addresses: somebody who is not found any more does no harm.
-func (p page) of(all []found) ([]found, int) {
-	begin, end := 0, len(all)
-	if p.after != "" {
-		begin = firstFrom(all, p.after)
-		if begin < len(all) && all[begin].jid == p.after {
+// pageOf returns a page of the results, and the index of its first. It pages by JID, so a user who no longer matches
+// can still be the cursor.
+func pageOf(all []found, p stanza.Page) ([]found, int) {
+	begin, end, size := 0, len(all), p.Size(maxPage, maxPage)
+	if p.After != "" {
+		begin = firstFrom(all, p.After)
+		if begin < len(all) && all[begin].jid == p.After {
 			begin++
 		}
 	}
-	if p.before != "" {
-		end = max(begin, firstFrom(all, p.before))
+	if p.Before != "" {
+		end = max(begin, firstFrom(all, p.Before))
 	}
-	if p.before != "" || p.last {
-		begin = max(begin, end-p.most)
+	if p.Backward {
+		begin = max(begin, end-size)
 	}
-	return all[begin:min(end, begin+p.most)], begin
+	return all[begin:min(end, begin+size)], begin
 }
 
 func firstFrom(all []found, address string) int {
@@ -63,16 +33,16 @@ func firstFrom(all []found, address string) int {
 	return len(all)
 }
 
-// set tells a client that knows pages where this one is; nothing to others.
-func (p page) set(shown []found, index, count int) []byte {
-	if !p.asked {
+// resultSet describes a page to a client that has requested paging; nil for others.
+func resultSet(p stanza.Page, shown []found, index, count int) []byte {
+	if !p.Requested {
 		return nil
 	}
-	b := stanza.NewBuilder("").Open("set", stanza.NSRSM)
+	set := stanza.ResultSet{Index: index, Count: count}
 	if len(shown) > 0 {
-		b.TextElement("first", "", shown[0].jid, "index", strconv.Itoa(index)).TextElement("last", "", shown[len(shown)-1].jid)
+		set.First, set.Last = shown[0].jid, shown[len(shown)-1].jid
 	}
-	return b.TextElement("count", "", strconv.Itoa(count)).Bytes()
+	return stanza.NewBuilder("").ResultSet(set).Bytes()
 }
 
 // column is something that an answer tells of people.

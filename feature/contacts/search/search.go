@@ -127,15 +127,11 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAcceptable, "enter at least two letters of a name, JID or email address")))
 		return
 	}
-	part, refusal := readPage(query)
-	if refusal != nil {
-		c.Reply(iq.ErrorReply(refusal))
-		return
-	}
+	page := stanza.ReadPage(query).Trimmed()
 	f.answer(c, iq, func(ctx context.Context) []byte {
 		all := f.find(ctx, iq.From, wanted)
-		shown, index := part.of(all)
-		return render(shown, asForm, part.set(shown, index, len(all)))
+		shown, index := pageOf(all, page)
+		return render(shown, asForm, resultSet(page, shown, index, len(all)))
 	})
 }
 
@@ -167,15 +163,11 @@ func (t terms) enough() bool {
 func read(query *stanza.Element) (t terms, asForm bool) {
 	t = terms{}
 	x := query.Find(stanza.NSData, "x")
+	form := stanza.ReadForm(x)
 	for _, f := range usual {
 		text := query.Find(stanza.NSSearch, f.name).Text()
 		if x != nil {
-			text = ""
-			for _, field := range x.All(stanza.NSData, "field") {
-				if field.Attr("var") == f.name {
-					text = field.Find(stanza.NSData, "value").Text()
-				}
-			}
+			text = form.Value(f.name)
 		}
 		if text = strings.ToLower(strings.Trim(text, " *")); text != "" { // some clients add wildcards
 			t[f.name] = text

@@ -78,6 +78,9 @@ func TestParseQuery(t *testing.T) {
 		{"end", form("end=2010-06-07T00:00:00Z"), with(func(q *message.Query) { q.End = at("2010-06-07T00:00:00.000000999Z") })},
 		{"ids", form("before-id=b", "after-id=a", "ids=1|2| |3"), with(func(q *message.Query) { q.BeforeID, q.AfterID, q.IDs = "b", "a", []string{"1", "2", "3"} })},
 		{"max", set("<max>10</max>"), with(func(q *message.Query) { q.Max = 10 })},
+		{"a repeated field", form("with=a@b", "with=c@d"), with(func(q *message.Query) { q.With = "c@d" })},
+		{"max is no number", set("<max>ten</max>"), with(func(*message.Query) {})},
+		{"negative max", set("<max>-1</max>"), with(func(*message.Query) {})},
 		{"none", set("<max> 0 </max>"), with(func(q *message.Query) { q.Max = 0 })},
 		{"too many", set("<max>1000000</max>"), with(func(q *message.Query) { q.Max = MaxPage })},
 		{"an empty set", set(""), usual},
@@ -112,7 +115,6 @@ func TestParseQueryRefuses(t *testing.T) {
 		{"no form type", "<x xmlns='jabber:x:data' type='submit'><field var='with'><value>a@b</value></field></x>", stanza.BadRequest},
 		{"another form", "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:1</value></field></x>", stanza.BadRequest},
 		{"unknown field", form("{urn:x}text=hello"), stanza.FeatureNotImplemented},
-		{"a field twice", form("with=a@b", "with=c@d"), stanza.BadRequest},
 		{"two values", form("with=a@b|c@d"), stanza.BadRequest},
 		{"no address", form("with=@"), stanza.JIDMalformed},
 		{"no date", form("start=now"), stanza.BadRequest},
@@ -121,8 +123,6 @@ func TestParseQueryRefuses(t *testing.T) {
 		{"no ids", form("ids="), stanza.BadRequest},
 		{"too many ids", form("ids=" + strings.Repeat("x|", MaxPage) + "x"), stanza.BadRequest},
 		{"neither true nor false", form("include-groupchat=maybe"), stanza.BadRequest},
-		{"max is no number", set("<max>ten</max>"), stanza.BadRequest},
-		{"negative max", set("<max>-1</max>"), stanza.BadRequest},
 		{"by index", set("<max>10</max><index>20</index>"), stanza.FeatureNotImplemented},
 	}
 	for _, tc := range cases {

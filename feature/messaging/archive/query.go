@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -65,7 +66,7 @@ func parseQuery(el *stanza.Element, owner jid.JID, pageSize int) (*request, *sta
 			return nil, refusal
 		}
 	}
-	if refusal := req.readSet(el.Find(stanza.NSRSM, "set"), pageSize); refusal != nil {
+	if refusal := req.setPage(stanza.ReadPage(el).Trimmed(), pageSize); refusal != nil {
 		return nil, refusal
 	}
 	return req, nil
@@ -77,20 +78,14 @@ func (req *request) readForm(x *stanza.Element, owner jid.JID) *stanza.Error {
 		return badRequest("the query form must be of type submit")
 	}
 	values := map[string][]string{}
-	for _, f := range x.All(stanza.NSData, "field") {
-		name := f.Attr("var")
-		if _, twice := values[name]; twice {
-			return badRequest("the form has the field " + name + " twice")
+	for _, f := range stanza.ReadForm(x).Trim() {
+		list := slices.DeleteFunc(f.Values, func(v string) bool { return v == "" })
+		if f.Name == "ids" {
+			list = append(values[f.Name], list...)
+		} else if len(list) > 1 {
+			return badRequest("the form's field " + f.Name + " has several values")
 		}
-		values[name] = nil
-		for _, v := range f.All(stanza.NSData, "value") {
-			if text := strings.TrimSpace(v.Text()); text != "" {
-				values[name] = append(values[name], text)
-			}
-		}
-		if len(values[name]) > 1 && name != "ids" {
-			return badRequest("the form's field " + name + " has several values")
-		}
+		values[f.Name] = list
 	}
 	if t := values["FORM_TYPE"]; len(t) == 0 || t[0] != stanza.NSMAM {
 		return badRequest("the form is not a MAM query")
@@ -229,21 +224,11 @@ func setTime(t *time.Time, value string, more time.Duration) *stanza.Error {
 	return nil
 }
 
-// readSet reads what page is wanted (XEP-0059 sections 2.1 to 2.7).
-func (req *request) readSet(set *stanza.Element, pageSize int) *stanza.Error {
-	req.Max = pageSize
-	if text := strings.TrimSpace(set.Find(stanza.NSRSM, "max").Text()); text != "" {
-		n, err := strconv.ParseUint(text, 10, 31)
-		if err != nil {
-			return badRequest("max must be a number")
-		}
-		req.Max = min(int(n), MaxPage)
-	}
-	if set.Find(stanza.NSRSM, "index") != nil {
+// setPage selects the page (XEP-0059 sections 2.1 to 2.7).
+func (req *request) setPage(page stanza.Page, pageSize int) *stanza.Error {
+	if page.Index != stanza.Absent {
 		return stanza.NewError(stanza.FeatureNotImplemented, "paging by index is not supported; use message IDs")
 	}
-	req.After = strings.TrimSpace(set.Find(stanza.NSRSM, "after").Text())
-	before := set.Find(stanza.NSRSM, "before")
-	req.Before, req.Last = strings.TrimSpace(before.Text()), before != nil
+	req.Max, req.After, req.Before, req.Last = page.Size(pageSize, MaxPage), page.After, page.Before, page.Backward
 	return nil
 }

@@ -3,7 +3,6 @@ package archive
 import (
 	"bytes"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -85,18 +84,16 @@ func fin(page *message.Page, back, unstable bool) []byte {
 	if unstable {
 		stable = "false"
 	}
-	b := stanza.NewBuilder("").Open("fin", stanza.NSMAM, "complete", complete, "stable", stable).Open("set", stanza.NSRSM)
+	set := stanza.ResultSet{Index: stanza.Absent, Count: stanza.Absent}
 	if page.First != "" {
-		index := ""
-		if page.Counted && !back {
-			index = strconv.Itoa(page.Index)
-		}
-		b.TextElement("first", "", page.First, "index", index).TextElement("last", "", page.Last)
+		set.First, set.Last = page.First, page.Last
 	}
 	if page.Counted {
-		b.TextElement("count", "", strconv.Itoa(page.Count))
+		if set.Count = page.Count; !back {
+			set.Index = page.Index
+		}
 	}
-	return b.Bytes()
+	return stanza.NewBuilder("").Open("fin", stanza.NSMAM, "complete", complete, "stable", stable).ResultSet(set).Bytes()
 }
 
 // parsePrefs reads preferences (XEP-0441 section 2.1). Addresses come out in their normal form, each once.

@@ -3,7 +3,6 @@ package inbox
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"muster/feature/messaging/archive"
@@ -32,24 +31,17 @@ func (c *cursor) String() string {
 func parseRequest(iq *stanza.Packet) (request, *stanza.Error) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
-	set := el.Find(stanza.NSRSM, "set")
-	req := request{unreadOnly: isTrue(el.Attr("unread-only")), messages: el.Attr("messages") == "" || isTrue(el.Attr("messages")), max: maxPage}
+	page := stanza.ReadPage(el).Trimmed()
+	req := request{unreadOnly: isTrue(el.Attr("unread-only")), messages: el.Attr("messages") == "" || isTrue(el.Attr("messages")), max: page.Size(maxPage, maxPage)}
 	if iq.Type != stanza.TypeGet {
 		return req, stanza.NewError(stanza.BadRequest, "an inbox request must be an IQ of type get")
 	}
-	if set.Find(stanza.NSRSM, "before") != nil || set.Find(stanza.NSRSM, "index") != nil {
+	if !page.ForwardOnly() {
 		return req, stanza.NewError(stanza.FeatureNotImplemented, "the conversation list can only be paged forwards")
 	}
-	if text := strings.TrimSpace(set.Find(stanza.NSRSM, "max").Text()); text != "" {
-		n, err := strconv.ParseUint(text, 10, 31)
-		if err != nil {
-			return req, stanza.NewError(stanza.BadRequest, "max must be a number")
-		}
-		req.max = min(int(n), maxPage)
-	}
-	if text := strings.TrimSpace(set.Find(stanza.NSRSM, "after").Text()); text != "" {
+	if page.After != "" {
 		c := &cursor{}
-		if _, err := fmt.Sscanf(text, cursorFormat, &c.asOf, &c.Number, &c.Imported, &c.groupchat, &c.with); err != nil {
+		if _, err := fmt.Sscanf(page.After, cursorFormat, &c.asOf, &c.Number, &c.Imported, &c.groupchat, &c.with); err != nil {
 			return req, stanza.NewError(stanza.ItemNotFound, "after must be the value of last from the previous page")
 		}
 		req.after = c
@@ -91,8 +83,9 @@ func (p *page) fin(req request) []byte {
 		}
 		b.Attr("unread", strconv.Itoa(conversations)).Attr("all-unread", strconv.Itoa(messages))
 	}
-	if b.Open("set", stanza.NSRSM); p.next != nil {
-		b.TextElement("last", "", p.next.String())
+	set := stanza.ResultSet{Count: stanza.Absent}
+	if p.next != nil {
+		set.Last = p.next.String()
 	}
-	return b.Bytes()
+	return b.ResultSet(set).Bytes()
 }

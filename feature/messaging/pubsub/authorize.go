@@ -77,25 +77,23 @@ func (f *Feature) decide(c *router.Ctx, p *stanza.Packet) bool {
 	if !ok {
 		return false
 	}
-	x, values := p.Element(ch), map[string]string{}
-	for _, field := range x.All(stanza.NSData, "field") {
-		values[field.Attr("var")] = field.Find(stanza.NSData, "value").Text()
-	}
-	if values["FORM_TYPE"] != authorization {
+	x := p.Element(ch)
+	form := stanza.ReadForm(x)
+	if form.Value("FORM_TYPE") != authorization {
 		return false
 	}
 	if x.Attr("type") != "submit" {
 		return true // it waits on
 	}
-	node, decision := values["pubsub#node"], "none"
-	if allow := values["pubsub#allow"]; allow == "1" || allow == "true" {
+	node, decision := form.Value("pubsub#node"), "none"
+	if allow := form.Value("pubsub#allow"); allow == "1" || allow == "true" {
 		decision = "subscribed"
 	}
 	if !owns(c, node, p.From) || !f.admits(p.From) {
 		c.Reply(p.ErrorReply(stanza.NewError(stanza.Forbidden, "only the node's owner may do this")))
 		return true
 	}
-	who, err := jid.Parse(values["pubsub#subscriber_jid"])
+	who, err := jid.Parse(form.Value("pubsub#subscriber_jid"))
 	if err != nil || !slices.ContainsFunc(state.GetPerson(c.State(), c.User(), node, who).Subscriptions, func(s state.Subscription) bool { return s.JID == who && s.Pending }) {
 		c.Reply(p.ErrorReply(stanza.NewError(stanza.ItemNotFound, "no pending subscription request from this JID")))
 		return true

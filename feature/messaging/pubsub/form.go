@@ -29,12 +29,8 @@ func readForm(el *stanza.Element, formType string) ([]state.Given, *stanza.Error
 		return nil, nil
 	}
 	var given []state.Given
-	for _, field := range x.All(stanza.NSData, "field") {
-		var values []string
-		for _, v := range field.All(stanza.NSData, "value") {
-			values = append(values, v.Text())
-		}
-		name := field.Attr("var")
+	for _, field := range stanza.ReadForm(x) {
+		name, values := field.Name, field.Values
 		switch _, fixed := fixedOptions[name]; {
 		case name == nodeType && slices.Contains(values, "collection"):
 			return nil, special(stanza.FeatureNotImplemented, "collection nodes are not supported", "unsupported", "feature", "collections")

@@ -136,16 +136,16 @@ func (q *request) listedPage(match func(state.Person) bool) (all []state.Person,
 	if refusal != nil {
 		return nil, nil, refusal
 	}
-	if want.before != "" || want.last {
+	if want.Backward {
 		return nil, nil, stanza.NewError(stanza.FeatureNotImplemented, "only forward paging is supported")
 	}
 	const markup = 64 // bytes of one element besides its JID
 	size, more := 0, false
-	state.ScanListed(q.c.State(), q.c.User(), q.node, want.after, func(p state.Person) bool {
+	state.ScanListed(q.c.State(), q.c.User(), q.node, want.Trimmed().After, func(p state.Person) bool {
 		if !match(p) {
 			return true
 		}
-		if more = size > maxAnswer || len(all) == want.max; more {
+		if more = size > maxAnswer || len(all) == want.Max; more {
 			return false
 		}
 		all, size = append(all, p), size+markup+len(p.JID.String())
@@ -155,11 +155,12 @@ func (q *request) listedPage(match func(state.Person) bool) (all []state.Person,
 		return true
 	})
 	return all, func(b *stanza.Builder) {
-		if want.paged || more {
-			if b.Open("set", stanza.NSRSM); len(all) > 0 {
-				b.TextElement("first", "", all[0].JID.String()).TextElement("last", "", all[len(all)-1].JID.String())
+		if want.Requested || more {
+			set := stanza.ResultSet{Index: stanza.Absent, Count: stanza.Absent}
+			if len(all) > 0 {
+				set.First, set.Last = all[0].JID.String(), all[len(all)-1].JID.String()
 			}
-			b.Close()
+			b.ResultSet(set)
 		}
 	}, nil
 }

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"strconv"
+	"strings"
 
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
@@ -12,14 +13,10 @@ import (
 // maxAnswer bounds the bytes of the items in one answer; the others are asked for page by page (XEP-0059).
 const maxAnswer = 400 << 10
 
-// page says which items are wanted.
+// page selects items: those with the given IDs, or else a page. Its Max includes max_items.
 type page struct {
-	ids    []string
-	max    int    // -1: all
-	after  string // id of the item that the page comes behind
-	before string
-	last   bool // the page at the end
-	paged  bool // the client knows pages
+	stanza.Page
+	ids []string
 }
 
 // items handles XEP-0060 section 6.5. The latest come first.
@@ -48,41 +45,28 @@ func (q *request) items() *stanza.Error {
 			b.Open("item", "", "id", it.ID, "publisher", it.Author).Raw(it.XML).Close()
 		}
 		b.Close()
-		if want.ids == nil && (want.paged || want.max < 0 && len(found) < n.Items) {
-			b.Open("set", stanza.NSRSM)
+		if want.ids == nil && (want.Requested || want.Max < 0 && len(found) < n.Items) {
+			set := stanza.ResultSet{Index: index, Count: n.Items}
 			if len(found) > 0 {
-				b.TextElement("first", "", found[0].ID, "index", strconv.Itoa(index)).TextElement("last", "", found[len(found)-1].ID)
+				set.First, set.Last = found[0].ID, found[len(found)-1].ID
 			}
-			b.TextElement("count", "", strconv.Itoa(n.Items)).Close()
+			b.ResultSet(set)
 		}
 	})
 	return nil
 }
 
 func readPage(whole, items *stanza.Element) (page, *stanza.Error) {
-	want := page{max: -1}
+	want := page{Page: stanza.ReadPage(whole)}
 	for _, el := range items.All(stanza.NSPubSub, "item") {
 		want.ids = append(want.ids, el.Attr("id"))
 	}
-	max := items.Attr("max_items")
-	if set := whole.Find(stanza.NSRSM, "set"); set != nil {
-		want.paged = true
-		if el := set.Find(stanza.NSRSM, "max"); el != nil {
-			max = el.Text()
-		}
-		if el := set.Find(stanza.NSRSM, "after"); el != nil {
-			want.after = el.Text()
-		}
-		if el := set.Find(stanza.NSRSM, "before"); el != nil {
-			want.before, want.last = el.Text(), el.Text() == ""
-		}
-	}
-	if max != "" {
-		n, err := strconv.Atoi(max)
+	if limit := items.Attr("max_items"); limit != "" && want.Max == stanza.Absent {
+		n, err := strconv.Atoi(limit)
 		if err != nil || n < 0 {
 			return want, stanza.NewError(stanza.BadRequest, "max_items must be an integer")
 		}
-		want.max = n
+		want.Max = n
 	}
 	return want, nil
 }
@@ -104,37 +88,43 @@ func (q *request) find(n state.Node, want page) (found []state.Item, index int, 
 		}
 		return found, 0, nil
 	}
+	cursor := func(id string) (state.Item, bool) {
+		if it, ok := state.GetItem(r, owner, n.Name, id); ok {
+			return it, true
+		}
+		return state.GetItem(r, owner, n.Name, strings.TrimSpace(id))
+	}
 	before, skip := uint64(0), 0
 	switch {
-	case want.after != "":
-		it, ok := state.GetItem(r, owner, n.Name, want.after)
+	case want.After != "":
+		it, ok := cursor(want.After)
 		if !ok {
 			return nil, 0, unknown()
 		}
 		before, skip = it.Number, q.newer(n, it.Number)+1
-	case want.before != "" || want.last:
+	case want.Backward:
 		end := n.Items
-		if !want.last {
-			it, ok := state.GetItem(r, owner, n.Name, want.before)
+		if want.Before != "" {
+			it, ok := cursor(want.Before)
 			if !ok {
 				return nil, 0, unknown()
 			}
 			end = q.newer(n, it.Number)
 		}
-		if want.max < 0 || want.max > end {
-			want.max = end
+		if want.Max < 0 || want.Max > end {
+			want.Max = end
 		}
-		skip = end - want.max
+		skip = end - want.Max
 		before = q.at(n, skip)
 	}
 	size := 0
 	state.Newest(r, owner, n.Name, before, func(it state.Item) bool {
-		if want.max >= 0 && len(found) >= want.max {
+		if want.Max >= 0 && len(found) >= want.Max {
 			return false
 		}
 		if walls.hides(q.asker, it) {
-			if want.before != "" || want.last { // the page ends at a fixed item
-				want.max--
+			if want.Backward { // the page ends at a fixed item
+				want.Max--
 			}
 			return true
 		}

@@ -129,11 +129,8 @@ func (f *Feature) importNode(im *userdata.Import, el *stanza.Element) {
 		return
 	}
 	var given []state.Given
-	for _, field := range el.Find(stanza.NSData, "x").All(stanza.NSData, "field") {
-		g := state.Given{Name: field.Attr("var")}
-		for _, v := range field.All(stanza.NSData, "value") {
-			g.Values = append(g.Values, v.Text())
-		}
+	for _, field := range stanza.ReadForm(el.Find(stanza.NSData, "x")) {
+		g := state.Given(field)
 		i := slices.IndexFunc(state.Options(), func(o state.Option) bool { return o.Name == g.Name })
 		if i < 0 || len(g.Values) == 0 {
 			continue

@@ -1,39 +1,8 @@
 package rooms
 
 import (
-	"strings"
-
 	"muster/router/stanza"
 )
-
-// values are the fields of a submitted form (XEP-0004).
-type values map[string][]string
-
-// readForm reads a form; a field that comes twice makes its meaning a guess, and is refused.
-func readForm(x *stanza.Element) (values, *stanza.Error) {
-	out := values{}
-	for _, f := range x.All(stanza.NSData, "field") {
-		name := f.Attr("var")
-		if _, twice := out[name]; twice && name != "" {
-			return nil, stanza.NewError(stanza.BadRequest, "the form has the field "+name+" twice")
-		}
-		out[name] = []string{}
-		for _, v := range f.All(stanza.NSData, "value") {
-			out[name] = append(out[name], strings.TrimSpace(v.Text()))
-		}
-	}
-	return out, nil
-}
-
-func (v values) has(name string) bool { _, ok := v[name]; return ok }
-
-// one returns a field's first value; "" if it has none.
-func (v values) one(name string) string {
-	if len(v[name]) == 0 {
-		return ""
-	}
-	return v[name][0]
-}
 
 func isTrue(s string) bool { return s == "1" || s == "true" }
 

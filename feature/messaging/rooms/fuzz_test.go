@@ -48,24 +48,25 @@ func FuzzSearch(f *testing.F) {
 	f.Add("sales", "all", "1")
 	f.Add("", "min_users", "-3")
 	f.Fuzz(func(t *testing.T, q, name, value string) {
-		w, refusal := readWish(values{"q": {q}, name: {value}})
-		if refusal == nil && len(w.words) == 0 && !isTrue(values{name: {value}}.one("all")) {
+		form := stanza.Form{{Name: "q", Values: []string{q}}, {Name: name, Values: []string{value}}}
+		w, refusal := readWish(form)
+		if refusal == nil && len(w.words) == 0 && !isTrue(form.Value("all")) {
 			t.Errorf("%q is a search for nothing", q)
 		}
 	})
 }
 
-// FuzzOccupantPage: any result set request selects a valid range or is refused.
+// FuzzOccupantPage: any result set request selects a valid range.
 func FuzzOccupantPage(f *testing.F) {
 	f.Add("<max>1</max><after>c</after><before>a</before>")
 	f.Add("<index>7</index><max>x</max>")
 	f.Fuzz(func(t *testing.T, inner string) {
-		set, err := stanza.ParseElement([]byte(`<set xmlns="` + stanza.NSRSM + `">` + inner + `</set>`))
+		query, err := stanza.ParseElement([]byte(`<query xmlns="q"><set xmlns="` + stanza.NSRSM + `">` + inner + `</set></query>`))
 		if err != nil {
 			return
 		}
 		list := []*occupant{{key: "a"}, {key: "b"}, {key: "c"}}
-		if start, end, ok := occupantPage(list, set); ok && (start < 0 || start > end || end > len(list)) {
+		if start, end := occupantPage(list, stanza.ReadPage(query)); start < 0 || start > end || end > len(list) {
 			t.Errorf("%q selects %d to %d", inner, start, end)
 		}
 	})

@@ -224,12 +224,8 @@ func (r *room) hatForm(node string) []byte {
 
 // changeHats does what an owner has filled in.
 func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stanza.Element) {
-	form, refusal := readForm(x)
-	if refusal != nil {
-		r.refuse(c, iq, refusal)
-		return
-	}
-	hat := &state.Hat{Uri: cmp.Or(form.one("hats#uri"), form.one("hat")), Title: cmp.Or(form.one("hats#title"), form.one("title")), Hue: form.one("hats#hue")}
+	form := stanza.ReadForm(x).Trim()
+	hat := &state.Hat{Uri: cmp.Or(form.Value("hats#uri"), form.Value("hat")), Title: cmp.Or(form.Value("hats#title"), form.Value("title")), Hue: form.Value("hats#hue")}
 	if refusal := wrongHat(hat); refusal != nil {
 		r.refuse(c, iq, refusal)
 		return
@@ -238,7 +234,7 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 		hat.Hue = ""
 	}
 	if node != createHat && node != destroyHat {
-		who, err := jid.Parse(cmp.Or(form.one("hats#jid"), form.one("accountjid")))
+		who, err := jid.Parse(cmp.Or(form.Value("hats#jid"), form.Value("accountjid")))
 		if err != nil || who.Local == "" {
 			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "a user's JID is required"))
 			return

@@ -315,9 +315,9 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	case x == nil:
 		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "the form is missing: this request to a MUC room requires a data form (XEP-0004)"))
 	default:
-		form, refusal := readForm(x)
-		nick, err := jid.New("", "x", form.one("muc#register_roomnick"))
-		if refusal != nil || err != nil || nick.Resource == "" || badNick(nick.Resource) {
+		form := stanza.ReadForm(x).Trim()
+		nick, err := jid.New("", "x", form.Value("muc#register_roomnick"))
+		if err != nil || nick.Resource == "" || badNick(nick.Resource) {
 			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "exactly one nickname is required"))
 			return
 		}

@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"muster/router"
@@ -23,8 +22,8 @@ func findKey(list []*occupant, key string) (int, bool) {
 // listOccupants answers disco#items (XEP-0045 section 6.5). The threshold hides nobody here, but the room's
 // configuration does. A large room always answers with a page.
 func (r *room) listOccupants(c *router.Ctx, iq *stanza.Packet, query *stanza.Element, who access) {
-	set, list := query.Find(stanza.NSRSM, "set"), r.occupants
-	paged := set != nil || r.large
+	page, list := stanza.ReadPage(query), r.occupants // not trimmed: keys and their prefixes contain spaces
+	paged := page.Requested || r.large
 	if paged {
 		list = r.sorted
 	}
@@ -33,13 +32,9 @@ func (r *room) listOccupants(c *router.Ctx, iq *stanza.Packet, query *stanza.Ele
 	} else if r.config.Broadcast != 0 && who.role != moderator {
 		list = slices.DeleteFunc(slices.Clone(list), func(o *occupant) bool { return !r.discloses(o) })
 	}
-	start, end, ok := 0, len(list), true
+	start, end := 0, len(list)
 	if paged {
-		start, end, ok = occupantPage(list, set)
-	}
-	if !ok {
-		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "max and index (XEP-0059) must be non-negative numbers"))
-		return
+		start, end = occupantPage(list, page)
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoItems)
 	viewer := r.seats[iq.From]
@@ -50,40 +45,30 @@ func (r *room) listOccupants(c *router.Ctx, iq *stanza.Packet, query *stanza.Ele
 		b.Close()
 	}
 	if paged {
-		if b.Open("set", stanza.NSRSM); start < end {
-			b.Open("first", "", "index", strconv.Itoa(start)).Text(list[start].key).Close().TextElement("last", "", list[end-1].key)
+		set := stanza.ResultSet{Index: start, Count: len(list)}
+		if start < end {
+			set.First, set.Last = list[start].key, list[end-1].key
 		}
-		b.TextElement("count", "", strconv.Itoa(len(list)))
+		b.ResultSet(set)
 	}
 	c.Reply(iq.Result(b.Bytes()))
 }
 
-// occupantPage returns the range that a result set request selects; false if it is malformed. set may be nil.
-func occupantPage(list []*occupant, set *stanza.Element) (start, end int, ok bool) {
-	ok = true
-	number := func(name string, absent int) int {
-		el := set.Find(stanza.NSRSM, name)
-		if el == nil {
-			return absent
-		}
-		n, err := strconv.ParseUint(strings.TrimSpace(el.Text()), 10, 31)
-		ok = ok && err == nil
-		return int(n)
-	}
-	size := min(number("max", maxOccupantPage), maxOccupantPage)
-	start, end = min(number("index", 0), len(list)), len(list)
-	if after := set.Find(stanza.NSRSM, "after").Text(); after != "" {
+// occupantPage returns the range that a result set request selects.
+func occupantPage(list []*occupant, page stanza.Page) (start, end int) {
+	size := page.Size(maxOccupantPage, maxOccupantPage)
+	start, end = min(max(page.Index, 0), len(list)), len(list)
+	if page.After != "" {
 		var found bool
-		if start, found = findKey(list, after); found {
+		if start, found = findKey(list, page.After); found {
 			start++
 		}
 	}
-	before := set.Find(stanza.NSRSM, "before")
-	if before == nil {
-		return start, min(start+size, end), ok
+	if !page.Backward {
+		return start, min(start+size, end)
 	}
-	if before.Text() != "" {
-		end, _ = findKey(list, before.Text())
+	if page.Before != "" {
+		end, _ = findKey(list, page.Before)
 	}
-	return min(max(start, end-size), end), end, ok
+	return min(max(start, end-size), end), end
 }

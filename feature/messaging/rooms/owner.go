@@ -42,11 +42,7 @@ func (r *room) owner(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 
 // configure takes a filled-in form. An empty one accepts what is.
 func (r *room) configure(c *router.Ctx, iq *stanza.Packet, x *stanza.Element) {
-	form, refusal := readForm(x)
-	var ch state.Change
-	if refusal == nil {
-		ch, refusal = r.read(c, form, iq.From)
-	}
+	ch, refusal := r.read(c, stanza.ReadForm(x).Trim(), iq.From)
 	if refusal == nil {
 		refusal = r.mayConfigure(c, iq.From, ch.Config)
 	}
@@ -99,8 +95,8 @@ func rolesWithout(missing uint32) (list []string) {
 const prefix = "muc#roomconfig_"
 
 // read makes a change of a form. Fields that the form lacks keep their values, and those that nobody knows are passed over.
-func (r *room) read(c *router.Ctx, form values, by jid.JID) (ch state.Change, refusal *stanza.Error) {
-	if t := form.one("FORM_TYPE"); t != "" && t != nsRoomConfig {
+func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Change, refusal *stanza.Error) {
+	if t := form.Value("FORM_TYPE"); t != "" && t != nsRoomConfig {
 		return ch, stanza.NewError(stanza.BadRequest, "the form is not a room configuration form")
 	}
 	cfg := proto.Clone(r.config).(*state.Config)
@@ -109,25 +105,25 @@ func (r *room) read(c *router.Ctx, form values, by jid.JID) (ch state.Change, re
 		return ch, refusal
 	}
 	for name, to := range switches(cfg) {
-		if v := form.one(prefix + name); v != "" {
+		if v := form.Value(prefix + name); v != "" {
 			if !isTrue(v) && v != "0" && v != "false" {
 				return ch, stanza.NewError(stanza.NotAcceptable, prefix+name+" must be 1 or 0")
 			}
 			*to = isTrue(v)
 		}
 	}
-	if v := form.one(prefix + "enablelogging"); v != "" {
+	if v := form.Value(prefix + "enablelogging"); v != "" {
 		cfg.Unlogged = !isTrue(v)
 	}
-	if v := form.one(prefix + "whois"); v != "" {
+	if v := form.Value(prefix + "whois"); v != "" {
 		cfg.Anonymous = v == "moderators"
 	}
 	for _, p := range permissions(cfg) {
-		if err := setPermission(c.State(), p.value, form.one(p.field)); err != nil {
+		if err := setPermission(c.State(), p.value, form.Value(p.field)); err != nil {
 			return ch, stanza.FromFault(err)
 		}
 	}
-	protected := form.one(prefix + "passwordprotectedroom")
+	protected := form.Value(prefix + "passwordprotectedroom")
 	switch {
 	case protected != "" && !isTrue(protected):
 		cfg.Password = ""
@@ -145,23 +141,23 @@ func switches(cfg *state.Config) map[string]*bool {
 		"moderatedroom": &cfg.Moderated, "membersonly": &cfg.MembersOnly}
 }
 
-func readTexts(cfg *state.Config, form values) *stanza.Error {
+func readTexts(cfg *state.Config, form stanza.Form) *stanza.Error {
 	for name, to := range map[string]*string{"roomname": &cfg.Name, "roomdesc": &cfg.Description, "lang": &cfg.Lang, "roomsecret": &cfg.Password} {
-		if form.has(prefix + name) {
-			*to = form.one(prefix + name)
+		if form.Has(prefix + name) {
+			*to = form.Value(prefix + name)
 		}
 	}
-	if form.has(prefix + "pubsub") {
-		node := form.one(prefix + "pubsub")
+	if form.Has(prefix + "pubsub") {
+		node := form.Value(prefix + "pubsub")
 		if node != "" && !strings.HasPrefix(node, "xmpp:") || len(node) > state.MaxName {
 			return stanza.NewError(stanza.NotAcceptable, "the room's publish-subscribe node must be a URI such as xmpp:alice@example.com?;node=plans")
 		}
 		cfg.Pubsub = node
 	}
-	if v := form.one(prefix + "publicroom"); v != "" {
+	if v := form.Value(prefix + "publicroom"); v != "" {
 		cfg.Hidden = !isTrue(v)
 	}
-	if v := form.one(prefix + "allowpm"); v != "" {
+	if v := form.Value(prefix + "allowpm"); v != "" {
 		i := slices.Index(pmNames, v)
 		if i < 0 {
 			return stanza.NewError(stanza.NotAcceptable, "the private message setting must be one of "+strings.Join(pmNames, ", "))
@@ -169,15 +165,15 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 		cfg.PrivateMessages = uint32(i)
 	}
 	for name, to := range map[string]*uint32{"presencebroadcast": &cfg.Broadcast, "getmemberlist": &cfg.MemberList} {
-		if form.has(prefix + name) {
-			missing, refusal := readRoles(form[prefix+name])
+		if form.Has(prefix + name) {
+			missing, refusal := readRoles(form.Values(prefix + name))
 			if refusal != nil {
 				return refusal
 			}
 			*to = missing
 		}
 	}
-	if v := form.one(prefix + "maxusers"); v != "" {
+	if v := form.Value(prefix + "maxusers"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 20)
 		if err != nil && v != "none" {
 			return stanza.NewError(stanza.NotAcceptable, "the maximum number of occupants must be a number or none")
@@ -185,7 +181,7 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 		cfg.MaxOccupants = uint32(n)
 	}
 	for _, name := range []string{"muc#maxhistoryfetch", prefix + "maxhistoryfetch"} {
-		if v := form.one(name); v != "" {
+		if v := form.Value(name); v != "" {
 			n, err := strconv.ParseUint(v, 10, 31)
 			if err != nil {
 				return stanza.NewError(stanza.NotAcceptable, "the history length must be a number")
@@ -197,16 +193,16 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 }
 
 // readPeople returns what the lists of admins and owners change.
-func (r *room) readPeople(c *router.Ctx, form values, by jid.JID) (people []state.Person, refusal *stanza.Error) {
+func (r *room) readPeople(c *router.Ctx, form stanza.Form, by jid.JID) (people []state.Person, refusal *stanza.Error) {
 	for _, l := range []struct {
 		name string
 		is   state.Affiliation
 	}{{prefix + "roomadmins", state.Admin}, {prefix + "roomowners", state.Owner}} {
-		if !form.has(l.name) {
+		if !form.Has(l.name) {
 			continue
 		}
 		listed := map[string]bool{}
-		for _, v := range form[l.name] {
+		for _, v := range form.Values(l.name) {
 			if v == "" {
 				continue
 			}

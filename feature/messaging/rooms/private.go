@@ -234,17 +234,15 @@ func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) []med
 // voice handles a visitor's request to speak, and a moderator's answer (XEP-0045 sections 7.13 and 8.6).
 func (r *room) voice(c *router.Ctx, p *stanza.Packet, x *stanza.Element) {
 	s := r.seats[p.From]
-	form, err := readForm(x)
+	form := stanza.ReadForm(x).Trim()
 	switch {
-	case err != nil:
-		r.refuse(c, p, err)
-	case form.one("FORM_TYPE") != nsRequest:
+	case form.Value("FORM_TYPE") != nsRequest:
 		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a MUC room accepts only a voice request form in a message"))
 	case s == nil:
 		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
-	case form.has("muc#request_allow") && s.who.role == moderator:
-		o := r.nicks[form.one("muc#roomnick")]
-		if o != nil && o.role == visitor && isTrue(form.one("muc#request_allow")) {
+	case form.Has("muc#request_allow") && s.who.role == moderator:
+		o := r.nicks[form.Value("muc#roomnick")]
+		if o != nil && o.role == visitor && isTrue(form.Value("muc#request_allow")) {
 			r.setRole(c, o, participant, "", s.who.nick)
 		}
 	case s.who.role != visitor:

@@ -30,7 +30,7 @@ func (r *room) sanitize(p *stanza.Packet) *stanza.Packet {
 		case stanza.NSAddresses: // the sender's real JID in history
 			return slices.ContainsFunc(p.Element(*ch).Elements(), func(e *stanza.Element) bool { return e.Attr("type") == "ofrom" })
 		case stanza.NSData: // the voice request that moderators get
-			return slices.ContainsFunc(p.Element(*ch).All(stanza.NSData, "field"), func(e *stanza.Element) bool { return e.Attr("var") == "muc#request_allow" })
+			return stanza.ReadForm(p.Element(*ch)).Has("muc#request_allow")
 		}
 		return false
 	})

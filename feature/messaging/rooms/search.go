@@ -66,29 +66,29 @@ func (f *Feature) serveSearch(reg *router.Registry, scope router.Scope) {
 }
 
 // readWish reads the form of XEP-0433; a field that is not there has the value that the form was offered with.
-func readWish(form values) (w wish, refusal *stanza.Error) {
+func readWish(form stanza.Form) (w wish, refusal *stanza.Error) {
 	fail := func(c stanza.Condition, condition, text string) *stanza.Error {
 		e := stanza.NewError(c, text)
 		e.Type, e.Extra = stanza.Modify, stanza.NewBuilder("").Leaf(condition, nsSearchError).Bytes()
 		return e
 	}
-	on := func(name string) bool { return !form.has(name) || isTrue(form.one(name)) }
-	q, all := form.one("q"), isTrue(form.one("all"))
+	on := func(name string) bool { return !form.Has(name) || isTrue(form.Value(name)) }
+	q, all := form.Value("q"), isTrue(form.Value("all"))
 	words, refusal := searchWords(q)
 	if refusal != nil {
 		return w, fail(stanza.BadRequest, "invalid-search-terms", refusal.Text)
 	}
 	w = wish{words: words, name: on("sinname"), description: on("sindescription"), address: on("sinaddress") && on("sinaddr"), least: 0}
-	if n, err := strconv.Atoi(form.one("min_users")); err == nil {
+	if n, err := strconv.Atoi(form.Value("min_users")); err == nil {
 		w.least = n
 	}
-	key := form.one("key")
-	w.byAddress, w.own = key == byAddress, isTrue(form.one(ownRooms))
+	key := form.Value("key")
+	w.byAddress, w.own = key == byAddress, isTrue(form.Value(ownRooms))
 	all = all || w.own && q == ""
 	switch {
 	case all && q != "":
 		return w, fail(stanza.BadRequest, "conflicting-fields", "specify either search words or all rooms, not both")
-	case !all && !form.has("q"):
+	case !all && !form.Has("q"):
 		return w, fail(stanza.BadRequest, "no-search-conditions", "search words are required")
 	case !all && len(w.words) == 0:
 		return w, fail(stanza.BadRequest, "invalid-search-terms", "enter a word from the room's name, description or JID")
@@ -157,31 +157,22 @@ func (f *Feature) search(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(searchForm()))
 		return
 	}
-	form, refusal := readForm(x)
-	var w wish
-	if refusal == nil {
-		w, refusal = readWish(form)
-	}
+	w, refusal := readWish(stanza.ReadForm(x).Trim())
 	if refusal != nil {
 		c.Reply(iq.ErrorReply(refusal))
 		return
 	}
-	set := el.Find(stanza.NSRSM, "set")
-	most, err := strconv.Atoi(set.Find(stanza.NSRSM, "max").Text())
-	if err != nil || most < 0 || most > searchPage {
-		most = searchPage
-	}
-	after := set.Find(stanza.NSRSM, "after").Text()
+	page := stanza.ReadPage(el).Trimmed()
 	var all []found
 	c.Async(func(ctx context.Context) error {
 		all = f.look(ctx, iq.To.Domain, iq.From, &w)
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		begin := 0
-		if after != "" {
-			begin = slices.IndexFunc(all, func(r found) bool { return r.JID.String() == after }) + 1
+		if page.After != "" {
+			begin = slices.IndexFunc(all, func(r found) bool { return r.JID.String() == page.After }) + 1
 		}
-		c.Reply(iq.Result(searchResult(all[begin:min(begin+most, len(all))], begin, len(all))))
+		c.Reply(iq.Result(searchResult(all[begin:min(begin+page.Size(searchPage, searchPage), len(all))], begin, len(all))))
 	})
 }
 
@@ -219,12 +210,11 @@ func searchResult(page []found, index, count int) []byte {
 		b.TextElement("service-type", "", "xep-0045")
 		b.TextElement("is-open", "", strconv.FormatBool(!r.Config.MembersOnly && r.Config.Password == "")).TextElement("anonymity-mode", "", anonymity).Close()
 	}
-	b.Open("set", stanza.NSRSM)
+	set := stanza.ResultSet{Index: index, Count: count}
 	if len(page) > 0 {
-		b.Open("first", "", "index", strconv.Itoa(index)).Text(page[0].JID.String()).Close()
-		b.TextElement("last", "", page[len(page)-1].JID.String())
+		set.First, set.Last = page[0].JID.String(), page[len(page)-1].JID.String()
 	}
-	return b.TextElement("count", "", strconv.Itoa(count)).Bytes()
+	return b.ResultSet(set).Bytes()
 }
 
 // oldSearch answers a search for rooms by a form (XEP-0055).
@@ -239,11 +229,8 @@ func (f *Feature) oldSearch(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(b.Bytes()))
 		return
 	}
-	form, refusal := readForm(x)
-	w := wish{name: true, description: true, address: true}
-	if refusal == nil {
-		w.words, refusal = searchWords(form.one("q"))
-	}
+	words, refusal := searchWords(stanza.ReadForm(x).Trim().Value("q"))
+	w := wish{words: words, name: true, description: true, address: true}
 	if refusal != nil {
 		c.Reply(iq.ErrorReply(refusal))
 		return

@@ -118,11 +118,9 @@ func submitted(el *stanza.Element) values {
 		return nil
 	}
 	v := values{}
-	for _, f := range x.All(stanza.NSData, "field") {
-		for _, value := range f.All(stanza.NSData, "value") {
-			if name := f.Attr("var"); len(v[name]) < maxLines {
-				v[name] = append(v[name], value.Text())
-			}
+	for _, f := range stanza.ReadForm(x) {
+		if room := maxLines - len(v[f.Name]); len(f.Values) > 0 {
+			v[f.Name] = append(v[f.Name], f.Values[:min(len(f.Values), room)]...)
 		}
 	}
 	return v

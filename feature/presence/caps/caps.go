@@ -44,13 +44,10 @@ func sortedForms(raw [][]byte) [][]string {
 func formLines(form *stanza.Element) []string {
 	var kind string
 	var fields [][]string
-	for _, field := range form.All(stanza.NSData, "field") {
-		var values []string
-		for _, v := range field.All(stanza.NSData, "value") {
-			values = append(values, v.Text())
-		}
+	for _, field := range stanza.ReadForm(form) {
+		values := field.Values
 		sort.Strings(values)
-		if name := field.Attr("var"); name != "FORM_TYPE" {
+		if name := field.Name; name != "FORM_TYPE" {
 			fields = append(fields, append([]string{name}, values...))
 		} else if len(values) > 0 {
 			kind = values[0]
