@@ -37,6 +37,9 @@ type shownAlert struct {
 	node string // of the subscription
 }
 
+// same compares the packet pointers, because delivered gives each notification its own packet.
+func (a shownAlert) same(other shownAlert) bool { return a.Packet == other.Packet }
+
 // delivered records that a push service has accepted a notification.
 func (s *Sender) delivered(t target, sub state.Service, n *notification) {
 	if n.Kind == kindRead {
@@ -68,12 +71,19 @@ func (x *shown) add(latest shownAlert) {
 	x.users[latest.User] = append(all[max(0, len(all)+1-maxShown):], latest)
 }
 
-// take removes and returns a user's notifications for which obsolete is true.
+// take removes and returns a user's notifications for which obsolete is true. obsolete may read the archive, so it
+// runs without the lock.
 func (x *shown) take(user jid.JID, obsolete func(shownAlert) bool) (taken []shownAlert) {
+	x.mu.Lock()
+	all := slices.Clone(x.users[user])
+	x.mu.Unlock()
+	if all = slices.DeleteFunc(all, func(a shownAlert) bool { return !obsolete(a) }); len(all) == 0 {
+		return nil
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	left := slices.DeleteFunc(x.users[user], func(a shownAlert) bool {
-		if !obsolete(a) {
+		if !slices.ContainsFunc(all, a.same) { // also one that has replaced an obsolete notification meanwhile
 			return false
 		}
 		taken = append(taken, a)
