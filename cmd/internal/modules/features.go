@@ -116,7 +116,7 @@ func Features(release string) []router.Feature {
 	records.UseFiles(uploads)
 	federated.UseUploads(uploads.URLHosts)
 	notifier, backup := notify.New(), backups.New()
-	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads, nodes, jingleCalls} {
+	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads, nodes, jingleCalls, softphones} {
 		f.UseRecorder(records.Recorder())
 	}
 	groups.UseAvatars(pictures)

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 
 	"muster/auth/names"
+	"muster/feature/records/capture"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
 	"muster/router"
@@ -41,7 +42,8 @@ type Feature struct {
 
 	callsEnabled func() bool
 
-	aliases names.Index
+	aliases  names.Index
+	recorder *capture.Recorder
 
 	toGateway, toClients lanes
 	calls                directory

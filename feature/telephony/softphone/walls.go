@@ -8,6 +8,8 @@ import (
 
 	"muster/auth/names"
 	"muster/feature/identity/dialplan"
+	"muster/feature/records/capture"
+	records "muster/feature/records/state"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -21,6 +23,9 @@ const (
 
 // UseAliases lets walls recognize a caller by a directory URI. Call it before the router starts.
 func (f *Feature) UseAliases(index names.Index) { f.aliases = index }
+
+// UseRecorder has calls that a wall stops recorded. Call it before the router starts.
+func (f *Feature) UseRecorder(recorder *capture.Recorder) { f.recorder = recorder }
 
 // walled returns a user whom an ethical wall separates from u, and who has one of the numbers or directory URIs.
 func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found bool) {
@@ -64,14 +69,18 @@ func spellings(number string, own []dialplan.Line) []string {
 }
 
 // recordStopped adds a call that a wall has stopped to the compliance record, in the actor of the softphone's user.
+// A failure becomes a gap in the record.
 func (f *Feature) recordStopped(u, caller, callee jid.JID) {
+	if !f.recorder.Covers(caller, callee) {
+		return
+	}
 	body := stanza.NewBuilder("").TextElement("body", "", "Phone call").Bytes()
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, rand.Text(), caller, callee, body)
 	go f.guard(func() {
 		ctx, cancel := context.WithTimeout(f.running, sendTimeout)
 		defer cancel()
 		if _, err := f.r.Call(ctx, u, rpcStopped, stanza.AppendBinary(nil, p)); err != nil {
-			f.r.Logger().Error("softphone_stopped_call_unrecorded", "from", caller, "to", callee, "error", err)
+			f.recorder.Lose(&records.Record{Type: records.StoppedByWall, From: caller.String(), To: callee.String()}, err)
 		}
 	})
 }
