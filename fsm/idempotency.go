@@ -17,11 +17,11 @@ func (tx *Tx) storedResult(key string) (Result, bool) {
 	if !ok || len(b) < 11 {
 		return Result{}, false
 	}
-	// Row layout: log index (8 bytes), error code (1 byte), error text length (2 bytes), error text, result value.
+	// Row layout: log index (8 bytes), error code (1 byte), length of fault.Stored (2 bytes), fault.Stored, result value.
 	res := Result{Index: binary.BigEndian.Uint64(b)}
 	n := int(binary.BigEndian.Uint16(b[9:]))
 	if code := fault.Code(b[8]); code != 0 {
-		res.Err = fault.New(code, "log.propose", "", string(b[11:11+n]))
+		res.Err = fault.FromStored(code, "log.propose", string(b[11:11+n]))
 	}
 	if rest := b[11+n:]; len(rest) > 0 {
 		res.Value = rest
@@ -36,7 +36,7 @@ func (tx *Tx) storeResult(key string, ordinal int, res Result) {
 	}
 	var text string
 	if res.Err != nil {
-		text = fault.Public(res.Err)
+		text = fault.Stored(res.Err)
 		text = text[:min(len(text), math.MaxUint16)]
 	}
 	b := binary.BigEndian.AppendUint64(nil, res.Index)

@@ -20,6 +20,8 @@ var (
 	times = fsm.NewTable("test.times")
 )
 
+var errToy = fault.Declare("test.toy", fault.Conflict, "%s is taken")
+
 // toy returns a module whose entries are text commands: "put k v", "del k", "fail", "fail-after k" (writes, then
 // fails), "odd" (returns an error that is not a *fault.Error), "sum" and "back" (return the visible rows in ascending
 // and descending order), "time" and "version".
@@ -42,6 +44,8 @@ func applyToy(tx *fsm.Tx, e *log.Entry) error {
 		tx.Delete(toys, []byte(words[1]))
 	case "fail":
 		return fault.New(fault.Conflict, "toy", "", "told to fail")
+	case "fail-declared":
+		return errToy.New("", words[1])
 	case "fail-after":
 		tx.Put(toys, []byte(words[1]), nil)
 		tx.SetVersion(9)
@@ -365,6 +369,19 @@ func TestKeylessKinds(t *testing.T) {
 		}
 	}
 	r.Verify()
+}
+
+// TestDeclaredErrorsAreStoredAsKeys: releases that word an error differently must store the same rows.
+func TestDeclaredErrorsAreStoredAsKeys(t *testing.T) {
+	r := fsmtest.New(t, toy())
+	for _, text := range []string{"fail-declared a", "put x 1"} {
+		if err := r.Apply(keyed("k", line(text)))[0].Err; !fault.Is(err, fault.Conflict) || fault.Public(err) != "a is taken" {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if rows := fmt.Sprintf("%s", r.Store.Rows()); strings.Contains(rows, "is taken") || !strings.Contains(rows, "test.toy \"a\"") {
+		t.Errorf("stored: %q", rows)
+	}
 }
 
 func TestIdempotencyKeysExpire(t *testing.T) {

@@ -10,10 +10,14 @@ import (
 
 // Helpers for Module.Redate.
 
-// CannotRedate returns the error by which a module refuses to set the replicated time back. The cause completes "because".
-func (tx *Tx) CannotRedate(cause string) error {
-	return fault.New(fault.Conflict, "time.repair", "", "the replicated time cannot be set back safely, because "+cause+
-		"; it becomes correct by itself at "+tx.time.Format(time.RFC3339))
+// RedateObstacle declares a reason why the replicated time cannot be set back. The cause completes "because".
+func RedateObstacle(key, cause string) *fault.Declared {
+	return fault.Declare("time.repair."+key, fault.Conflict, "the replicated time cannot be set back safely, because "+cause+"; it becomes correct by itself at %s")
+}
+
+// CannotRedate returns the error by which a module refuses to set the replicated time back. args are those of the obstacle's cause.
+func (tx *Tx) CannotRedate(obstacle *fault.Declared, args ...string) error {
+	return obstacle.New("", append(args, tx.time.Format(time.RFC3339))...)
 }
 
 // Lower sets the timestamps that exceed limit to it, and reports whether there were any.

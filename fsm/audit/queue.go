@@ -40,6 +40,11 @@ var (
 
 var serverURL = regexp.MustCompile(`^tls://([A-Za-z0-9._-]+|\[[0-9A-Fa-f.]*:[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)
 
+var (
+	errBatchSize = fault.Declare("audit.batch-size", fault.TooLarge, "too many events in one entry")
+	errClass     = fault.Declare("audit.unknown-class", fault.BadRequest, "unknown event class")
+)
+
 // Address returns HOST:PORT of a value of siem.server; "" if it is empty or invalid.
 func Address(server string) string {
 	m := serverURL.FindStringSubmatch(server)
@@ -135,7 +140,7 @@ func forward(tx *fsm.Tx, n Event) {
 
 func addBatch(tx *fsm.Tx, body *auditpb.Batch) error {
 	if len(body.Events) > MaxBatch {
-		return fault.New(fault.TooLarge, "audit.batch", "", "too many events in one entry")
+		return errBatchSize.New("")
 	}
 	row, node := loadQueue(tx), key(uint64(body.Node))
 	if last, _ := tx.Get(batchTable, node); row.Server == "" || string(last) == body.Id {
@@ -144,7 +149,7 @@ func addBatch(tx *fsm.Tx, body *auditpb.Batch) error {
 	tx.Put(batchTable, node, []byte(body.Id))
 	for _, event := range body.Events {
 		if event.Class < 0 || event.Class >= auditpb.Queued_LOSS {
-			return fault.New(fault.BadRequest, "audit.batch", "", "unknown event class")
+			return errClass.New("")
 		}
 		event.Node = body.Node
 		enqueue(tx, row, event)

@@ -32,6 +32,8 @@ var (
 	deferred = fsm.NewTable("restore.deferred") // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
 )
 
+var restoreAhead = fsm.RedateObstacle("restore", "the restore of this cluster is dated in the future")
+
 // Module returns the state machine module that records restores from backups.
 func Module() fsm.Module {
 	return fsm.Module{Name: "fsm/restore", Tables: []*fsm.Table{Table, deferred}, Redate: refuseRedate,
@@ -163,7 +165,7 @@ func deleted(tx *fsm.Tx, body *restorepb.Deleted) error {
 // refuseRedate refuses if the restore is dated after now, because external systems order the copies of a cluster by that time.
 func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	if Get(tx).Restored.After(now) {
-		return false, tx.CannotRedate("the restore of this cluster is dated in the future")
+		return false, tx.CannotRedate(restoreAhead)
 	}
 	return false, nil
 }

@@ -28,6 +28,11 @@ type Deleted struct {
 	Time, Expires time.Time
 }
 
+var (
+	errNotDeleted   = fault.Declare("user.not-deleted", fault.NotFound, "no such deleted user")
+	errRestoreTaken = fault.Declare("user.restore-taken", fault.Conflict, "%s belongs to another account; restore the user under a different JID (--as), or rename or delete that account first")
+)
+
 // DeleteEntry returns the log entry that deletes a user. The account can be restored for DeletedRetention.
 func DeleteEntry(r fsm.Reader, name string) *log.Entry {
 	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name), Retention: int64(DeletedRetention.Get(r, 0))})
@@ -151,11 +156,11 @@ func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 	var d userpb.Deleted
 	alias := body.From
 	if !fsm.Load(tx, DeletedTable, []byte(alias), &d) {
-		return fault.New(fault.NotFound, "user.restore", alias, "no such deleted user")
+		return errNotDeleted.New(alias)
 	}
 	to := cmp.Or(body.To, d.Name)
 	if j, err := jid.Parse(to); err == nil && (Exists(tx, to) || RemoteTransport(tx, j) != "") {
-		return fault.New(fault.Conflict, "user.restore", to, to+" belongs to another account; restore the user under a different JID (--as), or rename or delete that account first")
+		return errRestoreTaken.New(to, to)
 	}
 	if err := checkRename(tx, "user.restore", alias, to); err != nil {
 		return err

@@ -31,6 +31,8 @@ var Intradomain = config.String("sipfederation.intradomain", "", checkIntradomai
 // rosters of the user's contacts.
 var ArrivalTable = fsm.NewTable("sipfederation.arrivals").Since(SinceEpochs) // keyed by bare JID; the values are empty
 
+var errRoutesDeleted = fault.Declare("user.deleted-in-partitioned-domain", fault.NotAcceptable, "basic routing would take the JID of the deleted user %s; restore or purge the domain's deleted users first")
+
 func checkIntradomain(text string) error {
 	var seen []string
 	for entry := range strings.FieldsSeq(text) {
@@ -52,7 +54,7 @@ func onlyIMDomains(r fsm.Reader, value string) error {
 	var err error
 	ScanDeleted(r, func(d Deleted) bool { // its offline messages would be sent to the SIP server
 		if _, domain, _ := strings.Cut(d.Name, "@"); slices.Contains(strings.Fields(value), domain+"="+RoutingBasic) && VacatedBy(r, d.Name) == d.ID() {
-			err = fault.New(fault.NotAcceptable, "setting.set", domain, "basic routing would take the JID of the deleted user "+d.Name+"; restore or purge the domain's deleted users first")
+			err = errRoutesDeleted.New(domain, d.Name)
 		}
 		return err == nil
 	})

@@ -8,6 +8,8 @@ import (
 	"muster/fsm/user/userpb"
 )
 
+var creationAhead = fsm.RedateObstacle("user-creation", "a user's creation is dated in the future (%s)")
+
 // refuseRedate refuses if an account began or ended after now. These times tell the holders of a JID apart, also at peer
 // clusters and in PostgreSQL, so they can neither change nor stay ahead of new messages.
 func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
@@ -23,7 +25,7 @@ func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	})
 	switch {
 	case newer != "":
-		return false, tx.CannotRedate("a user's creation is dated in the future (" + newer + ")")
+		return false, tx.CannotRedate(creationAhead, newer)
 	case Tick(tx) > uint64(limit),
 		fsm.AnyRow(tx, RenameTable, func(r *userpb.Rename) bool { return r.Time > limit }),
 		fsm.AnyRow(tx, releases, func(r *userpb.Release) bool { return r.Settled > limit }),
@@ -34,4 +36,4 @@ func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 }
 
 // HolderChangeAhead is a cause for fsm.Tx.CannotRedate.
-const HolderChangeAhead = "a user's rename, deletion or move is dated in the future"
+var HolderChangeAhead = fsm.RedateObstacle("holder-change", "a user's rename, deletion or move is dated in the future")

@@ -42,6 +42,8 @@ var (
 	countTable = fsm.NewTable("user.counts") // domain → number of users; the empty key holds the total
 )
 
+var errDomainHasDeleted = fault.Declare("user.deleted-in-domain", fault.Conflict, "the domain has deleted users who can still be restored; erase them first with muster user purge")
+
 // Module returns the state machine module for user accounts. The onDelete hooks run when a user is deleted.
 func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDelete}) }
 
@@ -186,7 +188,7 @@ func DomainInUse(tx *fsm.Tx, domain string) error {
 	var err error
 	ScanDeleted(tx, func(d Deleted) bool {
 		if strings.HasSuffix(d.Name, "@"+domain) {
-			err = fault.New(fault.Conflict, "domain.remove", domain, "the domain has deleted users who can still be restored; erase them first with muster user purge")
+			err = errDomainHasDeleted.New(domain)
 		}
 		return err == nil
 	})

@@ -78,6 +78,8 @@ type Error struct {
 	Text    string // what to tell the caller: what is wrong and what to do; safe to show
 	Err     error  // the cause, for the log only; may be nil
 	Reason  Reason // narrows Code where a protocol distinguishes more; usually empty
+
+	stored string // of a Declared error: its key and arguments
 }
 
 // New returns a fault. text is shown to callers: it says what is wrong and what to do.

@@ -1,7 +1,8 @@
 package fault
 
 // Refusals rewords the errors of log handlers and of setting validation, which cannot change where they are created.
-// The first match applies. A test in internal/tidy checks that each stored text still occurs in the source.
+// It is only for released texts: new errors use Declare. The first match applies.
+// A test in internal/tidy checks that each stored text still occurs in the source.
 var Refusals = []Refusal{
 	{"the node has another %s", "the node's configuration does not match the publish option %s", PreconditionNotMet},
 	{"an item has at most %s bytes here", "the item exceeds the limit of %s bytes", PayloadTooBig},
@@ -168,8 +169,6 @@ var Refusals = []Refusal{
 	{"malformed password verifier", "the password hash (SCRAM verifier) is malformed, so the credentials were not saved", ""},
 	{"a rename requires two different JIDs and an owner", "internal error: a request to move a renamed user's messages to the new JID is invalid and was not applied", ""},
 	{"a session needs an id, a user, a resource and a key", "internal error: a client session's record is incomplete, so it was not saved for stream resumption", ""},
-	{"the entry names no node or location, or is too long", "the backup destination was not recorded, because its node or location is missing or too long; check backup.destination", ""},
-	{"the entry is too long", "internal error: the progress record of backup log archiving is too long and was not saved", ""},
 	{"the cluster description has an invalid %s", "the peer cluster's description of itself was rejected, because it has an invalid %s", ""},
 	{"the description predates the peer's latest restore", "an update from the peer cluster was ignored, because it predates that cluster's latest restore from a backup", ""},
 	{"the description predates the peer's latest CA rotation", "an update from the peer cluster was ignored, because it predates that cluster's latest CA rotation", ""},

@@ -36,3 +36,19 @@ func TestRefusalsAreStored(t *testing.T) {
 		}
 	}
 }
+
+// textErrors is the number of errors that fsm and the state packages store as text. Lower it when one is removed.
+const textErrors = 268
+
+// TestNewLogErrorsAreDeclared keeps fault.Refusals from growing: a declared error needs no row there to be reworded.
+func TestNewLogErrorsAreDeclared(t *testing.T) {
+	n := 0
+	for _, f := range load(t).Files {
+		if !f.Test && (top(f.Dir) == "fsm" || isState(f.Dir)) {
+			n += strings.Count(read(t, f.Path), "fault.New(")
+		}
+	}
+	if n != textErrors {
+		t.Errorf("fsm and the state packages call fault.New %d times instead of %d; create a new error with fault.Declare", n, textErrors)
+	}
+}

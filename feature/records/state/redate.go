@@ -10,6 +10,11 @@ import (
 	"muster/fsm/user"
 )
 
+var (
+	releaseAhead   = fsm.RedateObstacle("hold-release", "the release of a legal hold is dated in the future")
+	recordingAhead = fsm.RedateObstacle("recording", "a change of compliance.enabled is dated in the future")
+)
+
 // EachPostdated calls fn for the records that are dated after now, in order of position, until it returns false.
 func EachPostdated(r fsm.Reader, now time.Time, fn func(*Record) bool) {
 	all := fsm.Prefix("")
@@ -38,9 +43,9 @@ func redate(tx *fsm.Tx, now time.Time) (bool, error) {
 	case renamedAfter(tx, now):
 		return false, tx.CannotRedate(user.HolderChangeAhead)
 	case fsm.AnyRow(tx, released, func(h *compliancepb.Hold) bool { return h.Time > now.UnixNano() }): // it would cover a new hold of that name
-		return false, tx.CannotRedate("the release of a legal hold is dated in the future")
+		return false, tx.CannotRedate(releaseAhead)
 	case slices.ContainsFunc(Gaps(tx, RecordingOff), gapAhead): // it would hide the next gaps
-		return false, tx.CannotRedate("a change of compliance.enabled is dated in the future")
+		return false, tx.CannotRedate(recordingAhead)
 	}
 	fsm.UpdateRows(tx, LimitTable, func(l *compliancepb.Limit) bool { return fsm.Lower(now.UnixNano(), &l.Since) })
 	tx.Scan(members, nil, nil, func(k, v []byte) bool {

@@ -6,7 +6,6 @@ package state
 
 import (
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -31,6 +30,13 @@ var (
 	received = fsm.NewTable("announcements.received").Since(7) // user → ID
 	counters = fsm.NewTable("announcements.counters").Since(7) // ID → number of recipients; lastID → ID
 	lastID   = []byte("last")
+)
+
+var (
+	errSize      = fault.Declare("announcement.size", fault.BadRequest, "the announcement is empty or too long")
+	errDuplicate = fault.Declare("announcement.duplicate", fault.Conflict, "the same announcement is already stored; withdraw it to send it again")
+	errLimit     = fault.Declare("announcement.limit", fault.Conflict, "the limit of %s unexpired announcements is reached; withdraw one first")
+	errUnknown   = fault.Declare("announcement.unknown", fault.NotFound, "no stored announcement has this ID; it may have expired")
 )
 
 // Module returns the module of announcements.
@@ -126,11 +132,11 @@ func put(tx *fsm.Tx, body *pb.Announcement) error {
 	active := Active(tx, tx.Time())
 	switch {
 	case body.Body == "" || len(body.Subject)+len(body.Body) > maxBytes:
-		return fault.New(fault.BadRequest, "announcement.put", "", "the announcement is empty or too long")
+		return errSize.New("")
 	case slices.ContainsFunc(active, func(a Announcement) bool { return a.Subject == body.Subject && a.Body == body.Body }):
-		return fault.New(fault.Conflict, "announcement.put", "", "the same announcement is already stored; withdraw it to send it again")
+		return errDuplicate.New("")
 	case len(active) >= MaxActive:
-		return fault.New(fault.Conflict, "announcement.put", "", fmt.Sprintf("the limit of %d unexpired announcements is reached; withdraw one first", MaxActive))
+		return errLimit.New("", strconv.Itoa(MaxActive))
 	}
 	id := encode(number(tx, counters, lastID) + 1)
 	tx.Put(counters, lastID, id)
@@ -141,7 +147,7 @@ func put(tx *fsm.Tx, body *pb.Announcement) error {
 
 func remove(tx *fsm.Tx, body *pb.Remove) error {
 	if _, ok := tx.Get(Table, encode(body.Id)); !ok {
-		return fault.New(fault.NotFound, "announcement.remove", strconv.FormatUint(body.Id, 10), "no stored announcement has this ID; it may have expired")
+		return errUnknown.New(strconv.FormatUint(body.Id, 10))
 	}
 	tx.Delete(Table, encode(body.Id))
 	tx.Delete(counters, encode(body.Id))

@@ -28,6 +28,11 @@ var (
 	byUser  = fsm.NewTable("membership.users").Since(Since)   // user, room → empty
 )
 
+var (
+	errTooMany   = fault.Declare("membership.too-many", fault.TooLarge, "the entry has too many changes")
+	errMalformed = fault.Declare("membership.malformed", fault.BadRequest, "a change requires the bare JIDs of a user and a room, and a known status")
+)
+
 // Module returns the module of membership records.
 func Module() fsm.Module {
 	return fsm.Module{
@@ -87,12 +92,12 @@ func Refused(result []byte) []string {
 
 func update(tx *fsm.Tx, body *membershippb.Update) error {
 	if len(body.Changes) > MaxChanges {
-		return fault.New(fault.TooLarge, "membership.update", "", "the entry has too many changes")
+		return errTooMany.New("")
 	}
 	var refused []string
 	for _, c := range body.Changes {
 		if !user.IsAccountJID(c.User) || !user.IsAccountJID(c.Room) || c.Row == nil || Status(c.Row.Status) > Former {
-			return fault.New(fault.BadRequest, "membership.update", c.User, "a change requires the bare JIDs of a user and a room, and a known status")
+			return errMalformed.New(c.User)
 		}
 		if !apply(tx, c) {
 			refused = append(refused, c.User)

@@ -19,6 +19,8 @@ var forgotten = fsm.NewTable("message.forgotten").Unwatched().Since(claimsSince)
 // Claim is a node's request to own a session that a client resumes there.
 type Claim = messagepb.Claim
 
+var errOvertaken = fault.Declare("session.overtaken", fault.Gone, "the client has resumed the session on a later connection")
+
 // ClaimEntry moves a session to a node. Its input is numbered on from the recorded count, and the log rejects the later
 // writes of earlier claims. Faults: NotFound if the user has no such session with that key; Gone if a later request has it.
 func ClaimEntry(c *Claim) *log.Entry { return log.New(log.SessionClaim, c) }
@@ -28,7 +30,7 @@ func Claims(r fsm.Reader, session uint64) uint64 { return progressOf(r, session)
 
 // ErrOvertaken returns the fault of a Claim that has lost to a later one.
 func ErrOvertaken(user string) error {
-	return fault.New(fault.Gone, "session.claim", user, "the client has resumed the session on a later connection")
+	return errOvertaken.New(user)
 }
 
 func claim(tx *fsm.Tx, e *log.Entry) error {

@@ -22,6 +22,11 @@ type budget struct {
 	more        bool // a row did not fit
 }
 
+var (
+	exportedAhead  = fsm.RedateObstacle("exported", "messages that are dated in the future are exported to PostgreSQL")
+	journaledAhead = fsm.RedateObstacle("journaled", "records that are dated in the future are being journaled, or were refused by the mail server")
+)
+
 func (b *budget) take(size int) bool {
 	if b.more = b.rows == redateRows || b.bytes >= redateBytes; !b.more {
 		b.rows, b.bytes = b.rows+1, b.bytes+size
@@ -57,9 +62,9 @@ func refuseRedate(tx *fsm.Tx, now time.Time) error {
 	switch {
 	case max(moved.Time, moved.FloorTime) > limit,
 		exporting && (newest.Time.After(now) || firstRecord != math.MaxUint64 || fsm.AnyRow(tx, edits, func(e *messagepb.EditRow) bool { return e.Time > limit })):
-		return tx.CannotRedate("messages that are dated in the future are exported to PostgreSQL")
+		return tx.CannotRedate(exportedAhead)
 	case j.End > firstRecord: // conversations are identified by their day
-		return tx.CannotRedate("records that are dated in the future are being journaled, or were refused by the mail server")
+		return tx.CannotRedate(journaledAhead)
 	case fsm.AnyRow(tx, renames, func(r *messagepb.RenameRow) bool { return r.Time > limit }):
 		return tx.CannotRedate(user.HolderChangeAhead)
 	}

@@ -24,6 +24,8 @@ const GroupChatLimitSetting = "rooms.max_group_chats"
 
 var groupChats = newUserLinks("rooms.group-chats") // room → creator
 
+var errGroupChatLimit = fault.Declare("room.group-chat-limit", fault.TooLarge, "you have reached the limit of %s group chats (setting "+GroupChatLimitSetting+"); delete or name one first")
+
 // IsGroupChatConfig reports whether a group chat may have a configuration.
 func IsGroupChatConfig(c *Config) bool {
 	return c.Name == "" && c.Password == "" && c.Persistent && c.MembersOnly && c.Hidden && c.OpenInvites && !c.Anonymous
@@ -48,7 +50,7 @@ func CheckGroupChatLimit(r fsm.Reader, creator string, limit int) error {
 	if len(fsm.Keys(r, groupChats.keys, fsm.Prefix(creator))) < limit {
 		return nil
 	}
-	return fault.New(fault.TooLarge, "room.set", creator, "you have reached the limit of "+strconv.Itoa(limit)+" group chats (setting "+GroupChatLimitSetting+"); delete or name one first")
+	return errGroupChatLimit.New(creator, strconv.Itoa(limit))
 }
 
 // countRoom counts a room that gets a configuration, either as a persistent room or as a group chat.

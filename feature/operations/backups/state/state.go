@@ -28,6 +28,11 @@ var (
 	progress    = fsm.NewTable("backups.progress").Since(Since)    // repository ID → Progress
 )
 
+var (
+	errAttachment = fault.Declare("backup.malformed-attachment", fault.BadRequest, "the backup destination was not recorded, because its node or location is missing or too long; check backup.destination")
+	errProgress   = fault.Declare("backup.progress-too-long", fault.BadRequest, "internal error: the progress record of backup log archiving is too long and was not saved")
+)
+
 // Module returns the module of backup repositories.
 func Module() fsm.Module {
 	return fsm.Module{
@@ -101,7 +106,7 @@ func nodeKey(node uint32) []byte { return binary.BigEndian.AppendUint32(nil, nod
 
 func attach(tx *fsm.Tx, body *backupspb.Attachment) error {
 	if body.Node == 0 || body.Location == "" || proto.Size(body) > maxRow {
-		return fault.New(fault.BadRequest, "backup.attach", "", "the entry names no node or location, or is too long")
+		return errAttachment.New("")
 	}
 	before := AttachmentOf(tx, body.Node)
 	if body.Repository == "" && body.Location == before.Location {
@@ -116,7 +121,7 @@ func attach(tx *fsm.Tx, body *backupspb.Attachment) error {
 
 func advance(tx *fsm.Tx, body *backupspb.Progress) error {
 	if proto.Size(body) > maxRow {
-		return fault.New(fault.BadRequest, "backup.progress", "", "the entry is too long")
+		return errProgress.New("")
 	}
 	if Attached(tx, body.Repository) {
 		tx.Save(progress, []byte(body.Repository), &backupspb.Progress{Node: body.Node, Restorable: body.Restorable, Timeline: body.Timeline})
