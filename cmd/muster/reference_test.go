@@ -222,7 +222,7 @@ func portsPage(t *testing.T, p *page) {
 			section = key
 		}
 	}
-	p.paragraph("The built-in [STUN and TURN server](../operator/turn.md) listens while `turn.enabled` is set. Clients and the other nodes must reach these ports. " +
+	p.paragraph("The built-in [STUN and TURN server](../operator/calls.md#stun-and-turn) listens while `turn.enabled` is set. Clients and the other nodes must reach these ports. " +
 		"The relay ports also send UDP to any port of a call's other party.")
 	p.table("Setting", "Default", "Purpose")
 	p.row(code("turn.port"), code("3478"), "STUN and TURN over UDP and TCP")

@@ -96,7 +96,7 @@ func (w *world) checkUserData(report reporter, d *device) {
 	}
 	reply, err := d.ask("get", "", "<query xmlns='jabber:iq:roster'/>")
 	roster := map[string]rosterItem{}
-	same := func(a, b rosterItem) bool { // peering-users.md: the display name of a peer's user changes at the next login
+	same := func(a, b rosterItem) bool { // docs/operator/peering.md: the display name of a peer's user changes at the next login
 		return a == b || w.peer != nil && a.subscription == b.subscription && !strings.HasPrefix(a.name, contactName)
 	}
 	if applyItems(roster, reply.Child("query")); err != nil || !maps.EqualFunc(roster, d.roster.items, same) {

@@ -39,7 +39,7 @@ type growth struct {
 	report   *table
 }
 
-// TestGrowth measures the operations whose cost may depend on the archive's size. docs/bench.md describes the method.
+// TestGrowth measures the operations whose cost may depend on the archive's size. cmd/musterbench/README.md describes the method.
 func TestGrowth(t *testing.T) {
 	if *growthSizes == "" {
 		t.Skip("run make bench-growth")
