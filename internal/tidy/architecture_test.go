@@ -1,0 +1,49 @@
+package tidy
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestArchitectureMap: the map in docs/ARCHITECTURE.md names only files that exist, and every edge and feature.
+func TestArchitectureMap(t *testing.T) {
+	_, text, _ := strings.Cut(read(t, "docs/ARCHITECTURE.md"), "## Map of the folders\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	quoted, notPaths := regexp.MustCompile("`([^`]+)`"), map[string]bool{"musterd.yaml": true}
+	named := map[string]bool{}
+	var folder string
+	var order []string
+	for line := range strings.Lines(text) {
+		cells := strings.Split(line, "|")
+		if len(cells) != 4 {
+			continue
+		}
+		if m := quoted.FindStringSubmatch(cells[1]); m != nil {
+			folder, named[m[1]] = m[1], true
+			if subject, ok := strings.CutPrefix(folder, "feature/"); ok {
+				order = append(order, subject)
+			}
+		}
+		for _, m := range quoted.FindAllStringSubmatch(cells[2], -1) {
+			path := folder + "/" + m[1]
+			if _, err := os.Stat("../../" + path); err != nil && !notPaths[m[1]] {
+				t.Errorf("the map names %s, which does not exist", path)
+			}
+			named[path] = true
+		}
+	}
+	if got, want := strings.Join(order, " "), strings.Join(subjects, " "); got != want {
+		t.Errorf("the map lists the subjects as %s, want %s", got, want)
+	}
+	features, _ := filepath.Glob("../../feature/*/*")
+	edges, _ := filepath.Glob("../../edges/*")
+	for _, dir := range append(features, edges...) {
+		path := filepath.ToSlash(dir)[len("../../"):]
+		if info, err := os.Stat(dir); err == nil && info.IsDir() && !named[path] && info.Name() != "testdata" {
+			t.Errorf("add %s to the map", path)
+		}
+	}
+}
