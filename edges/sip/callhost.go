@@ -82,14 +82,11 @@ func (c callSender) Do(r *sip.Request, timeout time.Duration) *sip.Response {
 
 // Begin implements leg.Sender.
 func (c callSender) Begin(ctx context.Context, r *sip.Request) (sip.ClientTransaction, error) {
-	if err := c.s.reach(ctx, c.run, r); err != nil {
-		return nil, err
-	}
-	return c.run.client.TransactionRequest(c.run.ctx, r, asItIs)
+	return c.run.client.Begin(ctx, r)
 }
 
 // Send implements leg.Sender.
-func (c callSender) Send(r *sip.Request) { c.s.dispatch(c.run, r) }
+func (c callSender) Send(r *sip.Request) { c.run.client.Send(r) }
 
 // routeCall returns the handler of a request that belongs to a call or a CSTA session; nil for any other. known: the
 // request is within a dialog whose tag authenticates it.

@@ -83,7 +83,7 @@ func TestLocate(t *testing.T) {
 	} {
 		hop := next(stack.Flow{Transport: c.transport, Contact: c.contact})
 		all, err := []netip.AddrPort(nil), error(nil)
-		if at, ok := numericHop(hop); ok {
+		if at, ok := stack.NumericHop(hop); ok {
 			all = append(all, at)
 		} else {
 			all, err = stack.Locate(t.Context(), dns, c.transport, hop)

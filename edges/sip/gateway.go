@@ -266,17 +266,12 @@ func (g *gateways) lost(h *gatewayHost, at string, now time.Time) {
 
 // disconnected follows the end of a connection. A call manager that was started anew has forgotten who subscribed, and is asked
 // for all lines again; one that only closes its connections often is not asked each time.
-func (s *service) disconnected(transport string, at netip.AddrPort) {
+func (s *service) disconnected(run *run, transport string, at netip.AddrPort) {
 	g, now := s.gateways, time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for source, h := range g.hosts {
-		to, numeric := numericHop(source)
-		leads := numeric && to == at
-		if !numeric {
-			s.ways.known(func() { leads = slices.Contains(s.ways.names[transport+" "+source], at) })
-		}
-		if !leads {
+		if !run.client.LeadsTo(transport, source, at) {
 			continue
 		}
 		due := h.renewed.Add(renewEvery)
@@ -395,10 +390,7 @@ func (s *service) callManagers(run *run, now time.Time) []stack.Flow {
 	if g.named.Looking || now.Before(g.named.Until) {
 		return g.named.All
 	}
-	entries, _ := stack.ParseGateways(text) // it was checked when it was set
-	if secure {
-		entries = stack.OverTLS(entries)
-	}
+	entries := stack.GatewaysOf(text, secure)
 	if g.named.All == nil && !slices.ContainsFunc(entries, func(e stack.Gateway) bool { return e.Service }) {
 		for _, e := range entries { // usable before DNS answers
 			g.named.All = append(g.named.All, e.Flow)

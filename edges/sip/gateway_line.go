@@ -108,7 +108,7 @@ func (l *line) Send(q dialog.Request) *sip.Response {
 // unsubscribe sends the last request, if there is one, without waiting: the subscription would expire anyway.
 func (l *line) unsubscribe(last *dialog.Request) {
 	if f, _ := l.gateway(); last != nil && f.Source != "" {
-		l.run.wg.Go(func() { l.s.guard(func() { l.s.dispatch(l.run, l.request(*last, f)) }) })
+		l.run.wg.Go(func() { l.s.guard(func() { l.run.client.Send(l.request(*last, f)) }) })
 	}
 }
 

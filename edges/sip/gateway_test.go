@@ -67,7 +67,7 @@ func TestFailoverAmongAddresses(t *testing.T) {
 	}
 	for contact, want := range map[string]string{"": "192.0.2.2:5060", "sip:PBX.test": "192.0.2.2:5060", "sip:pbx.test:5060": "192.0.2.2:5060", "sip:192.0.2.9": "192.0.2.9:5060"} {
 		f.Contact = contact
-		if got, _ := numericHop(new(run).hop(f)); got.String() != want {
+		if got, _ := stack.NumericHop(new(run).hop(f)); got.String() != want {
 			t.Errorf("Contact %q: the request goes to %v, want %s", contact, got, want)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/emiago/sipgo"
 	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/dialog"
@@ -261,11 +260,8 @@ func (s *service) hangUp(t *talk, tell bool) {
 
 // tellEnd sends a BYE and waits for nothing: a phone that does not get it learns from the 481 that its next message gets.
 func (t *talk) tellEnd() {
-	t.client.s.dispatch(t.run, t.request(sip.BYE, nil, ""))
+	t.run.client.Send(t.request(sip.BYE, nil, ""))
 }
-
-// asItIs keeps the library from adding to a request that aim has addressed.
-func asItIs(*sipgo.Client, *sip.Request) error { return nil }
 
 func (t *talk) ends() time.Time {
 	t.mu.Lock()
@@ -314,7 +310,7 @@ func (c *client) call(with jid.JID) (*talk, int) {
 	r := s.aim(run, t.dialog.Next(sip.INVITE, sdp.MessageOffer{}.Describe(s.address(f, hop)), "Contact", s.contact(with, f, hop), "Allow", allow, "Content-Type", "application/sdp"), f)
 	res := s.ask(r, ringTime)
 	if res == nil {
-		s.dispatch(run, dialog.Cancel(r))
+		run.client.Send(dialog.Cancel(r))
 		return nil, 0
 	}
 	if !res.IsSuccess() {
@@ -327,7 +323,7 @@ func (c *client) call(with jid.JID) (*talk, int) {
 	ack := s.aim(run, t.dialog.Ack(t.dialog.Seq, nil), f)
 	t.acks.Sending(ack)
 	opened := s.open(t)
-	s.dispatch(run, ack) // if it is lost, the phone answers again
+	run.client.Send(ack) // if it is lost, the phone answers again
 	if !opened {
 		t.tellEnd()
 		return nil, 0
@@ -360,7 +356,7 @@ func (s *service) answeredAgain(res *sip.Response) {
 		return
 	}
 	if ack := t.acks.Repeat(res); ack != nil {
-		s.dispatch(t.run, ack)
+		t.run.client.Send(ack)
 	}
 }
 

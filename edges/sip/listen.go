@@ -20,7 +20,6 @@ import (
 
 // Bounds of connections.
 const (
-	writeTime    = 5 * time.Second // for a peer to read an answer
 	socketBuffer = 4 << 20         // bytes of datagrams that wait to be read: thousands of phones answer at once
 	ageEvery     = 5 * time.Second // between two looks for registrations that are over
 	maxSources   = 1 << 18         // changes of the sender between packets, after which the library's memory of senders is dropped
@@ -29,13 +28,11 @@ const (
 // run is the edge between a start and a stop.
 type run struct {
 	ua        *sipgo.UserAgent
-	client    *sipgo.Client
+	client    *stack.Client
 	closers   []interface{ Close() error }
-	datagrams *socket            // nil: it does not speak UDP
-	opened    map[string]*opened // by transport
-	dialed    atomic.Int64       // connections that this node has opened
-	read      atomic.Bool        // the library could read the last packet
-	lines     agenda.Agenda      // of the subscriptions at presence gateways
+	datagrams *socket       // nil: it does not speak UDP
+	read      atomic.Bool   // the library could read the last packet
+	lines     agenda.Agenda // of the subscriptions at presence gateways
 	wg        sync.WaitGroup
 	stopping  atomic.Bool
 	failed    atomic.Bool
@@ -96,10 +93,8 @@ func (r *run) stop() {
 }
 
 func (s *service) listen(r *run) (err error) {
-	tcp := &sip.TransportTCP{ReadTimeout: stack.IdleTimeout, WriteTimeout: writeTime, DialerCreate: neverDials}
-	overTLS := &sip.TransportTLS{TransportTCP: &sip.TransportTCP{ReadTimeout: stack.IdleTimeout, WriteTimeout: writeTime, DialerCreate: neverDials}}
 	r.ua, err = sipgo.NewUA(sipgo.WithUserAgent("Muster"), sipgo.WithUserAgentHostname(s.domain()), sipgo.WithUserAgentParser(wire.NewParser()),
-		sipgo.WithUserAgentTransportLayerOptions(sip.WithTransportLayerTransports(sip.TransportsConfig{TCP: tcp, TLS: overTLS})),
+		sipgo.WithUserAgentTransportLayerOptions(sip.WithTransportLayerTransports(stack.Transports())),
 		sipgo.WithUserAgentTransactionLayerOptions(sip.WithTransactionLayerUnhandledResponseHandler(func(res *sip.Response) { s.guard(func() { s.answered(res) }) })))
 	if err != nil {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
@@ -108,7 +103,9 @@ func (s *service) listen(r *run) (err error) {
 	if err != nil {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
 	}
-	if r.client, err = sipgo.NewClient(r.ua); err != nil {
+	r.client, err = stack.NewClient(r.ctx, r.ua, stack.ClientOptions{Dialer: stack.Dialer{Live: s.Live, Certs: s.Certs},
+		Logger: s.Logger, Peers: &s.peers, Verify: s.verifyDialed, Gone: s.gone})
+	if err != nil {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
 	}
 	s.handle(server)
@@ -117,9 +114,8 @@ func (s *service) listen(r *run) (err error) {
 			r.read.Store(true)
 		}
 	})
-	r.opened = map[string]*opened{"TCP": newOpened(), "TLS": newOpened()}
 	for transport, serve := range map[string]func(net.Listener) error{"TCP": server.ServeTCP, "TLS": server.ServeTLS} {
-		o := r.opened[transport]
+		o := r.client.Listener(transport)
 		r.closers = append(r.closers, o)
 		r.serve(func() error { return serve(s.framed(o)) })
 	}
@@ -167,6 +163,15 @@ func (s *service) listen(r *run) (err error) {
 		})
 	}
 	return nil
+}
+
+// framed counts and logs the requests that stack.Framed refuses.
+func (s *service) framed(ln net.Listener) net.Listener {
+	return stack.Framed(ln, func(from netip.AddrPort, status string, reason error) {
+		s.count.requests.Add(1)
+		s.count.refused.Add(1)
+		s.Logger.Debug("sip_refused", "from", from, "status", status, "reason", reason)
+	})
 }
 
 func cannot(address, key string, err error) error {

@@ -6,10 +6,6 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
-
-	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/stack"
 	"muster/internal/fault"
@@ -17,13 +13,10 @@ import (
 	"muster/internal/network/sockets"
 )
 
-// ways is what this node has found out about the way to peers, for a while: each notification needs it.
+// ways caches how this node reaches its peers.
 type ways struct {
-	mu    sync.Mutex
-	since time.Time
-	own   map[string]string           // by a peer's host: this node's address as seen from there
-	names map[string][]netip.AddrPort // by what a peer calls itself: where that is, the best first
-	hops  map[wayKey]hop              // of packets
+	own  stack.Cache[string, string] // by a peer's host: this node's address as seen from there
+	hops stack.Cache[wayKey, hop]    // over UDP
 }
 
 // wayKey is what says where packets to a peer go.
@@ -37,21 +30,6 @@ type hop struct {
 	address string
 	to      netip.AddrPort // invalid: the address is a name
 	own     string         // where this node is reached from there
-}
-
-const (
-	waysTime = time.Minute
-	maxWays  = 10_000
-)
-
-// known calls fn with what is known, after what is old was forgotten.
-func (w *ways) known(fn func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if now := time.Now(); now.Sub(w.since) > waysTime || len(w.own)+len(w.names)+len(w.hops) >= maxWays {
-		w.since, w.own, w.names, w.hops = now, map[string]string{}, map[string][]netip.AddrPort{}, map[wayKey]hop{}
-	}
-	fn()
 }
 
 // address returns the listener at which a flow's peer reaches this node. peer is the next hop's address.
@@ -85,8 +63,7 @@ func (s *service) listener(key, peer string) (host string, port int) {
 	}
 	_, peer = stack.SplitTarget(peer)
 	there, _, _ := net.SplitHostPort(peer)
-	s.ways.known(func() { host = s.ways.own[there] })
-	if host != "" {
+	if host, ok := s.ways.own.Get(there); ok {
 		return host, port
 	}
 	c, err := sockets.Dial(context.Background(), "udp", net.JoinHostPort(there, "9")) // sends nothing: it asks the system for the way there
@@ -95,7 +72,7 @@ func (s *service) listener(key, peer string) (host string, port int) {
 	}
 	defer c.Close()
 	host, _, _ = net.SplitHostPort(c.LocalAddr().String())
-	s.ways.known(func() { s.ways.own[there] = host })
+	s.ways.own.Put(there, host)
 	return host, port
 }
 
@@ -106,17 +83,17 @@ func (s *service) hopOf(run *run, f stack.Flow) (h hop) {
 		k.route = f.Routes[0]
 	}
 	if f.Transport == "UDP" {
-		if s.ways.known(func() { h = s.ways.hops[k] }); h.address != "" {
+		if h, ok := s.ways.hops.Get(k); ok {
 			return h
 		}
 	}
 	h.address = run.hop(f)
-	to, numeric := numericHop(h.address)
+	to, numeric := stack.NumericHop(h.address)
 	if f.Transport != "UDP" || !numeric { // a connection may be gone by the next one, and a name is looked up
 		return h
 	}
 	h.to, h.own = to, s.reached(f, h.address)
-	s.ways.known(func() { s.ways.hops[k] = h })
+	s.ways.hops.Put(k, h)
 	return h
 }
 
@@ -126,68 +103,27 @@ func (s *service) reached(f stack.Flow, peer string) string {
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// numericHop returns the IP address and port of a hop that needs no DNS lookup.
-func numericHop(hop string) (netip.AddrPort, bool) {
-	_, address := stack.SplitTarget(hop)
-	at, err := netip.ParseAddrPort(address)
-	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), err == nil
-}
-
-// resolve finds the addresses of a peer that calls itself by a name, in the order in which they are tried.
-func (s *service) resolve(ctx context.Context, transport, hop string) (all []netip.AddrPort, err error) {
-	if hop == nowhere {
-		return nil, fault.New(fault.Unavailable, "sip.resolve", "", "the connection of the last SIP request has closed, so the device cannot be reached until it reconnects")
-	}
-	if at, ok := numericHop(hop); ok {
-		return []netip.AddrPort{at}, nil
-	}
-	key := transport + " " + hop
-	s.ways.known(func() { all = s.ways.names[key] })
-	if len(all) > 0 {
-		return all, nil
-	}
-	if all, err = stack.Locate(ctx, net.DefaultResolver, transport, hop); err == nil {
-		s.ways.known(func() { s.ways.names[key] = all })
-	}
-	return all, err
-}
-
 // post sends a notification that no packet by itself brings there: over a connection, or to a name.
 func (s *service) post(run *run, u jid.JID, d *subscription, seq uint32, state string, shown notice, hop string, o *outgoing) error {
 	ctx, cancel := context.WithTimeout(run.ctx, stack.SendTimeout)
 	defer cancel()
-	if d.Transport == "UDP" {
-		all, err := s.resolve(ctx, d.Transport, hop)
-		if err != nil {
-			return err
-		}
-		if run.datagrams == nil {
-			return fault.New(fault.NotSupported, "sip.notify", u.String(), "this node has no SIP UDP listener")
-		}
-		b := s.notification(u, d, seq, state, shown, s.reached(d.Flow, all[0].String()), s.pending.branchOf(o))
-		if err := run.datagrams.send(b, all[0]); err != nil {
-			return err
-		}
-		s.pending.sent(o, b, all[0])
-		return nil
-	}
-	to, err := s.connect(ctx, run, d.Transport, hop)
+	to, err := run.client.Reach(ctx, d.Transport, hop)
 	if err != nil {
 		return err
+	}
+	if d.Transport == "UDP" && run.datagrams == nil {
+		return fault.New(fault.NotSupported, "sip.notify", u.String(), "this node has no SIP UDP listener")
 	}
 	b := s.notification(u, d, seq, state, shown, s.reached(d.Flow, to.String()), s.pending.branchOf(o))
-	s.pending.follows(o, via(d.Transport, to))
-	c, err := run.ua.TransportLayer().GetConnection(d.Transport, to.String())
-	if err != nil {
+	if d.Transport != "UDP" {
+		s.pending.follows(o, via(d.Transport, to))
+		return run.client.Write(d.Transport, to, b)
+	}
+	if err := run.datagrams.send(b, to); err != nil {
 		return err
 	}
-	defer func() { _, _ = c.TryClose() }() // it counts its users
-	w, ok := c.(interface{ Write([]byte) (int, error) })
-	if !ok {
-		return fault.New(fault.Internal, "sip.notify", u.String(), "internal error: the SIP request was not sent, because its "+d.Transport+" connection does not support writing")
-	}
-	_, err = w.Write(b)
-	return err
+	s.pending.sent(o, b, to)
+	return nil
 }
 
 // via names a connection.
@@ -196,8 +132,8 @@ func via(transport string, at netip.AddrPort) string { return transport + " " + 
 // gone returns what is done when a connection is closed: what was written to it just before may not have arrived, and is sent again.
 func (s *service) gone(transport string) func(netip.AddrPort) {
 	return func(at netip.AddrPort) {
-		if s.run.Load() != nil && s.Live.String(stack.SetGateways) != "" {
-			s.jobs.Enqueue(s.guard, func() { s.disconnected(transport, at) })
+		if run := s.run.Load(); run != nil && s.Live.String(stack.SetGateways) != "" {
+			s.jobs.Enqueue(s.guard, func() { s.disconnected(run, transport, at) })
 		}
 		if lost := s.pending.over(via(transport, at)); len(lost) > 0 { // the library's lock is held
 			s.jobs.Enqueue(s.guard, func() {
@@ -206,40 +142,5 @@ func (s *service) gone(transport string) func(netip.AddrPort) {
 				}
 			})
 		}
-	}
-}
-
-// reach has a request go where its destination is: names are looked up, and connections opened.
-func (s *service) reach(ctx context.Context, run *run, r *sip.Request) error {
-	transport, hop := r.Transport(), r.Destination()
-	at, numeric := numericHop(hop)
-	if transport != "UDP" {
-		var err error
-		if at, err = s.connect(ctx, run, transport, hop); err != nil {
-			return err
-		}
-	} else if !numeric {
-		all, err := s.resolve(ctx, transport, hop)
-		if err != nil {
-			return err
-		}
-		at = all[0]
-	}
-	if text := at.String(); text != hop {
-		r.SetDestination(text)
-	}
-	return nil
-}
-
-// dispatch sends a request that nothing follows: no answer is awaited, and it is not sent again.
-func (s *service) dispatch(run *run, r *sip.Request) {
-	ctx, cancel := context.WithTimeout(run.ctx, stack.ConnectTimeout)
-	defer cancel()
-	err := s.reach(ctx, run, r)
-	if err == nil {
-		err = run.client.WriteRequest(r, asItIs)
-	}
-	if err != nil {
-		s.Logger.Debug("sip_unsent", "method", r.Method, "to", r.Destination(), "error", err)
 	}
 }

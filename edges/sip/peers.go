@@ -142,20 +142,13 @@ func isFor(leaf *x509.Certificate, name string, trunks []string, vouched bool) b
 	return stack.HasName(leaf, name) || stack.HasName(leaf, trunks...) || vouched && noAddress == nil && len(trunks) == 0
 }
 
-// towards is for connections to call managers, which are shown the node's certificate as it is by then.
-func (s *service) towards(name string, at netip.AddrPort) *tls.Config {
-	return &tls.Config{
-		ServerName:           name,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.Certs.Certificate(), nil },
-		InsecureSkipVerify:   true, // the following does it
-		VerifyConnection: func(state tls.ConnectionState) error {
-			anchor, err := verifyGateway(s.Live, state.PeerCertificates, name)
-			if err == nil {
-				s.peers.note(at, state.PeerCertificates, anchor, false)
-			}
-			return err
-		},
+// verifyDialed authenticates a TLS connection that this node opens, and records its certificate.
+func (s *service) verifyDialed(name string, at netip.AddrPort, chain []*x509.Certificate) error {
+	anchor, err := verifyGateway(s.Live, chain, name)
+	if err == nil {
+		s.peers.note(at, chain, anchor, false)
 	}
+	return err
 }
 
 // verifyGateway checks the certificate of a peer that this node connected to by name.

@@ -16,18 +16,15 @@ import (
 	"muster/internal/jid"
 )
 
-// nowhere is where requests go to a stranger whose connection is gone.
-const nowhere = "0.0.0.0:0"
-
 // hop returns the address that requests towards a peer go to. One that is not trusted gets
 // them only where its own came from: its Contact may name anybody.
 func (r *run) hop(f stack.Flow) string {
-	connected := f.Transport != "UDP" && r.connected(f.Transport, f.Source)
+	connected := f.Transport != "UDP" && r.client.Connected(f.Transport, f.Source)
 	if next := next(f); f.Trusted && !connected && next != "" && !namesTarget(next, f.Source) {
 		return next
 	}
 	if f.Transport != "UDP" && !connected && !f.Trusted {
-		return nowhere
+		return stack.Nowhere
 	}
 	return f.Source
 }
@@ -96,16 +93,6 @@ func next(f stack.Flow) string {
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// connected reports whether there is a connection to an address.
-func (r *run) connected(transport, at string) bool {
-	c, err := r.ua.TransportLayer().GetConnection(transport, at)
-	if err != nil {
-		return false
-	}
-	_, _ = c.TryClose() // it counts its users
-	return true
-}
-
 // ask sends a request that aim has addressed as it is, and returns the answer; nil if there was none in time.
 func (s *service) ask(r *sip.Request, limit time.Duration) *sip.Response {
 	res, _ := s.try(r, limit)
@@ -120,16 +107,7 @@ func (s *service) try(r *sip.Request, limit time.Duration) (res *sip.Response, u
 	}
 	ctx, cancel := context.WithTimeout(run.ctx, limit)
 	defer cancel()
-	unsent = s.reach(ctx, run, r)
-	err := unsent
-	if err == nil {
-		res, err = run.client.Do(ctx, r, asItIs)
-	}
-	if err != nil {
-		s.Logger.Debug("sip_unanswered", "method", r.Method, "to", r.Destination(), "error", err)
-		return nil, unsent
-	}
-	return res, nil
+	return run.client.Do(ctx, r)
 }
 
 // contact is where this node wants a peer's requests about a user.

@@ -4,12 +4,11 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +19,6 @@ import (
 	"muster/edges/sip/wire"
 	"muster/fsm/config"
 	"muster/internal/draft"
-	"muster/internal/network/sockets"
 )
 
 // Trunks is the feature that shows administrators the state of trunks and presence gateways.
@@ -89,7 +87,7 @@ func (s *service) testPeers(ctx context.Context, report func(server, step, resul
 			return s.Addresses[keys[i]], nil
 		})
 	}
-	entries, _ := stack.ParseGateways(live.String(stack.SetGateways)) // validated
+	entries := stack.GatewaysOf(live.String(stack.SetGateways), live.Bool(stack.SetGatewayTLS))
 	if live.String(stack.SetTrunks) != "" || len(entries) > 0 {
 		listener("SIP listener", "sip.listen", keyListen, keyTLS, keyMutual)
 	}
@@ -97,7 +95,6 @@ func (s *service) testPeers(ctx context.Context, report func(server, step, resul
 		listener("mutual TLS listener", "sip.mutual_tls_listen", keyMutual)
 	}
 	if len(entries) > 0 && live.Bool(stack.SetGatewayTLS) {
-		entries = stack.OverTLS(entries)
 		listener("TLS listener", "sip.tls_listen", keyTLS, keyMutual)
 	}
 	// Gateways are tested concurrently, so that several dead ones cost one timeout, and reported in order.
@@ -120,17 +117,14 @@ func (s *service) testPeers(ctx context.Context, report func(server, step, resul
 func (s *service) testGateway(ctx context.Context, live *config.Live, f stack.Flow, step probeStep) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	network := "tcp"
-	if f.Transport == "UDP" {
-		network = "udp"
-	}
+	dialer := stack.Dialer{Live: live, Certs: s.Certs}
 	host, address := stack.SplitTarget(f.Source)
 	var c net.Conn
 	if !step("connect", func() (result string, err error) {
-		if c, err = sockets.Dial(ctx, network, address); err != nil {
+		if c, err = dialer.Dial(ctx, f.Transport, address); err != nil {
 			return "", err
 		}
-		return network + " " + c.RemoteAddr().String(), nil
+		return c.RemoteAddr().Network() + " " + c.RemoteAddr().String(), nil
 	}) {
 		return
 	}
@@ -138,12 +132,10 @@ func (s *service) testGateway(ctx context.Context, live *config.Live, f stack.Fl
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Now()) })()
 	if f.Transport == "TLS" && !step("TLS", func() (string, error) {
-		conf := s.towards(host, netip.AddrPort{})
-		conf.VerifyConnection = func(state tls.ConnectionState) error {
-			_, err := verifyGateway(live, state.PeerCertificates, host)
+		secure, err := dialer.Handshake(ctx, c, host, func(chain []*x509.Certificate) error {
+			_, err := verifyGateway(live, chain, host)
 			return err
-		}
-		secure, err := live.TLS().Connect(ctx, c, conf)
+		})
 		c = secure
 		return "certificate trusted", err
 	}) {

@@ -77,7 +77,7 @@ type Backend struct {
 	monitors agenda.Agenda
 	watches  sync.Map    // Call-ID → *lineWatch
 	sw       csta.Switch // nil: no feature uses it
-	trunks   leg.Trunks
+	trunks   stack.Trunks
 
 	mu            sync.Mutex
 	all           map[string]*phoneCall
@@ -244,11 +244,11 @@ func (b *Backend) Test(ctx context.Context) (steps []operation.Step, usable bool
 		trusted := strings.TrimSpace(live.String(stack.SetTrunks) + " " + live.String(stack.SetTrunkNames))
 		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
 	}
-	flows := leg.ResolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS))
+	flows := stack.ResolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS))
 	if len(flows) == 0 && trunkSetting(live) != "" {
 		require("DNS", false, "", "no trunk's host name can be resolved; check callcontrol.trunks")
 	}
-	results, responds := b.trunks.Test(ctx, b.host, live, flows)
+	results, responds := leg.TestTrunks(ctx, b.host, live, &b.trunks, flows)
 	configured := !slices.ContainsFunc(steps, func(s operation.Step) bool { return !s.OK })
 	return append(steps, results...), configured && responds
 }

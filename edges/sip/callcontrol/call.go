@@ -178,31 +178,26 @@ func (c *phoneCall) ring(ctx context.Context, desk bool, in outgoingInvite) (*ca
 	} else {
 		in.headers = append(in.headers, "P-Asserted-Identity", "<"+c.b.callerURI(from)+">")
 	}
-	in.timeout = leg.TrunkTimeout
-	trunks := c.b.trunkFlows(ctx)
-	for i, trunk := range trunks {
-		if i == len(trunks)-1 {
-			in.timeout = 64 * sip.T1
-		}
-		l := c.b.newLeg(c.run, dialog.Start(cmp.Or(in.from, "<"+c.b.callerURI(from)+">"), "<"+leg.NumberURI(to, trunk)+">"), trunk)
+	var l *callLeg
+	last := c.b.trunks.Failover(c.b.trunkFlows(ctx), func(trunk stack.Flow, timeout time.Duration) stack.Attempt {
+		l = c.b.newLeg(c.run, dialog.Start(cmp.Or(in.from, "<"+c.b.callerURI(from)+">"), "<"+leg.NumberURI(to, trunk)+">"), trunk)
 		c.adopt(l, slot)
+		in.timeout = timeout
 		res := l.invite(ctx, in)
-		switch {
-		case res == nil && ctx.Err() != nil:
-			return l, sip.StatusTemporarilyUnavailable
-		case res != nil && !res.IsSuccess():
+		if res != nil && !res.IsSuccess() {
 			l.Forget()
 		}
-		usable := res != nil && res.StatusCode != sip.StatusServiceUnavailable
-		c.b.trunks.Responded(trunk.Source, usable)
-		switch {
-		case usable && res.IsSuccess() && l.description() == nil:
-			return l, sip.StatusNotAcceptableHere
-		case usable:
-			return l, res.StatusCode
-		}
+		return stack.Attempt{Response: res, Stop: ctx.Err() != nil}
+	})
+	switch res := last.Response; {
+	case last.Failed():
+		return nil, sip.StatusServiceUnavailable
+	case res == nil:
+		return l, sip.StatusTemporarilyUnavailable
+	case res.IsSuccess() && l.description() == nil:
+		return l, sip.StatusNotAcceptableHere
 	}
-	return nil, sip.StatusServiceUnavailable
+	return l, last.Response.StatusCode
 }
 
 // adopt makes a dialog one side of the call.

@@ -131,7 +131,7 @@ func (c *phoneCall) offer(far *callLeg, q *stack.Request, hops uint32) {
 	if !wire.Succeeded(status) && desk != nil && ctx.Err() != nil && c.ctx.Err() == nil {
 		select { // a phone with one call appearance is busy until the first INVITE has ended
 		case <-desk.Gone:
-		case <-time.After(leg.TrunkTimeout):
+		case <-time.After(stack.TrunkTimeout):
 		}
 		in.headers = append(in.headers, c.autoAnswer()...)
 		desk, status = c.ring(c.ctx, true, in)

@@ -18,12 +18,12 @@ import (
 	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/stack"
-	"muster/edges/sip/wire"
 	"muster/internal/sip/sipdomain"
 )
 
 const (
-	keepAlive = 45 * time.Second // between CRLF pings on a connection that this node opened (RFC 5626 section 3.5.1)
+	keepAlive        = 45 * time.Second // between CRLF pings on a connection that this node opened (RFC 5626 section 3.5.1)
+	handshakeTimeout = 2 * stack.ConnectTimeout
 )
 
 // fedConn is a connection with a federated server, opened by either side.
@@ -69,27 +69,26 @@ func (c *fedConn) isClosed() bool {
 
 func (c *fedConn) secure() bool { return c.chain != nil }
 
-// handshake starts TLS. check judges the peer's certificates, which are in c.chain by then.
-func (c *fedConn) handshake(ctx context.Context, inbound bool, conf *tls.Config, check func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*stack.ConnectTimeout)
+// presented records the peer's certificates during the TLS handshake, and then runs check.
+func (c *fedConn) presented(chain []*x509.Certificate, check func() error) error {
+	if c.chain = chain; len(chain) == 0 {
+		return errors.New("the peer presented no certificate")
+	}
+	return check()
+}
+
+// acceptTLS completes the handshake of an inbound connection. check authenticates c.chain.
+func (c *fedConn) acceptTLS(check func() error) error {
+	ctx, cancel := context.WithTimeout(c.r.ctx, handshakeTimeout)
 	defer cancel()
-	conf.SessionTicketsDisabled = true
-	conf.VerifyConnection = func(state tls.ConnectionState) error {
-		if c.chain = state.PeerCertificates; len(c.chain) == 0 {
-			return errors.New("the peer presented no certificate")
-		}
-		return check()
-	}
-	if inbound {
-		secured := tls.Server(c.raw, c.r.Live.TLS().Server("sipfederation", conf))
-		c.stream = secured
-		return secured.HandshakeContext(ctx)
-	}
-	secured, err := c.r.Live.TLS().Connect(ctx, c.raw, conf)
-	if err == nil {
-		c.stream = secured
-	}
-	return err
+	secured := tls.Server(c.raw, c.r.Live.TLS().Server("sipfederation", &tls.Config{
+		GetCertificate:         c.r.Certs.GetCertificate,
+		ClientAuth:             tls.RequireAnyClientCert,
+		SessionTicketsDisabled: true,
+		VerifyConnection:       func(state tls.ConnectionState) error { return c.presented(state.PeerCertificates, check) },
+	}))
+	c.stream = secured
+	return secured.HandshakeContext(ctx)
 }
 
 // trusted verifies the certificate, again whenever the settings change or a certificate in its path expires. Key usage
@@ -174,24 +173,23 @@ func (c *fedConn) serve() {
 		defer r.mu.Unlock()
 		delete(r.conns, c)
 	}()
-	in := wire.NewFrameReader(c.stream)
+	in := stack.NewReader(c.stream, func(refusal []byte, _ string, _ error) error {
+		r.count.refused.Add(1)
+		_ = c.write(refusal) // a failure closes the connection
+		return nil
+	})
 	for r.ctx.Err() == nil {
 		if c.dialed == nil {
 			_ = c.stream.SetReadDeadline(time.Now().Add(stack.IdleTimeout))
 		}
-		frame, err := in.Next()
+		frame, ping, err := in.Next()
 		c.frames.Add(1)
 		switch {
-		case errors.Is(err, wire.ErrOversized):
-			c.refuseFrame(frame, wire.TooLarge)
-		case errors.Is(err, wire.ErrUnframed):
-			c.refuseFrame(frame, wire.Malformed)
-			return
 		case err != nil:
 			return
-		case len(frame) > 0:
-			r.guard(func() { c.received(frame) })
-		case c.dialed == nil:
+		case frame != nil:
+			r.guard(func() { c.received(in, frame) })
+		case ping && c.dialed == nil:
 			_ = c.write([]byte("\r\n")) // the answer to a ping; a failure closes the connection
 		}
 	}
@@ -211,18 +209,10 @@ func (c *fedConn) ping() {
 	}
 }
 
-// refuseFrame answers a request that cannot be parsed.
-func (c *fedConn) refuseFrame(frame []byte, status string) {
-	if answer, _ := wire.Refusal(frame, c.from, status); answer != nil {
-		c.r.count.refused.Add(1)
-		_ = c.write(answer) // a failure closes the connection
-	}
-}
-
-func (c *fedConn) received(frame []byte) {
+func (c *fedConn) received(in *stack.Reader, frame []byte) {
 	m, err := c.r.parser.ParseSIP(frame)
 	if err != nil {
-		c.refuseFrame(frame, wire.Malformed)
+		_ = in.Malformed(frame, err) // a failure closes the connection
 		return
 	}
 	switch m := m.(type) {

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"net"
 	"slices"
@@ -16,13 +17,11 @@ import (
 	"muster/internal/sip/sipdomain"
 )
 
-// Failover between a domain's servers (RFC 3263 section 4.3). A node stays with a server until that one fails.
+// The order in which stack.Failover tries a domain's servers. A node stays with a server until that one fails.
 
 const (
 	// failoverPause is how long a server that refused a connection is skipped while another is connected.
 	failoverPause = 10 * time.Second
-	// targetsTime is how long failover reuses the DNS results.
-	targetsTime = time.Minute
 )
 
 // target is one IP address of a route. The name of an Edge pool usually has several.
@@ -73,14 +72,12 @@ func (p *fedPeer) resolve(maxAge time.Duration) ([]target, error) {
 }
 
 // dial connects to the first target that accepts. The caller holds dialing.
-func (p *fedPeer) dial() (c *fedConn, err error) {
+func (p *fedPeer) dial() (*fedConn, error) {
 	all, err := p.resolve(0)
-	for _, to := range all {
-		if c, err = p.connectTo(to); err == nil {
-			break
-		}
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	return stack.ConnectFirst(p.r.ctx, all, p.connectTo)
 }
 
 // connectTo returns the connection to a target, which it opens if necessary. The caller holds dialing.
@@ -119,7 +116,7 @@ func (p *fedPeer) failOver(tried []target) *fedConn {
 	if c, _ := p.current(); c != nil && !slices.Contains(tried, c.target) { // another request has switched
 		return c
 	}
-	all, _ := p.resolve(targetsTime) // the request reports its own failure
+	all, _ := p.resolve(stack.DNSCacheTime) // the request reports its own failure
 	for _, to := range all {
 		p.mu.Lock()
 		paused := time.Now().Before(p.paused[to])
@@ -137,6 +134,16 @@ func (p *fedPeer) failOver(tried []target) *fedConn {
 	return nil
 }
 
+// connections yields first, and then a connection to each other target that is available.
+func (p *fedPeer) connections(first *fedConn) iter.Seq[*fedConn] {
+	return func(yield func(*fedConn) bool) {
+		var tried []target
+		for c := first; c != nil && yield(c); c = p.failOver(tried) {
+			tried = append(tried, c.target)
+		}
+	}
+}
+
 // do sends a request and returns its final response. After a 503, a lost connection or a timeout without any response,
 // it repeats the request at the next target. Faults: Unavailable if it was not sent, Gone if it may have been.
 func (p *fedPeer) do(q dialog.Request) (*sip.Response, error) {
@@ -146,40 +153,37 @@ func (p *fedPeer) do(q dialog.Request) (*sip.Response, error) {
 
 // exchange is do, and also returns the last connection that it used.
 func (p *fedPeer) exchange(q dialog.Request) (*sip.Response, *fedConn, error) {
-	c, err := p.connect()
+	first, err := p.connect()
 	if err != nil {
 		return nil, nil, err
 	}
-	var tried []target
-	for {
-		res, proceeding, err := c.do(p.r.ctx, q)
-		refused := err == nil && res.StatusCode == sip.StatusServiceUnavailable
-		var next *fedConn
-		if refused || err != nil && !proceeding && p.r.ctx.Err() == nil {
-			tried = append(tried, c.target)
-			next = p.failOver(tried)
-		}
-		if err == nil {
-			p.record(c.target, res, next == nil)
-		}
-		if next == nil {
-			if !refused && err == nil && len(tried) > 0 && p.r.mayWarn() {
-				p.r.Logger.Warn("sipfederation_failover", "domain", p.domain().Name, "from", tried[0].ip, "to", c.from)
-			}
-			return res, c, err
-		}
-		c = next
+	var used *fedConn
+	last := stack.Failover(p.connections(first), func(c *fedConn) (a stack.Attempt) {
+		var proceeding bool
+		a.Response, proceeding, err = c.do(p.r.ctx, q)
+		used, a.Stop = c, proceeding || p.r.ctx.Err() != nil
+		p.record(c.target, a)
+		return a
+	})
+	switch {
+	case last.Unavailable():
+		p.mu.Lock()
+		p.refusing = time.Now()
+		p.mu.Unlock()
+	case err == nil && used != first && p.r.mayWarn():
+		p.r.Logger.Warn("sipfederation_failover", "domain", p.domain().Name, "from", first.target.ip, "to", used.from)
 	}
+	return last.Response, used, err
 }
 
-// record notes a target's response. last is true if no other target is tried.
-func (p *fedPeer) record(from target, res *sip.Response, last bool) {
+// record notes a target's response.
+func (p *fedPeer) record(from target, a stack.Attempt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if res.StatusCode != sip.StatusServiceUnavailable {
+	if a.Unavailable() {
+		p.paused[from] = time.Now().Add(wire.RetryAfter(a.Response))
+	} else if a.Response != nil {
 		p.refusing = time.Time{}
-	} else if p.paused[from] = time.Now().Add(wire.RetryAfter(res)); last {
-		p.refusing = time.Now()
 	}
 }
 

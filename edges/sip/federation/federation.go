@@ -8,7 +8,6 @@ package federation
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/netip"
@@ -515,7 +514,7 @@ func (r *fedRun) admit(c *fedConn, secure bool) bool {
 	}
 	var err error
 	if secure {
-		err = c.handshake(r.ctx, true, &tls.Config{GetCertificate: r.Certs.GetCertificate, ClientAuth: tls.RequireAnyClientCert}, check)
+		err = c.acceptTLS(check)
 	} else {
 		err = check()
 	}

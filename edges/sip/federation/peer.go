@@ -3,7 +3,7 @@ package federation
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -207,7 +207,8 @@ func routesOf(ctx context.Context, dns stack.Resolver, d *sipdomain.Domain) (all
 
 // open connects to a route and authenticates the server.
 func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set, d *sipdomain.Domain, route target) (*fedConn, error) {
-	raw, err := (&sockets.Dialer{Timeout: stack.ConnectTimeout, Resolver: dns}).DialContext(ctx, "tcp", cmp.Or(route.ip, route.Address))
+	dialer := stack.Dialer{Live: r.Live, Certs: r.Certs, DNS: dns}
+	raw, err := dialer.Dial(ctx, "TCP", cmp.Or(route.ip, route.Address))
 	if err != nil {
 		return nil, err
 	}
@@ -216,9 +217,12 @@ func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set
 		return c, nil
 	}
 	host, _, _ := net.SplitHostPort(route.Address)
-	conf := &tls.Config{ServerName: host, InsecureSkipVerify: true, // identifies verifies it
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.Certs.Certificate(), nil }}
-	if err := c.handshake(ctx, false, conf, func() error { return c.identifies(set, d) }); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	secured, err := dialer.Handshake(ctx, raw, host, func(chain []*x509.Certificate) error {
+		return c.presented(chain, func() error { return c.identifies(set, d) })
+	})
+	if err != nil {
 		c.close()
 		r.count.handshakes.Add(1)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -226,5 +230,6 @@ func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set
 		}
 		return nil, fmt.Errorf("TLS with %s: %w", route.Address, err)
 	}
+	c.stream = secured
 	return c, nil
 }

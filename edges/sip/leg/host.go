@@ -1,5 +1,5 @@
-// Package leg runs the SIP dialogs of calls: INVITE transactions, requests within a dialog, session timers and the
-// choice of a trunk. Session descriptions are opaque to it.
+// Package leg runs the SIP dialogs of calls: INVITE transactions, requests within a dialog and session timers.
+// Session descriptions are opaque to it.
 //
 // Callers: call control and the softphone gateway. Guarantees: every 2xx response to an INVITE is acknowledged, and an
 // INVITE that is abandoned is cancelled or hung up.

@@ -59,7 +59,7 @@ type Gateway struct {
 	sw        softphone.Switch // nil: no feature uses it
 	bridge    *media.Bridge
 	openMedia OpenMedia
-	trunks    leg.Trunks
+	trunks    stack.Trunks
 
 	// Contested reports whether remote call control takes the calls to users' lines.
 	Contested func() bool

@@ -88,7 +88,7 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 	}
 	require("SIP listener", g.listening(), g.host.ListenAddress(), notListening)
 	require("trunks", trunkSetting(live) != "", trunkSetting(live), noTrunk)
-	flows := withoutDowngrade(leg.ResolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS)))
+	flows := withoutDowngrade(stack.ResolveTrunks(ctx, trunkSetting(live), live.Bool(stack.SetGatewayTLS)))
 	if len(flows) > 0 && g.listening() {
 		o, err := g.mediaOptions(ctx, live, flows[0])
 		if err == nil {
@@ -108,7 +108,7 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 	} else {
 		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
 	}
-	results, responds := g.trunks.Test(ctx, g.host, live, flows)
+	results, responds := leg.TestTrunks(ctx, g.host, live, &g.trunks, flows)
 	return append(steps, results...), configured && responds
 }
 

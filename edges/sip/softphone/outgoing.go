@@ -107,29 +107,26 @@ func (c *call) prepareAudio(trunk stack.Flow, jingle []byte) bool {
 func (c *call) ring(trunks []stack.Flow) *sip.Response {
 	info := c.state()
 	from := nameAddress(info.Name, c.g.lineURI(info.Line))
-	for i, trunk := range trunks {
-		in := leg.Invite{Headers: append(inviteHeaders(), "P-Asserted-Identity", from), Timeout: leg.TrunkTimeout, Progress: c.progressed}
-		if i == len(trunks)-1 && !info.Emergency { // that caller must soon be told to use a phone
-			in.Timeout = 64 * sip.T1
+	last := c.g.trunks.Failover(trunks, func(trunk stack.Flow, timeout time.Duration) stack.Attempt {
+		in := leg.Invite{Headers: append(inviteHeaders(), "P-Asserted-Identity", from), Timeout: timeout, Progress: c.progressed}
+		if info.Emergency { // that caller must soon be told to use a phone
+			in.Timeout = stack.TrunkTimeout
 		}
 		l := c.g.legs.New(c.run, dialog.Start(from, "<"+leg.NumberURI(info.Number, trunk)+">"), trunk)
 		in.Sending = func(r *sip.Request) { c.locked(func() { c.invite = r.Via().Value(); c.save() }) }
 		if !c.locked(func() { c.adopt(l); in.Offer = c.audio.OfferTrunk() }) {
-			return nil
+			return stack.Attempt{Stop: true}
 		}
 		res := l.Invite(c.ctx, in)
-		if res == nil && c.ctx.Err() != nil {
-			return nil
-		}
 		if res != nil && !res.IsSuccess() {
 			l.Forget()
 		}
-		usable := res != nil && res.StatusCode != sip.StatusServiceUnavailable
-		if c.g.trunks.Responded(trunk.Source, usable); usable {
-			return res
-		}
+		return stack.Attempt{Response: res, Stop: c.ctx.Err() != nil}
+	})
+	if last.Failed() {
+		return nil
 	}
-	return nil
+	return last.Response
 }
 
 func (g *Gateway) lineURI(line string) string {

@@ -52,6 +52,15 @@ func ParseGateways(text string) (all []Gateway, err error) {
 	return all, nil
 }
 
+// GatewaysOf returns the entries of a valid setting. secure is sip.gateway_tls.
+func GatewaysOf(text string, secure bool) []Gateway {
+	entries, _ := ParseGateways(text) // validated when it was set
+	if secure {
+		return OverTLS(entries)
+	}
+	return entries
+}
+
 // OverTLS has those asked over TLS that would be asked over TCP. Where DNS leads is no proof of who is there, so each one is named.
 func OverTLS(all []Gateway) []Gateway {
 	for i := range all {
@@ -65,7 +74,7 @@ func OverTLS(all []Gateway) []Gateway {
 	return all
 }
 
-// DNSCacheTime is how long an answer of DNS about call managers holds.
+// DNSCacheTime is how long the results of DNS lookups are reused.
 const DNSCacheTime = time.Minute
 
 // ResolvedGateways are the call managers of the setting, with those that DNS has for its names.

@@ -1,7 +1,10 @@
-// Package stack holds the transport-level parts that the SIP edges share: flows, listeners, DNS lookups, trunk settings
-// and limits.
+// Package stack is the transport layer of the SIP edges: flows, listeners, framing, trunk settings, limits, and the way
+// of an outbound request, which is to resolve (dns.go), dial (dial.go), send (client.go) and try the next server
+// (failover.go, trunks.go).
 //
-// Callers: edges/sip, its call control and its federation. The JSON form of Flow is part of stored subscriptions.
+// Callers: edges/sip, its call control, softphone and federation. Federation does not use Client: it authenticates each
+// connection for a domain, whereas sipgo shares connections by IP address and port. The JSON form of Flow is part of
+// stored subscriptions.
 package stack
 
 import (

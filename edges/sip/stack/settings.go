@@ -30,6 +30,7 @@ const (
 	IdleTimeout      = 30 * time.Minute // closes a silent connection; phones send keep-alives every few minutes
 	ConnectTimeout   = 5 * time.Second  // for a peer to accept a connection, including TLS
 	SendTimeout      = 10 * time.Second // for a peer to take a message
+	writeTimeout     = 5 * time.Second  // for a trunk or phone to read what sipgo writes
 	HandlerTimeout   = 8 * time.Second  // for handling a request; its sender gives up after 32 seconds
 	MaxIMSessions    = 50_000           // IM sessions of a node
 	IMSessionTimeout = 30 * time.Minute // ends an IM session without messages; the next message opens another
