@@ -53,6 +53,8 @@ type Options struct {
 	Flow      Flow          // how to log in; "" is Classic
 	Wallet    *Wallet       // tokens, for the flow that uses them
 
+	ResumeTimeout time.Duration // for the answer to <resume/> in ManagedLogin; 0: Timeout
+
 	// Dial replaces TCP in tests, except for the additional connections of BOSH; nil: TCP from Source.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 

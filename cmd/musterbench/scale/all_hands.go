@@ -42,8 +42,8 @@ func (a *Attendance) add(o Attendance) {
 
 // attend returns the session's part of the attendance, after joining if asked to.
 func (s *session) attend(join bool) Attendance {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.Lock()
+	defer s.Unlock()
 	if join {
 		s.join(allHandsRoom)
 	}
@@ -104,9 +104,9 @@ func (r *run) talk(ctx context.Context) error {
 	}
 	for range postsPerTalk {
 		s := r.speaker()
-		s.mu.Lock()
+		s.Lock()
 		s.send(fmt.Appendf(nil, `<message type='groupchat' id='%s%d' to='%s'><body>Item %[2]d</body></message>`, postPrefix, r.posts, allHandsRoom))
-		s.mu.Unlock()
+		s.Unlock()
 		r.posts++
 		if err := r.observe(ctx, postInterval); err != nil {
 			return err

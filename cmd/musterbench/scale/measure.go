@@ -24,7 +24,7 @@ func (r *run) read(ctx context.Context) (reading, error) {
 		r.logf("cannot read the Raft terms; changes may be counted late or not at all: %v", termErr)
 	}
 	err := r.poll(request{Reset: true, Attendance: true})
-	now := reading{time: time.Now(), messages: r.chatters.ledger.count(), clients: r.clients,
+	now := reading{time: time.Now(), messages: r.chatters.ledger.Count(), clients: r.clients,
 		controlTerm: r.cluster.controlTerm, messageTerm: r.cluster.messageTerm}
 	for _, n := range r.cluster.nodes {
 		now.nodes = append(now.nodes, NodeUsage{Name: n.name, CPU: n.cpu().Seconds(), PeakRSS: n.peakRSS.Swap(0) / mebibyte})
@@ -52,7 +52,7 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	r.last = after
 	p := between(name, before, after)
 	r.report.Phases = append(r.report.Phases, p)
-	m := r.chatters.ledger.summarize(before.messages, after.messages)
+	m := summarize(r.chatters.ledger, before.messages, after.messages)
 	r.logf("%s: %.1f s, clients back after %.1f s, longest offline %.1f s, slowest message %.0f ms, %d bounced, terms +%d/+%d, %.1f CPU s",
 		name, p.Seconds, p.ClientsBack, p.LongestOffline, m.Slowest, m.Bounced, p.ControlTerms, p.MessageTerms, p.CPU)
 	if p.FailedAttempts > 0 {

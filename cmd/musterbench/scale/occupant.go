@@ -23,14 +23,14 @@ type occupant struct {
 	duplicates      int
 }
 
-// join joins a room unless the session is in it or awaits the answer. s.mu is held.
+// join joins a room unless the session is in it or awaits the answer. s is locked.
 func (s *session) join(room string) {
 	if s.rooms[room] == nil {
 		s.rooms[room] = &occupant{}
 	}
 	if o := s.rooms[room]; !o.pending && !o.joined {
 		o.pending = true
-		s.queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
+		s.Queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
 	}
 }
 
@@ -43,7 +43,7 @@ func (s *session) joining() bool {
 	return false
 }
 
-// fromRoom handles a presence or message if it is from one of the session's rooms. s.mu is held.
+// fromRoom handles a presence or message if it is from one of the session's rooms. s is locked.
 func (s *session) fromRoom(frame []byte) bool {
 	if len(s.rooms) == 0 {
 		return false
@@ -58,8 +58,8 @@ func (s *session) fromRoom(frame []byte) bool {
 	case o.takePresence(frame):
 		room := string(from)
 		time.AfterFunc(rejoinDelay, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
+			s.Lock()
+			defer s.Unlock()
 			s.join(room)
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/target"
 )
@@ -103,7 +104,7 @@ type pool struct {
 	config     poolConfig
 	tls        *tls.Config
 	rosters    target.Rosters
-	ledger     *ledger
+	ledger     *ledger.Ledger
 	sessions   []*session
 	reconnects limiter
 	teams      teams
@@ -124,7 +125,7 @@ func newPool(c poolConfig) (p *pool, err error) {
 		return nil, err
 	}
 	for _, user := range c.Members {
-		s := &session{pool: p, user: user, rooms: map[string]*occupant{}}
+		s := newSession(p, user)
 		if user%max(1, c.Users/sampleSize) == 0 {
 			s.view = map[string]string{}
 		}
@@ -138,15 +139,16 @@ func newPool(c poolConfig) (p *pool, err error) {
 func (p *pool) login(ctx context.Context) {
 	logins := make(limiter, p.config.Logins)
 	for _, s := range p.sessions {
-		go s.run(ctx, logins.acquire())
+		s.release = logins.acquire()
+		s.Start(ctx)
 	}
 }
 
 func (p *pool) options(user, node int) client.Options {
 	o := client.Options{Address: p.config.Addresses[node], Transport: p.config.transport(), TLS: p.tls, Mechanism: "SCRAM-SHA-1",
-		Flow: client.Unbound, Timeout: loginTimeout, Source: net.IPv4(127, 0, 20, byte(1+user%sourceIPs))}
+		Resource: resource, Timeout: loginTimeout, Source: net.IPv4(127, 0, 20, byte(1+user%sourceIPs))}
 	if p.config.Web {
-		o.Mechanism, o.Resource, o.Wallet = "SCRAM-SHA-256", resource, &p.wallet
+		o.Mechanism, o.Wallet = "SCRAM-SHA-256", &p.wallet
 	}
 	return o
 }
@@ -194,13 +196,6 @@ func (p *pool) disconnected(node int, wasOnline bool, err error) {
 	p.status.LastError = err.Error()
 }
 
-// violation records the first impossible acknowledgement.
-func (p *pool) violation(text string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.status.Violation = cmp.Or(p.status.Violation, text)
-}
-
 func (p *pool) refused(namespace string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -221,6 +216,9 @@ func (p *pool) poll(q request) poolStatus {
 		}
 	}
 	p.mu.Unlock()
+	if invalid := p.ledger.InvalidAcks(); len(invalid) > 0 {
+		status.Violation = invalid[0]
+	}
 	if q.Ping {
 		for _, s := range p.sessions {
 			s.ifOnline(func(s *session) {

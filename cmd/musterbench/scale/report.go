@@ -9,6 +9,8 @@ import (
 	"slices"
 	"text/tabwriter"
 	"time"
+
+	"muster/cmd/musterbench/ledger"
 )
 
 // Report is the result of a run.
@@ -64,7 +66,7 @@ type NodeUsage struct {
 }
 
 // finish assigns every message to a phase and lists the failures.
-func (r *Report) finish(l *ledger, maxLatency time.Duration) {
+func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 	require := func(holds bool, format string, args ...any) {
 		if !holds {
 			r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
@@ -72,19 +74,20 @@ func (r *Report) finish(l *ledger, maxLatency time.Duration) {
 	}
 	delivered := 0
 	for i := range r.Phases {
-		p, end := &r.Phases[i], l.count()
+		p, end := &r.Phases[i], l.Count()
 		if i+1 < len(r.Phases) {
 			end = r.Phases[i+1].firstMessage
 		}
 		if i == 0 {
 			p.firstMessage = 0
 		}
-		m := l.summarize(p.firstMessage, end)
+		m := summarize(l, p.firstMessage, end)
 		p.Messages = m
 		delivered += m.Delivered
 		require(m.Missing == 0, "%s: %d acknowledged messages missing", p.Name, m.Missing)
 		require(m.BouncedDelivered == 0, "%s: %d messages both bounced and delivered", p.Name, m.BouncedDelivered)
 		require(m.Unanswered == 0, "%s: %d messages neither acknowledged nor delivered", p.Name, m.Unanswered)
+		require(m.Misdelivered+m.Garbled == 0, "%s: %d messages misdelivered, %d garbled", p.Name, m.Misdelivered, m.Garbled)
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}
 	r.computeCosts()

@@ -15,33 +15,30 @@ import (
 
 func TestAccounting(t *testing.T) {
 	l, at := newLedger(), func(s int64) time.Time { return time.Unix(s, 0) }
-	var ids [5][]byte
-	for i := range ids {
-		ids[i] = l.send(1, 2, at(0))
+	var sent [5][]byte
+	for i := range sent {
+		sent[i] = l.Send("u1", "u2", at(1))
 	}
-	for _, id := range ids[:4] {
-		l.acknowledge(id)
+	for _, stanza := range sent[:4] {
+		l.Acknowledge(stanza, at(1))
 	}
-	l.deliver(ids[0], 2, at(1))
-	l.connect(2, at(2))
-	l.deliver(ids[1], 2, at(3))
-	l.deliver(ids[0], 2, at(9))
-	l.bounce(ids[2], 1, "<error/>")
-	l.deliver(ids[3], 7, at(1)) // wrong recipient
-	l.bounce(ids[3], 7, "<error/>")
-	for _, id := range []string{"", "3", "scale-5", "scale--1", "scale-x"} {
-		l.deliver([]byte(id), 2, at(1))
-	}
-	got := l.summarize(0, 5)
-	want := Messages{Sent: 5, Acknowledged: 4, Delivered: 2, Bounced: 1, Missing: 1, Unanswered: 1, Duplicates: 1,
+	l.Receive("u2", sent[0], at(2))
+	l.Connect("u2", at(3))
+	l.Receive("u2", sent[1], at(4))
+	l.Receive("u2", sent[0], at(9))
+	l.Receive("u1", []byte("<message type='error' id='scale-2'/>"), at(2))
+	l.Receive("u7", sent[3], at(2)) // wrong recipient
+	l.Receive("u7", []byte("<message type='error' id='scale-3'/>"), at(2))
+	got := summarize(l, 0, 5)
+	want := Messages{Sent: 5, Acknowledged: 4, Delivered: 2, Bounced: 1, Missing: 1, Unanswered: 1, Duplicates: 1, Misdelivered: 1,
 		Median: 1000, P99: 3000, Slowest: 3000, SlowestConnected: 1000, Examples: got.Examples}
-	if !reflect.DeepEqual(got, want) || l.outstanding(0, 5) != 2 || !strings.HasPrefix(got.Examples[0], "scale-3 from u1@") {
+	if !reflect.DeepEqual(got, want) || outstanding(l, 0, 5) != 2 || !strings.HasPrefix(got.Examples[0], "scale-3 from u1 ") {
 		t.Errorf("got %+v", got)
 	}
 	r := Report{Phases: []Phase{{Name: "a"}, {Name: "b", firstMessage: 3}}, Clients: Verification{Stuck: 2, Wrong: 1, Sampled: 9}}
 	r.finish(l, 2*time.Second)
 	if !slices.Equal(r.Failures, []string{"a: the slowest message took 3000 ms (limit 2s)", "b: 1 acknowledged messages missing",
-		"b: 1 messages neither acknowledged nor delivered", "2 clients stuck", "1 of 9 sampled clients have wrong presence"}) {
+		"b: 1 messages neither acknowledged nor delivered", "b: 1 messages misdelivered, 0 garbled", "2 clients stuck", "1 of 9 sampled clients have wrong presence"}) {
 		t.Errorf("failures: %q", r.Failures)
 	}
 }
@@ -54,31 +51,18 @@ func testPool(t *testing.T) *pool {
 	return p
 }
 
-func TestNewSessionRetransmitsOnlyUnacknowledgedMessages(t *testing.T) {
+func TestPollReportsInvalidAck(t *testing.T) {
 	p := testPool(t)
-	s := p.sessions[0]
-	s.reset()
-	for range 3 {
-		s.send([]byte("<message id='" + string(p.ledger.send(1, 2, time.Now())) + "'/>"))
-	}
-	s.send(s.presence())
-	s.handle([]byte("<a h='3'/>"))
-	s.acknowledge([]byte("<failed h='4'/>"))
-	s.reset()
-	if got := string(slices.Concat(s.unacked...)); got != rosterGet+"<presence/><message id='scale-2'/>" {
-		t.Errorf("queue: %s", got)
-	}
-	if n := p.ledger.summarize(0, 3).Acknowledged; n != 2 || p.status.Violation != "" {
-		t.Errorf("%d acknowledged, violation %q", n, p.status.Violation)
-	}
-	if s.handle([]byte("<a h='4'/>")); p.status.Violation == "" {
-		t.Error("acknowledgement of an unsent stanza accepted")
+	p.ledger.InvalidAck("h=4")
+	if got := p.poll(request{}).Violation; got != "h=4" {
+		t.Errorf("violation %q", got)
 	}
 }
 
 func TestVerification(t *testing.T) {
 	s := testPool(t).sessions[0]
-	s.online, s.pinging = true, true
+	s.SetOnline()
+	s.pinging = true
 	want := &expectation{Status: map[int]string{0: "new", 2: unavailable}}
 	for _, step := range []struct {
 		frame        string
@@ -142,12 +126,12 @@ func TestDataDirectory(t *testing.T) {
 func TestWebLoginWaitsForEachRound(t *testing.T) {
 	p := testPool(t)
 	p.config.Web, p.teams = true, Teams{Rooms: 2, RoomSize: 3}.assign(5)
-	s, rounds := p.sessions[0], 0
-	for s.reset(); !s.advanceLogin(); rounds++ {
-		sent := s.unacked
-		s.unacked = nil
+	s, rounds, answered := p.sessions[0], 0, 0
+	for s.NewSession(); !s.advanceLogin(); rounds++ {
+		sent := s.Unacknowledged()[answered:]
+		answered += len(sent)
 		for _, stanza := range sent {
-			if s.advanceLogin() || len(s.unacked) > 0 {
+			if s.advanceLogin() || len(s.Unacknowledged()) > answered {
 				t.Fatalf("the login continued without an answer to %s", stanza)
 			}
 			switch id := string(wire.Attr(stanza, "id")); {

@@ -2,10 +2,8 @@ package scale
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +15,6 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 	ctx, cancel := context.WithCancel(ctx)
 	var senders sync.WaitGroup
 	senders.Go(func() {
-		body := strings.Repeat("x", 100)
 		p.pace(ctx, messages, func(s *session) {
 			if p.chatPaused.Load() {
 				return
@@ -26,8 +23,7 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 			for to == s.user {
 				to = p.sessions[rand.N(len(p.sessions))].user
 			}
-			id := p.ledger.send(s.user, to, time.Now())
-			s.send(fmt.Appendf(nil, `<message type='chat' id='%s' to='%s'><body>%s %s</body></message>`, id, account(to).JID(), id, body))
+			s.SendMessage(account(to).JID())
 		})
 	})
 	senders.Go(func() {

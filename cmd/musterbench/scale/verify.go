@@ -30,13 +30,13 @@ type expectation struct{ Status map[int]string }
 const unavailable = "(unavailable)"
 
 func (s *session) verify(want *expectation) Verification {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.Lock()
+	defer s.Unlock()
 	switch {
-	case s.loggedOut:
+	case s.LoggedOut():
 		return Verification{}
-	case !s.online || s.pinging:
-		return Verification{Stuck: 1, Examples: []string{fmt.Sprintf("%s is stuck (online: %t)", account(s.user).JID(), s.online)}}
+	case !s.Online() || s.pinging:
+		return Verification{Stuck: 1, Examples: []string{fmt.Sprintf("%s is stuck (online: %t)", account(s.user).JID(), s.Online())}}
 	case slices.ContainsFunc(slices.Collect(maps.Values(s.rooms)), func(o *occupant) bool { return !o.joined }):
 		return Verification{Stuck: 1, Examples: []string{account(s.user).JID() + " is not in all of its rooms"}}
 	case s.view == nil:
@@ -86,8 +86,8 @@ func (r *run) verify(ctx context.Context) error {
 	for i, s := range r.chatters.sessions {
 		if i%10 == 0 {
 			s.ifOnline(func(s *session) {
-				s.loggedOut, s.status = true, unavailable
-				s.write(fmt.Appendf(nil, `<a xmlns='urn:xmpp:sm:3' h='%d'/>`, s.handled), []byte(`</stream:stream>`))
+				s.status = unavailable
+				s.Logout()
 			})
 		}
 		want.Status[s.user] = s.status

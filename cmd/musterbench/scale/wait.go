@@ -65,15 +65,15 @@ func (r *run) awaitOnline(ctx context.Context, want int) error {
 		err := r.poll(request{})
 		l := r.chatters.ledger
 		return unless(r.clients.Online == want, "%d of %d clients online, %d failed attempts so far, %d messages outstanding",
-			r.clients.Online, want, r.clients.Failed, l.outstanding(0, l.count())), err
+			r.clients.Online, want, r.clients.Failed, outstanding(l, 0, l.Count())), err
 	})
 }
 
 // drain waits for the messages from number first up to now. Those that do not arrive appear in the report.
 func (r *run) drain(ctx context.Context, first int) error {
-	end := r.chatters.ledger.count()
+	end := r.chatters.ledger.Count()
 	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
-		n := r.chatters.ledger.outstanding(first, end)
+		n := outstanding(r.chatters.ledger, first, end)
 		return unless(n == 0, "%d messages outstanding", n), r.cluster.crashed()
 	}))
 }

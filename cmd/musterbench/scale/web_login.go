@@ -15,15 +15,15 @@ type webLogin struct {
 	requests map[string]string // namespaces of the unanswered requests, by ID
 }
 
-// advanceLogin sends the next round once the previous one is answered, and reports whether the login is complete. s.mu is held.
+// advanceLogin sends the next round once the previous one is answered, and reports whether the login is complete. s is locked.
 func (s *session) advanceLogin() bool {
 	if !s.pool.config.Web {
-		return s.acked >= loginStanzas
+		return s.Acknowledged() >= loginStanzas
 	}
 	for s.login != nil && len(s.login.requests) == 0 && !s.joining() {
 		if s.login.round == webchat.Rounds() {
 			s.login = nil
-			s.write([]byte(ackRequest)) // as the page does after a silence
+			s.RequestAck() // as the page does after a silence
 		} else {
 			s.sendRound()
 		}
@@ -58,7 +58,7 @@ func (l *webLogin) repeatRound() {
 	}
 }
 
-// loginAnswered takes an IQ result or error. Like the page, the login continues after an error. s.mu is held.
+// loginAnswered takes an IQ result or error. Like the page, the login continues after an error. s is locked.
 func (s *session) loginAnswered(frame []byte) {
 	if s.login == nil {
 		return

@@ -9,6 +9,7 @@ package wire
 
 import (
 	"bytes"
+	"regexp"
 
 	"muster/internal/fault"
 )
@@ -196,4 +197,18 @@ func Tag(frame []byte, name string) []byte {
 		return nil
 	}
 	return frame[i : i+tagSize(frame[i:])]
+}
+
+// ConditionPattern captures the condition of a stanza, stream or SASL error.
+var ConditionPattern = regexp.MustCompile(`<([a-z-]+)[^>]*xmlns=['"]urn:ietf:params:xml:ns:xmpp-(?:stanzas|streams|sasl)`)
+
+// Condition returns the condition of an error stanza; "" if the frame is none.
+func Condition(frame []byte) string {
+	if string(Attr(frame, "type")) != "error" {
+		return ""
+	}
+	if m := ConditionPattern.FindSubmatch(frame); m != nil {
+		return string(m[1])
+	}
+	return "an error without condition"
 }

@@ -123,7 +123,7 @@ const kept = 25
 
 // writeToAbsent has one client leave and another write to it, and returns what both archives hold then.
 func (b *archive) writeToAbsent() []string {
-	b.absent().leave()
+	b.absent().Stop()
 	for i := range kept {
 		if err := b.writer().send(fmt.Sprintf(`<message type='chat' to='%s'><body>while away %d</body></message>`, b.absent().user.JID(), i)); err != nil {
 			b.t.Fatal(err)

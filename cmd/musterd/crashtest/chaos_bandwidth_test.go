@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/musterbench/ledger"
 	"muster/edges/http/adminapi"
 )
 
@@ -39,7 +40,7 @@ func TestWANBandwidth(t *testing.T) {
 				rates := s.wan.measure(run)
 				report.row(topology, load, fmt.Sprintf("%.0f", max(rates["east"], rates["west"])), fmt.Sprintf("%.0f", rates[witnessSite]))
 			}
-			b := newBooks("wan")
+			b := newLedger("wan")
 			measure("no users online", func() { time.Sleep(wanPhase) })
 			measure(fmt.Sprint(wanLoginsPerSecond, " logins a second"), func() {
 				for _, d := range devices {
@@ -47,15 +48,15 @@ func TestWANBandwidth(t *testing.T) {
 					time.Sleep(time.Second / wanLoginsPerSecond)
 				}
 			})
-			defer everybody(devices, (*device).leave)
+			defer everybody(devices, (*device).Stop)
 			if !eventually(onlineLimit, time.Second, func() bool { return !slices.ContainsFunc(devices, func(d *device) bool { return !d.idle() }) }) {
 				t.Fatal("not all users are online")
 			}
 			for _, times := range []int{1, 10} {
 				measure(fmt.Sprintf("busy hour of %d users", times*wanUsers), func() { busyHour(devices, times*wanUsers) })
 			}
-			eventually(settleTime, time.Second, func() bool { return b.undecided() == 0 })
-			judge(t, &chaos{}, b.sum(), comeback{}, 0)
+			eventually(settleTime, time.Second, func() bool { return ledger.Count(b.All(), ledger.Message.Undecided) == 0 })
+			judge(t, &chaos{}, accountOf(b, devices), comeback{}, 0)
 		})
 	}
 }
@@ -94,12 +95,10 @@ func busyHour(devices []*device, users int) {
 
 // show sends a presence change.
 func (d *device) show(status string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ready {
-		o := outgoing{stanza: []byte(`<presence><show>away</show><status>` + status + `</status></presence>`)}
-		d.unacked = append(d.unacked, o)
-		_ = d.put(o.stanza) // a broken connection is noticed by the reader
+	d.Lock()
+	defer d.Unlock()
+	if d.Online() {
+		d.Queue([]byte(`<presence><show>away</show><status>` + status + `</status></presence>`))
 	}
 }
 

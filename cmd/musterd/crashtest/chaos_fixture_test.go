@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/musterbench/ledger"
 	"muster/edges/http/adminapi"
 )
 
@@ -112,7 +113,7 @@ func (a *arena) others(hit ...*node) []*node {
 type trial struct {
 	*arena
 	name    string
-	books   *books
+	ledger  *ledger.Ledger
 	herded  []*device // further ones, which only wait
 	at      time.Time // of the fault
 	noticed time.Duration

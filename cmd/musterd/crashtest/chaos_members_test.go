@@ -66,7 +66,7 @@ func behindSnapshot(c *trial) {
 // backupAndRestore takes a backup under load, which another cluster begins with.
 func backupAndRestore(c *trial) {
 	c.at = time.Now()
-	file, key := filepath.Join(c.dir, fmt.Sprintf("%s.backup", c.books.tag)), filepath.Join(c.dir, "passphrase")
+	file, key := filepath.Join(c.dir, fmt.Sprintf("%s.backup", c.ledger.Tag())), filepath.Join(c.dir, "passphrase")
 	if err := os.WriteFile(key, []byte("a passphrase of some length\n"), 0o600); err != nil {
 		c.t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func TestChaosPeers(t *testing.T) {
 func killEjabberd(t *testing.T, report *table, round int) {
 	e := newEjabberd(t)
 	defer e.end()
-	b := newBooks(fmt.Sprintf("e%d", round))
+	b := newLedger(fmt.Sprintf("e%d", round))
 	c := &trial{}
 	var at time.Time
 	stuck := crowdAround(t, e.devices, b, func() {
@@ -59,7 +59,7 @@ func killEjabberd(t *testing.T, report *table, round int) {
 	})
 	back := comebacks(e.devices, at)
 	drain(e.devices, b)
-	addChaosRow(report, "ejabberd", fmt.Sprintf("%s, one of 2", e.version), b.sum(), back, stuck, c)
+	addChaosRow(report, "ejabberd", fmt.Sprintf("%s, one of 2", e.version), accountOf(b, e.devices), back, stuck, c)
 }
 
 // ejabberd is a cluster of two from the Debian package, on 127.0.0.1 with an epmd of its own.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/cmd/musterbench/ledger"
 )
 
 // killRooms kills the node that is home of most rooms.
@@ -23,31 +25,42 @@ func killRooms(c *trial) {
 // runRooms is run for people who talk in rooms: what was acknowledged is in the room's
 // archive, and reached everybody who was there, in one order for all.
 func (f *chaos) runRooms(t *testing.T, c *trial, report *table) {
-	halls := c.halls(c.books.tag, c.devices)
+	halls := c.halls(c.ledger, c.devices)
 	defer func() {
 		for _, d := range c.devices {
 			d.room = nil
 		}
 	}()
-	stuck := crowdAround(t, c.devices, c.books, func() { f.strike(c) })
+	stuck := crowdAround(t, c.devices, c.ledger, func() { f.strike(c) })
 	back := comebacks(c.devices, c.at)
-	sum := c.books.sum()
+	sum := accountOf(c.ledger, c.devices)
 	judge(t, f, sum, back, stuck)
-	checkHalls(t, halls, c.books)
+	checkHalls(t, halls, c.ledger)
 	addChaosRow(report, f.id, f.name, sum, back, stuck, c)
 }
 
 // checkHalls checks that each room's occupants received one order, and that its archive has every acknowledged message.
-func checkHalls(t *testing.T, halls []*hall, b *books) {
+func checkHalls(t *testing.T, halls []*hall, b *ledger.Ledger) {
 	for _, h := range halls {
-		if len(h.wrong) > 0 {
-			t.Errorf("%s: %d messages in another order: %s", h.name, len(h.wrong), strings.Join(h.wrong[:min(len(h.wrong), 5)], "; "))
-		}
+		h.checkOrder(t, b)
 		kept := h.people[0].archived(t)
-		for _, p := range b.parcels {
-			if p.room == h && !p.acked.IsZero() && p.bounced.IsZero() && !kept[p.id] {
-				t.Errorf("%s, acknowledged %s, is not in the archive", p.id, p.acked.Format(time.TimeOnly))
+		for m := range b.All() {
+			if m.To == h.name && !m.Acknowledged.IsZero() && !m.Bounced() && !kept[m.ID] {
+				t.Errorf("%s, acknowledged %s, is not in the archive", m.ID, m.Acknowledged.Format(time.TimeOnly))
 			}
 		}
+	}
+}
+
+// checkOrder checks that all occupants received the room's messages in the order of its archive.
+func (h *hall) checkOrder(t *testing.T, l *ledger.Ledger) {
+	var wrong []string
+	for m := range l.All() {
+		if m.To == h.name && m.Reordered != "" {
+			wrong = append(wrong, m.ID+": "+m.Reordered)
+		}
+	}
+	if len(wrong) > 0 {
+		t.Errorf("%s: %d messages in another order: %s", h.name, len(wrong), strings.Join(wrong[:min(len(wrong), 5)], "; "))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/musterbench/ledger"
 	"muster/edges/http/adminapi"
 	"muster/monitor"
 )
@@ -111,13 +112,13 @@ func TestChaosSites(t *testing.T) {
 // loseSite cuts a site off the WAN. With kill, its nodes die too; without, they keep running and their clients stay connected.
 func (s *sited) loseSite(t *testing.T, report *table, topology, site string, kill bool) {
 	name := topology + ": " + site + map[bool]string{true: " lost", false: " partitioned"}[kill]
-	c := &trial{arena: s.arena, name: name, books: newBooks(fmt.Sprintf("%s-%v", site, kill))}
+	c := &trial{arena: s.arena, name: name, ledger: newLedger(fmt.Sprintf("%s-%v", site, kill))}
 	lost, link := s.bySite[site], s.wan.site(site)
 	survivors := slices.DeleteFunc(slices.Clone(s.serving), func(n *node) bool { return slices.Contains(lost, n) })
-	halls := s.halls(c.books.tag, s.devices[:len(s.devices)/2])
+	halls := s.halls(c.ledger, s.devices[:len(s.devices)/2])
 	files := s.startUploads(s.devices[0], s.serving)
 	var healed time.Time
-	stuck := crowdAround(t, s.devices, c.books, func() {
+	stuck := crowdAround(t, s.devices, c.ledger, func() {
 		c.during(lost[0], func() {
 			link.cut.Store(true)
 			for _, n := range lost {
@@ -145,26 +146,24 @@ func (s *sited) loseSite(t *testing.T, report *table, topology, site string, kil
 	c.remark("%d files in all", files.verify(t, s.serving[0]))
 
 	affected := slices.DeleteFunc(slices.Clone(s.devices), func(d *device) bool { return !kill && slices.Contains(lost, s.serving[d.seat]) })
-	outage, worst := c.books.longestOutage(affected, c.at, healed)
+	outage, worst := longestOutage(c.ledger, affected, c.at, healed)
 	if c.remark("service back after %.1f s", outage.Seconds()); outage > serviceLimit {
 		t.Errorf("%s: a client was without service for %v: %s", name, outage, worst.story())
 	}
-	back, sum := comebacks(s.devices, c.at), c.books.sum()
+	back, sum := comebacks(s.devices, c.at), accountOf(c.ledger, s.devices)
 	judge(t, &chaos{home: kill && site != witnessSite}, sum, back, stuck)
-	checkHalls(t, halls, c.books)
+	checkHalls(t, halls, c.ledger)
 	addChaosRow(report, "F35", name, sum, back, stuck, c)
 	t.Logf("%s: %s", name, strings.Join(c.remarks, "; "))
 }
 
 // longestOutage is the longest time between from and to in which none of a device's messages was acknowledged or delivered.
-func (b *books) longestOutage(devices []*device, from, to time.Time) (longest time.Duration, worst *device) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func longestOutage(l *ledger.Ledger, devices []*device, from, to time.Time) (longest time.Duration, worst *device) {
 	for _, d := range devices {
 		accepted := []time.Time{from, to}
-		for _, p := range b.parcels {
-			for _, at := range []time.Time{p.acked, p.arrived} {
-				if p.from == d && p.bounced.IsZero() && at.After(from) && at.Before(to) {
+		for m := range l.All() {
+			for _, at := range []time.Time{m.Acknowledged, m.Arrived} {
+				if m.From == d.JID && !m.Bounced() && at.After(from) && at.Before(to) {
 					accepted = append(accepted, at)
 				}
 			}

@@ -131,7 +131,7 @@ func (f *chaos) possible() error {
 
 func (f *chaos) run(t *testing.T, a *arena, report *table, i int) {
 	a.t = t
-	c := &trial{arena: a, name: f.name, books: newBooks(fmt.Sprintf("c%d", i))}
+	c := &trial{arena: a, name: f.name, ledger: newLedger(fmt.Sprintf("c%d", i))}
 	if f.prepare != nil {
 		f.prepare(c)
 	}
@@ -140,10 +140,10 @@ func (f *chaos) run(t *testing.T, a *arena, report *table, i int) {
 		f.runRooms(t, c, report)
 		return
 	}
-	stuck := crowdAround(t, devices, c.books, func() { f.strike(c) })
+	stuck := crowdAround(t, devices, c.ledger, func() { f.strike(c) })
 	back := comebacks(devices, c.at)
-	drain(a.devices, c.books)
-	sum := c.books.sum()
+	drain(a.devices, c.ledger)
+	sum := accountOf(c.ledger, devices)
 	judge(t, f, sum, back, stuck)
 	addChaosRow(report, f.id, f.name, sum, back, stuck, c)
 }
@@ -178,10 +178,11 @@ func (c *trial) makeLead(n *node, want bool) {
 
 // judge fails the case for what must never happen.
 func judge(t *testing.T, f *chaos, a account, back comeback, stuck int) {
-	if a.acked == 0 || a.lost+a.garbled+a.twice+a.reordered+a.both+a.unknown+stuck > 0 {
-		t.Errorf("acknowledged %d, lost %d, garbled %d, kept twice %d, reordered %d, bounced and delivered %d, without outcome %d, stuck %d",
-			a.acked, a.lost, a.garbled, a.twice, a.reordered, a.both, a.unknown, stuck)
+	if a.Accepted == 0 || a.Lost+a.StoredTwice+a.Reordered+a.FalseBounces+a.Unconfirmed+stuck > 0 {
+		t.Errorf("acknowledged %d, lost %d, kept twice %d, reordered %d, bounced and delivered %d, without outcome %d, stuck %d",
+			a.Accepted, a.Lost, a.StoredTwice, a.Reordered, a.FalseBounces, a.Unconfirmed, stuck)
 	}
+	checkIntact(t, a.Summary)
 	if len(a.invalid) > 0 {
 		t.Errorf("invalid acknowledgements: %q", a.invalid)
 	}
@@ -194,7 +195,7 @@ func judge(t *testing.T, f *chaos, a account, back comeback, stuck int) {
 }
 
 func addChaosRow(report *table, id, name string, a account, back comeback, stuck int, c *trial) {
-	for why, n := range a.reasons {
+	for why, n := range a.Conditions {
 		c.remark("%d× %s", n, why)
 	}
 	for why, n := range back.refusals {
@@ -208,6 +209,6 @@ func addChaosRow(report *table, id, name string, a account, back comeback, stuck
 	if back.last > 0 {
 		first, last = fmt.Sprintf("%.2f s", back.first.Seconds()), fmt.Sprintf("%.2f s", back.last.Seconds())
 	}
-	report.row(id, name, a.sent, a.acked, a.lost, a.repeated, a.twice, a.reordered, a.bounced, a.both, a.again, back.lost,
-		fmt.Sprintf("%d/%d", back.resumed, back.tried), stuck, noticed, first, last, a.p99, a.wait, a.gap, a.slowest, strings.Join(c.remarks, "; "))
+	report.row(id, name, a.Sent, a.Accepted, a.Lost, a.Repeated, a.StoredTwice, a.Reordered, a.Bounced, a.FalseBounces, a.Retried, back.lost,
+		fmt.Sprintf("%d/%d", back.resumed, back.tried), stuck, noticed, first, last, a.AckLatency.P99, a.LongestWait, a.AckGap, a.slowest, strings.Join(c.remarks, "; "))
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/wire"
 )
 
@@ -154,7 +155,7 @@ func (u *uploads) verify(t *testing.T, n *node) (intact int) {
 			response.Body.Close()
 		}
 		if err != nil || !bytes.Equal(body, f.content) {
-			t.Errorf("the file accepted at %s is not served by %s: %v %.100q", f.at.Format(clock), n.name, err, body)
+			t.Errorf("the file accepted at %s is not served by %s: %v %.100q", ledger.Clock(f.at), n.name, err, body)
 			continue
 		}
 		intact++

@@ -9,12 +9,12 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 )
@@ -57,10 +57,10 @@ func devicesFor(t *testing.T, users []target.User, places []place, ca, mechanism
 
 // crowd runs the load around strike, which breaks something, mends it, and
 // returns; then it waits until all has come to rest, and lets everybody fetch what waits.
-func crowdAround(t *testing.T, devices []*device, b *books, strike func()) (stuck int) {
+func crowdAround(t *testing.T, devices []*device, b *ledger.Ledger, strike func()) (stuck int) {
 	defer func() {
 		if t.Failed() {
-			everybody(devices, (*device).leave) // strike may have ended the test
+			everybody(devices, (*device).Stop) // strike may have ended the test
 		}
 	}()
 	for _, d := range devices {
@@ -83,29 +83,29 @@ func crowdAround(t *testing.T, devices []*device, b *books, strike func()) (stuc
 	cancel()
 	load.Wait()
 	eventually(settleTime, 50*time.Millisecond, func() bool {
-		return b.undecided() == 0 && !slices.ContainsFunc(devices, func(d *device) bool { return !d.idle() })
+		return ledger.Count(b.All(), ledger.Message.Undecided) == 0 && !slices.ContainsFunc(devices, func(d *device) bool { return !d.idle() })
 	})
 	for _, d := range devices {
 		if !d.online() {
 			stuck++
 		}
-		d.mu.Lock()
-		stuck += d.silent
-		d.mu.Unlock()
+		d.Lock()
+		stuck += d.UnansweredResumptions()
+		d.Unlock()
 	}
-	everybody(devices, (*device).leave)
+	everybody(devices, (*device).Stop)
 	return stuck
 }
 
 // drain lets everybody log in once more and fetch what waits.
-func drain(devices []*device, b *books) {
+func drain(devices []*device, b *ledger.Ledger) {
 	for _, d := range devices {
-		d.again(b)
+		d.again()
 	}
 	eventually(settleTime, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(devices, func(d *device) bool { return !d.idle() }) })
-	eventually(drainTime, 50*time.Millisecond, func() bool { return b.missing() == 0 })
+	eventually(drainTime, 50*time.Millisecond, func() bool { return ledger.Count(b.All(), ledger.Message.Lost) == 0 })
 	time.Sleep(time.Second) // what should not come any more
-	everybody(devices, (*device).leave)
+	everybody(devices, (*device).Stop)
 }
 
 func everybody(devices []*device, fn func(d *device)) {
@@ -131,7 +131,7 @@ func (d *device) talk(ctx context.Context, after time.Duration) {
 	}
 }
 
-// comeback is what the devices' troubles come to.
+// comeback is what the devices' outages come to.
 type comeback struct {
 	lost, tried, resumed int
 	first, last          time.Duration // until the first and the last was back, after the fault
@@ -141,26 +141,22 @@ type comeback struct {
 func comebacks(devices []*device, at time.Time) comeback {
 	c := comeback{refusals: map[string]int{}}
 	for _, d := range devices {
-		d.mu.Lock()
-		for _, t := range d.troubles {
+		for _, o := range d.outages() {
 			c.lost++
-			if t.tried {
+			if o.Resumed {
 				c.tried++
-			}
-			if t.resumed {
 				c.resumed++
-			} else if t.tried {
-				_, why, _ := strings.Cut(t.why, "; ")
-				c.refusals[why]++
+			} else if o.Refusal != "" {
+				c.tried++
+				c.refusals[o.Refusal]++
 			}
-			if back := t.back.Sub(at); !t.back.IsZero() && back > 0 {
+			if back := o.Back.Sub(at); !o.Back.IsZero() && back > 0 {
 				if c.first == 0 || back < c.first {
 					c.first = back
 				}
 				c.last = max(c.last, back)
 			}
 		}
-		d.mu.Unlock()
 	}
 	return c
 }

@@ -5,16 +5,15 @@ package crashtest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/resuming"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 )
@@ -34,34 +33,26 @@ type event struct {
 	status    string
 }
 
-// person is a user with one client, which comes back by itself when its connection is lost.
+// person is a user with one client without stream management, which logs in again at the same node.
 type person struct {
+	resuming.Client
 	user     target.User
 	node     *node  // where it logs in
 	resource string // of its session
 	home     string // name of the home node
 
-	mu     sync.Mutex
-	chat   *chat        // gets the messages; may be nil
-	conn   *client.Conn // nil: offline
-	since  time.Time    // when the session's presence was sent
 	waits  map[string]chan []byte
 	events []event
 	view   map[string]event // last presence by full JID
-	losses []time.Time      // when a connection was lost that the client had not closed
 	status string
 	ids    atomic.Int64
-
-	left sync.Once
-	quit chan struct{}
-	gone chan struct{} // closed when the client has ended for good
 }
 
 func newPerson(local, password string, n *node) *person {
-	return &person{
-		user: target.User{Local: local, Domain: domain, Password: target.Secret(password)}, node: n, resource: "desk",
-		waits: map[string]chan []byte{}, view: map[string]event{}, quit: make(chan struct{}), gone: make(chan struct{}),
-	}
+	p := &person{user: target.User{Local: local, Domain: domain, Password: target.Secret(password)}, node: n, resource: "desk",
+		waits: map[string]chan []byte{}, view: map[string]event{}}
+	p.Options = resuming.Options{Owner: p, JID: p.user.JID(), Unmanaged: true, SetupTimeout: replyTime, WriteTimeout: replyTime}
+	return p
 }
 
 // full is the address of the session.
@@ -78,101 +69,57 @@ func login(n *node, user target.User, resource string) (*client.Conn, error) {
 	}, user)
 }
 
-// live keeps the client online until leave.
-func (p *person) live() {
-	defer close(p.gone)
-	for {
-		if conn, err := login(p.node, p.user, p.resource); err == nil {
-			p.session(conn)
-		}
-		select {
-		case <-p.quit:
-			return
-		case <-time.After(retryTime):
-		}
-	}
+// Login implements resuming.Owner.
+func (p *person) Login(context.Context, string, uint32) (*client.Conn, client.Managed, error) {
+	conn, err := login(p.node, p.user, p.resource)
+	return conn, client.Managed{}, err
 }
 
-// session runs one connection to its end.
-func (p *person) session(conn *client.Conn) {
-	ended := make(chan struct{})
-	p.mu.Lock()
-	p.conn, p.view = conn, map[string]event{}
-	p.mu.Unlock()
-	go func() {
-		defer close(ended)
-		_ = conn.Serve(p.handle)
-	}()
-	go p.begin(conn)
-	select {
-	case <-ended:
-	case <-p.quit:
-		conn.Close()
-		<-ended
-	}
-	conn.Close()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.conn, p.since = nil, time.Time{}
+// Server implements resuming.Owner.
+func (p *person) Server() string { return p.node.name }
+
+// firstRequest is the ID of the roster request that precedes initial presence.
+const firstRequest = "first"
+
+// NewSession implements resuming.Owner.
+func (p *person) NewSession() [][]byte {
+	clear(p.view)
+	return [][]byte{[]byte(`<iq type='get' id='` + firstRequest + `'><query xmlns='jabber:iq:roster'/></iq>`)}
+}
+
+// Connected implements resuming.Owner.
+func (*person) Connected(bool) {}
+
+// Disconnected implements resuming.Owner.
+func (p *person) Disconnected(bool, error) time.Duration {
 	for id, w := range p.waits {
 		close(w)
 		delete(p.waits, id)
 	}
-	select {
-	case <-p.quit:
-	default:
-		p.losses = append(p.losses, time.Now())
+	return retryTime
+}
+
+// sendPresence needs the lock.
+func (p *person) sendPresence() {
+	stanza := `<presence/>`
+	if p.status != "" {
+		stanza = `<presence><status>` + p.status + `</status></presence>`
 	}
+	_ = p.Write([]byte(stanza)) // the next session sends it again
 }
-
-// begin is what a client does first: fetch the roster, send presence. Where that fails it connects anew.
-func (p *person) begin(conn *client.Conn) {
-	answer, err := p.iq("get", `<query xmlns='jabber:iq:roster'/>`)
-	if err != nil || refusal(answer) != "" {
-		conn.Close()
-		return
-	}
-	p.mu.Lock()
-	status := p.status
-	p.since = time.Now()
-	p.mu.Unlock()
-	_ = p.send(presenceOf(status))
-}
-
-func presenceOf(status string) string {
-	if status == "" {
-		return `<presence/>`
-	}
-	return `<presence><status>` + status + `</status></presence>`
-}
-
-// leave ends the client for good; a second time does nothing.
-func (p *person) leave() {
-	p.left.Do(func() { close(p.quit) })
-	<-p.gone
-}
-
-var errOffline = errors.New("offline")
 
 func (p *person) send(stanza string) error {
-	p.mu.Lock()
-	conn := p.conn
-	p.mu.Unlock()
-	if conn == nil {
-		return errOffline
-	}
-	_ = conn.SetWriteDeadline(time.Now().Add(replyTime))
-	return conn.Send([]byte(stanza))
+	p.Lock()
+	defer p.Unlock()
+	return p.Write([]byte(stanza))
 }
 
 // say changes the status text of the client's presence.
 func (p *person) say(status string) {
-	p.mu.Lock()
-	p.status = status
-	online := !p.since.IsZero()
-	p.mu.Unlock()
-	if online {
-		_ = p.send(presenceOf(status)) // a lost connection sends it again with the next
+	p.Lock()
+	defer p.Unlock()
+	if p.status = status; p.Online() {
+		p.sendPresence()
 	}
 }
 
@@ -180,16 +127,16 @@ func (p *person) say(status string) {
 func (p *person) iq(kind, payload string) ([]byte, error) {
 	id := fmt.Sprintf("q%d", p.ids.Add(1))
 	wait := make(chan []byte, 1)
-	p.mu.Lock()
+	p.Lock()
 	p.waits[id] = wait
-	p.mu.Unlock()
+	p.Unlock()
 	if err := p.send(fmt.Sprintf(`<iq type='%s' id='%s'>%s</iq>`, kind, id, payload)); err != nil {
 		return nil, err
 	}
 	select {
 	case frame, ok := <-wait:
 		if !ok {
-			return nil, errOffline
+			return nil, resuming.ErrOffline
 		}
 		return frame, nil
 	case <-time.After(replyTime):
@@ -197,24 +144,20 @@ func (p *person) iq(kind, payload string) ([]byte, error) {
 	}
 }
 
-// handle takes one stanza from the server.
-func (p *person) handle(frame []byte) {
-	kind, id := string(wire.Attr(frame, "type")), string(wire.Attr(frame, "id"))
-	switch {
+// Receive implements resuming.Owner.
+func (p *person) Receive(frame []byte) {
+	switch kind, id := string(wire.Attr(frame, "type")), string(wire.Attr(frame, "id")); {
 	case wire.Named(frame, "presence"):
 		p.notice(frame, kind)
-	case wire.Named(frame, "message"):
-		p.mu.Lock()
-		c := p.chat
-		p.mu.Unlock()
-		if c != nil {
-			c.arrived(p, id, kind == "error", frame)
-		}
-	case wire.Named(frame, "iq") && (kind == "set" || kind == "get"):
-		_ = p.send(`<iq type='result' id='` + id + `'/>`)
-	case wire.Named(frame, "iq"):
-		p.mu.Lock()
-		defer p.mu.Unlock()
+	case !wire.Named(frame, "iq"):
+	case kind == "set" || kind == "get":
+		_ = p.Write([]byte(`<iq type='result' id='` + id + `'/>`))
+	case id == firstRequest && kind == "error":
+		p.Disconnect()
+	case id == firstRequest:
+		p.SetOnline()
+		p.sendPresence()
+	default:
 		if w := p.waits[id]; w != nil {
 			delete(p.waits, id)
 			w <- bytes.Clone(frame)
@@ -227,31 +170,29 @@ func (p *person) notice(frame []byte, kind string) {
 		return
 	}
 	e := event{at: time.Now(), from: string(wire.Attr(frame, "from")), available: kind == "", status: string(wire.Text(frame, "status"))}
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.events = append(p.events, e)
 	p.view[e.from] = e
 }
 
-// online reports whether the session has been available for a moment.
+// online reports whether the session has sent its presence.
 func (p *person) online() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !p.since.IsZero()
+	p.Lock()
+	defer p.Unlock()
+	return p.Online()
 }
 
 // sees returns the last presence of a full JID.
 func (p *person) sees(full string) (event, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.Lock()
+	defer p.Unlock()
 	e, ok := p.view[full]
 	return e, ok && e.available
 }
 
 // unavailableSince counts the unavailable presences of a full JID after a moment.
 func (p *person) unavailableSince(full string, at time.Time) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.Lock()
+	defer p.Unlock()
 	n := 0
 	for _, e := range p.events {
 		if e.from == full && !e.available && e.at.After(at) {
@@ -263,11 +204,11 @@ func (p *person) unavailableSince(full string, at time.Time) int {
 
 // lossesSince counts the connections lost after a moment.
 func (p *person) lossesSince(at time.Time) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.Lock()
+	defer p.Unlock()
 	n := 0
-	for _, l := range p.losses {
-		if l.After(at) {
+	for _, o := range p.Outages() {
+		if o.Lost.After(at) {
 			n++
 		}
 	}
@@ -337,19 +278,6 @@ func (p *person) rosterAnswer(n *node) ([]byte, error) {
 	}
 	return answer, nil
 }
-
-// refusal returns the condition of an error stanza, "" if it is none.
-func refusal(frame []byte) string {
-	if string(wire.Attr(frame, "type")) != "error" {
-		return ""
-	}
-	if m := conditionPattern.FindSubmatch(frame); m != nil {
-		return string(m[1])
-	}
-	return "an error without condition"
-}
-
-var conditionPattern = regexp.MustCompile(`<([a-z-]+)[^>]*xmlns=['"]urn:ietf:params:xml:ns:xmpp-(?:stanzas|streams|sasl)`)
 
 // String names the session in messages.
 func (p *person) String() string { return strings.TrimSuffix(p.full(), "/desk") + " at " + p.node.name }

@@ -423,7 +423,8 @@ func (o *ordeal) checkChat() chatReport {
 		}
 	}
 	r := o.load.chat.report(o.at, o.healed, names)
-	if r.silentWhole+r.silentBetween > 0 || r.delivered == 0 || r.again > o.within(presenceLimit) ||
+	checkIntact(o.t, r.Summary)
+	if r.silentWhole+r.silentBetween > 0 || r.Delivered == 0 || r.again > o.within(presenceLimit) ||
 		!o.fault.halted && (r.bouncedWhole > 0 && o.strain.late() < calm || r.whole > o.within(presenceLimit)) {
 		o.t.Errorf("hit: %v; messages: between untouched nodes %d silent and %d bounced; between surviving sessions %d silent; whole after %v and %v: %v",
 			names, r.silentWhole, r.bouncedWhole, r.silentBetween, r.whole, r.again, r.refused)
@@ -445,7 +446,7 @@ func (o *ordeal) addRow(lost int, history porcupine.CheckResult, gap time.Durati
 		gate = o.gates[0]
 	}
 	o.report.row(o.fault.name, confirmed, unknown, lost, history, leader, gap, o.right, orDash(o.once), o.flicker,
-		chat.sent, chat.delivered, chat.bounced, chat.silent, chat.twice, chat.both, chat.whole, chat.again, chat.p99, o.readyAgain, o.strain.late(), gate)
+		chat.Sent, chat.Delivered, chat.Bounced, chat.Unanswered, chat.twice, chat.FalseBounces, chat.whole, chat.again, chat.p99, o.readyAgain, o.strain.late(), gate)
 }
 
 func orDash(s string) string {

@@ -67,12 +67,12 @@ func mustSucceed(t *testing.T, outcomes []adminapi.Outcome) {
 // enter logs everybody in.
 func (s *stage) enter() {
 	for _, p := range s.people {
-		go p.live()
+		p.Start(context.Background())
 	}
 	s.t.Cleanup(func() {
 		var wg sync.WaitGroup
 		for _, p := range s.people {
-			wg.Go(p.leave)
+			wg.Go(p.Stop)
 		}
 		wg.Wait()
 	})
@@ -101,9 +101,9 @@ func (s *stage) presenceProblems(hit []*node, all bool) []string {
 			}
 			got, sees := w.sees(v.full())
 			want := v.online() && !slices.Contains(hit, v.node)
-			v.mu.Lock()
+			v.Lock()
 			status := v.status
-			v.mu.Unlock()
+			v.Unlock()
 			switch {
 			case sees != want:
 				out = append(out, fmt.Sprintf("%v (home %s) sees %v (home %s) available: %v", w, w.home, v, v.home, sees))
@@ -208,12 +208,7 @@ const (
 
 func (s *stage) startLoad() *load {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &load{s: s, journal: &journal{}, chat: newChat(), cancel: cancel}
-	for _, p := range s.people {
-		p.mu.Lock()
-		p.chat = l.chat
-		p.mu.Unlock()
-	}
+	l := &load{s: s, journal: &journal{}, chat: newChat(s.people), cancel: cancel}
 	for _, n := range s.nodes {
 		l.finished.Go(func() { l.journal.run(ctx, n, registerStep) })
 	}
@@ -222,7 +217,7 @@ func (s *stage) startLoad() *load {
 		l.rosters = append(l.rosters, r)
 		l.finished.Go(func() { r.run(ctx, rosterStep) })
 	}
-	l.finished.Go(func() { l.chat.run(ctx, s.people, chatStep) })
+	l.finished.Go(func() { l.chat.run(ctx, chatStep) })
 	l.finished.Go(func() { s.chatter(ctx, statusStep) })
 	return l
 }

@@ -222,10 +222,10 @@ func (g *growth) findArchived(n *node, rsm, text string) {
 func (g *growth) underChat(name string, operation func() string) {
 	var spent cost
 	var note string
-	ledger := newBooks(strings.Fields(name)[0])
-	stuck := crowdAround(g.t, g.devices, ledger, func() { spent = g.measure(func() { note = operation() }) })
-	sum := checkLedger(g.t, g.devices, ledger, stuck)
-	g.record(name, spent, fmt.Sprintf("%d ms (%d sent, %d bounced)", max(sum.slowest, sum.wait).Milliseconds(), sum.sent, sum.bounced), note)
+	messages := newLedger(strings.Fields(name)[0])
+	stuck := crowdAround(g.t, g.devices, messages, func() { spent = g.measure(func() { note = operation() }) })
+	sum := checkLedger(g.t, g.devices, messages, stuck)
+	g.record(name, spent, fmt.Sprintf("%d ms (%d sent, %d bounced)", max(sum.slowest, sum.LongestWait).Milliseconds(), sum.Sent, sum.Bounced), note)
 }
 
 // record adds a row to the report and prints it at once.

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/target"
+	"muster/cmd/musterbench/wire"
 	"muster/store"
 )
 
@@ -98,11 +100,9 @@ func (s *siege) unwell(since time.Time) []string {
 		}
 	}
 	s.chat.settle(5 * time.Second)
-	s.chat.mu.Lock()
-	defer s.chat.mu.Unlock()
-	for id, l := range s.chat.letters {
-		if l.sent.After(since) && (len(l.delivered) != 1 || len(l.bounced) > 0) && time.Since(l.sent) > 5*time.Second {
-			out = append(out, fmt.Sprintf("%s from %v to %v: delivered %d, bounced %d %s", id, l.from, l.to, len(l.delivered), len(l.bounced), l.why))
+	for m := range s.chat.All() {
+		if m.Sent.After(since) && (m.Deliveries != 1 || m.Bounced() || m.Garbled || m.MisdeliveredTo != "") && time.Since(m.Sent) > 5*time.Second {
+			out = append(out, ledger.Problem{Kind: "disturbed", Message: m}.String())
 		}
 	}
 	return out
@@ -180,7 +180,7 @@ var streamError = regexp.MustCompile(`(?s)<stream:error>.*?</stream:error>`)
 // lastWord is the stream error in what the server sent, or what it sent at all.
 func lastWord(b []byte) string {
 	if m := streamError.Find(b); m != nil {
-		if c := conditionPattern.FindSubmatch(m); c != nil {
+		if c := wire.ConditionPattern.FindSubmatch(m); c != nil {
 			return "stream error " + string(c[1])
 		}
 	}

@@ -57,18 +57,14 @@ var attacks = []attack{
 // TestHostile attacks one node while people on all nodes chat.
 func TestHostile(t *testing.T) {
 	c := newCluster(t, "one", "two", "three")
-	s := &siege{stage: newStage(t, c, 9), victim: c.nodes[0], chat: newChat(),
+	s := &siege{stage: newStage(t, c, 9), victim: c.nodes[0],
 		report: newTable("Hostile clients against one node, while 9 sessions on three nodes chat", "attack", "reaction", "time", "others unaffected", "resident after")}
 	s.prepare()
 	s.enter()
-	for _, p := range s.people {
-		p.mu.Lock()
-		p.chat = s.chat
-		p.mu.Unlock()
-	}
+	s.chat = newChat(s.people)
 	ctx, cancel := context.WithCancel(context.Background())
 	talk := make(chan struct{})
-	go func() { defer close(talk); s.chat.run(ctx, s.people, chatStep) }()
+	go func() { defer close(talk); s.chat.run(ctx, chatStep) }()
 	defer func() { cancel(); <-talk }()
 	s.settle()
 	drips := s.startDrips()
@@ -212,7 +208,7 @@ func secondBind(s *siege) string {
 	if err != nil || string(wire.Attr(pong, "type")) != "result" {
 		return fmt.Sprintf("then %s %v", pong, err)
 	}
-	return "error " + refusal(answer) + ", the session goes on"
+	return "error " + wire.Condition(answer) + ", the session goes on"
 }
 
 // manyResources binds 300 resources of one user; ten may stay.
@@ -234,7 +230,7 @@ func manyResources(s *siege) string {
 	got := crowd(300, 20, func(i int) string {
 		c, err := s.session(s.eve, fmt.Sprintf("r%d", i), home)
 		if err != nil {
-			if m := conditionPattern.FindStringSubmatch(err.Error()); m != nil {
+			if m := wire.ConditionPattern.FindStringSubmatch(err.Error()); m != nil {
 				return m[1]
 			}
 			return err.Error()
@@ -431,7 +427,7 @@ func addContacts(c *client.Conn, first, count, step int) map[string]int {
 		if !strings.HasPrefix(string(wire.Attr(f, "id")), "r") {
 			return
 		}
-		got[refusal(f)]++
+		got[wire.Condition(f)]++
 		if n++; n == wanted {
 			c.Close()
 		}

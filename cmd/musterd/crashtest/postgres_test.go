@@ -15,6 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"muster/cmd/musterbench/ledger"
+	"muster/cmd/musterbench/wire"
 	"muster/feature/compliance"
 	"muster/feature/compliance/postgres"
 	"muster/feature/compliance/postgres/postgrestest"
@@ -32,10 +34,8 @@ type databaseStage struct {
 
 // TestPostgreSQL kills PostgreSQL and the exporting node under load, in both modes.
 func TestPostgreSQL(t *testing.T) {
-	s := &databaseStage{stage: newStage(t, newCluster(t, "one", "two", "three"), 6), db: postgrestest.Start(t, freeport.Address(t)), chat: newChat()}
-	for _, p := range s.people {
-		p.chat = s.chat
-	}
+	s := &databaseStage{stage: newStage(t, newCluster(t, "one", "two", "three"), 6), db: postgrestest.Start(t, freeport.Address(t))}
+	s.chat = newChat(s.people)
 	s.enter()
 	admin := s.nodes[0]
 	s.underLoad(func() { s.awaitDeliveries(50) }) // history to backfill
@@ -68,22 +68,15 @@ func TestPostgreSQL(t *testing.T) {
 func (s *databaseStage) underLoad(work func()) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	var load sync.WaitGroup
-	load.Go(func() { s.chat.run(ctx, s.people, 30*time.Millisecond) })
+	load.Go(func() { s.chat.run(ctx, 30*time.Millisecond) })
 	defer load.Wait()
 	defer stop()
 	work()
 }
 
 // count returns the number of messages that meet a condition.
-func (s *databaseStage) count(meets func(*letter) bool) (n int) {
-	s.chat.mu.Lock()
-	defer s.chat.mu.Unlock()
-	for _, l := range s.chat.letters {
-		if meets(l) {
-			n++
-		}
-	}
-	return n
+func (s *databaseStage) count(meets func(ledger.Message) bool) int {
+	return ledger.Count(s.chat.All(), meets)
 }
 
 func (s *databaseStage) await(what string, check func() bool) {
@@ -97,7 +90,7 @@ func (s *databaseStage) awaitDeliveries(n int) {
 	s.t.Helper()
 	from := time.Now()
 	s.await("deliveries", func() bool {
-		return s.count(func(l *letter) bool { return l.sent.After(from) && len(l.delivered) > 0 }) >= n
+		return s.count(func(m ledger.Message) bool { return m.Sent.After(from) && m.Delivered() }) >= n
 	})
 }
 
@@ -123,9 +116,9 @@ func (s *databaseStage) killBoth(blocking bool) {
 		s.awaitDeliveries(50)
 	} else {
 		s.await("rejections", func() bool {
-			return s.count(func(l *letter) bool { return l.sent.After(down) && len(l.bounced) > 0 }) >= 50
+			return s.count(func(m ledger.Message) bool { return m.Sent.After(down) && m.Bounced() }) >= 50
 		})
-		if n := s.count(func(l *letter) bool { return l.sent.After(down) && len(l.delivered) > 0 }); n > 0 {
+		if n := s.count(func(m ledger.Message) bool { return m.Sent.After(down) && m.Delivered() }); n > 0 {
 			s.t.Errorf("blocking mode delivered %d messages while PostgreSQL was down", n)
 		}
 	}
@@ -150,14 +143,12 @@ func (s *databaseStage) checkRows() {
 		if _, err := pgx.ForEachRow(found, []any{&id, &n}, func() error { rows[id] = n; return nil }); err != nil {
 			return false // the schema is not there yet
 		}
-		s.chat.mu.Lock()
-		defer s.chat.mu.Unlock()
 		delivered = 0
-		for id, l := range s.chat.letters {
-			if len(l.delivered) > 0 && rows[id] == 0 {
+		for m := range s.chat.All() {
+			if m.Delivered() && rows[m.ID] == 0 {
 				return false
 			}
-			delivered += min(1, len(l.delivered))
+			delivered += min(1, m.Deliveries)
 		}
 		return true
 	})
@@ -199,16 +190,16 @@ func (s *databaseStage) checkHungDatabase() {
 	from, to := s.people[0], s.people[1]
 	s.db.Freeze()
 	hung := time.Now()
-	s.chat.write(from, to)
+	from.write(to)
 	s.await("a rejection", func() bool {
-		return s.count(func(l *letter) bool { return l.sent.After(hung) && len(l.bounced) > 0 }) == 1
+		return s.count(func(m ledger.Message) bool { return m.Sent.After(hung) && m.Bounced() }) == 1
 	})
-	if late := s.count(func(l *letter) bool { return l.sent.After(hung) && l.bounced[0].Sub(l.sent) > 5*time.Second }); late > 0 {
+	if late := s.count(func(m ledger.Message) bool { return m.Sent.After(hung) && m.Bounces[0].Sub(m.Sent) > 5*time.Second }); late > 0 {
 		s.t.Error("blocking mode took more than 5 s to reject a message")
 	}
 	s.db.Kill()
 	answer, err := from.iq("set", `<query xmlns='urn:xmpp:mam:2'/>`)
-	if err != nil || refusal(answer) != "resource-constraint" {
+	if err != nil || wire.Condition(answer) != "resource-constraint" {
 		s.t.Errorf("MAM without PostgreSQL: %s, %v", answer, err)
 	}
 }

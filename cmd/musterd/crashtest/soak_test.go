@@ -7,10 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"muster/cmd/musterbench/ledger"
 	"muster/internal/testutil/freeport"
 	"muster/internal/testutil/trend"
 )
@@ -45,9 +47,9 @@ func TestSoak(t *testing.T) {
 		t.Fatalf("the minimum duration is %v", trend.MinSamples*minSampleStep)
 	}
 	s := newSoak(t)
-	devices, halls := s.residents()
-	ledger, workloads, history := newBooks("soak"), s.workloads(), usageHistory{}
-	stuck := crowdAround(t, devices, ledger, func() {
+	messages, workloads, history := newLedger("soak"), s.workloads(), usageHistory{}
+	devices, halls := s.residents(messages)
+	stuck := crowdAround(t, devices, messages, func() {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -67,11 +69,14 @@ func TestSoak(t *testing.T) {
 			}
 		}
 	})
-	sum := checkLedger(t, devices, ledger, stuck)
-	fmt.Printf("chat and rooms: %d messages, %d acknowledged, %d bounced, %d lost\n", sum.sent, sum.acked, sum.bounced, sum.lost)
+	sum := checkLedger(t, devices, messages, stuck)
+	fmt.Printf("chat and rooms: %d messages, %d acknowledged, %d bounced, %d lost\n", sum.Sent, sum.Accepted, sum.Bounced, sum.Lost)
 	for _, h := range halls {
-		if len(h.heard) != len(h.people) || len(h.wrong) > 0 {
-			t.Errorf("%s: %d of %d occupants received messages; out of order: %v", h.name, len(h.heard), len(h.people), h.wrong)
+		h.checkOrder(t, messages)
+		for _, d := range h.people {
+			if ledger.Count(messages.All(), func(m ledger.Message) bool { return m.To == h.name && !slices.Contains(m.NotReached, d.JID) }) == 0 {
+				t.Errorf("%s: %s received no message", h.name, d.JID)
+			}
 		}
 	}
 	if differ := s.digests(readyTime); differ != "" {
@@ -81,13 +86,14 @@ func TestSoak(t *testing.T) {
 }
 
 // checkLedger fails the test unless nine messages in ten were accepted, and each of those was delivered intact.
-func checkLedger(t *testing.T, devices []*device, ledger *books, stuck int) account {
+func checkLedger(t *testing.T, devices []*device, messages *ledger.Ledger, stuck int) account {
 	t.Helper()
-	if ledger.missing() > 0 {
-		drain(devices, ledger)
+	if ledger.Count(messages.All(), ledger.Message.Lost) > 0 {
+		drain(devices, messages)
 	}
-	a := ledger.sum()
-	if stuck+a.lost+a.twice+a.garbled+a.unknown > 0 || a.acked <= a.sent*9/10 {
+	a := accountOf(messages, devices)
+	checkIntact(t, a.Summary)
+	if stuck+a.Lost+a.StoredTwice+a.Unconfirmed > 0 || a.Accepted <= a.Sent*9/10 {
 		t.Errorf("chat failed: %d clients stuck, %+v", stuck, a)
 	}
 	return a
@@ -145,7 +151,7 @@ func newSoak(t *testing.T) *soak {
 func soakAddress(t *testing.T) string { return soakHost + freeport.Address(t)[len("127.0.0.1"):] }
 
 // residents creates the users, and returns the clients that stay online: some chat in pairs, the others in MUC rooms.
-func (s *soak) residents() ([]*device, []*hall) {
+func (s *soak) residents(l *ledger.Ledger) ([]*device, []*hall) {
 	const chatters, occupants = 8, 2 * roomsOfChaos
 	all := s.crowd(chatters + occupants + workloadUsers)
 	devices := all[:chatters+occupants]
@@ -153,7 +159,7 @@ func (s *soak) residents() ([]*device, []*hall) {
 	for i, d := range devices {
 		d.step, d.partners = soakChatStep, []*device{devices[(i+1)%chatters], devices[(i+2)%chatters]}
 	}
-	return devices, s.halls("soak", devices[chatters:])
+	return devices, s.halls(l, devices[chatters:])
 }
 
 // restart restarts the second or third node, with SIGTERM and SIGKILL in turn.

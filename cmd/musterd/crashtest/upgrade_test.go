@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/wire"
 	"muster/fsm/config"
 )
 
@@ -42,7 +43,7 @@ func upgradeFrom(t *testing.T, from released) {
 	c.bin = release
 	c.found(t, "one", "two", "three")
 	u := &upgrade{testCluster: c, report: newTable("Upgrade of a released cluster under load", "nodes of this build", "changes", "refused", "tables", "time")}
-	devices, b := c.crowd(travellers), newBooks("upgrade")
+	devices, b := c.crowd(travellers), newLedger("upgrade")
 	stuck := crowdAround(t, devices, b, func() {
 		u.check("none")
 		for i, n := range c.nodes {
@@ -67,10 +68,11 @@ func upgradeFrom(t *testing.T, from released) {
 	drain(devices, b)
 	u.kept()
 	u.report.print(t)
-	a, back := b.sum(), comebacks(devices, time.Now())
+	a, back := accountOf(b, devices), comebacks(devices, time.Now())
 	t.Logf("%d messages, %d lost, %d bounced %v, %d repeated, %d kept twice, %d reordered; %d connections lost, %d of %d attempts resumed; %d clients stuck",
-		a.sent, a.lost, a.bounced, a.reasons, a.repeated, a.twice, a.reordered, back.lost, back.resumed, back.tried, stuck)
-	if a.lost+a.twice+a.garbled+a.unknown+a.both+stuck > 0 {
+		a.Sent, a.Lost, a.Bounced, a.Conditions, a.Repeated, a.StoredTwice, a.Reordered, back.lost, back.resumed, back.tried, stuck)
+	checkIntact(t, a.Summary)
+	if a.Lost+a.StoredTwice+a.Unconfirmed+a.FalseBounces+stuck > 0 {
 		t.Errorf("messages: %v", a.problems)
 	}
 	if back.tried == 0 || back.resumed != back.tried {
@@ -235,7 +237,7 @@ func message(to, origin, body string) string {
 func (u *upgrade) speak(n *node, user string, stanzas ...string) (refused int) {
 	u.t.Helper()
 	for _, answer := range u.ask(n, user, stanzas...) {
-		if refusal(answer) != "" {
+		if wire.Condition(answer) != "" {
 			refused++
 		}
 	}

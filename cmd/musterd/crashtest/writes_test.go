@@ -15,6 +15,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"muster/cmd/musterbench/wire"
 	"muster/edges/http/adminapi"
 )
 
@@ -320,7 +321,7 @@ func (l *rosterLoad) set(slot int) {
 	answer, err := l.p.iq("set", `<query xmlns='jabber:iq:roster'><item jid='`+contact+`' name='`+name+`'/></query>`)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err != nil || refusal(answer) != "" {
+	if err != nil || wire.Condition(answer) != "" {
 		l.unknown++
 		l.fresh[slot]++
 		return
