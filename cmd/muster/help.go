@@ -36,7 +36,7 @@ type topic struct{ title, commands string }
 
 // topics groups the top-level commands. One that is missing here is listed under the last topic.
 var topics = []topic{
-	{"Install", "setup checklist size demo certs domain settings secret config cisco"},
+	{"Install", "setup checklist size demo certs acme domain settings secret config cisco"},
 	{"Cluster", "cluster node publisher group assign ha upgrade services override time"},
 	{"Monitor", "status test check alarm integration job log replication report diagnose utils"},
 	{"Back up", "backup restore"},

@@ -46,6 +46,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 
 // groupHelp describes the command groups that consist only of declared operations.
 var groupHelp = map[string]string{
+	"acme":        "Order and renew the server certificate with ACME.",
 	"application": "Manage the application users of the Presence Web Service.",
 	"audit":       "Read the audit log.",
 	"siem":        "Send audit entries and login events to a SIEM over syslog.",

@@ -229,6 +229,7 @@ func portsPage(t *testing.T, p *page) {
 	p.row(code("turn.tls_port"), "off", "TURN over TLS, usually 5349 or 443")
 	p.row(code("turn.relay_ports"), code("61000-65535"), "relayed media over UDP")
 	p.paragraph("The [softphone](../operator/softphone.md) opens the UDP ports of `softphone.media_ports` (`16384-32767`) during calls. Clients, the PBX and its phones must reach them.")
+	p.paragraph("While [ACME](../operator/acme.md) is on, each node answers HTTP-01 challenges on `acme.listen` (`:80`). The CA must reach it.")
 	p.paragraph("## Outbound")
 	p.paragraph("Every node connects to the cluster port of every other node. Any node may open the following connections once they are configured.")
 	p.table("Destination", "Usual port", "Setting")
@@ -246,6 +247,7 @@ func portsPage(t *testing.T, p *page) {
 		{"PostgreSQL", "5432", "postgresql.servers"},
 		{"Journaling (SMTP)", "as in the URL", "journal.server"},
 		{"SIEM (syslog over TLS)", "6514", "siem.server"},
+		{"ACME server", "443", "acme.directory"},
 		{"Alarm webhook", "443", "notify.webhook"},
 		{"SMTP", "as in the URL", "notify.mail_server"},
 		{"Syslog", "6514 (TLS), 601 (TCP) or 514 (UDP)", "notify.syslog"},

@@ -48,6 +48,7 @@ import (
 	"muster/feature/messaging/push"
 	webpush "muster/feature/messaging/push/web"
 	"muster/feature/messaging/rooms"
+	"muster/feature/operations/acme"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
 	"muster/feature/operations/checklist"
@@ -189,6 +190,7 @@ func Features(release string) []router.Feature {
 		waiting,
 		audit.New(),
 		siem.New(),
+		acme.New(),
 		notifier,
 		backup,
 		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),

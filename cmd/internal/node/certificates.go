@@ -75,7 +75,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	operate.Identify(&c.Certificate, chain[0])
 	c.Given = s.Given
 	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: trusted,
-		Domains: domains, Days: n.live.String(monitor.ExpiryDays)})
+		Domains: domains, Days: n.expiryDays(chain[0])})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
 	if s.Error != "" { // the files of now are not those in use
 		c.severity, c.since = monitor.Critical, s.ErrorAt

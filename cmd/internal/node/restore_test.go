@@ -224,7 +224,7 @@ var growingTables = strings.Fields("audit.count files.trail notify.events messag
 var restoredSecrets = map[string]string{
 	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret", "calls.meeting": "calls.meeting-secret",
 	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password", "journal.password": "journal.password",
-	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
+	"acme.eab": "acme.secret", "ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
 	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", "notify.snmp.tested": "", pki.SecretFakeSalt: "",
 }
@@ -236,6 +236,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test c
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
 	edges/http/webservices/keys.go feature/peering/ca_rotation.go feature/telephony/turn/builtin.go feature/telephony/turn/credentials.go feature/telephony/meeting/secret.go
+	feature/operations/acme/operations.go feature/operations/acme/record.go
 	feature/compliance/journal/operations.go feature/compliance/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation/request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/ldap.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/operate/certificate_request.go cmd/internal/node/secrets.go
@@ -463,7 +464,7 @@ func (l *lab) fill() map[string]func() bool {
 func (l *lab) fillSecrets() {
 	l.admin("POST", "/certificates/request", `{"key_type":"p256"}`)
 	for _, setter := range restoredSecrets {
-		if name, of, _ := strings.Cut(setter, " "); name != "" && name != "sync.password" {
+		if name, of, _ := strings.Cut(setter, " "); name != "" && name != "sync.password" && name != "acme.secret" {
 			o, err := l.router.Executor().Lookup(name)
 			l.check(err)
 			in := map[string]string{}
@@ -477,6 +478,7 @@ func (l *lab) fillSecrets() {
 			l.admin("POST", "/operations/"+name, toJSON(in))
 		}
 	}
+	l.admin("POST", "/operations/acme.secret", `{"secret":"c2l4dGVlbiBieXRlIGtleQ"}`)
 	l.admin("POST", "/operations/sync.connect", toJSON(map[string]string{"name": "berlin", "servers": l.listenClosed(), "user": "axl"}))
 	l.admin("POST", "/operations/sync.password", `{"callmanager":"berlin","password":"secret of berlin"}`)
 	cert, err := os.ReadFile(l.o.Config.Cert)

@@ -24,6 +24,7 @@ var Secrets = map[string]Secret{
 	"proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", "", "password for the outbound HTTP proxy"},
 	"postgresql":   {"postgresql.password", "postgresql.password", "password", "", "", "password of the PostgreSQL role"},
 	"journal":      {"journal.password", "journal.password", "password", "", "", "SMTP password for compliance journaling"},
+	"acme":         {"acme.eab", "acme.secret", "secret", "", "", "HMAC key for ACME external account binding (EAB)"},
 	"turn":         {"calls.turn", "calls.secret", "secret", "", "", "secret shared with external TURN servers (static-auth-secret in coturn)"},
 	"meeting":      {"calls.meeting", "calls.meeting-secret", "secret", "", "", "secret that signs meeting tokens (app_secret in Jitsi, k of the HS256 key in Galène)"},
 	"bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget", "S3 secret access key for uploaded files"},

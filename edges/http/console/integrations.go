@@ -228,6 +228,16 @@ var integrations = []integration{
 		forms: []string{"features/siem", "do/siem."},
 	},
 	{
+		name: "acme", area: "acme", switches: []string{"acme.directory"}, alarms: []string{"acme-"},
+		sections: []section{
+			{"connection", []string{"acme.directory", "acme.authorities", "acme.accept_terms", "acme.email", "acme.eab_key_id", "secret.acme"}},
+			{"acmecertificate", []string{"acme.names", "acme.key_type", "acme.listen"}},
+		},
+		status: "acme.status", test: "acme.test",
+		tasks: []string{"acme.renew"},
+		forms: []string{"features/acme", "do/acme."},
+	},
+	{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
 		system: "backup",
 		sections: []section{

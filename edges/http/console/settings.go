@@ -49,7 +49,7 @@ var areaGroups = []struct{ name, areas string }{
 	{"presence", "presence"},
 	{"compliance", "compliance"},
 	{"integrations", "directory sso callmanager sip callcontrol softphone jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
-	{"security", "tls console audit siem certificates"},
+	{"security", "tls console audit siem certificates acme"},
 }
 
 func areaRank(name string) (group, place int) {
