@@ -235,7 +235,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"siem.accept-loss": {{shows: "Lost events acknowledged", noop: true}},
 
 		"acme.renew":  {{fails: "ACME is off"}},
-		"acme.secret": {{in: object{"secret": "c2l4dGVlbiBieXRlIGtleQ"}}},
+		"acme.secret": {{in: object{"secret": testSecret}}},
 
 		"postgresql.password":    {{in: password}},
 		"postgresql.accept-loss": {{fails: "No external database"}},

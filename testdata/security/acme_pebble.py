@@ -117,7 +117,8 @@ def failures(site: Site) -> None:
     site.set("accept_terms", "true")
     site.fails_with("external account binding is incomplete")
     site.set("eab_key_id", KEY_ID)
-    expect("not base64url" in site.cluster.muster("secret", "set", "acme", stdin="not a key!\n").stdout, "a malformed EAB key is accepted")
+    site.must("secret", "set", "acme", stdin="not a key!\n")
+    site.fails_with("not base64url")
     site.must("secret", "set", "acme", stdin=EAB_KEY[::-1] + "\n")
     site.fails_with("account cannot be registered", "external account binding")
     site.must("secret", "set", "acme", stdin=EAB_KEY + "\n")
@@ -147,7 +148,7 @@ def first_order(site: Site) -> str:
     until("the listener opens", lambda: listens(site.http))
     passed("a port that is in use raises an alarm, and is opened once it is free")
 
-    site.set("email", "pki@example.com")
+    site.set("email", "pki@example.com")  # a change ends the backoff
     serial = site.new_certificate()
     expect("acme_certificate_installed" in site.log(leader) and "acme_challenge_answered" not in site.log(leader), "the leader did not order, or validated itself")
     expect("acme_challenge_answered" in site.log(other), "the other node answered no challenge")

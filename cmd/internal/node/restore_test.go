@@ -464,7 +464,7 @@ func (l *lab) fill() map[string]func() bool {
 func (l *lab) fillSecrets() {
 	l.admin("POST", "/certificates/request", `{"key_type":"p256"}`)
 	for _, setter := range restoredSecrets {
-		if name, of, _ := strings.Cut(setter, " "); name != "" && name != "sync.password" && name != "acme.secret" {
+		if name, of, _ := strings.Cut(setter, " "); name != "" && name != "sync.password" {
 			o, err := l.router.Executor().Lookup(name)
 			l.check(err)
 			in := map[string]string{}
@@ -478,7 +478,6 @@ func (l *lab) fillSecrets() {
 			l.admin("POST", "/operations/"+name, toJSON(in))
 		}
 	}
-	l.admin("POST", "/operations/acme.secret", `{"secret":"c2l4dGVlbiBieXRlIGtleQ"}`)
 	l.admin("POST", "/operations/sync.connect", toJSON(map[string]string{"name": "berlin", "servers": l.listenClosed(), "user": "axl"}))
 	l.admin("POST", "/operations/sync.password", `{"callmanager":"berlin","password":"secret of berlin"}`)
 	cert, err := os.ReadFile(l.o.Config.Cert)

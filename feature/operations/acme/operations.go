@@ -132,8 +132,5 @@ type EABKey struct {
 }
 
 func (f *Feature) setEABKey(ctx context.Context, in *EABKey) (*Done, error) {
-	if _, err := decodeEABKey(in.Secret); err != nil {
-		return nil, err
-	}
 	return &Done{textEABKeySet.Text()}, f.router.StoreSecret(ctx, secretEAB, in.Secret)
 }
