@@ -50,6 +50,7 @@ import (
 	webpush "muster/feature/messaging/push/web"
 	"muster/feature/messaging/rooms"
 	roomstate "muster/feature/messaging/rooms/state"
+	"muster/feature/operations/acme"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
 	backupstate "muster/feature/operations/backups/state"
@@ -196,6 +197,7 @@ func Features(release string) []router.Feature {
 		waiting,
 		audit.New(),
 		siem.New(),
+		acme.New(),
 		notifier,
 		backup,
 		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),
