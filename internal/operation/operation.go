@@ -62,6 +62,9 @@ type Operation struct {
 	follow         func(ctx context.Context, in any) (Follower, error)
 }
 
+// None is the input of an operation without parameters.
+type None struct{}
+
 // Follower tells a reader what becomes of an answer.
 type Follower interface {
 	// Next returns what is new since the last call, at first all there is. It waits for it, but no longer than most, and then returns nothing.
@@ -79,7 +82,12 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z-]*\.[a-z][a-z-]*$`)
 // the target account (see authorize.go). It panics if the
 // declaration is wrong: every start of every program checks it.
 func New[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := Custom(name, role, help, run)
+	return NewFor(name, role, help, reflect.TypeFor[In](), typed(run))
+}
+
+// NewFor is New for an input type that is built at run time. run receives a pointer to that type.
+func NewFor[Out any](name string, role Role, help string, in reflect.Type, run func(ctx context.Context, in any) (*Out, error)) Operation {
+	o := custom(name, role, help, in, run)
 	if o.out.Kind() != reflect.Struct {
 		panic("operation: bad declaration of " + name)
 	}
@@ -94,9 +102,17 @@ func New[In, Out any](name string, role Role, help string, run func(ctx context.
 // Custom declares an operation for which no command or form is generated, so In may be any struct
 // and Out any type. If it is audited, In should implement Described.
 func Custom[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := Operation{Name: name, Help: help, Role: role, Custom: true, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
+	return custom(name, role, help, reflect.TypeFor[In](), typed(run))
+}
+
+func typed[In, Out any](run func(context.Context, *In) (*Out, error)) func(context.Context, any) (*Out, error) {
+	return func(ctx context.Context, in any) (*Out, error) { return run(ctx, in.(*In)) }
+}
+
+func custom[Out any](name string, role Role, help string, in reflect.Type, run func(context.Context, any) (*Out, error)) Operation {
+	o := Operation{Name: name, Help: help, Role: role, Custom: true, in: in, out: reflect.TypeFor[Out](),
 		run: func(ctx context.Context, in any) (any, error) {
-			out, err := run(ctx, in.(*In))
+			out, err := run(ctx, in)
 			if err != nil {
 				return nil, err // not a nil *Out
 			}
