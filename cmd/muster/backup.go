@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,10 +12,12 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/cmd/internal/node"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/backups"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/replication/backup"
@@ -60,7 +61,7 @@ func (c *backupCreateCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	body, total, err := a.node.Stream(a.ctx, http.MethodPost, "/backup", adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files})
+	body, total, err := operate.BackupCreate.Download(a.ctx, a.node, adminapi.CreateBackup{Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files}})
 	if err != nil {
 		return err
 	}
@@ -88,7 +89,7 @@ func (c *backupCreateCmd) Run(a *app) error {
 // tidy records the cluster's lineage in the directory, and applies --keep.
 func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 	var kept backups.Kept
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
 		return err
 	}
 	dir := backupstore.Directory{Path: filepath.Dir(c.File)}
@@ -106,7 +107,7 @@ func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 // checkComplete fails if the backup that the node has just written lacks uploaded files.
 func checkComplete(a *app) error {
 	var kept backups.Kept
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/backup.list", &backups.Nothing{}, &kept); err != nil || kept.UnreadableFiles == 0 {
+	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil || kept.UnreadableFiles == 0 {
 		return err
 	}
 	return fault.New(fault.Unavailable, "backup", "", "the backup can be restored, but lacks "+plural.Count(kept.UnreadableFiles, "uploaded file", "uploaded files")+
@@ -128,7 +129,7 @@ func (c *backupCreateCmd) inFolder(a *app) (s adminapi.Status, err error) {
 		}
 		return s, nil
 	}
-	if err := a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s); err != nil {
+	if s, err = call(a, operate.ClusterStatus, operation.None{}); err != nil {
 		return s, err
 	}
 	c.File = filepath.Join(c.File, backupfile.TaggedName(s.Cluster, s.ClusterID, time.Now()))

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ type backupListCmd struct {
 // Run lists the backups that the nodes keep.
 func (c *backupListCmd) Run(a *app) error {
 	var kept backups.Kept
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
 		return err
 	}
 	var incomplete error
@@ -75,11 +74,11 @@ func (c *backupCheckCmd) Run(a *app) error {
 	var b backupfile.File
 	err := c.read(a, &in)
 	if err == nil {
-		err = a.node.Call(a.ctx, http.MethodPost, "/operations/backup.check", &in, &b)
+		err = a.operate(a.ctx, "backup.check", &in, &b)
 	}
 	if fault.Is(err, fault.NotAcceptable) && in.Passphrase == "" { // none is set for daily backups
 		if in.Passphrase, err = a.askPassphrase(false); err == nil {
-			err = a.node.Call(a.ctx, http.MethodPost, "/operations/backup.check", &in, &b)
+			err = a.operate(a.ctx, "backup.check", &in, &b)
 		}
 	}
 	show := a.progress(c.Quiet)
@@ -122,7 +121,7 @@ func (c *backupCheckCmd) read(a *app, in *backups.Chosen) (err error) {
 // look finds out how far the check is.
 func (c *backupCheckCmd) look(a *app, b *backupfile.File) error {
 	var kept backups.Kept
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
 		return err
 	}
 	for _, one := range kept.Backups {

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"time"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/text"
+	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/monitor"
 )
@@ -31,8 +31,8 @@ type certsListCmd struct{}
 
 // Run lists the certificates of all nodes.
 func (certsListCmd) Run(a *app) error {
-	var all []adminapi.NodeCertificates
-	if err := a.node.Call(a.ctx, http.MethodGet, "/certificates", nil, &all); err != nil {
+	all, err := call(a, operate.CertsList, operation.None{})
+	if err != nil {
 		return err
 	}
 	t := newTable(a.out, "NODE", "CERTIFICATE", "FOR", "VALID UNTIL", "PROBLEM")
@@ -128,7 +128,7 @@ func (c *certsCheckCmd) Run(a *app) error {
 	}
 	var checked adminapi.CheckedCertificate
 	pair, notes, err := upload.Read()
-	if len(c.Domain) > 0 || a.node.Call(a.ctx, http.MethodPost, "/certificates/check", request, &checked) != nil {
+	if len(c.Domain) > 0 || a.operate(a.ctx, operate.CertsCheck.Name, adminapi.Body[adminapi.NewCertificate]{Body: request}, &checked) != nil {
 		if err != nil {
 			return err
 		}
@@ -161,8 +161,8 @@ func (c *certsInstallCmd) Run(a *app) error {
 		return err
 	}
 	request.Node, request.Anyway = c.Node, c.Anyway
-	var out adminapi.CheckedCertificate
-	if err := a.node.Call(a.ctx, http.MethodPost, "/certificates", request, &out); err != nil {
+	out, err := call(a, operate.CertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: request})
+	if err != nil {
 		return err
 	}
 	return printChecked(a, out)
@@ -174,15 +174,16 @@ type certsForgetCmd struct {
 
 // Run deletes the installed certificate.
 func (c *certsForgetCmd) Run(a *app) error {
-	return a.node.Call(a.ctx, http.MethodDelete, "/certificates?node="+url.QueryEscape(c.Node), nil, nil)
+	_, err := call(a, operate.CertsForget, adminapi.OnNode{Node: c.Node})
+	return err
 }
 
 type certsReloadCmd struct{}
 
 // Run reloads certificates.
 func (certsReloadCmd) Run(a *app) error {
-	var list []adminapi.Certificate
-	if err := a.node.Call(a.ctx, http.MethodPost, "/certificates/reload", nil, &list); err != nil {
+	list, err := call(a, operate.CertsReload, operation.None{})
+	if err != nil {
 		return err
 	}
 	return printCertificates(a, list)

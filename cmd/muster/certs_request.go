@@ -3,9 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 )
 
@@ -22,12 +22,12 @@ type certsRequestCmd struct {
 
 // Run prints a CSR.
 func (c *certsRequestCmd) Run(a *app) error {
-	var out adminapi.SigningRequest
-	if err := a.node.Call(a.ctx, http.MethodPost, "/certificates/request", adminapi.CertificateRequest(*c), &out); err != nil {
+	out, err := call(a, operate.CertsRequest, adminapi.Body[adminapi.CertificateRequest]{Body: adminapi.CertificateRequest(*c)})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(a.errs, "Names: %s\nThe private key is stored in the cluster. Submit the CSR to your CA, then run muster certs install CERTIFICATE.\n", strings.Join(out.Names, ", "))
-	_, err := io.WriteString(a.out, out.CSR)
+	_, err = io.WriteString(a.out, out.CSR)
 	return err
 }
 

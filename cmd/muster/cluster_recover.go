@@ -9,9 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/replication"
 )
 
@@ -157,9 +159,8 @@ func explain(a *app, r *replication.Recovery, stopped bool) {
 func awaitRecovery(a *app, r *replication.Recovery) error {
 	begun, last := time.Now(), ""
 	for {
-		var s adminapi.Status
 		waiting := "musterd is restarting"
-		if a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s) == nil {
+		if s, err := call(a, operate.ClusterStatus, operation.None{}); err == nil {
 			waiting = recoveryWaitsFor(s, r)
 		}
 		took := time.Since(begun).Round(time.Second)

@@ -2,9 +2,9 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 
-	"muster/edges/http/adminapi"
+	"muster/cmd/internal/node/operate"
+	"muster/internal/operation"
 )
 
 type clusterVersionCmd struct {
@@ -18,8 +18,8 @@ type versionShowCmd struct {
 
 // Run shows the cluster version.
 func (c *versionShowCmd) Run(a *app) error {
-	var v adminapi.ClusterVersion
-	if err := a.node.Call(a.ctx, http.MethodGet, "/version", nil, &v); err != nil {
+	v, err := call(a, operate.ClusterVersions, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -53,8 +53,8 @@ type versionRaiseCmd struct{}
 
 // Run raises the cluster version.
 func (versionRaiseCmd) Run(a *app) error {
-	var v adminapi.ClusterVersion
-	if err := a.node.Call(a.ctx, http.MethodPost, "/version", nil, &v); err != nil {
+	v, err := call(a, operate.ClusterVersion, operation.None{})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "cluster version %d is in force\n", v.Version)

@@ -108,7 +108,7 @@ func (c *complianceDownloadCmd) report(ctx context.Context, a *app) {
 // look returns the export's line, the zero one if the node does not answer, and why downloads are incomplete.
 func (c *complianceDownloadCmd) look(ctx context.Context, a *app) (line compliance.ExportLine, warning string) {
 	var list compliance.ExportList
-	_ = a.node.Call(ctx, http.MethodPost, "/operations/compliance.exports", compliance.None{}, &list) // only for display
+	_ = a.operate(ctx, "compliance.exports", compliance.None{}, &list) // only for display
 	for _, x := range list.Exports {
 		if x.ID == c.ID {
 			return x, list.Text

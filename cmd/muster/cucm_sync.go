@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -33,7 +32,7 @@ func (c *syncNowCmd) Run(a *app) error {
 		return err
 	}
 	var done cucm.Done
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/sync.now", &cucm.Nothing{}, &done); err != nil {
+	if err := a.operate(a.ctx, "sync.now", &cucm.Nothing{}, &done); err != nil {
 		return err
 	}
 	if c.NoWait {
@@ -74,5 +73,5 @@ func (a *app) awaitSync(before *cucm.Status, progress *line) (*cucm.Status, erro
 
 func (a *app) syncStatus() (*cucm.Status, error) {
 	var s cucm.Status
-	return &s, a.node.Call(a.ctx, http.MethodPost, "/operations/sync.status", &cucm.Nothing{}, &s)
+	return &s, a.operate(a.ctx, "sync.status", &cucm.Nothing{}, &s)
 }

@@ -1,10 +1,11 @@
 package main
 
 import (
-	"net/http"
 	"slices"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 )
 
 // utilsCmd offers replication commands under the names that Cisco IM and Presence gives them.
@@ -22,8 +23,8 @@ func (c *dbRuntimestateCmd) Run(a *app) error {
 	if c.JSON {
 		return (*runtimestateCmd)(c).Run(a)
 	}
-	var r adminapi.Replication
-	if err := a.node.Call(a.ctx, http.MethodGet, "/replication", nil, &r); err != nil {
+	r, err := call(a, operate.ReplicationStatus, operation.None{})
+	if err != nil {
 		return err
 	}
 	writeRuntimestate(a.out, asOneDatabase(r))

@@ -2,20 +2,22 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"time"
 
+	"github.com/alecthomas/kong"
+
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
 type haCmd struct {
-	Status   haStatusCmd   `cmd:"" default:"withargs" help:"Show the high availability state of each node and redundancy group, with its reason and the failover history."`
-	Failover haFailoverCmd `cmd:"" help:"Fail over a node's users to their backup nodes. They stay there until you run muster ha fallback."`
-	Fallback haFallbackCmd `cmd:"" help:"Move failed-over users back to their home node, gradually."`
+	Status       haStatusCmd   `cmd:"" default:"withargs" help:"Show the high availability state of each node and redundancy group, with its reason and the failover history."`
+	kong.Plugins               // generated commands
+	Fallback     haFallbackCmd `cmd:"" help:"Move failed-over users back to their home node, gradually."`
 }
 
 type haStatusCmd struct {
@@ -34,8 +36,8 @@ func (c *haStatusCmd) Run(a *app) error {
 	return printHA(a, got)
 }
 
-func (a *app) ha() (got adminapi.HA, err error) {
-	return got, a.node.Call(a.ctx, http.MethodGet, "/ha", nil, &got)
+func (a *app) ha() (adminapi.HA, error) {
+	return call(a, operate.HAStatus, operation.None{})
 }
 
 func printHA(a *app, got adminapi.HA) error {
@@ -89,15 +91,6 @@ func printHA(a *app, got adminapi.HA) error {
 	return nil
 }
 
-type haFailoverCmd struct {
-	Node string `arg:"" help:"Name of the node."`
-}
-
-// Run fails the node over.
-func (c *haFailoverCmd) Run(a *app) error {
-	return a.change(http.MethodPost, "/ha/"+url.PathEscape(c.Node)+"/failover", nil, c.Node+" is failed over; muster ha fallback "+c.Node+" brings its users back")
-}
-
 type haFallbackCmd struct {
 	Node   string `arg:"" help:"Name of the node."`
 	NoWait bool   `help:"Return immediately instead of waiting for the fallback to finish."`
@@ -108,8 +101,8 @@ const progressStep = 500 * time.Millisecond
 
 // Run orders the fallback and shows its progress. Breaking off ends the watching, not the fallback.
 func (c *haFallbackCmd) Run(a *app) error {
-	var d adminapi.Done
-	if err := a.node.Call(a.ctx, http.MethodPost, "/ha/"+url.PathEscape(c.Node)+"/fallback", nil, &d); err != nil {
+	d, err := call(a, operate.HAFallback, adminapi.ByNode{Node: c.Node})
+	if err != nil {
 		return err
 	}
 	if c.NoWait {

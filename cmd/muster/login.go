@@ -3,15 +3,15 @@ package main
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"net/netip"
-	"net/url"
 	"strconv"
 	"strings"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 )
 
 type loginCmd struct {
@@ -26,8 +26,8 @@ type loginListCmd struct {
 
 // Run lists what is held back.
 func (c *loginListCmd) Run(a *app) error {
-	var got adminapi.Logins
-	if err := a.node.Call(a.ctx, http.MethodGet, "/logins", nil, &got); err != nil {
+	got, err := call(a, operate.LoginList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -64,8 +64,8 @@ type loginRefusedCmd struct {
 
 // Run lists refusals.
 func (c *loginRefusedCmd) Run(a *app) error {
-	var got adminapi.Logins
-	if err := a.node.Call(a.ctx, http.MethodGet, "/logins", nil, &got); err != nil {
+	got, err := call(a, operate.LoginList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -97,8 +97,8 @@ func (c *loginUnlockCmd) Run(a *app) (err error) {
 			return err
 		}
 	}
-	var got adminapi.Logins
-	if err := a.node.Call(a.ctx, http.MethodDelete, "/logins/locks?subject="+url.QueryEscape(subject), nil, &got); err != nil {
+	got, err := call(a, operate.LoginUnlock, adminapi.Unlock{Subject: subject})
+	if err != nil {
 		return err
 	}
 	if got.Unlocked == 0 {
@@ -117,12 +117,12 @@ type userShowCmd struct {
 
 // Run shows one user with its sessions, and how its logins went.
 func (c *userShowCmd) Run(a *app) error {
-	path, err := a.userPath(c.User)
+	jid, err := a.address(c.User)
 	if err != nil {
 		return err
 	}
-	var u adminapi.User
-	if err := a.node.Call(a.ctx, http.MethodGet, path, nil, &u); err != nil {
+	u, err := call(a, operate.UserShow, adminapi.ByUser{User: jid})
+	if err != nil {
 		return err
 	}
 	if c.JSON {

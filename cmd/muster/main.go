@@ -152,6 +152,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		a.node = adminapi.NewClient(a.data)
 		if o, flags, ok := selectedOperation(cmd, operations); ok {
 			err = a.do(o, flags)
+		} else if command, values, ok := selectedBuiltin(cmd); ok {
+			err = a.runBuiltin(command, values)
 		} else {
 			err = a.asService(cmd, func() error { return cmd.Run(a, parser) })
 		}

@@ -2,12 +2,13 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/feature/messaging/message"
 	"muster/internal/fault"
 	"muster/internal/model/tracing"
@@ -42,9 +43,8 @@ func (c *messageTraceCmd) Run(a *app) error {
 		}
 		q.Since, q.Until = at.Add(-15*time.Minute), at.Add(15*time.Minute)
 	}
-	var got tracing.Traces
-	path := "/messages/trace"
-	if err := a.node.Call(a.ctx, http.MethodPost, path, q, &got); err != nil {
+	got, err := call(a, operate.MessageTrace, adminapi.Body[tracing.TraceQuery]{Body: q})
+	if err != nil {
 		return err
 	}
 	if c.JSON {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"net/http"
 	"reflect"
 	"strings"
 
@@ -31,7 +30,7 @@ func (c *messageSendCmd) Run(a *app) error {
 		return err
 	}
 	var receipt botapi.Receipt
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/message.send", bots.Send{Bot: c.Bot, To: c.To, Text: body, Key: c.Key}, &receipt); err != nil {
+	if err := a.operate(a.ctx, "message.send", bots.Send{Bot: c.Bot, To: c.To, Text: body, Key: c.Key}, &receipt); err != nil {
 		return err
 	}
 	if c.JSON {

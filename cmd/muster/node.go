@@ -4,16 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/security/fips"
 	"muster/log"
 	"muster/replication"
@@ -80,8 +82,8 @@ type nodeTokenCmd struct {
 
 // Run makes a token.
 func (c *nodeTokenCmd) Run(a *app) error {
-	var t adminapi.Token
-	if err := a.node.Call(a.ctx, http.MethodPost, "/tokens?for="+c.For.String(), nil, &t); err != nil {
+	t, err := call(a, operate.NodeToken, adminapi.NewToken{For: c.For})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -147,8 +149,8 @@ type nodeListCmd struct {
 
 // Run lists the nodes.
 func (c *nodeListCmd) Run(a *app) error {
-	var nodes []adminapi.Node
-	if err := a.node.Call(a.ctx, http.MethodGet, "/nodes", nil, &nodes); err != nil {
+	nodes, err := call(a, operate.NodeList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -177,16 +179,7 @@ func (c *nodeListCmd) Run(a *app) error {
 }
 
 type publisherCmd struct {
-	Move publisherMoveCmd `cmd:"" help:"Make another node the publisher."`
-}
-
-type publisherMoveCmd struct {
-	Node string `arg:"" help:"Name of the new publisher."`
-}
-
-// Run moves the role.
-func (c *publisherMoveCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/publisher/"+url.PathEscape(c.Node), nil, c.Node+" is the publisher")
+	kong.Plugins // generated commands
 }
 
 // humanBytes renders a size.

@@ -2,11 +2,11 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
+	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/feature/filetransfer/files"
 	"muster/internal/fault"
 )
@@ -18,12 +18,9 @@ type nodeRemoveCmd struct {
 
 // Run removes the node. While the server is draining its files, it shows the progress and then repeats the request.
 func (c *nodeRemoveCmd) Run(a *app) error {
-	path := "/nodes/" + url.PathEscape(c.Node)
-	if c.AcceptFileLoss {
-		path += "?accept_file_loss=true"
-	}
+	request := adminapi.RemoveNode{Name: c.Node, AcceptFileLoss: c.AcceptFileLoss}
 	for {
-		err := a.change(http.MethodDelete, path, nil, c.Node+" was removed and can be powered off; to add it again, join it with a data directory that is empty except for files/")
+		err := change(a, operate.NodeRemove, request, c.Node+" was removed and can be powered off; to add it again, join it with a data directory that is empty except for files/")
 		if !fault.Is(err, fault.Overloaded) {
 			return err
 		}
@@ -39,7 +36,7 @@ func (c *nodeRemoveCmd) Run(a *app) error {
 func (c *nodeRemoveCmd) awaitDrain(a *app) (bool, error) {
 	for seen, last := false, ""; ; seen = true {
 		var status files.DrainStatus
-		if err := a.node.Call(a.ctx, http.MethodPost, "/operations/file.drains", files.Nothing{}, &status); err != nil {
+		if err := a.operate(a.ctx, "file.drains", files.Nothing{}, &status); err != nil {
 			return false, err
 		}
 		i := slices.IndexFunc(status.Drains, func(d files.DrainProgress) bool { return d.Node == c.Node })

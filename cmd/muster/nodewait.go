@@ -2,11 +2,11 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"time"
 
-	"muster/edges/http/adminapi"
+	"muster/cmd/internal/node/operate"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -23,8 +23,7 @@ const (
 func (c *nodeWaitCmd) Run(a *app) error {
 	begun, last := time.Now(), ""
 	for {
-		var s adminapi.Status
-		err := a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s)
+		s, err := call(a, operate.ClusterStatus, operation.None{})
 		took := time.Since(begun)
 		switch {
 		case err == nil && s.Ready:

@@ -2,8 +2,8 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"reflect"
 	"slices"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/node/operate"
 	"muster/internal/fault"
 	"muster/internal/format/text"
 	"muster/internal/operation"
@@ -21,6 +22,7 @@ import (
 // addOperations gives each declared operation a command: "room.create" is
 // muster room create. One that is written by hand stays as it is.
 func (c *cli) addOperations(all []operation.Operation) {
+	c.addBuiltins()
 	groups := map[string][]operation.Operation{}
 	var order []string
 	for _, o := range all {
@@ -204,6 +206,11 @@ func selectedOperation(cmd *kong.Context, all []operation.Operation) (operation.
 	return operation.Operation{}, reflect.Value{}, false
 }
 
+// operate runs the named operation on the node.
+func (a *app) operate(ctx context.Context, name string, in, out any) error {
+	return operate.Call(ctx, a.node, name, in, out)
+}
+
 // do runs an operation on the node and prints what comes of it.
 func (a *app) do(o operation.Operation, flags reflect.Value) error {
 	in, span := reflect.New(o.Input()), timeRange{zone: time.Local}
@@ -232,7 +239,7 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 		}
 	}
 	out := reflect.New(o.Output())
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/"+o.Name, in.Interface(), out.Interface()); err != nil {
+	if err := a.operate(a.ctx, o.Name, in.Interface(), out.Interface()); err != nil {
 		return err
 	}
 	fmt.Fprint(a.errs, span.notice())

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -62,7 +61,7 @@ type reportMakeCmd struct {
 // Run makes a report.
 func (c *reportMakeCmd) Run(a *app) error {
 	var r report.Report
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/report.make", reports.Wanted{Kind: c.Kind, Keep: c.Keep}, &r); err != nil {
+	if err := a.operate(a.ctx, "report.make", reports.Wanted{Kind: c.Kind, Keep: c.Keep}, &r); err != nil {
 		return err
 	}
 	return c.print(a, r)
@@ -76,7 +75,7 @@ type reportGetCmd struct {
 // Run shows a stored report.
 func (c *reportGetCmd) Run(a *app) error {
 	var r report.Report
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/report.get", reports.Named{ID: c.ID}, &r); err != nil {
+	if err := a.operate(a.ctx, "report.get", reports.Named{ID: c.ID}, &r); err != nil {
 		return err
 	}
 	r.ID = "" // it was named just now
@@ -92,7 +91,7 @@ type reportCompareCmd struct {
 // Run compares two reports.
 func (c *reportCompareCmd) Run(a *app) error {
 	var d reports.Differences
-	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/report.compare", reports.Pair{Before: c.Before, After: c.After}, &d); err != nil {
+	if err := a.operate(a.ctx, "report.compare", reports.Pair{Before: c.Before, After: c.After}, &d); err != nil {
 		return err
 	}
 	if c.JSON {

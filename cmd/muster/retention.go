@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 
 	"muster/feature/compliance"
 	records "muster/feature/compliance/state"
@@ -57,6 +56,6 @@ func (a *app) lacksPreview() bool {
 }
 
 func (a *app) previewRetention(change compliance.Proposal) (preview compliance.Deletions, err error) {
-	err = a.node.Call(a.ctx, http.MethodPost, "/operations/retention.preview", change, &preview)
+	err = a.operate(a.ctx, "retention.preview", change, &preview)
 	return preview, err
 }

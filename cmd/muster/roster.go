@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"os"
 
 	"github.com/alecthomas/kong"
@@ -56,9 +54,4 @@ func (c *rosterExportCmd) Run(a *app) error {
 	}
 	fmt.Fprintf(a.out, "%s written to %s\n", plural.Count(len(rows.Rows), "row", "rows"), c.File)
 	return nil
-}
-
-// operate runs a declared operation on the node.
-func (a *app) operate(ctx context.Context, name string, in, out any) error {
-	return a.node.Call(ctx, http.MethodPost, "/operations/"+name, in, out)
 }

@@ -2,22 +2,21 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
 type servicesCmd struct {
-	List  servicesListCmd `cmd:"" default:"withargs" help:"List this node's services with their states and what they are waiting for."`
-	Start serviceStartCmd `cmd:"" help:"Start a stopped service."`
-	Stop  serviceStopCmd  `cmd:"" help:"Stop a service. It stays stopped across restarts."`
+	List         servicesListCmd `cmd:"" default:"withargs" help:"List this node's services with their states and what they are waiting for."`
+	kong.Plugins                 // generated commands
 }
 
 type servicesListCmd struct {
@@ -26,8 +25,8 @@ type servicesListCmd struct {
 
 // Run lists the services.
 func (c *servicesListCmd) Run(a *app) error {
-	var s adminapi.Services
-	if err := a.node.Call(a.ctx, http.MethodGet, "/services", nil, &s); err != nil {
+	s, err := call(a, operate.ServicesList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -44,26 +43,6 @@ func (c *servicesListCmd) Run(a *app) error {
 	return printAlarms(a, s.Alarms)
 }
 
-type serviceStartCmd struct {
-	Name string `arg:"" help:"Name of the service."`
-	Node string `help:"Name of the node (default: this node)."`
-}
-
-// Run lets a service run.
-func (c *serviceStartCmd) Run(a *app) error { return a.setService(c.Name, c.Node, "start") }
-
-type serviceStopCmd struct {
-	Name string `arg:"" help:"Name of the service."`
-	Node string `help:"Name of the node (default: this node)."`
-}
-
-// Run stops a service.
-func (c *serviceStopCmd) Run(a *app) error { return a.setService(c.Name, c.Node, "stop") }
-
-func (a *app) setService(name, node, verb string) error {
-	return a.change(http.MethodPost, "/services/"+url.PathEscape(name)+"/"+verb+"?node="+url.QueryEscape(node), nil, name+": "+verb+" requested")
-}
-
 type overrideCmd struct {
 	For    time.Duration `default:"15m" help:"How long the services may run without waiting for replication."`
 	Reason string        `help:"Reason, for the audit log."`
@@ -73,11 +52,10 @@ type overrideCmd struct {
 
 // Run opens the gates.
 func (c *overrideCmd) Run(a *app) error {
-	q := url.Values{"node": {c.Node}, "reason": {c.Reason}, "for": {c.For.String()}}
 	if c.End {
-		return a.change(http.MethodDelete, "/override?"+q.Encode(), nil, "the override has ended")
+		return change(a, operate.OverrideEnd, adminapi.OnNode{Node: c.Node}, "the override has ended")
 	}
-	return a.change(http.MethodPost, "/override?"+q.Encode(), nil, "startup gates are overridden for "+c.For.String())
+	return change(a, operate.OverrideSet, adminapi.Override{Node: c.Node, For: c.For, Reason: c.Reason}, "startup gates are overridden for "+c.For.String())
 }
 
 type alarmCmd struct {
@@ -92,8 +70,8 @@ type alarmsCmd struct {
 
 // Run shows alarms.
 func (c *alarmsCmd) Run(a *app) error {
-	var got adminapi.Alarms
-	if err := a.node.Call(a.ctx, http.MethodGet, "/alarms", nil, &got); err != nil {
+	got, err := call(a, operate.AlarmList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -134,8 +112,8 @@ func printAlarms(a *app, list []monitor.Alarm) error {
 }
 
 type sessionsCmd struct {
-	List sessionsListCmd `cmd:"" default:"withargs" help:"List the online client sessions on all nodes."`
-	End  sessionsEndCmd  `cmd:"" help:"End a user's sessions, or one of them."`
+	List         sessionsListCmd `cmd:"" default:"withargs" help:"List the online client sessions on all nodes."`
+	kong.Plugins                 // generated commands
 }
 
 type sessionsListCmd struct {
@@ -153,8 +131,8 @@ func (c *sessionsListCmd) Run(a *app) error {
 			return err
 		}
 	}
-	var got adminapi.Sessions
-	if err := a.node.Call(a.ctx, http.MethodGet, fmt.Sprintf("/sessions?limit=%d&user=%s", c.Limit, url.QueryEscape(user)), nil, &got); err != nil {
+	got, err := call(a, operate.SessionsList, adminapi.ListSessions{User: user, Limit: c.Limit})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -168,13 +146,4 @@ func (c *sessionsListCmd) Run(a *app) error {
 		t.row("… and more: use --limit", "", "", "")
 	}
 	return t.flush()
-}
-
-type sessionsEndCmd struct {
-	Address string `arg:"" help:"Bare JID for all of a user's sessions, or full JID for one."`
-}
-
-// Run ends sessions.
-func (c *sessionsEndCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/sessions?address="+url.QueryEscape(c.Address), nil, "sessions of "+c.Address+" are being ended")
 }

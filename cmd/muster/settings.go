@@ -3,16 +3,18 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/security/certs"
 )
 
@@ -24,8 +26,8 @@ type settingsCmd struct {
 	Reset  settingsResetCmd  `cmd:"" help:"Reset a setting to its default."`
 }
 
-func (a *app) settings(node string) (list []adminapi.Setting, err error) {
-	return list, a.node.Call(a.ctx, http.MethodGet, "/settings?node="+url.QueryEscape(node), nil, &list)
+func (a *app) settings(node string) ([]adminapi.Setting, error) {
+	return call(a, operate.SettingsList, adminapi.OnNode{Node: node})
 }
 
 func describeSetting(a *app, s adminapi.Setting) {
@@ -83,7 +85,8 @@ func (c *settingsSetCmd) Run(a *app) error {
 	if err := a.confirmSetting(c.Name, value, c.Yes); err != nil {
 		return err
 	}
-	err = a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: value, Node: c.Node}, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
+	request := adminapi.SetSetting{Name: c.Name, Body: adminapi.SettingChange{Value: value, Node: c.Node}}
+	err = change(a, operate.SettingsSet, request, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
 	if err == nil && c.Node == "" {
 		a.warnOfOverrides(c.Name)
 	}
@@ -104,8 +107,8 @@ func (a *app) warnOfOverrides(name string) {
 
 // eachOverride visits the values that are set for single nodes. It skips those that it cannot read.
 func (a *app) eachOverride(visit func(node string, s adminapi.Setting)) {
-	var nodes []adminapi.Node
-	if a.node.Call(a.ctx, http.MethodGet, "/nodes", nil, &nodes) != nil {
+	nodes, err := call(a, operate.NodeList, operation.None{})
+	if err != nil {
 		return
 	}
 	for _, n := range nodes {
@@ -183,7 +186,7 @@ func (c *settingsResetCmd) Run(a *app) error {
 	if err := a.confirmSetting(c.Name, "default", c.Yes); err != nil {
 		return err
 	}
-	err := a.change(http.MethodDelete, "/settings/"+url.PathEscape(c.Name)+"?node="+url.QueryEscape(c.Node), nil, c.Name+" was reset to its default")
+	err := change(a, operate.SettingsReset, adminapi.SettingOnNode{Name: c.Name, Node: c.Node}, c.Name+" was reset to its default")
 	if err == nil && c.Node == "" {
 		a.warnOfOverrides(c.Name)
 	}
@@ -191,9 +194,8 @@ func (c *settingsResetCmd) Run(a *app) error {
 }
 
 type domainCmd struct {
-	List   domainListCmd   `cmd:"" default:"1" help:"List the IM domains."`
-	Add    domainAddCmd    `cmd:"" help:"Add an IM domain."`
-	Remove domainRemoveCmd `cmd:"" help:"Remove an IM domain that has no users."`
+	List         domainListCmd `cmd:"" default:"1" help:"List the IM domains."`
+	kong.Plugins               // generated commands
 }
 
 type domainListCmd struct {
@@ -204,7 +206,7 @@ type domainListCmd struct {
 func (c *domainListCmd) Run(a *app) error {
 	if c.DNS {
 		var all federation.Records
-		if err := a.node.Call(a.ctx, http.MethodPost, "/operations/federation.dns", &federation.Nothing{}, &all); err != nil {
+		if err := a.operate(a.ctx, "federation.dns", &federation.Nothing{}, &all); err != nil {
 			return err
 		}
 		for _, r := range all.Records {
@@ -212,8 +214,8 @@ func (c *domainListCmd) Run(a *app) error {
 		}
 		return nil
 	}
-	var domains []string
-	if err := a.node.Call(a.ctx, http.MethodGet, "/domains", nil, &domains); err != nil {
+	domains, err := call(a, operate.DomainList, operation.None{})
+	if err != nil {
 		return err
 	}
 	for _, d := range domains {
@@ -222,28 +224,10 @@ func (c *domainListCmd) Run(a *app) error {
 	return nil
 }
 
-type domainAddCmd struct {
-	Domain string `arg:"" help:"Domain name."`
-}
-
-// Run adds a domain.
-func (c *domainAddCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" was added; the server certificate must cover it")
-}
-
-type domainRemoveCmd struct {
-	Domain string `arg:"" help:"Domain name."`
-}
-
-// Run removes a domain.
-func (c *domainRemoveCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" was removed")
-}
-
 type groupCmd struct {
-	List   groupListCmd   `cmd:"" default:"1" help:"List the redundancy groups."`
-	Put    groupPutCmd    `cmd:"" help:"Create or change a redundancy group. Its nodes leave their previous groups."`
-	Remove groupRemoveCmd `cmd:"" help:"Remove an empty redundancy group."`
+	List         groupListCmd `cmd:"" default:"1" help:"List the redundancy groups."`
+	Put          groupPutCmd  `cmd:"" help:"Create or change a redundancy group. Its nodes leave their previous groups."`
+	kong.Plugins              // generated commands
 }
 
 type groupListCmd struct {
@@ -252,8 +236,8 @@ type groupListCmd struct {
 
 // Run lists the groups.
 func (c *groupListCmd) Run(a *app) error {
-	var groups []adminapi.Group
-	if err := a.node.Call(a.ctx, http.MethodGet, "/groups", nil, &groups); err != nil {
+	groups, err := call(a, operate.GroupList, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -274,32 +258,14 @@ type groupPutCmd struct {
 
 // Run creates or changes the group.
 func (c *groupPutCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/groups/"+url.PathEscape(c.Name), adminapi.Group{Name: c.Name, Nodes: c.Nodes, HA: !c.NoHA},
+	return change(a, operate.GroupPut, adminapi.PutGroup{Name: c.Name, Body: adminapi.Group{Name: c.Name, Nodes: c.Nodes, HA: !c.NoHA}},
 		"group "+c.Name+": "+orDash(strings.Join(c.Nodes, ", ")))
 }
 
-type groupRemoveCmd struct {
-	Name string `arg:"" help:"Name of the group."`
-}
-
-// Run removes the group.
-func (c *groupRemoveCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/groups/"+url.PathEscape(c.Name), nil, "group "+c.Name+" removed")
-}
-
 type assignCmd struct {
-	Mode      assignModeCmd `cmd:"" help:"Set the user assignment mode: balanced, manual or active-standby."`
-	User      assignUserCmd `cmd:"" help:"Assign users to a home node."`
-	Rebalance rebalanceCmd  `cmd:"" help:"Spread users evenly across the nodes in the background. They stay logged in."`
-}
-
-type assignModeCmd struct {
-	Mode string `arg:"" enum:"balanced,manual,active-standby" help:"Assignment mode: balanced, manual or active-standby. New users get the node with the fewest users (balanced), no node until you assign one (manual), or the first node of a redundancy group (active-standby)."`
-}
-
-// Run sets the mode.
-func (c *assignModeCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/assignment/mode/"+c.Mode, nil, "mode "+c.Mode+"; existing users keep their home nodes until muster assign rebalance")
+	kong.Plugins               // generated commands
+	User         assignUserCmd `cmd:"" help:"Assign users to a home node."`
+	Rebalance    rebalanceCmd  `cmd:"" help:"Spread users evenly across the nodes in the background. They stay logged in."`
 }
 
 type assignUserCmd struct {
@@ -318,7 +284,7 @@ func (c *assignUserCmd) Run(a *app) error {
 		}
 		req.Users = append(req.Users, jid)
 	}
-	return a.change(http.MethodPost, "/assignment/users", req, fmt.Sprintf("%d assigned", len(req.Users)))
+	return change(a, operate.AssignUser, adminapi.Body[adminapi.Assign]{Body: req}, fmt.Sprintf("%d assigned", len(req.Users)))
 }
 
 type rebalanceCmd struct {
@@ -328,10 +294,10 @@ type rebalanceCmd struct {
 // Run orders a rebalancing, which goes on in the background.
 func (c *rebalanceCmd) Run(a *app) error {
 	if c.Stop {
-		return a.change(http.MethodDelete, "/assignment/rebalance", nil, "rebalancing stopped")
+		return change(a, operate.AssignStop, operation.None{}, "rebalancing stopped")
 	}
-	var d adminapi.Done
-	if err := a.node.Call(a.ctx, http.MethodPost, "/assignment/rebalance", nil, &d); err != nil {
+	d, err := call(a, operate.AssignRebalance, operation.None{})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "%s to be moved, in the background at assign.rebalance_rate; muster ha status shows the progress\n", plural.Count(d.Count, "user is", "users are"))

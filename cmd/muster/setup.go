@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/replication"
@@ -232,8 +232,8 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 	if err := (&nodeWaitCmd{For: time.Hour}).Run(a); err != nil {
 		return err
 	}
-	var page adminapi.UserPage
-	if err := a.node.Call(a.ctx, http.MethodGet, "/users?limit=1", nil, &page); err != nil {
+	page, err := call(a, operate.UserList, operate.ListUsers{Limit: 1})
+	if err != nil {
 		return err
 	}
 	if len(page.Users) == 0 && q.file.Join == "" {

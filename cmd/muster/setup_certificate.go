@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,9 +14,11 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/monitor"
 )
@@ -225,7 +226,7 @@ func (q *questions) shareCertificate(file string, pair *tls.Certificate) error {
 	if err != nil {
 		return err
 	}
-	err = q.a.node.Call(q.a.ctx, http.MethodPost, "/certificates", adminapi.NewCertificate{File: filepath.Base(file), Certificate: both, Fallback: true}, new(adminapi.CheckedCertificate))
+	_, err = call(q.a, operate.CertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: adminapi.NewCertificate{File: filepath.Base(file), Certificate: both, Fallback: true}})
 	if fault.Is(err, fault.NotAcceptable) {
 		q.say("Nodes that join will not use this certificate, because clients would reject it.")
 		return nil
@@ -235,16 +236,16 @@ func (q *questions) shareCertificate(file string, pair *tls.Certificate) error {
 
 // reportCertificate says which certificate the running node serves, and what it lacks.
 func (q *questions) reportCertificate() error {
-	var status adminapi.Status
-	if err := q.a.node.Call(q.a.ctx, http.MethodGet, "/status", nil, &status); err != nil || len(status.Certs) == 0 {
+	status, err := call(q.a, operate.ClusterStatus, operation.None{})
+	if err != nil || len(status.Certs) == 0 {
 		return err
 	}
 	served := status.Certs[0]
 	if q.say("Server certificate: %s (issuer: %s)", served.File, served.Issuer); served.Problem != "" {
 		q.say("Warning: %s", served.Problem)
 	}
-	var needed []string
-	if err := q.a.node.Call(q.a.ctx, http.MethodGet, "/certificates/names", nil, &needed); err != nil && !fault.Is(err, fault.NotFound) { // earlier releases lack the route
+	needed, err := call(q.a, operate.CertsNames, operation.None{})
+	if err != nil && !fault.Is(err, fault.NotFound) { // earlier releases lack the route
 		return err
 	}
 	covered := q.warned

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 )
@@ -19,7 +19,8 @@ func (q *questions) offerTURN(node string) error {
 		return err
 	}
 	set := func(name, value string) error {
-		return q.a.node.Call(q.a.ctx, http.MethodPut, "/settings/"+name, adminapi.SettingChange{Value: value, Node: node}, nil)
+		_, err := call(q.a, operate.SettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
+		return err
 	}
 	if external != "" {
 		if err := set("turn.external_addresses", external); err != nil {

@@ -2,14 +2,14 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"strings"
 	"time"
 
-	"muster/edges/http/adminapi"
+	"muster/cmd/internal/node/operate"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 // serviceName names the systemd unit and the user that the packages create.
@@ -26,7 +26,10 @@ func (q *questions) hasUnit() bool {
 // start starts the packaged service, or else waits until the administrator has started musterd.
 func (q *questions) start() error {
 	a := q.a
-	answers := func() bool { return a.node.Call(a.ctx, http.MethodGet, "/status", nil, new(adminapi.Status)) == nil }
+	answers := func() bool {
+		_, err := call(a, operate.ClusterStatus, operation.None{})
+		return err == nil
+	}
 	if answers() {
 		return nil
 	}

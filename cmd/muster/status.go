@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"slices"
 	"sort"
 	"strings"
 	"time"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/storage/forecast"
 	"muster/monitor"
 	"muster/replication"
@@ -24,11 +25,10 @@ type statusCmd struct {
 
 // Run shows the cluster's summary.
 func (c *statusCmd) Run(a *app) error {
-	var s adminapi.Status
-	if err := a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s); err != nil {
+	s, err := call(a, operate.ClusterStatus, operation.None{})
+	if err != nil {
 		return err
 	}
-	var err error
 	if c.JSON {
 		err = printJSON(a.out, s)
 	} else {
@@ -154,8 +154,8 @@ type runtimestateCmd struct {
 
 // Run shows the table.
 func (c *runtimestateCmd) Run(a *app) error {
-	var r adminapi.Replication
-	if err := a.node.Call(a.ctx, http.MethodGet, "/replication", nil, &r); err != nil {
+	r, err := call(a, operate.ReplicationStatus, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {
@@ -224,8 +224,8 @@ type replicationStatusCmd struct {
 // Run compares digests; a difference in any log makes the command fail.
 func (c *replicationStatusCmd) Run(a *app) error {
 	begun := time.Now()
-	var d adminapi.Digests
-	if err := a.node.Call(a.ctx, http.MethodGet, "/replication/digests", nil, &d); err != nil {
+	d, err := call(a, operate.ReplicationCompare, operation.None{})
+	if err != nil {
 		return err
 	}
 	if c.JSON {

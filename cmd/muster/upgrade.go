@@ -2,11 +2,11 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
+	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/process/pause"
@@ -41,8 +41,8 @@ func (c *upgradeStatusCmd) Run(a *app) error {
 	return err
 }
 
-func (a *app) upgradePlan(target string) (plan monitor.UpgradePlan, err error) {
-	return plan, a.node.Call(a.ctx, http.MethodGet, "/upgrade?to="+url.QueryEscape(target), nil, &plan)
+func (a *app) upgradePlan(target string) (monitor.UpgradePlan, error) {
+	return call(a, operate.UpgradeStatus, adminapi.UpgradeTo{To: target})
 }
 
 func planned(plan monitor.UpgradePlan, node string) (monitor.UpgradeNode, bool) {
@@ -102,11 +102,11 @@ func (c *nodeDrainCmd) Run(a *app) error {
 	if c.Node == "" {
 		return fault.New(fault.BadRequest, "node.drain", "", "the node's name is empty; see muster node list")
 	}
-	path := "/nodes/" + url.PathEscape(c.Node) + "/drain"
+	node := adminapi.ByName{Name: c.Node}
 	if c.Cancel {
-		return a.change(http.MethodDelete, path, nil, c.Node+" is not draining")
+		return change(a, operate.NodeDrainCancel, node, c.Node+" is not draining")
 	}
-	if err := a.change(http.MethodPost, path, nil, c.Node+" is draining and accepts no new clients"); err != nil || c.NoWait {
+	if err := change(a, operate.NodeDrain, node, c.Node+" is draining and accepts no new clients"); err != nil || c.NoWait {
 		return err
 	}
 	var shown time.Time

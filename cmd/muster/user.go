@@ -2,18 +2,18 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/identity/account"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/process/pause"
 )
 
@@ -74,8 +74,8 @@ func (c *userCreateCmd) Run(a *app) error {
 			return err
 		}
 	}
-	var got []adminapi.Outcome
-	err = a.node.Call(a.ctx, http.MethodPost, "/users", []adminapi.NewUser{{JID: jid, Password: password, DisplayName: c.Name, Email: c.Email, Admin: c.Admin, Directory: c.Directory}}, &got)
+	users := []adminapi.NewUser{{JID: jid, Password: password, DisplayName: c.Name, Email: c.Email, Admin: c.Admin, Directory: c.Directory}}
+	got, err := call(a, operate.UserCreate, adminapi.Body[[]adminapi.NewUser]{Body: users})
 	if err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ func (a *app) awaitUser(jid string) error {
 	const poll, report = time.Second, 10
 	fmt.Fprintln(a.errs, "Waiting until the messages of the JID's previous holder are moved (job message-retention). This continues if you interrupt the command.")
 	for polls := 1; ; polls++ {
-		var u adminapi.User
-		if err := a.node.Call(a.ctx, http.MethodGet, "/users/"+url.PathEscape(jid), nil, &u); err != nil {
+		u, err := call(a, operate.UserShow, adminapi.ByUser{User: jid})
+		if err != nil {
 			return err
 		}
 		if !u.Waiting {
@@ -141,20 +141,14 @@ func (a *app) address(user string) (string, error) {
 
 // onlyDomain returns the cluster's IM domain if there is exactly one.
 func (a *app) onlyDomain() (string, error) {
-	var domains []string
-	if err := a.node.Call(a.ctx, http.MethodGet, "/domains", nil, &domains); err != nil {
+	domains, err := call(a, operate.DomainList, operation.None{})
+	if err != nil {
 		return "", err
 	}
 	if len(domains) != 1 {
 		return "", fault.New(fault.BadRequest, "user", "", fmt.Sprintf("the cluster has %d domains: write name@domain", len(domains)))
 	}
 	return domains[0], nil
-}
-
-// userPath is a user's path in the API, with an optional page below it.
-func (a *app) userPath(user string) (string, error) {
-	jid, err := a.address(user)
-	return "/users/" + url.PathEscape(jid), err
 }
 
 type userDeleteCmd struct {
@@ -165,7 +159,7 @@ type userDeleteCmd struct {
 
 // Run deletes the user.
 func (c *userDeleteCmd) Run(a *app) error {
-	path, err := a.userPath(c.User)
+	jid, err := a.address(c.User)
 	if err != nil {
 		return err
 	}
@@ -175,7 +169,7 @@ func (c *userDeleteCmd) Run(a *app) error {
 		}
 	}
 	if !c.Purge {
-		return a.change(http.MethodDelete, path, nil, c.User+" deleted")
+		return change(a, operate.UserDelete, adminapi.ByUser{User: jid}, c.User+" deleted")
 	}
 	var out account.Purged
 	if err := a.operate(a.ctx, "user.purge", account.Purge{User: c.User, Delete: true}, &out); err != nil {
@@ -186,8 +180,8 @@ func (c *userDeleteCmd) Run(a *app) error {
 }
 
 func (c *userDeleteCmd) question(a *app) string {
-	var setting adminapi.Setting
-	if err := a.node.Call(a.ctx, http.MethodGet, "/settings/account.deleted_retention", nil, &setting); err == nil && !c.Purge {
+	setting, err := call(a, operate.SettingsGet, adminapi.SettingOnNode{Name: "account.deleted_retention"})
+	if err == nil && !c.Purge {
 		if period, _ := time.ParseDuration(setting.Value); period > 0 {
 			return "Delete " + c.User + "? You can undo this for " + config.DurationInWords(period) + " with muster user restore."
 		}
@@ -195,31 +189,12 @@ func (c *userDeleteCmd) question(a *app) string {
 	return "Delete " + c.User + " with all contacts and messages? This cannot be undone."
 }
 
-// change sends a change and says that it is done.
-func (a *app) change(method, path string, in any, done string) error {
-	var d adminapi.Done
-	if err := a.node.Call(a.ctx, method, path, in, &d); err != nil {
-		return err
-	}
-	if d.Index > 0 {
-		done += fmt.Sprintf(" (log index %d)", d.Index)
-	}
-	fmt.Fprintln(a.out, done)
-	if !d.RestorableUntil.IsZero() {
-		fmt.Fprintln(a.errs, "muster user restore undoes this until", clock(d.RestorableUntil))
-	}
-	if d.Warning != "" {
-		fmt.Fprintln(a.errs, "warning:", oneLine(d.Warning))
-	}
-	return nil
-}
-
 func (a *app) changeUser(user string, c adminapi.UserChange, done string) error {
-	path, err := a.userPath(user)
+	jid, err := a.address(user)
 	if err != nil {
 		return err
 	}
-	return a.change(http.MethodPatch, path, c, user+" "+done)
+	return change(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: c}, user+" "+done)
 }
 
 type userEnableCmd struct {
@@ -265,19 +240,19 @@ type userPasswdCmd struct {
 
 // Run sets the password.
 func (c *userPasswdCmd) Run(a *app) error {
-	path, err := a.userPath(c.User)
+	jid, err := a.address(c.User)
 	if err != nil {
 		return err
 	}
 	if c.Directory {
-		return a.change(http.MethodPatch, path, adminapi.UserChange{Directory: true}, c.User+" now authenticates against LDAP")
+		return change(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Directory: true}}, c.User+" now authenticates against LDAP")
 	}
 	password, made, err := c.read(a, false)
 	if err != nil {
 		return err
 	}
-	var d adminapi.Done
-	if err := a.node.Call(a.ctx, http.MethodPatch, path, adminapi.UserChange{Password: &password, KeepSessions: c.KeepSessions}, &d); err != nil {
+	d, err := call(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Password: &password, KeepSessions: c.KeepSessions}})
+	if err != nil {
 		return err
 	}
 	done := c.User + " has a new password"
@@ -303,6 +278,9 @@ func sessions(n int) string {
 	return plural.Count(n, "session", "sessions")
 }
 
+// usersPerPage is the number of users that one request lists.
+const usersPerPage = 1000
+
 type userListCmd struct {
 	Prefix string `arg:"" optional:"" help:"Only JIDs with this prefix."`
 	JSON   bool   `help:"Print JSON, one user per line."`
@@ -312,8 +290,8 @@ type userListCmd struct {
 func (c *userListCmd) Run(a *app) error {
 	t := newTable(a.out, "USER", "NAME", "IM", "PRESENCE", "ADMIN", "HOME", "BACKUP")
 	for after := ""; ; {
-		var page adminapi.UserPage
-		if err := a.node.Call(a.ctx, http.MethodGet, "/users?prefix="+url.QueryEscape(c.Prefix)+"&after="+url.QueryEscape(after), nil, &page); err != nil {
+		page, err := call(a, operate.UserList, operate.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
+		if err != nil {
 			return err
 		}
 		for _, u := range page.Users {

@@ -4,13 +4,11 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
 
-	"muster/edges/http/adminapi"
+	"muster/cmd/internal/node/operate"
 	"muster/feature/operations/migration"
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
@@ -67,7 +65,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 			fmt.Fprintf(w, "<user name='%s'>", xmltree.Escape(name))
 			for place := (migration.Place{User: name + "@" + of, NoWait: checked}); ; {
 				var part migration.Part
-				if err := a.node.Call(a.ctx, http.MethodPost, "/operations/user.export", place, &part); err != nil {
+				if err := a.operate(a.ctx, "user.export", place, &part); err != nil {
 					return err
 				}
 				if _, err := w.WriteString(part.XML); err != nil {
@@ -103,8 +101,8 @@ func (c *userExportCmd) Run(a *app) (err error) {
 // each calls fn for the accounts that are wanted, page by page.
 func (c *userExportCmd) each(a *app, fn func(name, domain string) error) error {
 	for after := ""; ; {
-		var page adminapi.UserPage
-		if err := a.node.Call(a.ctx, http.MethodGet, "/users?prefix="+url.QueryEscape(c.Prefix)+"&after="+url.QueryEscape(after), nil, &page); err != nil {
+		page, err := call(a, operate.UserList, operate.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
+		if err != nil {
 			return err
 		}
 		for _, u := range page.Users {

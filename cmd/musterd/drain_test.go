@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
 
@@ -37,7 +38,7 @@ func TestDrain(t *testing.T) {
 		if err := n.drain(n2, "n1", true); !fault.Is(err, fault.NotAllowed) {
 			t.Errorf("draining the last node: %v", err)
 		}
-		if plan, _ := n3.Node().Operator().Upgrade(n.t.Context(), ""); plan.Nodes[0].Safe || !plan.Nodes[1].Safe || !plan.Nodes[1].Draining || plan.Nodes[2].Safe {
+		if plan, _ := n3.Node().Operator().Upgrade(n.t.Context(), &adminapi.UpgradeTo{}); plan.Nodes[0].Safe || !plan.Nodes[1].Safe || !plan.Nodes[1].Draining || plan.Nodes[2].Safe {
 			t.Errorf("plan: %+v", plan)
 		}
 
@@ -49,7 +50,7 @@ func TestDrain(t *testing.T) {
 		if err := n.drain(n1, "n3", true); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("draining a stopped node: %v", err)
 		}
-		if plan, _ := n1.Node().Operator().Upgrade(n.t.Context(), ""); plan.Next != "n3" || plan.Nodes[0].Safe || plan.Nodes[1].Safe {
+		if plan, _ := n1.Node().Operator().Upgrade(n.t.Context(), &adminapi.UpgradeTo{}); plan.Next != "n3" || plan.Nodes[0].Safe || plan.Nodes[1].Safe {
 			t.Errorf("with a node down: %+v", plan)
 		}
 		n3.Start()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	"muster/edges/http/adminapi"
 	notify "muster/feature/operations/notify/state"
 	"muster/fsm/cluster"
 	"muster/log"
@@ -161,7 +162,7 @@ func TestLinkBetweenFollowers(t *testing.T) {
 		if got := n.tolerance().Nodes; got != 0 {
 			t.Errorf("the leader reports that %d nodes may fail, but its own failure would cost the quorum", got)
 		}
-		if _, err := n1.Node().Operator().Fallback(n.t.Context(), "n3"); err == nil || !strings.Contains(err.Error(), "withdrawn") {
+		if _, err := n1.Node().Operator().Fallback(n.t.Context(), &adminapi.ByNode{Node: "n3"}); err == nil || !strings.Contains(err.Error(), "withdrawn") {
 			t.Errorf("manual fallback: %v", err)
 		}
 		if conn, err := n.Net.Host("client").Dial(n.t.Context(), "n3:5223"); err == nil {

@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/simnode"
+	"muster/edges/http/adminapi"
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
 	"muster/monitor"
@@ -134,7 +135,7 @@ func TestRemoveNode(t *testing.T) {
 				if itself {
 					via = goes
 				}
-				if _, err := via.Node().Operator().RemoveNode(t.Context(), goes.Name, false); err != nil {
+				if _, err := via.Node().Operator().RemoveNode(t.Context(), &adminapi.RemoveNode{Name: goes.Name}); err != nil {
 					t.Fatal(err)
 				}
 				goes.Kill(0) // at once

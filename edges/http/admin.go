@@ -16,7 +16,7 @@ import (
 // Media types of responses that are not JSON.
 const (
 	EventStream = "text/event-stream"
-	octetStream = "application/octet-stream"
+	OctetStream = "application/octet-stream"
 )
 
 const eventsEvery = 2 * time.Second // between polls of an operation that produces an event stream
@@ -96,7 +96,7 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 		})
 	}
 	out, err := e.x.Do(r.Context(), e.o, in)
-	if err != nil || e.o.MediaType == octetStream {
+	if err != nil || e.o.MediaType == OctetStream {
 		return file.Finish(err)
 	}
 	if tag != "" && r.Method == nethttp.MethodGet {

@@ -28,7 +28,7 @@ func (d *Download) SetSize(size int64) {
 func (d *Download) Write(p []byte) (int, error) {
 	if !d.begun {
 		d.begun = true
-		d.w.Header().Set("Content-Type", octetStream)
+		d.w.Header().Set("Content-Type", OctetStream)
 	}
 	rc := nethttp.NewResponseController(d.w)
 	_ = rc.SetWriteDeadline(time.Now().Add(downloadPause)) // without support the default stays

@@ -140,224 +140,51 @@ func TestABadSampleBreaksOnlyItself(t *testing.T) {
 	}
 }
 
-// operator answers every request with what it was asked, as far as the tests look at it.
+// operator implements a few operations with routes. Package operate tests the real ones.
 type operator struct {
-	Operator // nil: what a test does not expect panics
-	calls    []string
-	err      error
-	actor    string
-	backup   func(w io.Writer) error
-	size     int64 // that a backup announces
+	calls  []string
+	err    error
+	actor  string
+	backup func(w io.Writer) error
+	size   int64 // that a backup announces
 }
 
-func (o *operator) call(format string, args ...any) (adminapi.Done, error) {
-	o.calls = append(o.calls, fmt.Sprintf(format, args...))
-	return adminapi.Done{Index: 7}, o.err
+func routed[In any](route, name string, run func(context.Context, *In) error) operation.Operation {
+	o := operation.Custom(name, operation.Administrator, "Test a route.", func(ctx context.Context, in *In) (*adminapi.Done, error) {
+		return &adminapi.Done{}, run(ctx, in)
+	})
+	o.Route = route
+	return o
 }
 
-func (o *operator) ListUsers(_ context.Context, prefix, after string, limit int) (adminapi.UserPage, error) {
-	_, err := o.call("list %s %s %d", prefix, after, limit)
-	return adminapi.UserPage{}, err
-}
-func (o *operator) ShowUser(_ context.Context, user string) (adminapi.User, error) {
-	_, err := o.call("show %s", user)
-	return adminapi.User{JID: user}, err
-}
-func (o *operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
-	o.actor = operation.CallerOf(ctx).Name
-	_, err := o.call("create %d", len(users))
-	return []adminapi.Outcome{}, err
-}
-func (o *operator) ChangeUser(_ context.Context, user string, c adminapi.UserChange) (adminapi.Done, error) {
-	return o.call("change %s %v", user, *c.IM)
-}
-func (o *operator) DeleteUser(_ context.Context, user string) (adminapi.Done, error) {
-	return o.call("delete %s", user)
-}
-func (o *operator) ImportPairs(_ context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
-	_, err := o.call("pairs %v", pairs)
-	return nil, err
-}
-func (o *operator) Settings(_ context.Context, node string) ([]adminapi.Setting, error) {
-	_, err := o.call("settings %s", node)
-	return nil, err
-}
-func (o *operator) SetSetting(_ context.Context, name string, c adminapi.SettingChange) (adminapi.Done, error) {
-	return o.call("set %s %+v", name, c)
-}
-func (o *operator) ResetSetting(_ context.Context, name, node string) (adminapi.Done, error) {
-	return o.call("reset %s %s", name, node)
-}
-func (o *operator) Domains(context.Context) ([]string, error) { return []string{"a.test"}, o.err }
-func (o *operator) AddDomain(_ context.Context, d string) (adminapi.Done, error) {
-	return o.call("add %s", d)
-}
-func (o *operator) RemoveDomain(_ context.Context, d string) (adminapi.Done, error) {
-	return o.call("remove %s", d)
-}
-func (o *operator) Nodes(context.Context) ([]adminapi.Node, error) { return nil, o.err }
-func (o *operator) NewToken(_ context.Context, life time.Duration) (adminapi.Token, error) {
-	_, err := o.call("token %s", life)
-	return adminapi.Token{}, err
-}
-func (o *operator) RemoveNode(_ context.Context, n string, acceptFileLoss bool) (adminapi.Done, error) {
-	return o.call("remove node %s %v", n, acceptFileLoss)
-}
-func (o *operator) SetSite(_ context.Context, n, site string) (adminapi.Done, error) {
-	return o.call("site %s %s", n, site)
-}
-func (o *operator) Drain(_ context.Context, n string, on bool) (adminapi.Done, error) {
-	return o.call("drain %s %v", n, on)
-}
-func (o *operator) Upgrade(context.Context, string) (monitor.UpgradePlan, error) {
-	return monitor.UpgradePlan{}, o.err
-}
-func (o *operator) MovePublisher(_ context.Context, n string) (adminapi.Done, error) {
-	return o.call("publisher %s", n)
-}
-func (o *operator) Groups(context.Context) ([]adminapi.Group, error) { return nil, o.err }
-func (o *operator) PutGroup(_ context.Context, g adminapi.Group) (adminapi.Done, error) {
-	return o.call("group %+v", g)
-}
-func (o *operator) RemoveGroup(_ context.Context, n string) (adminapi.Done, error) {
-	return o.call("remove group %s", n)
-}
-func (o *operator) SetMode(_ context.Context, m string) (adminapi.Done, error) {
-	return o.call("mode %s", m)
-}
-func (o *operator) AssignUsers(_ context.Context, a adminapi.Assign) (adminapi.Done, error) {
-	return o.call("assign %+v", a)
-}
-func (o *operator) Rebalance(_ context.Context, stop bool) (adminapi.Done, error) {
-	return o.call("rebalance %v", stop)
-}
-func (o *operator) HA(context.Context) (adminapi.HA, error) {
-	_, err := o.call("ha")
-	return adminapi.HA{}, err
-}
-func (o *operator) Failover(_ context.Context, n string) (adminapi.Done, error) {
-	return o.call("failover %s", n)
-}
-func (o *operator) Fallback(_ context.Context, n string) (adminapi.Done, error) {
-	return o.call("fallback %s", n)
-}
-func (o *operator) Services(context.Context) (adminapi.Services, error) {
-	return adminapi.Services{}, o.err
-}
-func (o *operator) SetService(_ context.Context, name, node string, run bool) (adminapi.Done, error) {
-	return o.call("service %s %s %v", name, node, run)
-}
-func (o *operator) Override(_ context.Context, node, reason string, life time.Duration) (adminapi.Done, error) {
-	return o.call("override %s %s %s", node, reason, life)
-}
-func (o *operator) Alarms(context.Context) (adminapi.Alarms, error) { return adminapi.Alarms{}, o.err }
-func (o *operator) Sessions(_ context.Context, user string, limit int) (adminapi.Sessions, error) {
-	_, err := o.call("sessions %s %d", user, limit)
-	return adminapi.Sessions{}, err
-}
-func (o *operator) EndSessions(_ context.Context, address string) (adminapi.Done, error) {
-	return o.call("end %s", address)
-}
-func (o *operator) ReloadCertificates(context.Context) ([]adminapi.Certificate, error) {
-	_, err := o.call("reload")
-	return nil, err
-}
-func (o *operator) Status(context.Context) (adminapi.Status, error) { return adminapi.Status{}, o.err }
-func (o *operator) Replication(context.Context) (adminapi.Replication, error) {
-	return adminapi.Replication{}, o.err
-}
-func (o *operator) CompareDigests(context.Context) (adminapi.Digests, error) {
-	return adminapi.Digests{}, o.err
-}
-func (o *operator) Backup(_ context.Context, w io.Writer, req adminapi.BackupRequest, begin func(int64)) error {
-	o.calls = append(o.calls, fmt.Sprint("backup ", req.Passphrase, " ", req.NoMessages))
-	begin(o.size)
-	return o.backup(w)
+// handler serves the operations as the administrative socket does.
+func (o *operator) handler() nethttp.Handler {
+	fail := func(context.Context, *adminapi.ByUser) error { return o.err }
+	create := routed("POST /users", "user.create", func(ctx context.Context, _ *adminapi.Body[[]adminapi.NewUser]) error {
+		o.calls, o.actor = append(o.calls, "create"), operation.CallerOf(ctx).Name
+		return o.err
+	})
+	backup := routed("POST /backup", "backup.create", func(_ context.Context, in *adminapi.CreateBackup) error {
+		o.calls = append(o.calls, fmt.Sprint("backup ", in.Body.Passphrase, " ", in.Body.NoMessages))
+		in.To.SetSize(o.size)
+		return o.backup(in.To)
+	})
+	backup.MediaType = OctetStream
+	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler)}
+	x.Add(routed("GET /users/{user}", "user.show", fail), routed("DELETE /users/{user}", "user.delete", fail), create, backup)
+	return Admin(x, nil)
 }
 
-func TestAdminRoutes(t *testing.T) {
-	for _, tc := range []struct {
-		method, path, body string
-		status             int
-		call               string // what the operator was asked
-	}{
-		{"GET", "/admin/users", "", 200, "list   1000"},
-		{"GET", "/admin/users?prefix=a&after=b&limit=5", "", 200, "list a b 5"},
-		{"GET", "/admin/users?limit=0", "", 400, ""},
-		{"GET", "/admin/users?limit=x", "", 400, ""},
-		{"GET", "/admin/users?limit=99999999", "", 400, ""},
-		{"POST", "/admin/users", `[{"jid":"a@b"},{"jid":"c@b"}]`, 200, "create 2"},
-		{"POST", "/admin/users", `[{"jid":"a@b","colour":"red"}]`, 400, ""},
-		{"POST", "/admin/users", `{`, 400, ""},
-		{"POST", "/admin/users", "[" + strings.Repeat("{},", 500) + "{}]", 413, ""},
-		{"POST", "/admin/users", `[{"jid":"` + strings.Repeat("a", MaxBody) + `"}]`, 413, ""},
-		{"GET", "/admin/users/a@b.test", "", 200, "show a@b.test"},
-		{"GET", "/admin/users/a%2Fb@c", "", 200, "show a/b@c"},
-		{"PATCH", "/admin/users/a@b", `{"im":true}`, 200, "change a@b true"},
-		{"PATCH", "/admin/users/a@b", ``, 400, ""},
-		{"DELETE", "/admin/users/a@b", "", 200, "delete a@b"},
-		{"PUT", "/admin/users/a@b", "", 405, ""},
-		{"POST", "/admin/contacts", `[{"user":"a","contact":"b"}]`, 200, "pairs [{a b  [] false}]"},
-		{"POST", "/admin/contacts", `7`, 400, ""},
-		{"GET", "/admin/settings?node=n2", "", 200, "settings n2"},
-		{"PUT", "/admin/settings/x.y", `{"value":"1","node":"n"}`, 200, "set x.y {Value:1 Node:n}"},
-		{"PUT", "/admin/settings/x.y", `"1"`, 400, ""},
-		{"DELETE", "/admin/settings/x.y?node=n", "", 200, "reset x.y n"},
-		{"GET", "/admin/domains", "", 200, ""},
-		{"PUT", "/admin/domains/a.test", "", 200, "add a.test"},
-		{"DELETE", "/admin/domains/a.test", "", 200, "remove a.test"},
-		{"GET", "/admin/nodes", "", 200, ""},
-		{"DELETE", "/admin/nodes/n1", "", 200, "remove node n1 false"},
-		{"DELETE", "/admin/nodes/n1?accept_file_loss=true", "", 200, "remove node n1 true"},
-		{"PUT", "/admin/publisher/n1", "", 200, "publisher n1"},
-		{"POST", "/admin/tokens", "", 200, "token 24h0m0s"},
-		{"POST", "/admin/tokens?for=5m", "", 200, "token 5m0s"},
-		{"POST", "/admin/tokens?for=-5m", "", 400, ""},
-		{"POST", "/admin/tokens?for=9000h", "", 400, ""},
-		{"GET", "/admin/groups", "", 200, ""},
-		{"PUT", "/admin/groups/g", `{"name":"other","nodes":["a"],"ha":true}`, 200, "group {Name:g Nodes:[a] HA:true}"},
-		{"PUT", "/admin/groups/g", `[]`, 400, ""},
-		{"DELETE", "/admin/groups/g", "", 200, "remove group g"},
-		{"PUT", "/admin/assignment/mode/manual", "", 200, "mode manual"},
-		{"POST", "/admin/assignment/users", `{"users":["a"],"node":"n"}`, 200, "assign {Users:[a] Node:n Unassign:false}"},
-		{"POST", "/admin/assignment/users", ``, 400, ""},
-		{"POST", "/admin/assignment/rebalance", "", 200, "rebalance false"},
-		{"DELETE", "/admin/assignment/rebalance", "", 200, "rebalance true"},
-		{"GET", "/admin/ha", "", 200, "ha"},
-		{"POST", "/admin/ha/n1/failover", "", 200, "failover n1"},
-		{"POST", "/admin/ha/n1/fallback", "", 200, "fallback n1"},
-		{"POST", "/admin/ha/n1/recover", "", 404, ""},
-		{"GET", "/admin/services", "", 200, ""},
-		{"POST", "/admin/services/s/start?node=n", "", 200, "service s n true"},
-		{"POST", "/admin/services/s/stop", "", 200, "service s  false"},
-		{"POST", "/admin/services/s/kick", "", 404, ""},
-		{"POST", "/admin/override?reason=why&for=1m", "", 200, "override  why 1m0s"},
-		{"POST", "/admin/override?for=1y", "", 400, ""},
-		{"DELETE", "/admin/override?node=n", "", 200, "override n  0s"},
-		{"GET", "/admin/alarms", "", 200, ""},
-		{"GET", "/admin/sessions?user=a@b&limit=3", "", 200, "sessions a@b 3"},
-		{"GET", "/admin/sessions?limit=-1", "", 400, ""},
-		{"DELETE", "/admin/sessions?address=a@b/c", "", 200, "end a@b/c"},
-		{"POST", "/admin/certificates/reload", "", 200, "reload"},
-		{"GET", "/admin/status", "", 200, ""},
-		{"GET", "/admin/replication", "", 200, ""},
-		{"GET", "/admin/replication/digests", "", 200, ""},
-		{"GET", "/admin", "", 404, ""},
-		{"GET", "/health/live", "", 404, ""},
-	} {
-		name := tc.method + " " + tc.path
-		t.Run(name[:min(len(name), 60)], func(t *testing.T) {
-			op := &operator{}
-			h := contain(new(notes).handler(op), slog.New(slog.DiscardHandler))
-			w := httptest.NewRecorder()
-			h.ServeHTTP(w, adminRequest(tc.method, tc.path, strings.NewReader(tc.body)))
-			if w.Code != tc.status {
-				t.Errorf("status %d, want %d: %s", w.Code, tc.status, w.Body)
-			}
-			if got := strings.Join(op.calls, "; "); got != tc.call {
-				t.Errorf("the operator was asked %q, want %q", got, tc.call)
-			}
-		})
+func adminRequest(method, path string, body io.Reader) *nethttp.Request {
+	return httptest.NewRequestWithContext(operation.As(context.Background(), operation.Caller{Role: operation.Administrator}), method, path, body)
+}
+
+func TestAdminRefusesLargeBodies(t *testing.T) {
+	op, w := &operator{}, httptest.NewRecorder()
+	body := `[{"jid":"` + strings.Repeat("a", MaxBody) + `"}]`
+	contain(op.handler(), slog.New(slog.DiscardHandler)).ServeHTTP(w, adminRequest("POST", "/admin/users", strings.NewReader(body)))
+	if w.Code != 413 || op.calls != nil {
+		t.Errorf("status %d after the calls %v: %s", w.Code, op.calls, w.Body)
 	}
 }
 
@@ -365,7 +192,7 @@ func TestAdminPassesFaultsOn(t *testing.T) {
 	for _, code := range fault.Codes() {
 		op := &operator{err: fault.New(code, "op", "subject", "what to do")}
 		w := httptest.NewRecorder()
-		new(notes).handler(op).ServeHTTP(w, adminRequest("GET", "/admin/users/a@b", nil))
+		op.handler().ServeHTTP(w, adminRequest("GET", "/admin/users/a@b", nil))
 		var e adminapi.Error
 		if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || w.Code != Status(code) || e.Code != code.String() || e.Text != "what to do" {
 			t.Errorf("%s: %d %+v %v", code, w.Code, e, err)
@@ -374,7 +201,7 @@ func TestAdminPassesFaultsOn(t *testing.T) {
 }
 
 // socket serves op on a Unix socket and returns its data folder.
-func socket(t *testing.T, op Operator) string {
+func socket(t *testing.T, op *operator) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "adm")
 	if err != nil {
@@ -384,7 +211,7 @@ func socket(t *testing.T, op Operator) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(ln, new(notes).handler(op), nil, slog.New(slog.DiscardHandler))
+	s := Serve(ln, op.handler(), nil, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() {
 		if err := s.Stop(context.Background()); err != nil {
 			t.Error(err)

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"strings"
 
-	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -106,7 +105,7 @@ type session struct {
 	listedGroups []string // IDs of the local groups in the file, which may move between user_groups and roster_groups
 }
 
-func (c Cluster) export(ctx context.Context, _ *adminapi.None) (*Export, error) {
+func (c Cluster) export(ctx context.Context, _ *operation.None) (*Export, error) {
 	if err := c.Executor.Barrier(ctx); err != nil {
 		return nil, err
 	}

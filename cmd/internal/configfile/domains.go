@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"muster/edges/http"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -31,11 +31,11 @@ var domains = section[string]{
 	},
 	differ: transition[string],
 	put: func(ctx context.Context, s *session, name, _, _ string) error {
-		_, err := http.DomainAdd.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := operate.DomainAdd.Do(ctx, s.Executor, adminapi.ByName{Name: name})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, name, _ string) error {
-		_, err := http.DomainRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := operate.DomainRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
 		return err
 	},
 }

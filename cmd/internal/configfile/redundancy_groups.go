@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/edges/http"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 )
 
 type redundancyGroup struct {
@@ -24,7 +25,7 @@ func (g redundancyGroup) describe() string {
 var redundancyGroups = section[redundancyGroup]{
 	name: "redundancy_groups",
 	read: func(ctx context.Context, s *session) (map[string]redundancyGroup, error) {
-		list, err := http.GroupList.Do(ctx, s.Executor, adminapi.None{})
+		list, err := operate.GroupList.Do(ctx, s.Executor, operation.None{})
 		items := map[string]redundancyGroup{}
 		for _, g := range list {
 			items[g.Name] = redundancyGroup{g.Nodes, &g.HA}
@@ -52,11 +53,11 @@ var redundancyGroups = section[redundancyGroup]{
 	},
 	differ: func(old, wanted redundancyGroup) string { return transition(old.describe(), wanted.describe()) },
 	put: func(ctx context.Context, s *session, name string, _, g redundancyGroup) error {
-		_, err := http.GroupPut.Do(ctx, s.Executor, adminapi.PutGroup{Name: name, Body: adminapi.Group{Nodes: g.Nodes, HA: *g.HA}})
+		_, err := operate.GroupPut.Do(ctx, s.Executor, adminapi.PutGroup{Name: name, Body: adminapi.Group{Nodes: g.Nodes, HA: *g.HA}})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, name string, _ redundancyGroup) error {
-		_, err := http.GroupRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := operate.GroupRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
 		return err
 	},
 }

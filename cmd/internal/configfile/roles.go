@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/edges/http"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	rolefeature "muster/feature/identity/roles"
 	"muster/internal/jid"
@@ -66,7 +66,7 @@ func (s *session) canonicalUser(user *string) error {
 
 func setRole(ctx context.Context, s *session, user, old, role string) error {
 	if admin := role == administrator; admin || old == administrator {
-		if _, err := http.UserChange.Do(ctx, s.Executor, adminapi.ChangeUser{User: user, Body: adminapi.UserChange{Admin: &admin}}); err != nil || admin {
+		if _, err := operate.UserChange.Do(ctx, s.Executor, adminapi.ChangeUser{User: user, Body: adminapi.UserChange{Admin: &admin}}); err != nil || admin {
 			return err
 		}
 	}

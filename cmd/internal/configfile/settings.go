@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"muster/edges/http"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -51,12 +51,12 @@ var settings = section[settingValue]{
 	},
 	put: func(ctx context.Context, s *session, key string, _, value settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
-		_, err := http.SettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
+		_, err := operate.SettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, key string, _ settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
-		_, err := http.SettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
+		_, err := operate.SettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
 }

@@ -129,7 +129,7 @@ func plant(t *testing.T, n *Node, planted canaries, hook string) {
 			t.Fatal(e.Kind, err)
 		}
 	}
-	invitation, err := n.Operator().NewToken(t.Context(), time.Hour)
+	invitation, err := n.Operator().NewToken(t.Context(), &adminapi.NewToken{For: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

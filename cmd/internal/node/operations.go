@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"muster/cmd/internal/configfile"
-	"muster/edges/http"
 )
 
 // registerOperations adds the node's own operations to those of the features. The logs must be open.
@@ -12,7 +11,7 @@ func (n *Node) registerOperations() {
 	x := n.router.Executor()
 	x.Barrier = func(ctx context.Context) error { return reach(ctx, n.group) }
 	x.Transaction = n.Operator().Transaction
-	http.Register(x, n.Operator())
+	n.Operator().Register(x)
 	x.Add(n.diagnoseOperation())
 	x.Add(configfile.Cluster{Executor: x, State: n.machine, OpenSecret: vault{n}.Open}.Operations()...)
 }

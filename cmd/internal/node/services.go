@@ -138,8 +138,6 @@ func (n *Node) Operator() *operate.Operator {
 	})
 }
 
-var _ http.Operator = (*operate.Operator)(nil)
-
 // pages is what the health pages show.
 type pages struct{ n *Node }
 

@@ -4,16 +4,15 @@ import (
 	"context"
 
 	builtin "muster/cmd/internal/node/operate"
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 )
 
 // registerBuiltins gives a node the account operations that XEP-0133 presents.
 func (n *node) registerBuiltins() {
-	http.Register(n.router.Executor(), builtin.New(builtin.Parts{
+	builtin.New(builtin.Parts{
 		Self: n.id, State: n.machine, Proposer: n.w, Replication: upToDate{}, Router: n.router, Presence: n.hot,
 		Logins: func(context.Context, adminapi.LoginQuery) adminapi.Logins { return adminapi.Logins{} },
-	}))
+	}).Register(n.router.Executor())
 }
 
 // upToDate is a log that never lags.

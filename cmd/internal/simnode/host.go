@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node"
+	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/log"
 	"muster/replication"
@@ -264,7 +265,7 @@ func (h *Host) remove(name string) (err error) {
 			err = errDead
 		}
 	}()
-	_, err = p.node.Operator().RemoveNode(context.Background(), name, false)
+	_, err = p.node.Operator().RemoveNode(context.Background(), &adminapi.RemoveNode{Name: name})
 	return err
 }
 

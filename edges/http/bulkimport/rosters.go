@@ -3,7 +3,6 @@ package bulkimport
 import (
 	"context"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/sheet"
@@ -12,7 +11,7 @@ import (
 
 // Rosters creates contacts from pairs of users or from a Cisco IM and Presence contact list.
 var Rosters = &Kind{columns: sheet.RosterColumns, wide: sheet.CiscoOrder, batch: adminapi.MaxBatch,
-	send: endpoint[adminapi.Pair]{http.RosterImport, http.RosterImportCheck, "/contacts"}.send,
+	send: endpointOf[adminapi.Pair]("roster.import").send,
 	parser: func(o *Options) parser {
 		rosters := sheet.Rosters{Complete: o.complete}
 		return func(v map[string]string) (any, bool, error) {

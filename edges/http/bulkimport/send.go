@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	nethttp "net/http"
 	"slices"
 	"sync"
 	"time"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -24,14 +22,18 @@ const (
 
 // Target is the node that receives an import. Exactly one field is set.
 type Target struct {
-	Executor *operation.Executor // in this process
-	Client   *adminapi.Client    // through the admin socket
+	Executor *operation.Executor                                       // in this process
+	Remote   func(ctx context.Context, name string, in, out any) error // runs an operation through the admin socket
 }
 
 // endpoint is a built-in batch operation with its dry run.
 type endpoint[T any] struct {
-	write, check http.Builtin[adminapi.Body[[]T], adminapi.Outcomes]
-	path         string
+	write, check operation.Ref[adminapi.Body[[]T], adminapi.Outcomes]
+}
+
+func endpointOf[T any](name string) endpoint[T] {
+	refer := operation.Refer[adminapi.Body[[]T], adminapi.Outcomes]
+	return endpoint[T]{refer(name), refer(name + "-check")}
 }
 
 func (e endpoint[T]) send(ctx context.Context, o *Options, items []any, check bool) (out []adminapi.Outcome, err error) {
@@ -39,14 +41,14 @@ func (e endpoint[T]) send(ctx context.Context, o *Options, items []any, check bo
 	for i, item := range items {
 		body[i] = *item.(*T)
 	}
-	op, path := e.write, e.path
+	op, in := e.write, adminapi.Body[[]T]{Body: body}
 	if check {
-		op, path = e.check, path+"/check"
+		op = e.check
 	}
 	if o.Target.Executor != nil {
-		return op.Do(ctx, o.Target.Executor, adminapi.Body[[]T]{Body: body})
+		return op.Do(ctx, o.Target.Executor, in)
 	}
-	err = o.Target.Client.Call(ctx, nethttp.MethodPost, path, body, &out)
+	err = o.Target.Remote(ctx, op.Name, in, &out)
 	return out, err
 }
 
@@ -55,7 +57,7 @@ func (t Target) call(ctx context.Context, name string, in, out any) error {
 	if t.Executor != nil {
 		return t.Executor.Call(ctx, name, in, out)
 	}
-	return t.Client.Call(ctx, nethttp.MethodPost, "/operations/"+name, in, out)
+	return t.Remote(ctx, name, in, out)
 }
 
 // Check validates every item on the node without writing. A later Run imports those that passed.

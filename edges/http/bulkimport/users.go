@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -13,7 +12,7 @@ import (
 	"muster/internal/jid"
 )
 
-var createUsers = endpoint[adminapi.NewUser]{http.UserCreate, http.UserCreateCheck, "/users"}
+var createUsers = endpointOf[adminapi.NewUser]("user.create")
 
 // Users creates accounts with local passwords. Its batches are small because hashing is slow.
 var Users = &Kind{batch: 100, parser: userParser(false), send: sendUsers,
@@ -24,7 +23,7 @@ var LDAPUsers = &Kind{batch: adminapi.MaxBatch, parser: userParser(true), send: 
 	columns: []sheet.Column{userOrEmail(), nameUnderHeader(), sheet.Email, sheet.GivenName, sheet.FamilyName}}
 
 // Names updates the display names and email addresses of existing users. Empty cells change nothing.
-var Names = &Kind{batch: adminapi.MaxBatch, parser: nameParser, send: endpoint[adminapi.Names]{http.UserName, http.UserNameCheck, "/users/names"}.send,
+var Names = &Kind{batch: adminapi.MaxBatch, parser: nameParser, send: endpointOf[adminapi.Names]("user.name").send,
 	columns: []sheet.Column{sheet.User, sheet.DisplayName, sheet.Email, sheet.GivenName, sheet.FamilyName}}
 
 func userOrEmail() sheet.Column {

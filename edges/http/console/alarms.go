@@ -3,8 +3,7 @@ package console
 import (
 	"slices"
 
-	"muster/edges/http"
-	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -22,7 +21,7 @@ type endedAlarm struct {
 }
 
 func showAlarms(q *request) error {
-	a, err := execute(q, http.AlarmList, adminapi.None{})
+	a, err := execute(q, opAlarmList, operation.None{})
 	if err != nil {
 		return err
 	}

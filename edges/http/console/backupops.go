@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -12,9 +11,9 @@ import (
 
 // Operations on backup files that only the console offers. The backup feature audits a check when it ends.
 var (
-	backupStartCheck = http.Builtin[backupInput, adminapi.None]{Name: "backup.start-check"}
-	backupUpload     = http.Builtin[backupInput, adminapi.None]{Name: "backup.upload"}
-	backupSend       = http.Builtin[backupInput, adminapi.None]{Name: "backup.send"}
+	backupStartCheck = operation.Refer[backupInput, operation.None]("backup.start-check")
+	backupUpload     = operation.Refer[backupInput, operation.None]("backup.upload")
+	backupSend       = operation.Refer[backupInput, operation.None]("backup.send")
 )
 
 type backupInput struct {
@@ -28,8 +27,8 @@ func (in *backupInput) AuditSubject() string { return in.name }
 
 func backupOperations(b Backups) []operation.Operation {
 	declare := func(name, help string, run func(context.Context, *backupInput) error) operation.Operation {
-		return operation.Custom(name, operation.Administrator, help, func(ctx context.Context, in *backupInput) (*adminapi.None, error) {
-			return &adminapi.None{}, run(ctx, in)
+		return operation.Custom(name, operation.Administrator, help, func(ctx context.Context, in *backupInput) (*operation.None, error) {
+			return &operation.None{}, run(ctx, in)
 		})
 	}
 	check := declare(backupStartCheck.Name, "Start verifying a stored backup.", func(ctx context.Context, in *backupInput) error {

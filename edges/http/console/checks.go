@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -34,7 +34,7 @@ type checkGroup struct {
 }
 
 func showChecks(q *request) error {
-	report, err := execute(q, http.SystemCheck, adminapi.None{})
+	report, err := execute(q, opSystemCheck, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func showChecks(q *request) error {
 
 func checkLogin(q *request) error {
 	in := adminapi.CheckLogin{User: strings.TrimSpace(q.PostFormValue("user")), Body: adminapi.LoginPassword{Password: q.PostFormValue("password")}}
-	report, err := execute(q, http.SystemCheckLogin, in)
+	report, err := execute(q, opSystemCheckLogin, in)
 	if err != nil {
 		return q.again(showChecks, err)
 	}

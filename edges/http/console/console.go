@@ -207,7 +207,7 @@ func (q *request) done(to, what string, args ...any) error {
 }
 
 // execute runs a built-in operation as the logged-in user.
-func execute[In, Out any](q *request, o http.Builtin[In, Out], in In) (Out, error) {
+func execute[In, Out any](q *request, o operation.Ref[In, Out], in In) (Out, error) {
 	return o.Do(q.Context(), q.c.o.Executor, in)
 }
 

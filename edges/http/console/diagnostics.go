@@ -7,6 +7,7 @@ import (
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 )
 
 const (
@@ -14,7 +15,7 @@ const (
 	diagnosisTime = 2 * time.Minute  // to collect the bundle
 )
 
-var clusterDiagnose = http.Builtin[adminapi.Diagnose, struct{}]{Name: "cluster.diagnose"}
+var clusterDiagnose = operation.Refer[adminapi.Diagnose, struct{}]("cluster.diagnose")
 
 func showDiagnostics(q *request) error { return q.page("diagnostics", nil) }
 

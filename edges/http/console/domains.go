@@ -3,7 +3,6 @@ package console
 import (
 	"strings"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -24,7 +23,7 @@ func showDomains(q *request) error {
 
 func addDomain(q *request) error {
 	name := strings.TrimSpace(q.PostFormValue("name"))
-	_, err := execute(q, http.DomainAdd, adminapi.ByName{Name: name})
+	_, err := execute(q, opDomainAdd, adminapi.ByName{Name: name})
 	if err != nil {
 		return q.again(showDomains, err)
 	}
@@ -33,7 +32,7 @@ func addDomain(q *request) error {
 
 func removeDomain(q *request) error {
 	name := q.PostFormValue("domain")
-	_, err := execute(q, http.DomainRemove, adminapi.ByName{Name: name})
+	_, err := execute(q, opDomainRemove, adminapi.ByName{Name: name})
 	if err != nil {
 		return q.again(showDomains, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -121,7 +120,7 @@ func (q *request) integrationForm() (*integrationPage, error) {
 		return nil, notFound(q)
 	}
 	in := integrations[i]
-	list, err := execute(q, http.SettingsList, adminapi.OnNode{})
+	list, err := execute(q, opSettingsList, adminapi.OnNode{})
 	if err != nil {
 		return nil, err
 	}

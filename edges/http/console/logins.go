@@ -1,13 +1,13 @@
 package console
 
 import (
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
+	"muster/internal/operation"
 )
 
 func showLogins(q *request) error {
-	l, err := execute(q, http.LoginList, adminapi.None{})
+	l, err := execute(q, opLoginList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -17,7 +17,7 @@ func showLogins(q *request) error {
 // unlock lets an address or a user in again.
 func unlock(q *request) error {
 	subject := q.PostFormValue("subject")
-	done, err := execute(q, http.LoginUnlock, adminapi.Unlock{Subject: subject})
+	done, err := execute(q, opLoginUnlock, adminapi.Unlock{Subject: subject})
 	if err != nil {
 		return q.again(showLogins, err)
 	}

@@ -4,13 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/monitor"
 )
 
 func setSite(q *request, node string) error {
-	_, err := execute(q, http.NodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
+	_, err := execute(q, opNodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
 	return err
 }
 

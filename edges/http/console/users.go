@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"muster/auth"
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -48,7 +47,7 @@ type usersPage struct {
 func listUsers(q *request) error {
 	page := usersPage{Which: q.FormValue("which"), Search: strings.TrimSpace(q.FormValue("search")), All: user.Count(q.c.o.State), Domain: q.domain(), Import: q.c.imports.latest()}
 	after := q.FormValue("after")
-	sessions, err := execute(q, http.SessionsList, adminapi.ListSessions{Limit: countedSessions})
+	sessions, err := execute(q, opSessionsList, adminapi.ListSessions{Limit: countedSessions})
 	if err != nil {
 		return err
 	}
@@ -83,7 +82,7 @@ func matches(u user.User, wanted string) bool {
 func (q *request) among(u user.User, which string) bool {
 	switch which {
 	case "online":
-		s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
+		s, err := execute(q, opSessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
 		return err == nil && len(s.Sessions) > 0
 	case "disabled":
 		return !u.Live()
@@ -104,7 +103,7 @@ func bareOf(full string) string {
 func (q *request) person(u user.User, nodes map[uint32]string) person {
 	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension()}, Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
-	if s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
+	if s, err := execute(q, opSessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
 		p.Count, p.Shown = len(s.Sessions), shown(s.Sessions)
 	}
 	return p
@@ -186,7 +185,7 @@ type limit struct {
 }
 
 func showUser(q *request) error {
-	u, err := execute(q, http.UserShow, adminapi.ByUser{User: q.PathValue("user")})
+	u, err := execute(q, opUserShow, adminapi.ByUser{User: q.PathValue("user")})
 	if err != nil {
 		return err
 	}
@@ -209,7 +208,7 @@ func showUser(q *request) error {
 	for i := range list.Contacts {
 		c := &list.Contacts[i]
 		if c.Ours = user.Exists(q.c.o.State, c.Contact); c.Ours {
-			if s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: c.Contact, Limit: 100}); err == nil {
+			if s, err := execute(q, opSessionsList, adminapi.ListSessions{User: c.Contact, Limit: 100}); err == nil {
 				c.Shown = shown(s.Sessions)
 			}
 		}
@@ -306,7 +305,7 @@ func createUser(q *request) error {
 	if q.PostFormValue("directory") != "" {
 		u.Password, u.Directory = "", true
 	}
-	out, err := execute(q, http.UserCreate, adminapi.Body[[]adminapi.NewUser]{Body: []adminapi.NewUser{u}})
+	out, err := execute(q, opUserCreate, adminapi.Body[[]adminapi.NewUser]{Body: []adminapi.NewUser{u}})
 	if err == nil && out[0].Code != "" {
 		err = fault.New(fault.NotAcceptable, "user.create", address, out[0].Text)
 	}
@@ -332,7 +331,7 @@ func userURL(address string) string {
 // userForm shows a page about one user that has a form.
 func userForm(page string) func(*request) error {
 	return func(q *request) error {
-		u, err := execute(q, http.UserShow, adminapi.ByUser{User: q.PathValue("user")})
+		u, err := execute(q, opUserShow, adminapi.ByUser{User: q.PathValue("user")})
 		if err != nil {
 			return err
 		}
@@ -346,7 +345,7 @@ func userForm(page string) func(*request) error {
 
 // changeUser changes the account that the path names.
 func (q *request) changeUser(c adminapi.UserChange) (adminapi.Done, error) {
-	return execute(q, http.UserChange, adminapi.ChangeUser{User: q.PathValue("user"), Body: c})
+	return execute(q, opUserChange, adminapi.ChangeUser{User: q.PathValue("user"), Body: c})
 }
 
 func setPassword(q *request) error {
@@ -406,7 +405,7 @@ func endSessions(q *request) error {
 	if resource := q.PostFormValue("resource"); resource != "" {
 		address += "/" + resource
 	}
-	_, err := execute(q, http.SessionsEnd, adminapi.EndSessions{Address: address})
+	_, err := execute(q, opSessionsEnd, adminapi.EndSessions{Address: address})
 	if err != nil {
 		return q.again(showUser, err)
 	}
@@ -418,7 +417,7 @@ func deleteUser(q *request) error {
 	if local, _, _ := strings.Cut(name, "@"); strings.TrimSpace(q.PostFormValue("confirm")) != local {
 		return q.again(userForm("deleteuser"), fault.New(fault.BadRequest, "user.delete", name, q.texts.say("user.confirm", local)))
 	}
-	_, err := execute(q, http.UserDelete, adminapi.ByUser{User: name})
+	_, err := execute(q, opUserDelete, adminapi.ByUser{User: name})
 	if err != nil {
 		return q.again(userForm("deleteuser"), err)
 	}

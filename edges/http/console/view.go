@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -154,7 +153,7 @@ func (v *view) Cluster() string {
 
 // Alarms is how many are active.
 func (v *view) Alarms() int {
-	a, err := execute(v.q, http.AlarmList, adminapi.None{})
+	a, err := execute(v.q, opAlarmList, operation.None{})
 	if err != nil {
 		return 0
 	}

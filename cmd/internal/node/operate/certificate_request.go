@@ -19,8 +19,17 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/security/certs"
+)
+
+// Operations on certificate signing requests.
+var (
+	CertsNames = declare("certs.names", "GET /certificates/names", operation.Administrator, "List the names that the server certificate needs.",
+		plain((*Operator).CertificateNames))
+	CertsRequest = declare("certs.request", "POST /certificates/request", operation.Administrator, "Create a certificate signing request (CSR).",
+		withBody((*Operator).RequestCertificate), changes)
 )
 
 const (
@@ -41,7 +50,7 @@ var (
 	textNoRequestKey   = phrase.New("certificate.no-request-key", "%s holds no private key and matches none of the cluster's recent CSRs: supply its key file")
 )
 
-// CertificateNames implements http.Control.
+// CertificateNames returns the names that the server certificate needs, the IM domains first.
 func (o *Operator) CertificateNames(context.Context) ([]string, error) {
 	return o.certificateNames(), nil
 }
@@ -97,7 +106,7 @@ func canonicalNames(list []string) (names, invalid []string) {
 	return names, invalid
 }
 
-// RequestCertificate implements http.Control. The CSR is returned only after its key is committed.
+// RequestCertificate creates a CSR, and returns it only after its key is committed for InstallCertificate.
 func (o *Operator) RequestCertificate(ctx context.Context, in adminapi.CertificateRequest) (out adminapi.SigningRequest, err error) {
 	o.current(ctx)
 	wanted := splitNames(strings.Join(in.Names, " "))

@@ -26,6 +26,20 @@ import (
 	"muster/monitor"
 )
 
+// Operations on server certificates.
+var (
+	CertsList = declare("certs.list", "GET /certificates", operation.Reader, "List the certificates that each node uses.",
+		plain((*Operator).Certificates))
+	CertsCheck = declare("certs.check", "POST /certificates/check", operation.Administrator, "Validate a certificate without installing it.",
+		withBody((*Operator).CheckCertificate))
+	CertsInstall = declare("certs.install", "POST /certificates", operation.Administrator, "Install a server certificate on one node or all nodes. Connections stay open.",
+		withBody((*Operator).InstallCertificate), changes)
+	CertsForget = declare("certs.forget", "DELETE /certificates", operation.Administrator, "Revert to the certificate files named in musterd.yaml.",
+		(*Operator).forgetCertificate, changes)
+	CertsReload = declare("certs.reload", "POST /certificates/reload", operation.Administrator, "Reload this node's certificate files.",
+		plain((*Operator).ReloadCertificates), changes)
+)
+
 // GivenName is the name among the cluster's secrets of a certificate that
 // administrators gave to a node; node "" is for those of all nodes.
 func GivenName(node string) string {
@@ -46,7 +60,7 @@ type Given struct {
 // maxGiven is how long a chain with its key may be, in bytes: what is sealed is longer.
 const maxGiven = 40 << 10
 
-// Certificates implements http.Control.
+// Certificates returns the certificates that each node uses.
 func (o *Operator) Certificates(ctx context.Context) ([]adminapi.NodeCertificates, error) {
 	out := []adminapi.NodeCertificates{}
 	for _, n := range cluster.Nodes(o.p.State) {
@@ -61,7 +75,7 @@ func (o *Operator) Certificates(ctx context.Context) ([]adminapi.NodeCertificate
 	return out, nil
 }
 
-// CheckCertificate implements http.Control.
+// CheckCertificate parses a certificate and reports whether clients would accept it. It stores nothing.
 func (o *Operator) CheckCertificate(_ context.Context, c adminapi.NewCertificate) (adminapi.CheckedCertificate, error) {
 	_, checked, err := o.understand(c)
 	return checked, err
@@ -114,8 +128,8 @@ func kindOf(c *x509.Certificate) string {
 	return c.PublicKeyAlgorithm.String()
 }
 
-// InstallCertificate implements http.Control. The pair goes into the control log, sealed, and each node takes it from there:
-// those that are down when they are back.
+// InstallCertificate writes the encrypted key pair to the control log, from which each node takes it,
+// even one that is down now. Connections stay open.
 func (o *Operator) InstallCertificate(ctx context.Context, c adminapi.NewCertificate) (adminapi.CheckedCertificate, error) {
 	pair, out, err := o.understand(c)
 	if err != nil {
@@ -158,14 +172,14 @@ func (o *Operator) InstallCertificate(ctx context.Context, c adminapi.NewCertifi
 	return out, err
 }
 
-// ForgetCertificate implements http.Control. Without a node all forget theirs.
-func (o *Operator) ForgetCertificate(ctx context.Context, node string) (adminapi.Done, error) {
-	names := []string{node}
-	if node == "" {
+// forgetCertificate deletes the certificate of one node, or else those of all nodes.
+func (o *Operator) forgetCertificate(ctx context.Context, in *adminapi.OnNode) (adminapi.Done, error) {
+	names := []string{in.Node}
+	if in.Node == "" {
 		for _, n := range cluster.Nodes(o.p.State) {
 			names = append(names, n.Name)
 		}
-	} else if _, err := o.nodeID(node); err != nil {
+	} else if _, err := o.nodeID(in.Node); err != nil {
 		return adminapi.Done{}, err
 	}
 	var entries []*log.Entry
@@ -175,11 +189,19 @@ func (o *Operator) ForgetCertificate(ctx context.Context, node string) (adminapi
 		}
 	}
 	if len(entries) == 0 {
-		return adminapi.Done{}, fault.New(fault.NotFound, "certs.forget", node, "the certificate files named in musterd.yaml are already in use")
+		return adminapi.Done{}, fault.New(fault.NotFound, "certs.forget", in.Node, "the certificate files named in musterd.yaml are already in use")
 	}
 	res, err := o.propose(ctx, entries...)
 	if err != nil {
 		return adminapi.Done{}, err
 	}
 	return adminapi.Done{Index: res[0].Index}, res[0].Err
+}
+
+// ReloadCertificates reads this node's certificate files again.
+func (o *Operator) ReloadCertificates(context.Context) ([]adminapi.Certificate, error) {
+	if err := o.p.Reload(); err != nil {
+		return nil, err
+	}
+	return o.p.Certificates(), nil
 }

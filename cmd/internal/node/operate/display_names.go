@@ -6,11 +6,16 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/log"
 )
 
-// SetNames implements http.Users: names and e-mail addresses of users who exist, in one record.
-func (o *Operator) SetNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {
+// UserName changes the names of existing users.
+var UserName = declare("user.name", "POST /users/names", operation.Administrator, "Change display names and email addresses in bulk.",
+	withBatch((*Operator).setNames), changes)
+
+// setNames writes all changes in one record.
+func (o *Operator) setNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {
 	b := newBatch(len(users))
 	for i, n := range users {
 		b.subjects[i] = n.JID

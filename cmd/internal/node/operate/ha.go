@@ -8,7 +8,22 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/monitor"
+)
+
+// Operations on high availability.
+var (
+	HAStatus = declare("ha.status", "GET /ha", operation.Reader, "Show failover states, reasons and history.",
+		plain((*Operator).HA))
+	HAFailover = declare("ha.failover", "POST /ha/{node}/failover", operation.Administrator, "Fail a node's users over to their backup nodes.",
+		(*Operator).failover, changes, command(Command{
+			Help:       "Fail over a node's users to their backup nodes. They stay there until you run muster ha fallback.",
+			Parameters: []Parameter{{Name: "node", Help: "Name of the node."}},
+			Done:       "%[1]s is failed over; muster ha fallback %[1]s brings its users back",
+		}))
+	HAFallback = declare("ha.fallback", "POST /ha/{node}/fallback", operation.Administrator, "Return a node's users to it.",
+		(*Operator).Fallback, changes)
 )
 
 // Liveness is what a node knows of the others beyond the log.
@@ -58,7 +73,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	return f
 }
 
-// HA implements http.Availability.
+// HA returns the failover states and their history.
 func (o *Operator) HA(ctx context.Context) (adminapi.HA, error) {
 	o.current(ctx)
 	f := HAFacts(o.p.State, o.p.Liveness())
@@ -74,17 +89,16 @@ func (o *Operator) HA(ctx context.Context) (adminapi.HA, error) {
 	return out, nil
 }
 
-// Failover implements http.Availability.
-func (o *Operator) Failover(ctx context.Context, node string) (adminapi.Done, error) {
-	return o.changeNode(ctx, node, cluster.FailoverEntry)
+func (o *Operator) failover(ctx context.Context, in *adminapi.ByNode) (adminapi.Done, error) {
+	return o.changeNode(ctx, in.Node, cluster.FailoverEntry)
 }
 
-// Fallback implements http.Availability.
-func (o *Operator) Fallback(ctx context.Context, node string) (adminapi.Done, error) {
-	if id, err := o.nodeID(node); err == nil {
+// Fallback starts returning a node's users to it.
+func (o *Operator) Fallback(ctx context.Context, in *adminapi.ByNode) (adminapi.Done, error) {
+	if id, err := o.nodeID(in.Node); err == nil {
 		if why := o.p.Liveness().Nodes[id].Outage; why != "" {
-			return adminapi.Done{}, fault.New(fault.Unavailable, "ha.fallback", node, "users cannot fall back to "+node+", because it is withdrawn from service: "+why)
+			return adminapi.Done{}, fault.New(fault.Unavailable, "ha.fallback", in.Node, "users cannot fall back to "+in.Node+", because it is withdrawn from service: "+why)
 		}
 	}
-	return o.changeNode(ctx, node, cluster.FallbackEntry)
+	return o.changeNode(ctx, in.Node, cluster.FallbackEntry)
 }

@@ -12,7 +12,16 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/monitor/health"
+)
+
+// Operations that run the health checks.
+var (
+	SystemCheck = declare("system.check", "GET /check", operation.Reader, "Run the health checks of the whole cluster and report every node's active alarms.",
+		plain((*Operator).Check))
+	SystemCheckLogin = declare("system.check-login", "POST /check/login/{user}", operation.HelpDesk, "Run the health checks, and also log in as a user at every node and send a test message.",
+		(*Operator).checkLogin, sensitive)
 )
 
 // snapshotTimeout limits the wait for the nodes' states.
@@ -26,13 +35,14 @@ type Checklist interface {
 	Checklist(ctx context.Context) []health.Item
 }
 
-// Check implements http.Overview.
+// Check runs the health checks of the whole cluster.
 func (o *Operator) Check(ctx context.Context) (health.Report, error) {
 	return o.checkCluster(ctx, jid.JID{}, "")
 }
 
-// CheckLogin implements http.Overview.
-func (o *Operator) CheckLogin(ctx context.Context, user, password string) (health.Report, error) {
+// checkLogin is Check with a login as the user at every node.
+func (o *Operator) checkLogin(ctx context.Context, in *adminapi.CheckLogin) (health.Report, error) {
+	user, password := in.User, in.Body.Password
 	who, err := jid.Parse(user)
 	switch {
 	case err != nil || who.Local == "":

@@ -7,10 +7,21 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
-// CheckUsers implements http.Users: what CreateUsers would answer, with nothing written.
-func (o *Operator) CheckUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
+// Dry runs of the batch operations.
+var (
+	UserCreateCheck = declare("user.create-check", "POST /users/check", operation.Administrator, "Validate new users without creating them.",
+		withBatch((*Operator).checkUsers))
+	UserNameCheck = declare("user.name-check", "POST /users/names/check", operation.Administrator, "Validate display names and email addresses without saving them.",
+		withBatch((*Operator).checkNames))
+	RosterImportCheck = declare("roster.import-check", "POST /contacts/check", operation.Administrator, "Validate roster subscriptions without creating them.",
+		withBatch((*Operator).CheckPairs))
+)
+
+// checkUsers returns what CreateUsers would, and writes nothing.
+func (o *Operator) checkUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
 	o.current(ctx)
 	return check(users, func(u adminapi.NewUser) (string, error) {
 		if u.Password != "" {
@@ -27,7 +38,7 @@ func (o *Operator) CheckUsers(ctx context.Context, users []adminapi.NewUser) ([]
 	}), nil
 }
 
-// CheckPairs implements http.Users: what ImportPairs would answer, with nothing written.
+// CheckPairs returns what ImportPairs would, and writes nothing.
 func (o *Operator) CheckPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
 	info, _ := cluster.Get(o.p.State)
 	return check(pairs, func(p adminapi.Pair) (string, error) {
@@ -43,8 +54,8 @@ func (o *Operator) CheckPairs(ctx context.Context, pairs []adminapi.Pair) ([]adm
 	}), nil
 }
 
-// CheckNames implements http.Users: what SetNames would answer, with nothing written.
-func (o *Operator) CheckNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {
+// checkNames returns what setNames would, and writes nothing.
+func (o *Operator) checkNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {
 	return check(users, func(n adminapi.Names) (string, error) {
 		e, err := o.namesEntry(ctx, n)
 		if err == nil {

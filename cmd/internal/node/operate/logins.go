@@ -7,15 +7,23 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
-// Logins implements http.Logins: what is locked, and who was refused of late.
-func (o *Operator) Logins(ctx context.Context) (adminapi.Logins, error) {
+// Operations on lockouts.
+var (
+	LoginList = declare("login.list", "GET /logins", operation.HelpDesk, "List lockouts and failed logins.",
+		plain((*Operator).logins))
+	LoginUnlock = declare("login.unlock", "DELETE /logins/locks", operation.HelpDesk, "Clear the lockouts of a user or IP address.",
+		(*Operator).unlock, changes)
+)
+
+func (o *Operator) logins(ctx context.Context) (adminapi.Logins, error) {
 	return o.p.Logins(ctx, adminapi.LoginQuery{}), nil
 }
 
-// Unlock implements http.Logins.
-func (o *Operator) Unlock(ctx context.Context, subject string) (adminapi.Logins, error) {
+func (o *Operator) unlock(ctx context.Context, in *adminapi.Unlock) (adminapi.Logins, error) {
+	subject := in.Subject
 	if _, err := netip.ParseAddr(subject); err != nil {
 		u, err := o.find(ctx, subject)
 		if err != nil {

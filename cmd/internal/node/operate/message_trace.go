@@ -11,14 +11,18 @@ import (
 	"muster/internal/operation"
 )
 
+// MessageTrace looks up a message, or a user's messages.
+var MessageTrace = declare("message.trace", "POST /messages/trace", operation.HelpDesk, "Trace message delivery. Message content is not shown.",
+	withBody((*Operator).trace), sensitive)
+
 // Bounds of a look-up.
 const (
 	maxTraced = 1000
 	maxNameID = 1024 // bytes of an id
 )
 
-// Trace implements http.Messages: it tells where messages went, and logs who asked.
-func (o *Operator) Trace(ctx context.Context, q tracing.TraceQuery) (tracing.Traces, error) {
+// trace also logs who asked.
+func (o *Operator) trace(ctx context.Context, q tracing.TraceQuery) (tracing.Traces, error) {
 	if q.Until.IsZero() {
 		q.Until = time.Now().Add(time.Minute) // clocks of nodes differ
 	}

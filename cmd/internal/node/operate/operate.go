@@ -1,7 +1,8 @@
-// Package operate implements a node's core administrative operations. It converts requests into log entries, proposes
-// them, and reads the replicated state for display.
+// Package operate declares and implements a node's built-in administrative operations, each in the file of its subject.
+// It converts requests into log entries, proposes them, and reads the replicated state for display.
 //
-// Callers: cmd/internal/node creates one Operator for the admin socket; it implements the interfaces of edges/http.
+// Callers: cmd/internal/node registers an Operator with the executor, which authorizes and audits; cmd/muster calls the
+// declarations through the admin socket.
 // Invariants: a change is confirmed only after this node has applied it; every entry records who requested it;
 // decisions that belong to the state machine are not made here.
 package operate
@@ -129,8 +130,6 @@ type Parts struct {
 // Operator carries out administrators' requests on one node.
 type Operator struct{ p Parts }
 
-var _ http.Operator = (*Operator)(nil)
-
 // New returns an Operator.
 func New(p Parts) *Operator { return &Operator{p} }
 
@@ -184,9 +183,4 @@ func (o *Operator) current(ctx context.Context) {
 	if index, err := o.p.Replication.ReadIndex(ctx); err == nil {
 		_ = o.p.Replication.WaitIndex(ctx, index) // late: shown as it is
 	}
-}
-
-// Backup implements http.Overview.
-func (o *Operator) Backup(ctx context.Context, w io.Writer, req adminapi.BackupRequest, begin func(size int64)) error {
-	return o.p.Backup(ctx, w, req, begin)
 }

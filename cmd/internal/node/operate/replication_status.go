@@ -16,9 +16,20 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/security/fips"
 	"muster/monitor"
 	"muster/replication"
+)
+
+// Operations that show the state of replication.
+var (
+	ClusterStatus = declare("cluster.status", "GET /status", operation.Reader, "Show a summary of the cluster.",
+		plain((*Operator).Status))
+	ReplicationStatus = declare("replication.status", "GET /replication", operation.Reader, "Show each node's replication state for each log.",
+		plain((*Operator).Replication))
+	ReplicationCompare = declare("replication.compare", "GET /replication/digests", operation.Reader, "Compare the table digests of all nodes.",
+		plain((*Operator).compareDigests))
 )
 
 // The states of a node's replication, as the reference product numbers them.
@@ -163,7 +174,7 @@ func (o *Operator) healths(ctx context.Context) [][]replication.NodeHealth {
 	return out
 }
 
-// Replication implements http.Overview.
+// Replication returns each node's state in each log.
 func (o *Operator) Replication(ctx context.Context) (adminapi.Replication, error) {
 	healths := o.healths(ctx)
 	info, _ := cluster.Get(o.p.State)
@@ -260,8 +271,7 @@ func outliers(health []replication.NodeHealth) map[uint32]bool {
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// CompareDigests implements http.Overview.
-func (o *Operator) CompareDigests(ctx context.Context) (adminapi.Digests, error) {
+func (o *Operator) compareDigests(ctx context.Context) (adminapi.Digests, error) {
 	out, err := o.compareLog(ctx, o.p.Replication)
 	for _, l := range o.p.Logs {
 		if err != nil {
@@ -294,7 +304,7 @@ func (o *Operator) compareLog(ctx context.Context, l Log) (adminapi.Digests, err
 	return out, nil
 }
 
-// Status implements http.Overview.
+// Status returns a summary of the cluster as this node sees it.
 func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	healths := o.healths(ctx)
 	info, _ := cluster.Get(o.p.State)

@@ -109,7 +109,7 @@ func (o *Operator) nodesReport(ctx context.Context, t *table) error {
 }
 
 func (o *Operator) tablesReport(ctx context.Context, t *table) error {
-	d, err := o.CompareDigests(ctx)
+	d, err := o.compareDigests(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 	}
 	sessions, contacts := o.number("session.max_per_user"), o.number("roster.max_contacts")
 	open := map[string]int{}
-	all, err := o.Sessions(ctx, "", math.MaxInt32)
+	all, err := o.listSessions(ctx, &adminapi.ListSessions{Limit: math.MaxInt32})
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (o *Operator) filesReport(ctx context.Context, t *table) error {
 
 func (o *Operator) sessionsReport(ctx context.Context, t *table) error {
 	t.head(1, "session", "node", "shows", "status", "priority", "since")
-	all, err := o.Sessions(ctx, "", math.MaxInt32)
+	all, err := o.listSessions(ctx, &adminapi.ListSessions{Limit: math.MaxInt32})
 	for _, s := range all.Sessions {
 		t.row(s.JID, s.Node, cmp.Or(s.Show, "available"), s.Status, s.Priority, s.Since)
 	}

@@ -5,10 +5,29 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
-// Drain implements http.Availability.
+// Operations for rolling upgrades.
+var (
+	NodeDrain = declare("node.drain", "POST /nodes/{name}/drain", operation.Administrator, "Start moving a node's XMPP clients to other nodes. GET /upgrade shows the progress.",
+		(*Operator).startDrain, changes)
+	NodeDrainCancel = declare("node.drain-cancel", "DELETE /nodes/{name}/drain", operation.Administrator, "End a node's drain, so that it accepts clients again.",
+		(*Operator).cancelDrain, changes)
+	UpgradeStatus = declare("upgrade.status", "GET /upgrade", operation.Reader, "Show which node to upgrade next, and which nodes are safe to stop now.",
+		(*Operator).Upgrade)
+)
+
+func (o *Operator) startDrain(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {
+	return o.Drain(ctx, in.Name, true)
+}
+
+func (o *Operator) cancelDrain(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {
+	return o.Drain(ctx, in.Name, false)
+}
+
+// Drain begins or ends moving a node's clients to other nodes.
 func (o *Operator) Drain(ctx context.Context, node string, on bool) (adminapi.Done, error) {
 	id, err := o.nodeID(node)
 	if err != nil {
@@ -20,8 +39,8 @@ func (o *Operator) Drain(ctx context.Context, node string, on bool) (adminapi.Do
 	return adminapi.Done{}, o.p.Drain(ctx, id, on)
 }
 
-// Upgrade implements http.Availability.
-func (o *Operator) Upgrade(ctx context.Context, target string) (monitor.UpgradePlan, error) {
+// Upgrade plans an upgrade to the given release, or else to the one that is being rolled out.
+func (o *Operator) Upgrade(ctx context.Context, in *adminapi.UpgradeTo) (monitor.UpgradePlan, error) {
 	o.current(ctx)
-	return o.p.Topology().PlanUpgrade(target, monitor.FaultTolerance(HAFacts(o.p.State, o.p.Liveness()))), nil
+	return o.p.Topology().PlanUpgrade(in.To, monitor.FaultTolerance(HAFacts(o.p.State, o.p.Liveness()))), nil
 }

@@ -23,17 +23,39 @@ import (
 	"muster/router/stanza"
 )
 
-// ListUsers implements http.Users.
-func (o *Operator) ListUsers(ctx context.Context, prefix, after string, limit int) (adminapi.UserPage, error) {
+// Operations on users.
+var (
+	UserList = declare("user.list", "GET /users", operation.HelpDesk, "List users, ordered by JID.",
+		(*Operator).listUsers)
+	UserShow = declare("user.show", "GET /users/{user}", operation.HelpDesk, "Show a user with sessions and logins.",
+		(*Operator).showUser)
+	UserCreate = declare("user.create", "POST /users", operation.Administrator, "Create users.",
+		withBatch((*Operator).CreateUsers), changes)
+	UserChange = declare("user.change", "PATCH /users/{user}", operation.HelpDesk, "Change a user. The fields admin and directory require the administrator role.",
+		(*Operator).changeUser, changes)
+	UserDelete = declare("user.delete", "DELETE /users/{user}", operation.Administrator, "Delete a user. The account can be restored for account.deleted_retention.",
+		(*Operator).deleteUser, changes)
+	RosterImport = declare("roster.import", "POST /contacts", operation.Administrator, "Create mutual roster subscriptions.",
+		withBatch((*Operator).ImportPairs), changes)
+)
+
+// ListUsers selects a page of users.
+type ListUsers struct {
+	Prefix string `query:"prefix" help:"Only JIDs with this prefix."`
+	After  string `query:"after" help:"Start the list after this JID, to get the next page."`
+	Limit  int    `query:"limit" default:"1000" help:"Maximum number of users."`
+}
+
+func (o *Operator) listUsers(ctx context.Context, in *ListUsers) (adminapi.UserPage, error) {
 	o.current(ctx)
 	names := o.names()
 	page := adminapi.UserPage{Users: []adminapi.User{}}
-	user.Scan(o.p.State, prefix, after, func(u user.User) bool {
-		if u.Name == after {
+	user.Scan(o.p.State, in.Prefix, in.After, func(u user.User) bool {
+		if u.Name == in.After {
 			return true
 		}
-		if len(page.Users) == limit {
-			page.Next = page.Users[limit-1].JID
+		if len(page.Users) == in.Limit {
+			page.Next = page.Users[in.Limit-1].JID
 			return false
 		}
 		page.Users = append(page.Users, o.show(u, names))
@@ -96,9 +118,8 @@ func (o *Operator) findJID(ctx context.Context, s string) (jid.JID, error) {
 	return j, err
 }
 
-// ShowUser implements http.Users.
-func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, error) {
-	u, err := o.find(ctx, name)
+func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.User, error) {
+	u, err := o.find(ctx, in.User)
 	if err != nil {
 		return adminapi.User{}, err
 	}
@@ -119,7 +140,7 @@ func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, er
 
 var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. See muster peer duplicates")
 
-// CreateUsers implements http.Users: all in one record, each with an outcome of its own.
+// CreateUsers creates all users in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
 	b := newBatch(len(users))
 	for i, u := range users {
@@ -176,9 +197,9 @@ func stored(v adminapi.Verifier) user.Verifier {
 		PreparedStoredKey: v.PreparedStoredKey, PreparedServerKey: v.PreparedServerKey}
 }
 
-// ChangeUser implements http.Users.
-func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserChange) (adminapi.Done, error) {
-	u, err := o.find(ctx, name)
+func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adminapi.Done, error) {
+	c := in.Body
+	u, err := o.find(ctx, in.User)
 	if err != nil {
 		return adminapi.Done{}, err
 	}
@@ -248,9 +269,8 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 	return done, nil
 }
 
-// DeleteUser implements http.Users.
-func (o *Operator) DeleteUser(ctx context.Context, name string) (adminapi.Done, error) {
-	u, err := o.find(ctx, name)
+func (o *Operator) deleteUser(ctx context.Context, in *adminapi.ByUser) (adminapi.Done, error) {
+	u, err := o.find(ctx, in.User)
 	if err != nil {
 		return adminapi.Done{}, err
 	}
@@ -264,7 +284,7 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) (adminapi.Done, 
 	return done, err
 }
 
-// ImportPairs implements http.Users: all pairs become contacts in one record.
+// ImportPairs creates the roster subscriptions of all pairs in one record.
 func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
 	b, remote := newBatch(len(pairs)), map[int]peerPair{}
 	info, _ := cluster.Get(o.p.State)

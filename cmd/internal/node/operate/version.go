@@ -9,11 +9,19 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/log"
 )
 
-// Version implements http.Membership.
-func (o *Operator) Version(ctx context.Context) (adminapi.ClusterVersion, error) {
+// Operations on the cluster version.
+var (
+	ClusterVersions = declare("cluster.versions", "GET /version", operation.Reader, "Show the cluster version and what a newer one enables.",
+		plain((*Operator).version))
+	ClusterVersion = declare("cluster.version", "POST /version", operation.Administrator, "Raise the cluster version.",
+		plain((*Operator).raiseVersion), changes)
+)
+
+func (o *Operator) version(ctx context.Context) (adminapi.ClusterVersion, error) {
 	o.current(ctx)
 	info, ok := cluster.Get(o.p.State)
 	if !ok {
@@ -48,9 +56,9 @@ func unlocked(v log.ClusterVersion) []adminapi.Unlocked {
 	return out
 }
 
-// RaiseVersion implements http.Membership: to the highest that every node can run.
-func (o *Operator) RaiseVersion(ctx context.Context) (adminapi.ClusterVersion, error) {
-	now, err := o.Version(ctx)
+// raiseVersion raises the cluster version to the highest that every node supports.
+func (o *Operator) raiseVersion(ctx context.Context) (adminapi.ClusterVersion, error) {
+	now, err := o.version(ctx)
 	if err != nil {
 		return now, err
 	}
@@ -71,5 +79,5 @@ func (o *Operator) RaiseVersion(ctx context.Context) (adminapi.ClusterVersion, e
 	if _, err := o.change(ctx, cluster.VersionEntry(log.ClusterVersion(now.Possible))); err != nil {
 		return now, err
 	}
-	return o.Version(ctx)
+	return o.version(ctx)
 }

@@ -164,7 +164,7 @@ func (w *World) Executor() *operation.Executor {
 	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler), Domains: func() []string { return config.Domains(w.Rig.M) },
 		Record: func(context.Context, string, string, error) error { return nil }}
 	x.Transaction = w.Operator.Transaction
-	http.Register(x, w.Operator)
+	w.Operator.Register(x)
 	return x
 }
 

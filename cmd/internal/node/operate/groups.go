@@ -1,0 +1,70 @@
+package operate
+
+import (
+	"context"
+
+	"muster/edges/http/adminapi"
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/internal/operation"
+)
+
+// Operations on redundancy groups.
+var (
+	GroupList = declare("group.list", "GET /groups", operation.Reader, "List the redundancy groups.",
+		plain((*Operator).listGroups))
+	GroupShow = declare("group.show", "GET /groups/{name}", operation.Reader, "Show a redundancy group.",
+		(*Operator).showGroup)
+	GroupPut = declare("group.put", "PUT /groups/{name}", operation.Administrator, "Create or change a redundancy group.",
+		(*Operator).putGroup, changes)
+	GroupRemove = declare("group.remove", "DELETE /groups/{name}", operation.Administrator, "Remove a redundancy group.",
+		(*Operator).removeGroup, changes, command(Command{
+			Help:       "Remove an empty redundancy group.",
+			Parameters: []Parameter{{Name: "name", Help: "Name of the group."}},
+			Done:       "group %[1]s removed",
+		}))
+)
+
+func (o *Operator) listGroups(ctx context.Context) ([]adminapi.Group, error) {
+	o.current(ctx)
+	return o.groups(), nil
+}
+
+func (o *Operator) showGroup(ctx context.Context, in *adminapi.ByName) (adminapi.Group, error) {
+	o.current(ctx)
+	for _, g := range o.groups() {
+		if g.Name == in.Name {
+			return g, nil
+		}
+	}
+	return adminapi.Group{}, fault.New(fault.NotFound, "admin.group", in.Name, "there is no group "+in.Name)
+}
+
+func (o *Operator) groups() []adminapi.Group {
+	names := o.names()
+	var out []adminapi.Group
+	for _, g := range cluster.Groups(o.p.State) {
+		shown := adminapi.Group{Name: g.Name, HA: g.HA, Nodes: []string{}}
+		for _, id := range g.Nodes {
+			shown.Nodes = append(shown.Nodes, names[id])
+		}
+		out = append(out, shown)
+	}
+	return out
+}
+
+func (o *Operator) putGroup(ctx context.Context, in *adminapi.PutGroup) (adminapi.Done, error) {
+	row := cluster.Group{Name: in.Name, HA: in.Body.HA}
+	for _, name := range in.Body.Nodes {
+		id, err := o.nodeID(name)
+		if err != nil {
+			return adminapi.Done{}, err
+		}
+		row.Nodes = append(row.Nodes, id)
+	}
+	return o.change(ctx, cluster.GroupEntry(row))
+}
+
+func (o *Operator) removeGroup(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {
+	return o.change(ctx, cluster.GroupRemoveEntry(in.Name))
+}

@@ -1,0 +1,79 @@
+package operate
+
+import (
+	"context"
+
+	"muster/edges/http/adminapi"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/router/presencestore"
+	"muster/router/stanza"
+)
+
+// Operations on client sessions.
+var (
+	SessionsList = declare("sessions.list", "GET /sessions", operation.HelpDesk, "List available sessions.",
+		(*Operator).listSessions)
+	SessionsEnd = declare("sessions.end", "DELETE /sessions", operation.HelpDesk, "End one session, or all sessions of a user.",
+		(*Operator).endSessions, changes, command(Command{
+			Help:       "End a user's sessions, or one of them.",
+			Parameters: []Parameter{{Name: "address", Help: "Bare JID for all of a user's sessions, or full JID for one."}},
+			Done:       "sessions of %[1]s are being ended",
+		}))
+)
+
+func (o *Operator) listSessions(_ context.Context, in *adminapi.ListSessions) (adminapi.Sessions, error) {
+	out := adminapi.Sessions{Sessions: []adminapi.Session{}}
+	names := o.names()
+	add := func(r presencestore.Row) bool {
+		if len(out.Sessions) == in.Limit {
+			out.More = true
+			return false
+		}
+		out.Sessions = append(out.Sessions, session(r, names))
+		return true
+	}
+	if in.User != "" {
+		j, err := bare(in.User)
+		if err != nil {
+			return out, err
+		}
+		for _, r := range o.p.Presence.Rows(j) {
+			add(r)
+		}
+		return out, nil
+	}
+	for id := range names {
+		o.p.Presence.Each(id, add)
+	}
+	return out, nil
+}
+
+func session(r presencestore.Row, names map[uint32]string) adminapi.Session {
+	out := adminapi.Session{JID: r.User.WithResource(r.Resource).String(), Node: names[r.Node], Since: r.Since, Priority: int(r.Priority)}
+	if p, err := stanza.ParsePacket(r.Presence); err == nil {
+		out.Show, out.Status = said(p, "show"), said(p, "status")
+	}
+	return out
+}
+
+// said returns the text of an element of a presence; "" if there is none.
+func said(p *stanza.Packet, name string) string {
+	c, ok := p.Child(stanza.NSClient, name)
+	if !ok {
+		return ""
+	}
+	return p.Element(c).Text()
+}
+
+func (o *Operator) endSessions(ctx context.Context, in *adminapi.EndSessions) (adminapi.Done, error) {
+	j, err := jid.Parse(in.Address)
+	if err != nil {
+		return adminapi.Done{}, err
+	}
+	if _, err := o.find(ctx, j.Bare().String()); err != nil {
+		return adminapi.Done{}, err
+	}
+	o.p.Router.EndSessions(j.Bare(), j.Resource, stanza.StreamReset, "the session was ended by an administrator")
+	return adminapi.Done{}, nil
+}
