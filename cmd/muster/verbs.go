@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/edges/http/adminapi"
+	"muster/router/secret"
 )
 
 // muster test, status and secret have no commands of their own. Each of theirs is a second path to a command that a
@@ -64,16 +64,17 @@ func addStatusPaths(root *kong.Node) {
 }
 
 func addSecretPaths(root *kong.Node, moved map[*kong.Node][]*kong.Node) {
-	for _, key := range slices.Sorted(maps.Keys(adminapi.Secrets)) {
-		secret := adminapi.Secrets[key]
-		set, remove, of := secret.Operations()
+	secrets := secret.All()
+	for _, key := range slices.Sorted(maps.Keys(secrets)) {
+		s := secrets[key]
+		set, remove := s.Operations()
 		for verb, operation := range map[string]string{"Set": set, "Delete": remove} {
 			if operation == "" {
 				continue
 			}
 			declared := commandOf(root, operation)
-			path := addPath(childNamed(childNamed(root, "secret"), strings.ToLower(verb)), strings.ReplaceAll(key, "_", "-"), declared, of)
-			path.Aliases, path.Help = []string{key}, verb+" the "+secret.About+"."
+			path := addPath(childNamed(childNamed(root, "secret"), strings.ToLower(verb)), strings.ReplaceAll(key, "_", "-"), declared, s.Of)
+			path.Aliases, path.Help = []string{key}, verb+" the "+s.About+"."
 			moved[declared] = append(moved[declared], path)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"muster/cmd/internal/nodetest"
-	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
+	"muster/router/secret"
 )
 
 func TestVerbsRunTheReleasedCommands(t *testing.T) {
@@ -32,16 +32,16 @@ func TestVerbsRunTheReleasedCommands(t *testing.T) {
 func TestSecretCommandsReachEverySecret(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		r := newAccessRig(t)
-		for key, secret := range adminapi.Secrets {
+		for key, declared := range secret.All() {
 			r.shell().must("secret", "set", key)
-			if _, stored := cluster.Secret(r.node.State(), secret.Name); !stored {
+			if _, stored := cluster.Secret(r.node.State(), declared.Name); !stored {
 				t.Errorf("%s is not stored", key)
 			}
-			if !secret.Deletable() {
+			if !declared.Deletable() {
 				continue
 			}
 			r.shell().must("secret", "delete", strings.ReplaceAll(key, "_", "-"))
-			if _, stored := cluster.Secret(r.node.State(), secret.Name); stored {
+			if _, stored := cluster.Secret(r.node.State(), declared.Name); stored {
 				t.Errorf("%s is not deleted", key)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
-	"muster/feature/operations/backups"
 	jobstatus "muster/feature/operations/jobs"
 	"muster/feature/peering"
 	peers "muster/feature/peering/state"
@@ -167,7 +166,7 @@ func TestRestorePointsJobFailsWithoutQuorum(t *testing.T) {
 		const job = "backups/restore-points"
 		a := m.Add("a", 3)
 		a.Must(config.SetEntry("backup.folder", folder, 0), config.SetEntry("backup.daily", "12:00", 0))
-		a.MustDo("backup.passphrase", backups.Secret{Passphrase: "correct horse battery"}, nil)
+		a.MustDo("backup.passphrase", map[string]string{"passphrase": "correct horse battery"}, nil)
 		time.Sleep(3 * time.Second)
 		h := a.Hosts()[0]
 		awaitJobState(t, h, job, "running")

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"muster/edges/http/adminapi"
+	"muster/router/secret"
 )
 
 // stored is the reference to the value that the cluster already has.
@@ -48,8 +48,8 @@ func References(text string) (map[string]Reference, error) {
 }
 
 func knownSecret(_ *session, name *string, _ *Reference) error {
-	if _, ok := adminapi.Secrets[*name]; !ok {
-		return errors.New("unknown secret; valid names: " + strings.Join(slices.Sorted(maps.Keys(adminapi.Secrets)), ", "))
+	if _, ok := secret.All()[*name]; !ok {
+		return errors.New("unknown secret; valid names: " + strings.Join(slices.Sorted(maps.Keys(secret.All())), ", "))
 	}
 	return nil
 }
@@ -58,8 +58,8 @@ var secrets = section[Reference]{
 	name: "secrets",
 	read: func(_ context.Context, s *session) (map[string]Reference, error) {
 		items := map[string]Reference{}
-		for name, secret := range adminapi.Secrets {
-			value, err := s.OpenSecret(secret.Name)
+		for name, declared := range secret.All() {
+			value, err := s.OpenSecret(declared.Name)
 			if err != nil {
 				return nil, err
 			}
@@ -91,6 +91,6 @@ var secrets = section[Reference]{
 		if s.dryRun { // these operations also resume logins at an outside system that rejected the old secret
 			return nil
 		}
-		return adminapi.Secrets[name].Store(ctx, s.Executor, r.value)
+		return secret.All()[name].Store(ctx, s.Executor, r.value)
 	},
 }

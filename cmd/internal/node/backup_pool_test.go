@@ -45,7 +45,7 @@ func TestDownloadedBackupRestoresAlone(t *testing.T) {
 					_, err := n.propose(t.Context(), config.SetEntry("backup.deduplicate", tc.setting, 0))
 					check(err)
 				}
-				check(f.SetPassphrase(t.Context(), stored))
+				check(storePassphrase(t.Context(), f, stored))
 				check(n.state.Flush())
 				check(n.state.Pebble().Flush()) // writes an SSTable
 				check(f.WriteNow(tc.passphrase))

@@ -74,7 +74,7 @@ func TestBackupExpiry(t *testing.T) { nodetest.Run(t, testBackupExpiry) }
 func testBackupExpiry(t *testing.T) {
 	l, store, first := newRepositoryLab(t)
 	manual := l.storeBackup()
-	l.check(l.backups().SetPassphrase(t.Context(), "another passphrase"))
+	l.check(storePassphrase(t.Context(), l.backups(), "another passphrase"))
 	l.archived(store, manual)
 	time.Sleep(3 * time.Second)
 	l.set("backup.retention", "1s")

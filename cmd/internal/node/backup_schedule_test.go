@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +18,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/cluster/clusterpb"
 	"muster/fsm/config"
+	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/log"
 	"muster/replication"
@@ -26,7 +30,7 @@ func newBackups() router.Feature { return backups.New() }
 func (m *machine) backups() *backups.Feature { return partsAs[*backups.Feature](m.Node)[0] }
 
 func (m *machine) setBackupPassphrase(passphrase string) {
-	nodetest.Await(m.t, "the passphrase is not stored", func() bool { return m.backups().SetPassphrase(m.t.Context(), passphrase) == nil })
+	nodetest.Await(m.t, "the passphrase is not stored", func() bool { return storePassphrase(m.t.Context(), m.backups(), passphrase) == nil })
 }
 
 func (m *machine) scheduleBackups(interval string, node uint32) {
@@ -177,4 +181,15 @@ func testUpgradeAdoptsBackups(t *testing.T) {
 	expect(0)
 	m.must(cluster.VersionEntry(backupstate.Since))
 	expect(2)
+}
+
+// storePassphrase runs backup.passphrase without an executor.
+func storePassphrase(ctx context.Context, f *backups.Feature, passphrase string) error {
+	all := f.Operations()
+	o := all[slices.IndexFunc(all, func(o operation.Operation) bool { return o.Name == "backup.passphrase" })]
+	in, err := o.Fill(url.Values{"passphrase": {passphrase}})
+	if err == nil {
+		_, err = o.Do(ctx, in)
+	}
+	return err
 }

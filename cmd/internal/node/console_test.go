@@ -28,7 +28,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/edges/http/console"
 	roles "muster/feature/identity/roles/state"
-	"muster/feature/operations/backups"
 	"muster/feature/operations/reports"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -201,8 +200,8 @@ func (d *desk) executor() *operation.Executor {
 	for _, o := range modules.Operations(features) {
 		if !slices.Contains([]string{"report.make", "report.delete"}, o.Name) {
 			o = o.WithHandler(func(_ context.Context, in any) (any, error) {
-				if s, ok := in.(*backups.Secret); ok {
-					d.kept.secret = s.Passphrase
+				if o.Name == "backup.passphrase" {
+					d.kept.secret = reflect.ValueOf(in).Elem().Field(0).String()
 				}
 				return reflect.New(o.Output()).Interface(), nil
 			})

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func beside(t *testing.T, o callmanager.Options, faults ...string) *phoned {
 	p := &phoned{t: t, cm: cm}
 	p.start(Options{Config: c, Logger: nodetest.Logger()})
 	nodetest.AwaitReady(t, p)
-	p.do("sync.password", &cucm.Secret{Password: o.Password})
+	p.do("sync.password", url.Values{"password": {o.Password}})
 	for name, value := range map[string]string{"callmanager.user": "muster", "callmanager.certificate": string(cm.Certificate)} {
 		p.set(name, value)
 	}
@@ -74,6 +75,9 @@ func (p *phoned) do(name string, in any) any {
 	p.t.Helper()
 	for _, o := range modules.Operations(p.o.Features) {
 		if o.Name == name {
+			if form, ok := in.(url.Values); ok {
+				in, _ = o.Fill(form) // only a number can be malformed
+			}
 			out, err := p.router.Do(operation.As(p.t.Context(), operation.Caller{Name: "test", Surface: "cli", Role: operation.Administrator}), o, in)
 			if err != nil {
 				p.t.Fatal(err)
@@ -217,7 +221,7 @@ func testSeveralCallManagers(t *testing.T) {
 		s := p.status()
 		return len(s.CallManagers) == 2 && s.CallManagers[0].State == cucm.StateGood && strings.Contains(s.CallManagers[1].Text, "muster secret set cucm --callmanager berlin")
 	})
-	p.do("sync.password", &cucm.Secret{Password: "another", CallManager: "berlin"})
+	p.do("sync.password", url.Values{"password": {"another"}, "callmanager": {"berlin"}})
 	p.await("the second one's people do not come", func() bool { return p.enabled() == 5 && p.status().State == cucm.StateGood })
 	s := p.status()
 	if len(s.Problems) != 1 || s.Problems[0].User != "ada" || !strings.Contains(s.Problems[0].Problem, "two CUCM clusters") || s.People != 6 || s.Enabled != 5 {

@@ -19,7 +19,7 @@ import (
 
 // scheduleBackups starts log archiving. The next daily backup is hours away.
 func (l *lab) scheduleBackups(passphrase string) {
-	l.check(l.backups().SetPassphrase(l.t.Context(), passphrase))
+	l.check(storePassphrase(l.t.Context(), l.backups(), passphrase))
 	l.set("backup.files", "true")
 	l.set("backup.log_interval", "2s")
 	l.set("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"))
@@ -55,7 +55,7 @@ func TestPointInTimeRestore(t *testing.T) {
 		l.commit(roles.RevokeEntry("robot"), user.EraseEntry(labUser.String()))
 		l.admin("POST", "/operations/bot.revoke", `{"bot":"ci-bot@x.test"}`)
 		l.admin("POST", "/operations/compliance.hold", `{"name":"case","jids":["bob@x.test"]}`)
-		l.check(l.backups().SetPassphrase(t.Context(), "another passphrase"))
+		l.check(storePassphrase(t.Context(), l.backups(), "another passphrase"))
 		l.archived(store, base)
 		if list := l.admin("POST", "/operations/backup.list", "{}"); !strings.Contains(list, `"restorable"`) {
 			t.Errorf("the list has no range: %s", list)
@@ -138,7 +138,7 @@ func TestManualCheckFindsDamage(t *testing.T) { nodetest.Run(t, testManualCheckF
 func testManualCheckFindsDamage(t *testing.T) {
 	for _, interval := range []string{"2s", "0s"} {
 		l := newLab(t, "local")
-		l.check(l.backups().SetPassphrase(t.Context(), labPassphrase))
+		l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
 		l.set("backup.verify_interval", "0s")
 		l.set("backup.log_interval", interval)
 		l.set("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,9 +85,9 @@ func testTrialRestore(t *testing.T) {
 	cm, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{People: 2, Password: "secret", Servers: []string{"n1", "n2"}})
 	l.check(err)
 	t.Cleanup(func() { cm.Close() })
-	l.do("sync.password", &cucm.Secret{Password: "secret"})
+	l.do("sync.password", url.Values{"password": {"secret"}})
 	l.admin("POST", "/operations/file.secret", `{"of":"bucket","secret":"secret"}`)
-	l.check(l.backups().SetPassphrase(t.Context(), labPassphrase))
+	l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
 	for _, s := range [][2]string{{"files.bucket_key", s3.Key}, {"files.bucket_region", "here"}, {"files.bucket", s3.Address}, {"files.storage", "bucket"},
 		{"files.copies", l.sftpServer("files.copies_host_key", copies.Path)}, {"backup.destination", l.sftpServer("backup.sftp_host_key", stored.Path)}, {"backup.keep", "1"},
 		{"callmanager.user", "muster"}, {"callmanager.certificate", string(cm.Certificate)}, {"callmanager.servers", cm.Address}, {"callmanager.write_assignment", "true"}} {

@@ -12,6 +12,7 @@ import (
 	"io"
 	"net"
 	nethttp "net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -129,7 +130,7 @@ func (l *lab) startCUCM() {
 	l.check(err)
 	l.cm = cm
 	l.t.Cleanup(func() { cm.Close() })
-	l.do("sync.password", &cucm.Secret{Password: "secret"})
+	l.do("sync.password", url.Values{"password": {"secret"}})
 	l.set("callmanager.user", "muster")
 	l.set("callmanager.certificate", string(cm.Certificate))
 	l.set("callmanager.servers", cm.Address)

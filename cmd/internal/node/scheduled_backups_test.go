@@ -29,7 +29,7 @@ func testKeptBackups(t *testing.T) {
 	if err := f.WriteNow(""); !fault.Is(err, fault.NotAcceptable) {
 		t.Errorf("without a passphrase: %v", err)
 	}
-	if err := f.SetPassphrase(t.Context(), "correct horse"); err != nil {
+	if err := storePassphrase(t.Context(), f, "correct horse"); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.WriteNow(""); err != nil {

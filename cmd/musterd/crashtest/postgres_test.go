@@ -40,7 +40,7 @@ func TestPostgreSQL(t *testing.T) {
 	admin := s.nodes[0]
 	s.underLoad(func() { s.awaitDeliveries(50) }) // history to backfill
 	admin.set("compliance.enabled", "true")
-	admin.must(http.MethodPost, "/operations/postgresql.password", postgres.Secret{Password: postgrestest.Name}, nil)
+	admin.must(http.MethodPost, "/operations/postgresql.password", map[string]string{"password": postgrestest.Name}, nil)
 	admin.set("postgresql.authorities", s.db.Certificate())
 	admin.set("postgresql.servers", freeport.Address(t)+" "+s.db.Address)
 	s.checkRows()

@@ -12,6 +12,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/monitor"
+	"muster/router/secret"
 )
 
 // The page type of all integrations: status, form, connection test.
@@ -56,7 +57,7 @@ type secretView struct {
 	Removable bool
 	Retype    bool // it was sent, and pages never contain a secret
 
-	secret adminapi.Secret
+	secret secret.Secret
 	value  string
 	remove bool
 }
@@ -66,7 +67,7 @@ type nodeValue struct{ Node, Search, Title string }
 
 // configured reports whether an integration is in use. One without switches always is.
 func (q *request) configured(in integration) bool {
-	if in.name == "cucm" && q.hasSecretWithPrefix(adminapi.Secrets["cucm"].Name+".") { // further CUCM clusters have no settings
+	if in.name == "cucm" && q.hasSecretWithPrefix(secret.All()["cucm"].Name+".") { // further CUCM clusters have no settings
 		return true
 	}
 	if in.name == "sso" && q.ssoStatus().IdP != "" {
@@ -132,7 +133,11 @@ func (q *request) integrationForm() (*integrationPage, error) {
 				v := q.settingView(list[j])
 				out.Fields, out.Folded = append(out.Fields, formField{Setting: &v}), out.Folded && !v.Dirty()
 				page.Overrides = q.addOverrides(page.Overrides, v)
-			} else if s, ok := secretField(name); ok {
+			} else if key, ok := strings.CutPrefix(name, "secret."); ok {
+				s, declared := secret.All()[key]
+				if !declared {
+					return nil, fault.New(fault.Internal, "console.integration", name, "")
+				}
 				out.Fields = append(out.Fields, formField{Secret: q.secretView(name, s)})
 			}
 		}
@@ -170,14 +175,7 @@ func (q *request) addOverrides(all []nodeValue, v settingView) []nodeValue {
 	return all
 }
 
-// secretField returns the secret that a form field sets.
-func secretField(name string) (adminapi.Secret, bool) {
-	key, prefixed := strings.CutPrefix(name, "secret.")
-	s, known := adminapi.Secrets[key]
-	return s, prefixed && known
-}
-
-func (q *request) secretView(name string, s adminapi.Secret) *secretView {
+func (q *request) secretView(name string, s secret.Secret) *secretView {
 	v := &secretView{Name: name, secret: s, value: q.PostForm.Get(name)}
 	_, v.Stored = cluster.Secret(q.c.o.State, s.Name)
 	v.Removable, v.Retype = v.Stored && s.Deletable(), v.value != ""

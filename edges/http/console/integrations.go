@@ -23,7 +23,7 @@ type integration struct {
 	forms []string // paths of generated pages that belong to it, as in navEntry.also
 }
 
-// section is a titled part of the form. A field is the name of a setting, or "secret." and a key of adminapi.Secrets.
+// section is a titled part of the form. A field is the name of a setting, or "secret." and the key of a declared secret.
 type section struct {
 	title  string // key in the texts' section "section"
 	fields []string

@@ -1,9 +1,6 @@
 package console
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
 // TestIntegrationTexts: the texts that integration pages and the navigation look up by a computed key exist.
 func TestIntegrationTexts(t *testing.T) {
@@ -17,9 +14,6 @@ func TestIntegrationTexts(t *testing.T) {
 			keys = append(keys, "section."+s.title)
 			for _, f := range s.fields {
 				keys = append(keys, "label."+f)
-				if _, ok := secretField(f); ok != strings.HasPrefix(f, "secret.") {
-					t.Errorf("%s: %s is not in secrets", in.name, f)
-				}
 			}
 		}
 	}

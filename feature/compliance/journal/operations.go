@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/router/secret"
 )
 
 const (
@@ -21,13 +22,12 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](smtpPassword, f.secretOwner),
 		operation.New("journal.status", operation.Reader, "Show the progress of email journaling, and the conversations that the archiving service refused.", f.status),
 		operation.New("journal.test", operation.HelpDesk, "Test the SMTP connection to the archiving service without sending an email.", f.test),
-		operation.Change("journal.password", operation.Administrator, "Set the SMTP password for journaling.", f.setPassword),
 		operation.Change("journal.send", operation.Administrator, "Email today's compliance records to the archiving service now, and retry the conversations that it refused.", f.flush),
 		operation.Change("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip),
-	}
+	)
 }
 
 // Nothing is the input of operations that need none.
@@ -142,17 +142,15 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, 
 	return out, nil
 }
 
-// Secret is a new password.
-type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"Password of journal.user."`
-}
+var smtpPassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "journal", Name: secretName, About: "SMTP password for compliance journaling"}},
+	Field:   "password", FieldHelp: "Password of journal.user.",
+	Set: secret.Action{Operation: "journal.password", Help: "Set the SMTP password for journaling.",
+		Done: textPasswordSet.Text()},
+})
 
-func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.router.StoreSecret(ctx, secretName, in.Password); err != nil {
-		return nil, err
-	}
-	f.system.Resume() // the same password, for an account that was repaired
-	return &Done{textPasswordSet.Text()}, nil
+func (f *Feature) secretOwner(string) secret.Owner {
+	return secret.Owner{Router: f.router, System: f.system}
 }
 
 func (f *Feature) flush(ctx context.Context, _ *Nothing) (*Done, error) {

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/router/secret"
 )
 
 const (
@@ -23,12 +24,11 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](rolePassword, f.secretOwner),
 		operation.New("postgresql.status", operation.Reader, "Show the progress and lag of the export to PostgreSQL.", f.status),
 		operation.New("postgresql.test", operation.HelpDesk, "Test the connection to each PostgreSQL server and show each step's result and duration.", f.test),
-		operation.Change("postgresql.password", operation.Administrator, "Set the password of the PostgreSQL role.", f.setPassword),
 		operation.Change("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss),
-	}
+	)
 }
 
 // Nothing is the input of operations that need none.
@@ -106,17 +106,15 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 	return out, nil
 }
 
-// Secret is a new password.
-type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"Password of postgresql.user."`
-}
+var rolePassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "postgresql", Name: secretName, About: "password of the PostgreSQL role"}},
+	Field:   "password", FieldHelp: "Password of postgresql.user.",
+	Set: secret.Action{Operation: "postgresql.password", Help: "Set the password of the PostgreSQL role.",
+		Done: textPasswordSet.Text()},
+})
 
-func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.router.StoreSecret(ctx, secretName, in.Password); err != nil {
-		return nil, err
-	}
-	f.client.system.Resume() // the same password, for a role that was repaired
-	return &Done{textPasswordSet.Text()}, nil
+func (f *Feature) secretOwner(string) secret.Owner {
+	return secret.Owner{Router: f.router, System: f.client.system}
 }
 
 func (f *Feature) acceptLoss(ctx context.Context, _ *Nothing) (*Done, error) {

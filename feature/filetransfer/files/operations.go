@@ -14,6 +14,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/storage/fileid"
+	"muster/router/secret"
 )
 
 var _ operation.Declarer = (*Feature)(nil)
@@ -22,7 +23,7 @@ var _ operation.Declarer = (*Feature)(nil)
 func (f *Feature) Operations() []operation.Operation {
 	testBucket := operation.Custom("file.test-bucket", operation.Administrator, "Test the S3 bucket for uploaded files (files.bucket). In the console, the test uses the form's values before they are saved.", f.opTestBucket)
 	testBucket.Changes = true
-	return []operation.Operation{
+	return append(secret.Operations[Done](storageSecrets, f.secretOwner),
 		testBucket,
 		operation.New("file.list", operation.HelpDesk, "List uploaded files, largest first.", f.opList),
 		operation.New("file.show", operation.HelpDesk, "Show an uploaded file's owner, checksum and storage location.", f.opShow),
@@ -33,11 +34,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Sensitive("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog),
 		operation.Change("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
 		operation.Change("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest),
-		operation.Change("file.secret", operation.Administrator, "Set the S3 secret access key or the SFTP password for file storage.", f.opSecret),
-		operation.Change("file.forget", operation.Administrator, "Delete the stored S3 secret access key or SFTP password for file storage.", f.opForget),
 		operation.New("file.key", operation.Administrator, "Show the SSH public key with which the cluster logs in to the SFTP server.", f.opKey),
 		operation.Change("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete),
-	}
+	)
 }
 
 // maxListed is how many files one answer has.

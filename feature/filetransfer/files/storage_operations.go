@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"muster/feature/filetransfer/files/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/storage/fileid"
+	"muster/router/secret"
 )
 
 // What administrators do about the places outside the cluster where files go: the bucket, and the file server for copies.
@@ -99,17 +99,6 @@ func redacted(err error) error {
 	return &fault.Error{Code: fault.Unavailable, Op: "file.storage", Text: fileid.Redact(words(err)), Err: err}
 }
 
-// Secret is a new secret.
-type Secret struct {
-	Of     string `json:"of" arg:"" enum:"bucket,copies" help:"Secret to set: bucket (S3 secret access key) or copies (SFTP password, if the server accepts no public key)."`
-	Secret string `json:"secret" secret:"" required:"" help:"Secret access key or password."`
-}
-
-// Forgotten names a secret.
-type Forgotten struct {
-	Of string `json:"of" arg:"" enum:"bucket,copies" help:"Secret to delete: bucket (S3 secret access key) or copies (SFTP password)."`
-}
-
 // Done says what was done.
 type Done struct {
 	Text string `json:"text"`
@@ -118,19 +107,24 @@ type Done struct {
 // secretOf is where a sealed secret stands among the cluster's secrets.
 func secretOf(of string) string { return "files." + of }
 
-func (f *Feature) opSecret(ctx context.Context, in *Secret) (*Done, error) {
-	sealed, err := f.means.Secrets.Seal(secretOf(in.Of), in.Secret)
-	if err != nil {
-		return nil, err
-	}
+var storageSecrets = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{
+		{Key: "bucket", Name: secretOf(theBucket), Of: theBucket, About: "S3 secret access key for uploaded files"},
+		{Key: "copies", Name: secretOf(theCopies), Of: theCopies, About: "SFTP password for copies of uploaded files"},
+	},
+	Field: "secret", FieldHelp: "Secret access key or password.",
+	Set: secret.Action{Operation: "file.secret", Help: "Set the S3 secret access key or the SFTP password for file storage.",
+		OfHelp: "Secret to set: bucket (S3 secret access key) or copies (SFTP password, if the server accepts no public key).",
+		Done:   textFilesSecretSaved.Text()},
+	Delete: secret.Action{Operation: "file.forget", Help: "Delete the stored S3 secret access key or SFTP password for file storage.",
+		OfHelp: "Secret to delete: bucket (S3 secret access key) or copies (SFTP password).",
+		Done:   textFilesSecretDeleted.Text()},
+})
+
+func (f *Feature) secretOwner(of string) secret.Owner {
 	system := f.bucket.system
-	if in.Of == theCopies {
+	if of == theCopies {
 		system = f.outside.system
 	}
-	defer system.Resume() // the same secret, for an account that was unlocked
-	return &Done{textFilesSecretSaved.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
-}
-
-func (f *Feature) opForget(ctx context.Context, in *Forgotten) (*Done, error) {
-	return &Done{textFilesSecretDeleted.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), nil))
+	return secret.Owner{Router: f.r, After: func() { system.Resume() }}
 }

@@ -27,6 +27,7 @@ import (
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
+	"muster/router/secret"
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.
@@ -98,7 +99,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](bindPassword, f.secretOwner),
 		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
 		operation.New("directory.groups", operation.HelpDesk, "List the synchronized LDAP groups and their synchronization status.", f.groups),
 		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now. For users, run muster ldap sync-users.", f.sync),
@@ -108,8 +109,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
 		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
 		operation.Change("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created. The account keeps its data and role.", f.accept),
-		operation.Change("directory.password", operation.Administrator, "Set the bind password of the LDAP search account.", f.password),
-	}
+	)
 }
 
 // Query says how far to go.
@@ -173,19 +173,16 @@ func (f *Feature) person(name string) (jid.JID, error) {
 	return who, nil
 }
 
-// Secret is a new password.
-type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"Password of the LDAP search account."`
-}
-
 // Done says what was done.
 type Done struct {
 	Text string `json:"text"`
 }
 
-func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.router.StoreSecret(ctx, SecretName, in.Password); err != nil {
-		return nil, err
-	}
-	return &Done{textDirectoryPasswordSet.Text()}, nil
-}
+var bindPassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "ldap", Name: SecretName, About: "bind password of the LDAP search account"}},
+	Field:   "password", FieldHelp: "Password of the LDAP search account.",
+	Set: secret.Action{Operation: "directory.password", Help: "Set the bind password of the LDAP search account.",
+		Done: textDirectoryPasswordSet.Text()},
+})
+
+func (f *Feature) secretOwner(string) secret.Owner { return secret.Owner{Router: f.router} }

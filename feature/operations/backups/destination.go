@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/outside"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/fileserver"
+	"muster/router/secret"
 )
 
 var (
@@ -130,23 +130,30 @@ func (f *Feature) open(ctx context.Context, name string) (*opened, error) {
 	return &opened{r, store, size}, nil
 }
 
-// DestinationSecret is the credential for the backup destination.
-type DestinationSecret struct {
-	Secret string `json:"secret" secret:"" required:"" help:"S3 secret access key, or SFTP password."`
-}
+var destinationCredential = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "backup", Name: destinationSecret, About: "S3 secret access key or SFTP password of the backup destination"}},
+	Field:   "secret", FieldHelp: "S3 secret access key, or SFTP password.",
+	Set: secret.Action{Operation: "backup.secret", Help: "Set the S3 secret access key or SFTP password of the remote backup destination.",
+		Done: "The secret is stored. Check it with muster test backup."},
+	Delete: secret.Action{Operation: "backup.forget-secret", Help: "Delete the stored S3 secret access key or SFTP password of the remote backup destination.",
+		Done: "The secret is deleted."},
+})
 
-func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, error) {
-	if f.host == nil {
-		return nil, errNoFolder
+func (f *Feature) destinationOwner(string) secret.Owner {
+	return secret.Owner{
+		Router: f.r,
+		Check: func(string) error {
+			if f.host == nil {
+				return errNoFolder
+			}
+			return nil
+		},
+		After: func() {
+			f.system.Resume()
+			f.wakeSchedule.Send()
+			f.listing.invalidate()
+		},
 	}
-	defer f.listing.invalidate()
-	defer f.wakeSchedule.Send()
-	defer f.system.Resume() // the same password, for an account that was unlocked
-	return &Done{"The secret is stored. Check it with muster test backup."}, f.r.StoreSecret(ctx, destinationSecret, in.Secret)
-}
-
-func (f *Feature) forgetSecret(ctx context.Context, _ *Nothing) (*Done, error) {
-	return &Done{"The secret is deleted."}, f.r.Propose(ctx, cluster.SecretEntry(destinationSecret, nil))
 }
 
 // testTime bounds a test of the destination: operations must answer within half a minute.

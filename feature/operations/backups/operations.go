@@ -15,6 +15,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/router/secret"
 )
 
 // Questions to nodes.
@@ -26,20 +27,16 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(slices.Concat(secret.Operations[Done](storedPassphrase, f.passphraseOwner), secret.Operations[Done](destinationCredential, f.destinationOwner)),
 		operation.New("backup.list", operation.Administrator, "List stored backups with their restorable time ranges and verification results.", f.list),
 		operation.New("backup.check", operation.Administrator, "Verify a stored backup and show its contents.", f.checkKept),
 		operation.Change("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow),
 		operation.Change("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow),
 		operation.Change("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup),
 		operation.Change("backup.init", operation.Administrator, "Resume backups after their storage was lost or replaced: create a repository at this node's backup location, or adopt the one found there.", f.initRepository),
-		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase that encrypts scheduled and stored backups.", f.setPassphrase),
 		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
-		operation.Change("backup.forget", operation.Administrator, "Delete the stored backup passphrase.", f.forgetPassphrase),
-		operation.Change("backup.secret", operation.Administrator, "Set the S3 secret access key or SFTP password of the remote backup destination.", f.setSecret),
-		operation.Change("backup.forget-secret", operation.Administrator, "Delete the stored S3 secret access key or SFTP password of the remote backup destination.", f.forgetSecret),
 		operation.New("backup.test", operation.Administrator, "Test this node's access to the backup directory or backup.destination.", f.test),
-	}
+	)
 }
 
 // Nothing goes into an operation.
@@ -366,33 +363,26 @@ func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
 	return &Done{"Writing a backup to " + f.location() + ". muster backup list shows when it is complete."}, nil
 }
 
-// Secret is a new passphrase.
-type Secret struct {
-	Passphrase string `json:"passphrase" secret:"" required:"" help:"New passphrase. Store it outside the cluster too: a restore requires it."`
-}
-
-// SetPassphrase seals the passphrase of the backups that nodes write into their folders.
-func (f *Feature) SetPassphrase(ctx context.Context, passphrase string) error {
-	if f.host == nil {
-		return errNoFolder
-	}
-	if len(passphrase) < backupfile.MinPassphrase {
-		return errShort
-	}
-	defer f.wakeSchedule.Send()
-	return f.r.StoreSecret(ctx, secretName, passphrase)
-}
-
 // HasPassphrase reports whether daily backups have one.
 func (f *Feature) HasPassphrase() bool { return f.host != nil && f.hasPassphrase() }
 
-func (f *Feature) setPassphrase(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.SetPassphrase(ctx, in.Passphrase); err != nil {
-		return nil, err
-	}
-	return &Done{"The passphrase is stored. Schedule daily backups with muster settings set backup.daily 02:30."}, nil
-}
+var storedPassphrase = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "backup_passphrase", Name: secretName, About: "passphrase that encrypts stored backups"}},
+	Field:   "passphrase", FieldHelp: "New passphrase. Store it outside the cluster too: a restore requires it.",
+	Set: secret.Action{Operation: "backup.passphrase", Help: "Set the passphrase that encrypts scheduled and stored backups.",
+		Done: "The passphrase is stored. Schedule daily backups with muster settings set backup.daily 02:30."},
+	Delete: secret.Action{Operation: "backup.forget", Help: "Delete the stored backup passphrase.",
+		Done: "The passphrase is deleted."},
+})
 
-func (f *Feature) forgetPassphrase(ctx context.Context, _ *Nothing) (*Done, error) {
-	return &Done{"The passphrase is deleted."}, f.r.Propose(ctx, cluster.SecretEntry(secretName, nil))
+func (f *Feature) passphraseOwner(string) secret.Owner {
+	return secret.Owner{Router: f.r, After: f.wakeSchedule.Send, Check: func(passphrase string) error {
+		if f.host == nil {
+			return errNoFolder
+		}
+		if len(passphrase) < backupfile.MinPassphrase {
+			return errShort
+		}
+		return nil
+	}}
 }

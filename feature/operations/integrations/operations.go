@@ -7,6 +7,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/router/secret"
 )
 
 const askResume = "integration.resume"
@@ -19,11 +20,10 @@ var (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](proxyPassword, f.secretOwner),
 		operation.New("integration.status", operation.HelpDesk, "Show the state, last success and last error of each outside system's servers, on every node.", f.status),
 		operation.Change("integration.resume", operation.Administrator, "Retry credentials that an outside system rejected, after you have fixed the account there.", f.resume),
-		operation.Change("integration.proxy-password", operation.Administrator, "Set the password for the outbound HTTP proxy.", f.setPassword),
-	}
+	)
 }
 
 // Done is the result of a change.
@@ -63,14 +63,11 @@ func (f *Feature) answerResume(name []byte) []byte {
 	return []byte("not suspended")
 }
 
-// Secret is a new proxy password.
-type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"Password of outbound.proxy_user."`
-}
+var proxyPassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "proxy", Name: secretProxy, About: "password for the outbound HTTP proxy"}},
+	Field:   "password", FieldHelp: "Password of outbound.proxy_user.",
+	Set: secret.Action{Operation: "integration.proxy-password", Help: "Set the password for the outbound HTTP proxy.",
+		Done: textPasswordSet.Text()},
+})
 
-func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.router.StoreSecret(ctx, secretProxy, in.Password); err != nil {
-		return nil, err
-	}
-	return &Done{textPasswordSet.Text()}, nil
-}
+func (f *Feature) secretOwner(string) secret.Owner { return secret.Owner{Router: f.router} }

@@ -29,6 +29,7 @@ import (
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
+	"muster/router/secret"
 )
 
 // Host is the node that the feature runs on.
@@ -230,12 +231,10 @@ func (f *Feature) Metrics() (all []metric.Sample) {
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](channelSecrets, f.secretOwner),
 		operation.Change("alarm.test", operation.Administrator, "Send a test alarm from this node to the configured destinations and show each step's result.", f.test),
-		operation.Change("alarm.secret", operation.Administrator, "Set the password, token or community of an alarm destination.", f.secret),
-		operation.Change("alarm.forget", operation.Administrator, "Delete the stored secret of an alarm destination.", f.forget),
 		operation.New("alarm.history", operation.Reader, "Show the alarm history of the cluster.", f.history),
-	}
+	)
 }
 
 // Which names a channel.
@@ -300,42 +299,43 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	return out, nil
 }
 
-// Secret is a new secret.
-type Secret struct {
-	Of     string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Secret to set: the webhook token, SMTP password, SNMP community or authentication password, or SNMP privacy password."`
-	Secret string `json:"secret" secret:"" required:"" help:"Password, token or community."`
-}
-
 // Done says what was done.
 type Done struct {
 	Text string `json:"text"`
 }
 
-func (f *Feature) secret(ctx context.Context, in *Secret) (*Done, error) {
+var channelSecrets = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{
+		{Key: "webhook", Name: secretName(webhook), Of: webhook, About: "token of the alarm webhook"},
+		{Key: "mail", Name: secretName(mail), Of: mail, About: "SMTP password for alarm emails"},
+		{Key: "snmp", Name: secretName(snmp), Of: snmp, About: "SNMPv2c community or SNMPv3 authentication password"},
+		{Key: "snmp_privacy", Name: secretName(privacySecret), Of: privacySecret, About: "SNMPv3 privacy password"},
+	},
+	Field: "secret", FieldHelp: "Password, token or community.",
+	Set: secret.Action{Operation: "alarm.secret", Help: "Set the password, token or community of an alarm destination.",
+		OfHelp: "Secret to set: the webhook token, SMTP password, SNMP community or authentication password, or SNMP privacy password.",
+		Done:   textNotifySecretSet.Text()},
+	Delete: secret.Action{Operation: "alarm.forget", Help: "Delete the stored secret of an alarm destination.",
+		OfHelp: "Secret to delete.",
+		Done:   textNotifySecretDeleted.Text()},
+})
+
+func (f *Feature) secretOwner(of string) secret.Owner {
+	owner := secret.Owner{Router: f.r, Check: func(value string) error { return f.checkSecret(of, value) }}
+	if i := slices.Index(channels, of); i >= 0 {
+		owner.System = f.lines[i].system
+	}
+	return owner
+}
+
+func (f *Feature) checkSecret(of, value string) error {
 	if f.host == nil {
-		return nil, fault.New(fault.Unavailable, "alarm.secret", "", "this node cannot store secrets, because alarm notifications are not available on it")
+		return fault.New(fault.Unavailable, "alarm.secret", "", "this node cannot store secrets, because alarm notifications are not available on it")
 	}
-	if in.Of == snmp || in.Of == privacySecret {
-		if len(in.Secret) < minSNMPPassword && f.r.Live().String(setSNMPVersion) == "3" {
-			return nil, fault.New(fault.NotAcceptable, "alarm.secret", in.Of, fmt.Sprintf("an SNMPv3 password must have at least %d characters", minSNMPPassword))
-		}
+	if (of == snmp || of == privacySecret) && len(value) < minSNMPPassword && f.r.Live().String(setSNMPVersion) == "3" {
+		return fault.New(fault.NotAcceptable, "alarm.secret", of, fmt.Sprintf("an SNMPv3 password must have at least %d characters", minSNMPPassword))
 	}
-	if err := f.r.StoreSecret(ctx, secretName(in.Of), in.Secret); err != nil {
-		return nil, err
-	}
-	if i := slices.Index(channels, in.Of); i >= 0 {
-		f.lines[i].system.Resume() // the same secret, for an account that was unlocked
-	}
-	return &Done{textNotifySecretSet.Text()}, nil
-}
-
-// Forgotten names a secret.
-type Forgotten struct {
-	Of string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Secret to delete."`
-}
-
-func (f *Feature) forget(ctx context.Context, in *Forgotten) (*Done, error) {
-	return &Done{textNotifySecretDeleted.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretName(in.Of), nil))
+	return nil
 }
 
 // Past says how much of the past.

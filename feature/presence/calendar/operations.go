@@ -18,16 +18,16 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/metric"
 	"muster/monitor"
+	"muster/router/secret"
 )
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](accountPassword, f.secretOwner),
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
 		operation.Change("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
-		operation.Change("calendar.password", operation.Administrator, "Set the password or client secret of the account that reads calendars.", f.password),
-	}
+	)
 }
 
 // On reports whether calendars are read.
@@ -277,24 +277,24 @@ func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
 	return in, f.router.Propose(ctx, state.PersonEntry(who, state.Person{Off: in.Calendar == "off", Mailbox: in.Mailbox}))
 }
 
-// Secret is a new password.
-type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"Password or client secret."`
-}
-
 // Done says what was done.
 type Done struct {
 	Text string `json:"text"`
 }
 
-func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.router.StoreSecret(ctx, SecretName, in.Password); err != nil {
-		return nil, err
-	}
+var accountPassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "calendar", Name: SecretName, About: "password or client secret of the account that reads calendars"}},
+	Field:   "password", FieldHelp: "Password or client secret.",
+	Set: secret.Action{Operation: "calendar.password", Help: "Set the password or client secret of the account that reads calendars.",
+		Done: textCalendarPasswordSet.Text()},
+})
+
+func (f *Feature) secretOwner(string) secret.Owner {
+	owner := secret.Owner{Router: f.router}
 	if f.server != nil {
-		f.server.System().Resume() // the same password, for an account that was unlocked
+		owner.System = f.server.System()
 	}
-	return &Done{textCalendarPasswordSet.Text()}, nil
+	return owner
 }
 
 // quiet is how long a server may be silent before an alarm tells it: a restart is none.

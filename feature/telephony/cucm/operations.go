@@ -16,11 +16,12 @@ import (
 	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/log"
+	"muster/router/secret"
 )
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](axlPassword, f.secretOwner),
 		operation.New("sync.preflight", operation.HelpDesk, "Test the CUCM AXL connection and show each step's result and duration.", f.preflight),
 		operation.New("sync.status", operation.Reader, "Show the progress and result of CUCM user synchronization.", f.status),
 		operation.New("sync.config", operation.Reader, "Show the service profiles, LDAP hosts and presence redundancy groups read from CUCM.", f.showConfig),
@@ -29,10 +30,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
 		operation.Change("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve),
 		operation.Change("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget),
-		operation.Change("sync.password", operation.Administrator, "Set the password of the CUCM application user for AXL.", f.password),
 		operation.Change("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect),
 		operation.Change("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect),
-	}
+	)
 }
 
 // Nothing is the input of operations that need none.
@@ -323,24 +323,24 @@ func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
 	return &Done{plural.Count(losses, "user is", "users are") + " being disabled. Their accounts and data are retained; delete them later with muster cucm forget."}, nil
 }
 
-// Secret is a new password.
-type Secret struct {
-	Password    string `json:"password" secret:"" required:"" help:"Password of the CUCM application user."`
-	CallManager string `json:"callmanager" help:"Name of an additional CUCM cluster (default: the main CUCM cluster)."`
-}
+var axlPassword = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "cucm", Name: SecretName, About: "password of the CUCM application user for AXL"}},
+	Field:   "password", FieldHelp: "Password of the CUCM application user.",
+	Instance: "callmanager", InstanceHelp: "Name of an additional CUCM cluster (default: the main CUCM cluster).",
+	Set: secret.Action{Operation: "sync.password", Help: "Set the password of the CUCM application user for AXL.",
+		Done: textSyncPasswordSet.Text()},
+})
 
-func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
-	if f.cm == nil {
-		return nil, fault.New(fault.Unavailable, "sync.password", "", "this node cannot store secrets, because CUCM synchronization is not available on it")
-	}
-	name := SecretOf(in.CallManager)
-	if in.CallManager != "" && !f.further(in.CallManager) {
-		return nil, fault.New(fault.NotFound, "sync.password", in.CallManager, "there is no additional CUCM cluster "+in.CallManager+": add it with muster cucm connect")
-	}
-	if err := f.r.StoreSecret(ctx, name, in.Password); err != nil {
-		return nil, err
-	}
-	return &Done{textSyncPasswordSet.Text()}, nil
+func (f *Feature) secretOwner(callManager string) secret.Owner {
+	return secret.Owner{Router: f.r, Check: func(string) error {
+		if f.cm == nil {
+			return fault.New(fault.Unavailable, "sync.password", "", "this node cannot store secrets, because CUCM synchronization is not available on it")
+		}
+		if callManager != "" && !f.further(callManager) {
+			return fault.New(fault.NotFound, "sync.password", callManager, "there is no additional CUCM cluster "+callManager+": add it with muster cucm connect")
+		}
+		return nil
+	}}
 }
 
 func (f *Feature) further(name string) bool {

@@ -7,6 +7,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/monitor/health"
+	"muster/router/secret"
 )
 
 const secretName = "calls.meeting"
@@ -36,14 +37,7 @@ func (f *Feature) key() (service string, key []byte, err error) {
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
-		operation.Change("calls.meeting-secret", operation.Administrator, "Set the secret that signs meeting tokens: app_secret in Jitsi, or k of the HS256 key in Galène.", f.setSecret),
-	}
-}
-
-// TokenSecret is the input of calls.meeting-secret.
-type TokenSecret struct {
-	Secret string `json:"secret" secret:"" required:"" help:"Secret that is shared with the meeting service."`
+	return secret.Operations[SecretSet](tokenSecret, f.secretOwner)
 }
 
 // SecretSet is the result of calls.meeting-secret.
@@ -51,9 +45,14 @@ type SecretSet struct {
 	Text string `json:"text"`
 }
 
-func (f *Feature) setSecret(ctx context.Context, in *TokenSecret) (*SecretSet, error) {
-	return &SecretSet{textSecretSet.Text()}, f.r.StoreSecret(ctx, secretName, in.Secret)
-}
+var tokenSecret = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "meeting", Name: secretName, About: "secret that signs meeting tokens (app_secret in Jitsi, k of the HS256 key in Galène)"}},
+	Field:   "secret", FieldHelp: "Secret that is shared with the meeting service.",
+	Set: secret.Action{Operation: "calls.meeting-secret", Help: "Set the secret that signs meeting tokens: app_secret in Jitsi, or k of the HS256 key in Galène.",
+		Done: textSecretSet.Text()},
+})
+
+func (f *Feature) secretOwner(string) secret.Owner { return secret.Owner{Router: f.r} }
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

@@ -8,7 +8,6 @@
 package turn
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
@@ -23,6 +22,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/security/fips"
 	"muster/router"
+	"muster/router/secret"
 	"muster/router/stanza"
 )
 
@@ -154,15 +154,9 @@ func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, local string, wanted 
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
-		operation.Change("calls.secret", operation.Administrator, "Set the secret that is shared with the TURN servers (static-auth-secret in coturn).", f.setSecret),
+	return append(secret.Operations[Done](sharedSecret, f.secretOwner),
 		operation.New("turn.status", operation.Reader, "Show the state and load of the built-in STUN and TURN server on each node.", f.status),
-	}
-}
-
-// Secret is a new secret.
-type Secret struct {
-	Secret string `json:"secret" secret:"" required:"" help:"Shared secret."`
+	)
 }
 
 // Done says what was done.
@@ -170,9 +164,11 @@ type Done struct {
 	Text string `json:"text"`
 }
 
-func (f *Feature) setSecret(ctx context.Context, in *Secret) (*Done, error) {
-	if err := f.r.StoreSecret(ctx, SecretName, in.Secret); err != nil {
-		return nil, err
-	}
-	return &Done{textCallsSecretSet.Text()}, nil
-}
+var sharedSecret = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "turn", Name: SecretName, About: "secret shared with external TURN servers (static-auth-secret in coturn)"}},
+	Field:   "secret", FieldHelp: "Shared secret.",
+	Set: secret.Action{Operation: "calls.secret", Help: "Set the secret that is shared with the TURN servers (static-auth-secret in coturn).",
+		Done: textCallsSecretSet.Text()},
+})
+
+func (f *Feature) secretOwner(string) secret.Owner { return secret.Owner{Router: f.r} }
