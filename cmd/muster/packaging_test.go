@@ -70,12 +70,13 @@ func TestInstall(t *testing.T) {
 // checkLinks checks that the relative links of the installed manual resolve.
 func checkLinks(t *testing.T, manual string) {
 	link := regexp.MustCompile(`\]\(([^):#]+)[)#]`)
+	goCode := regexp.MustCompile("(?s)```go\n.*?```") // where F[T](x) is a call
 	err := filepath.WalkDir(manual, func(path string, _ os.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".md" {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		for _, match := range link.FindAllStringSubmatch(string(text), -1) {
+		for _, match := range link.FindAllStringSubmatch(goCode.ReplaceAllString(string(text), ""), -1) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(path), match[1])); err != nil {
 				t.Errorf("%s links to %s, which is not installed", path, match[1])
 			}
