@@ -170,7 +170,10 @@ func (r *accessRig) savingSecrets() {
 	_, catalog, _ = strings.Cut(catalog, "<main")
 	found := 0
 	for _, link := range regexp.MustCompile(`<a href="/console/(integrations/[a-z-]+)"`).FindAllStringSubmatch(catalog, -1) {
-		_, page := r.console(link[1], nil)
+		status, page := r.console(link[1], nil)
+		if status != 200 { // as when it lists a secret that is not declared
+			r.t.Errorf("%s: status %d", link[1], status)
+		}
 		form := url.Values{}
 		for _, m := range regexp.MustCompile(`name="(secret\.\w+)"`).FindAllStringSubmatch(page, -1) {
 			form.Set(m[1], testSecret)
