@@ -10,18 +10,18 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/router/secret"
 )
 
 const testTimeout = 15 * time.Second
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(secret.Operations[Done](eabSecret, f.secretOwner),
 		operation.New("acme.status", operation.Reader, "Show the ACME certificate's names and next renewal, the last failure, and each node's HTTP-01 listener.", f.status),
 		operation.New("acme.test", operation.HelpDesk, "Test the ACME directory, the settings and the HTTP-01 listeners without ordering a certificate.", f.test),
 		operation.Change("acme.renew", operation.Administrator, "Order a new ACME certificate now, regardless of any backoff. It replaces the installed certificate.", f.renew),
-		operation.Change("acme.secret", operation.Administrator, "Set the HMAC key for ACME external account binding (EAB).", f.setEABKey),
-	}
+	)
 }
 
 // Nothing is the input of operations that need none.
@@ -126,11 +126,11 @@ func (f *Feature) renew(ctx context.Context, in *Renewal) (*Done, error) {
 	})
 }
 
-// EABKey is the input of acme.secret.
-type EABKey struct {
-	Secret string `json:"secret" secret:"" required:"" help:"HMAC key of acme.eab_key_id, in base64url as the CA provides it."`
-}
+var eabSecret = secret.Declare(secret.Declaration{
+	Secrets: []secret.Secret{{Key: "acme", Name: secretEAB, About: "HMAC key for ACME external account binding (EAB)"}},
+	Field:   "secret", FieldHelp: "HMAC key of acme.eab_key_id, in base64url as the CA provides it.",
+	Set: secret.Action{Operation: "acme.secret", Help: "Set the HMAC key for ACME external account binding (EAB).",
+		Done: textEABKeySet.Text()},
+})
 
-func (f *Feature) setEABKey(ctx context.Context, in *EABKey) (*Done, error) {
-	return &Done{textEABKeySet.Text()}, f.router.StoreSecret(ctx, secretEAB, in.Secret)
-}
+func (f *Feature) secretOwner(string) secret.Owner { return secret.Owner{Router: f.router} }
