@@ -89,7 +89,7 @@ func (c *backupCreateCmd) Run(a *app) error {
 // tidy records the cluster's lineage in the directory, and applies --keep.
 func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 	var kept backups.Kept
-	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &operation.None{}, &kept); err != nil {
 		return err
 	}
 	dir := backupstore.Directory{Path: filepath.Dir(c.File)}
@@ -107,7 +107,7 @@ func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 // checkComplete fails if the backup that the node has just written lacks uploaded files.
 func checkComplete(a *app) error {
 	var kept backups.Kept
-	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil || kept.UnreadableFiles == 0 {
+	if err := a.operate(a.ctx, "backup.list", &operation.None{}, &kept); err != nil || kept.UnreadableFiles == 0 {
 		return err
 	}
 	return fault.New(fault.Unavailable, "backup", "", "the backup can be restored, but lacks "+plural.Count(kept.UnreadableFiles, "uploaded file", "uploaded files")+

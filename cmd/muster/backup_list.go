@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/operations/backups"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 )
 
@@ -20,7 +21,7 @@ type backupListCmd struct {
 // Run lists the backups that the nodes keep.
 func (c *backupListCmd) Run(a *app) error {
 	var kept backups.Kept
-	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &operation.None{}, &kept); err != nil {
 		return err
 	}
 	var incomplete error
@@ -121,7 +122,7 @@ func (c *backupCheckCmd) read(a *app, in *backups.Chosen) (err error) {
 // look finds out how far the check is.
 func (c *backupCheckCmd) look(a *app, b *backupfile.File) error {
 	var kept backups.Kept
-	if err := a.operate(a.ctx, "backup.list", &backups.Nothing{}, &kept); err != nil {
+	if err := a.operate(a.ctx, "backup.list", &operation.None{}, &kept); err != nil {
 		return err
 	}
 	for _, one := range kept.Backups {

@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/telephony/cucm"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 type syncCmd struct {
@@ -32,7 +33,7 @@ func (c *syncNowCmd) Run(a *app) error {
 		return err
 	}
 	var done cucm.Done
-	if err := a.operate(a.ctx, "sync.now", &cucm.Nothing{}, &done); err != nil {
+	if err := a.operate(a.ctx, "sync.now", &operation.None{}, &done); err != nil {
 		return err
 	}
 	if c.NoWait {
@@ -73,5 +74,5 @@ func (a *app) awaitSync(before *cucm.Status, progress *line) (*cucm.Status, erro
 
 func (a *app) syncStatus() (*cucm.Status, error) {
 	var s cucm.Status
-	return &s, a.operate(a.ctx, "sync.status", &cucm.Nothing{}, &s)
+	return &s, a.operate(a.ctx, "sync.status", &operation.None{}, &s)
 }

@@ -9,6 +9,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/feature/filetransfer/files"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 type nodeRemoveCmd struct {
@@ -36,7 +37,7 @@ func (c *nodeRemoveCmd) Run(a *app) error {
 func (c *nodeRemoveCmd) awaitDrain(a *app) (bool, error) {
 	for seen, last := false, ""; ; seen = true {
 		var status files.DrainStatus
-		if err := a.operate(a.ctx, "file.drains", files.Nothing{}, &status); err != nil {
+		if err := a.operate(a.ctx, "file.drains", operation.None{}, &status); err != nil {
 			return false, err
 		}
 		i := slices.IndexFunc(status.Drains, func(d files.DrainProgress) bool { return d.Node == c.Node })

@@ -206,7 +206,7 @@ type domainListCmd struct {
 func (c *domainListCmd) Run(a *app) error {
 	if c.DNS {
 		var all federation.Records
-		if err := a.operate(a.ctx, "federation.dns", &federation.Nothing{}, &all); err != nil {
+		if err := a.operate(a.ctx, "federation.dns", &operation.None{}, &all); err != nil {
 			return err
 		}
 		for _, r := range all.Records {

@@ -7,6 +7,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/draft"
+	"muster/internal/operation"
 )
 
 // ComponentReport is the output of component.test. Unlike component.list it reveals no secrets.
@@ -24,7 +25,7 @@ type ComponentState struct {
 }
 
 // opComponentTest checks what the cluster can check: components open the connection themselves.
-func (f *Feature) opComponentTest(ctx context.Context, _ *Nothing) (*ComponentReport, error) {
+func (f *Feature) opComponentTest(ctx context.Context, _ *operation.None) (*ComponentReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var listeners []string

@@ -164,7 +164,7 @@ func (f *Feature) componentList() operation.Operation {
 	return operation.Sensitive("component.list", operation.Administrator, "List external components (components.domains) with their secrets and connections.", f.opComponents)
 }
 
-func (f *Feature) opComponents(ctx context.Context, _ *Nothing) (*ComponentList, error) {
+func (f *Feature) opComponents(ctx context.Context, _ *operation.None) (*ComponentList, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	out := &ComponentList{Components: []Component{}}

@@ -31,9 +31,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // Status is what the nodes know of other servers.
 type Status struct {
 	Policy  string    `json:"policy"`
@@ -77,7 +74,7 @@ func (f *Feature) streams([]byte) []byte {
 
 const askTime = 3 * time.Second
 
-func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	s := &Status{Policy: f.r.Live().String(policy), Streams: []Stream{}, Waiting: []Waiting{}}
@@ -277,7 +274,7 @@ func (f *Feature) ServedDomains() []string {
 }
 
 // opDNS lists SRV records of all nodes that others can reach, for each domain, and where browsers connect.
-func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
+func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*Records, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	domains, ofUsers := f.publicDomains()

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/operation"
 )
 
 func (p *phoned) update(userid, tag, value string) {
@@ -66,7 +67,7 @@ func testCUCMConfigurationAndRenames(t *testing.T) {
 	p.set("directory.accounts_interval", "0")
 	p.set("directory.base", "dc=example,dc=test")
 	ldap("127.0.0.2")
-	if ldap("127.0.0.3"); servers() != "ldaps://127.0.0.3:636" || !p.do("sync.config", &cucm.Nothing{}).(*cucm.Configuration).LDAP[0].InUse {
+	if ldap("127.0.0.3"); servers() != "ldaps://127.0.0.3:636" || !p.do("sync.config", &operation.None{}).(*cucm.Configuration).LDAP[0].InUse {
 		t.Errorf("directory.servers is %q", servers())
 	}
 	p.set("directory.servers", "ldaps://127.0.0.1:1")

@@ -89,7 +89,7 @@ func (p *phoned) do(name string, in any) any {
 	return nil
 }
 
-func (p *phoned) status() *cucm.Status { return p.do("sync.status", &cucm.Nothing{}).(*cucm.Status) }
+func (p *phoned) status() *cucm.Status { return p.do("sync.status", &operation.None{}).(*cucm.Status) }
 
 // wake has it ask for changes at once.
 func (p *phoned) wake() {
@@ -104,7 +104,7 @@ func (p *phoned) reads(state string) *cucm.Status {
 	p.t.Helper()
 	last := p.status().Read
 	time.Sleep(time.Millisecond) // on virtual time, the next read could otherwise have the same timestamp
-	p.do("sync.now", &cucm.Nothing{})
+	p.do("sync.now", &operation.None{})
 	var s *cucm.Status
 	p.await("everybody is never read again", func() bool { s = p.status(); return s.Read.After(last) && s.State == state })
 	return s
@@ -160,14 +160,14 @@ func testCallManagersPeopleAreUsers(t *testing.T) {
 		t.Errorf("10 of 40 are gone: %d users, %+v", p.enabled(), s)
 	}
 	p.await("no alarm tells of the losses", func() bool { return p.alarm("sync-losses") })
-	p.do("sync.confirm", &cucm.Nothing{})
+	p.do("sync.confirm", &operation.None{})
 	p.await("a confirmation changes nothing", func() bool { return p.enabled() == 30 && p.status().State == cucm.StateGood })
 
 	if old := p.do("sync.forget", &cucm.Old{Days: 1, Delete: true}).(*cucm.Forgotten); len(old.Users) != 0 || !user.Exists(p.State(), "user00001@x.test") {
 		t.Errorf("who has just gone is forgotten: %+v", old)
 	}
 	p.cm.Close()
-	p.do("sync.now", &cucm.Nothing{})
+	p.do("sync.now", &operation.None{})
 	p.await("it does not say that the call manager is gone", func() bool { return p.status().State == cucm.StateFailing })
 	if s := p.status(); p.enabled() != 30 || !strings.Contains(s.Text, "Existing users are unchanged") || s.Disabled != 11 {
 		t.Errorf("without a call manager: %d users, %+v", p.enabled(), s)
@@ -198,7 +198,7 @@ func testServicesWaitForTheFirstSynchronisation(t *testing.T) {
 		return !ok && strings.Contains(why, "first full CUCM synchronization (") && strings.Contains(why, "password")
 	})
 	p.cm.Set("password", false)
-	p.do("sync.now", &cucm.Nothing{})
+	p.do("sync.now", &operation.None{})
 	p.await("its services wait for ever", p.isReady)
 	if p.enabled() != 3 {
 		t.Errorf("%d users", p.enabled())
@@ -235,7 +235,7 @@ func testSeveralCallManagers(t *testing.T) {
 		t.Errorf("ada moved to berlin, and there are %d users", p.enabled())
 	}
 	p.cm.Close()
-	p.do("sync.now", &cucm.Nothing{})
+	p.do("sync.now", &operation.None{})
 	p.await("the first one is gone, and the second one does not go on", func() bool {
 		s := p.status()
 		return s.CallManagers[0].State == cucm.StateFailing && s.CallManagers[1].State == cucm.StateGood

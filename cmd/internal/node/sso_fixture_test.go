@@ -27,6 +27,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/sso"
+	"muster/internal/operation"
 )
 
 // labIdP simulates a SAML IdP and an OpenID Connect provider.
@@ -91,7 +92,7 @@ func (p *labIdP) enable() *labIdP {
 	if _, page := b.finish(b.start(strings.TrimPrefix(test.URL, "https://"+p.l.HTTPS()), "bob")); !strings.Contains(page, "Test login passed") {
 		p.l.t.Fatalf("the test login: %s", page)
 	}
-	p.l.do("sso.enable", &sso.Nothing{})
+	p.l.do("sso.enable", &operation.None{})
 	return p
 }
 

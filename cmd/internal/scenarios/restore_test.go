@@ -7,6 +7,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 )
@@ -17,7 +18,7 @@ func TestConfirmRestoreWhileStarting(t *testing.T) {
 	w.node = w.newNode(1, nil)
 	w.nodes[1] = w.node
 	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: log.NewestVersion, Node: member(1)}))
-	if out, err := w.tryOperation("backup.confirm-restore", &backups.Nothing{}); !fault.Is(err, fault.Unavailable) {
+	if out, err := w.tryOperation("backup.confirm-restore", &operation.None{}); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("while starting: %+v, %v", out, err)
 	}
 
@@ -28,7 +29,7 @@ func TestConfirmRestoreWhileStarting(t *testing.T) {
 	}
 	w.runLeaderJobs()
 	defer w.close()
-	if operate[backups.Done](w, "backup.confirm-restore", &backups.Nothing{}); restore.Pending(w.machine) {
+	if operate[backups.Done](w, "backup.confirm-restore", &operation.None{}); restore.Pending(w.machine) {
 		t.Error("the started node did not confirm the restore")
 	}
 }

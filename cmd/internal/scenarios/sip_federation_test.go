@@ -20,6 +20,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/log"
 	"muster/router"
 )
@@ -424,7 +425,7 @@ func TestSIPFederationDNS(t *testing.T) {
 	g.must(cluster.UpdateEntry(1, n.ClusterAddr, map[string]string{"sip_federation": "imp1.example.com:5061"}))
 	g.must(config.SetEntry("federation.email_domains", "mail.example", 0))
 	zone := func() string {
-		return fmt.Sprint(operate[federation.Records](g.world, "federation.dns", &federation.Nothing{}))
+		return fmt.Sprint(operate[federation.Records](g.world, "federation.dns", &operation.None{}))
 	}
 	if got := zone(); strings.Contains(got, "_sipfederationtls") {
 		t.Errorf("without a partner: %s", got)

@@ -19,6 +19,7 @@ import (
 	"muster/edges/s2s"
 	"muster/feature/federation"
 	"muster/fsm/config"
+	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
 	"muster/monitor"
@@ -222,7 +223,7 @@ func startComponent(t *testing.T, far *farEnd) transportRig {
 func componentSecret(t *testing.T, w *world) string {
 	for _, op := range modules.Operations(w.features) {
 		if op.Name == "component.list" {
-			list, err := op.Do(t.Context(), &federation.Nothing{})
+			list, err := op.Do(t.Context(), &operation.None{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -29,9 +29,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Nothing is the input of operations without fields.
-type Nothing struct{}
-
 // ProfileName names a local service profile.
 type ProfileName struct {
 	Profile string `json:"profile" arg:"" help:"Name of the service profile."`
@@ -178,7 +175,7 @@ type ProfileLine struct {
 	Description string `json:"description"`
 }
 
-func (f *Feature) listProfiles(context.Context, *Nothing) (*ProfileList, error) {
+func (f *Feature) listProfiles(context.Context, *operation.None) (*ProfileList, error) {
 	r := f.router.State()
 	out, counts, standard := &ProfileList{[]ProfileLine{}}, state.AssignedCounts(r), setDefaultProfile.Get(r, 0)
 	for _, p := range state.Profiles(r) {
@@ -299,7 +296,7 @@ type CTIProblem struct {
 }
 
 // check leaves out users without any profile: they use chat only.
-func (f *Feature) check(ctx context.Context, _ *Nothing) (*CTIProblems, error) {
+func (f *Feature) check(ctx context.Context, _ *operation.None) (*CTIProblems, error) {
 	r, out := f.router.State(), &CTIProblems{Users: []CTIProblem{}}
 	user.Scan(r, "", "", func(account user.User) bool {
 		u, err := jid.Parse(account.Name)

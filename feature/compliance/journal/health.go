@@ -13,5 +13,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.configured() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, Nothing{})}
+	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
 }

@@ -30,9 +30,6 @@ func (f *Feature) Operations() []operation.Operation {
 	)
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // Done is the result of a change.
 type Done struct {
 	Text string `json:"text"`
@@ -71,7 +68,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 	return body
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	out := &Status{Text: textOff.Text(), Refused: []Refused{}}
 	if !f.configured() {
 		return out, nil
@@ -112,7 +109,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 }
 
 // test stops before the message, because an archive keeps whatever it gets.
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
 	password, err := draft.Secret(ctx, secretName, f.vault.Open)
 	if err != nil || live.String(setServer) == "" {
@@ -153,7 +150,7 @@ func (f *Feature) secretOwner(string) secret.Owner {
 	return secret.Owner{Router: f.router, System: f.system}
 }
 
-func (f *Feature) flush(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) flush(ctx context.Context, _ *operation.None) (*Done, error) {
 	if !f.configured() {
 		return nil, fault.New(fault.Conflict, "journal.send", "", textOff.Text())
 	}
@@ -163,7 +160,7 @@ func (f *Feature) flush(ctx context.Context, _ *Nothing) (*Done, error) {
 	return &Done{textFlushed.Text()}, nil
 }
 
-func (f *Feature) skip(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) skip(ctx context.Context, _ *operation.None) (*Done, error) {
 	if !f.configured() {
 		return nil, fault.New(fault.Conflict, "journal.skip", "", textOff.Text())
 	}

@@ -13,5 +13,5 @@ func (f *Feature) Checks() []checks.Check {
 	if !f.configured() {
 		return nil
 	}
-	return []checks.Check{checks.Test(connectionCheck, "", f.test, Nothing{})}
+	return []checks.Check{checks.Test(connectionCheck, "", f.test, operation.None{})}
 }

@@ -31,9 +31,6 @@ func (f *Feature) Operations() []operation.Operation {
 	)
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // Done is the result of a change.
 type Done struct {
 	Text string `json:"text"`
@@ -70,7 +67,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 	return body
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.configured() {
 		return &Status{Text: textOff.Text()}, nil
 	}
@@ -117,7 +114,7 @@ func (f *Feature) secretOwner(string) secret.Owner {
 	return secret.Owner{Router: f.router, System: f.client.system}
 }
 
-func (f *Feature) acceptLoss(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) acceptLoss(ctx context.Context, _ *operation.None) (*Done, error) {
 	const op = "postgresql.accept-loss"
 	switch {
 	case !f.configured():

@@ -17,7 +17,7 @@ import (
 const probeTimeout = 5 * time.Second // for all steps with one server
 
 // test changes nothing in the database, and its failures are not held against a server.
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.live.With(draft.Settings(ctx))
 	password, err := draft.Secret(ctx, secretName, f.openSecret)
 	if err != nil {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+
 	"muster/internal/operation"
 	"muster/monitor/health"
 )
@@ -15,12 +16,12 @@ func (f *Feature) Checks() []health.Check {
 	if len(servers) == 0 {
 		return nil
 	}
-	test := func(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+	test := func(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 		report := &operation.TestReport{}
 		for _, s := range f.probe(ctx, servers) {
 			report.Add(operation.Step{Server: s.Domain, OK: s.OK, Result: s.Result})
 		}
 		return report, nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", test, Nothing{})}
+	return []health.Check{health.Test(connectionCheck, "", test, operation.None{})}
 }

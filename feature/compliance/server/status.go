@@ -29,9 +29,6 @@ var (
 // probeInterval is the time between two test events to each server, which keep the alarm current without traffic.
 const probeInterval = 10 * time.Second
 
-// Nothing is the input of policy.test.
-type Nothing struct{}
-
 // Report is the output of policy.test.
 type Report struct {
 	Text    string   `json:"text"`
@@ -53,7 +50,7 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*Report, error) {
 	out := &Report{Servers: f.probe(ctx, serversOf(f.r.Live().With(draft.Settings(ctx))))}
 	working := 0
 	for _, s := range out.Servers {

@@ -30,9 +30,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Nothing is the input of an operation without fields.
-type Nothing struct{}
-
 // WallInput is the input of wall.set.
 type WallInput struct {
 	Name   string   `json:"name" arg:"" help:"Name of the wall."`
@@ -99,7 +96,7 @@ func (f *Feature) groupInfo(name string) *GroupInfo {
 	return &GroupInfo{name, g.Members}
 }
 
-func (f *Feature) listWalls(context.Context, *Nothing) (*WallList, error) {
+func (f *Feature) listWalls(context.Context, *operation.None) (*WallList, error) {
 	out := &WallList{Walls: []WallInfo{}, Groups: []GroupInfo{}, PeerWalls: f.listPeerWalls()}
 	for _, w := range state.AllWalls(f.r.State()) {
 		out.Walls = append(out.Walls, f.describe(w))
@@ -269,7 +266,7 @@ var (
 	textWallsIncomplete = phrase.New("wall.incomplete", "Ethical wall sides without members, and groups that could not be read completely: %d. The alarm wall-incomplete names them.")
 )
 
-func (f *Feature) wallStatus(ctx context.Context, _ *Nothing) (*WallStatus, error) {
+func (f *Feature) wallStatus(ctx context.Context, _ *operation.None) (*WallStatus, error) {
 	w := f.walls()
 	switch {
 	case w == nil:

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/draft"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
@@ -433,7 +434,7 @@ func (s *bucketState) reopen() {
 }
 
 // opTestBucket is the console's "Test connection" for file storage.
-func (f *Feature) opTestBucket(ctx context.Context, _ *Nothing) (*Tested, error) {
+func (f *Feature) opTestBucket(ctx context.Context, _ *operation.None) (*Tested, error) {
 	if f.r.Live().With(draft.Settings(ctx)).String(bucketAt) == "" {
 		return nil, fault.New(fault.NotAcceptable, "file.test-bucket", "", "there is no bucket to test; enter its URL")
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/process/pause"
 	"muster/internal/storage/fileid"
 	"muster/router/jobs"
@@ -269,7 +270,7 @@ type DrainProgress struct {
 	Failed  int    `json:"failed"`
 }
 
-func (f *Feature) opDrains(context.Context, *Nothing) (*DrainStatus, error) {
+func (f *Feature) opDrains(context.Context, *operation.None) (*DrainStatus, error) {
 	out, l := &DrainStatus{Drains: []DrainProgress{}}, f.layout(0)
 	f.drains.update(func() {
 		for node, d := range f.drains.byNode {

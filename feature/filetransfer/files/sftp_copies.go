@@ -16,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/storage/fileid"
@@ -249,7 +250,7 @@ type PublicKey struct {
 	Key  string `json:"key"`
 }
 
-func (f *Feature) opKey(context.Context, *Nothing) (*PublicKey, error) {
+func (f *Feature) opKey(context.Context, *operation.None) (*PublicKey, error) {
 	line, err := fileserver.KeyLine(f.outsideKey(), "muster")
 	return &PublicKey{textFilesAuthorizeKey.Text(), line}, err
 }

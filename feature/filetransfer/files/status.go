@@ -16,6 +16,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/storage/fileid"
 )
 
@@ -249,7 +250,7 @@ type NodeStatus struct {
 	Scrub    string `json:"scrub"`
 }
 
-func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, error) {
 	c, l := f.freshCensus(ctx), f.layout(0)
 	out := &Status{Text: textFilesHealthy.Text(), Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
 	if out.Failed = c.degraded+c.unavailable > 0; out.Failed {
@@ -301,7 +302,7 @@ type Problem struct {
 	Nodes   string `json:"nodes"` // running, with an intact replica
 }
 
-func (f *Feature) opProblems(ctx context.Context, _ *Nothing) (*Problems, error) {
+func (f *Feature) opProblems(ctx context.Context, _ *operation.None) (*Problems, error) {
 	c := f.freshCensus(ctx)
 	out := &Problems{Text: fmt.Sprintf("%d unavailable, %d under-replicated", c.unavailable, c.degraded), Files: append([]Problem{}, c.problems...)}
 	if len(c.problems) < c.unavailable+c.degraded {

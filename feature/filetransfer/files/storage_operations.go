@@ -36,9 +36,6 @@ type Step struct {
 	Result string `json:"result"`
 }
 
-// Nothing goes into an operation.
-type Nothing struct{}
-
 func (f *Feature) opTest(ctx context.Context, in *Outside) (*Tested, error) {
 	live := f.r.Live()
 	out := &Tested{Steps: []Step{}}

@@ -325,7 +325,7 @@ type SuspendedList struct {
 	Suspended []Suspended `json:"suspended"`
 }
 
-func (f *Feature) listSuspended(context.Context, *Nothing) (*SuspendedList, error) {
+func (f *Feature) listSuspended(context.Context, *operation.None) (*SuspendedList, error) {
 	return &SuspendedList{f.suspended()}, nil
 }
 

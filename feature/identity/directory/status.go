@@ -10,14 +10,12 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/process/metric"
 )
 
 // askTime is how long nodes have to say which of them reads the groups.
 const askTime = 3 * time.Second
-
-// Nothing is the input of operations that need none.
-type Nothing struct{}
 
 // Groups are the company's, as contact lists have them.
 type Groups struct {
@@ -33,7 +31,7 @@ type InLists struct {
 	People int    `json:"people"` // with an account
 }
 
-func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
+func (f *Feature) groups(ctx context.Context, _ *operation.None) (*Groups, error) {
 	out := &Groups{Groups: []InLists{}}
 	for _, g := range state.All(f.router.State()) {
 		if g.Source() == state.LDAP && g.Members > 0 && !g.Gone {

@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/identity/directory/state"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
 	"muster/monitor"
@@ -137,7 +138,7 @@ func (f *Feature) callUserSync(ctx context.Context, body []byte) *UserStatus {
 	return &UserStatus{Text: textUsersNoNode.Text(), Failed: true}
 }
 
-func (f *Feature) userStatus(ctx context.Context, _ *Nothing) (*UserStatus, error) {
+func (f *Feature) userStatus(ctx context.Context, _ *operation.None) (*UserStatus, error) {
 	if err := f.checkSync(); err != nil && !f.syncsUsers() {
 		return &UserStatus{Text: textUsersOff.Text()}, nil
 	}

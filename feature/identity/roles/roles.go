@@ -103,16 +103,13 @@ func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {
 	return in, f.router.Propose(ctx, state.SetEntry(u.Bare().String(), words[in.Role]))
 }
 
-// Nothing is the input of an operation that needs none.
-type Nothing struct{}
-
 // List is who may do what.
 type List struct {
 	Roles      []Given `json:"roles"`
 	FromGroups []Given `json:"from_groups,omitempty"`
 }
 
-func (f *Feature) list(context.Context, *Nothing) (*List, error) {
+func (f *Feature) list(context.Context, *operation.None) (*List, error) {
 	out, r := &List{Roles: []Given{}}, f.router.State()
 	user.Scan(r, "", "", func(u user.User) bool {
 		if u.Admin {

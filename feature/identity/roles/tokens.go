@@ -128,7 +128,7 @@ type TokenLine struct {
 	Expires time.Time `json:"expires"`
 }
 
-func (f *Feature) listTokens(context.Context, *Nothing) (*TokenList, error) {
+func (f *Feature) listTokens(context.Context, *operation.None) (*TokenList, error) {
 	out := &TokenList{Tokens: []TokenLine{}}
 	state.Tokens(f.router.State(), func(t state.Token) bool {
 		if time.Now().Before(t.Expires) {

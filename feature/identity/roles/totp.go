@@ -189,7 +189,7 @@ type TOTPLine struct {
 	LockedUntil time.Time `json:"locked_until,omitzero"`
 }
 
-func (f *Feature) listTOTP(ctx context.Context, in *Nothing) (*TOTPList, error) {
+func (f *Feature) listTOTP(ctx context.Context, in *operation.None) (*TOTPList, error) {
 	holders, err := f.list(ctx, in)
 	if err != nil {
 		return nil, err

@@ -14,5 +14,5 @@ func (f *Feature) Checks() []health.Check {
 	if state.Config(f.router.State()).Provider == nil && f.router.Live().String(setIssuer) == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.check, Nothing{})}
+	return []health.Check{health.Test(connectionCheck, "", f.check, operation.None{})}
 }

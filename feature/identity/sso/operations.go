@@ -34,9 +34,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Nothing is the input of an operation that needs none.
-type Nothing struct{}
-
 // Done is the result of a change.
 type Done struct {
 	Text string `json:"text"`
@@ -62,7 +59,7 @@ type Certificate struct {
 	Fingerprint string    `json:"fingerprint"` // SHA-256
 }
 
-func (f *Feature) status(context.Context, *Nothing) (*Status, error) {
+func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	c := state.Config(f.router.State())
 	out := &Status{Enabled: c.Enabled != 0, Tested: slices.Equal(c.Tested, f.fingerprint(c.Provider)), Recovery: c.Recovery,
 		IdP: c.Provider.GetEntityId(), MetadataURL: c.Provider.GetMetadataUrl(), Issuer: f.router.Live().String(setIssuer)}
@@ -79,7 +76,7 @@ func (f *Feature) status(context.Context, *Nothing) (*Status, error) {
 	return out, nil
 }
 
-func (f *Feature) check(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) check(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	out := &operation.TestReport{Steps: []operation.Step{}}
 	step := func(name string, ok bool, result string) {
 		out.Add(operation.Step{Step: name, OK: ok, Result: result})
@@ -118,7 +115,7 @@ func (f *Feature) check(ctx context.Context, _ *Nothing) (*operation.TestReport,
 	return out, nil
 }
 
-func (f *Feature) metadata(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) metadata(ctx context.Context, _ *operation.None) (*Done, error) {
 	if err := f.ensureIdentity(ctx); err != nil {
 		return nil, err
 	}
@@ -183,7 +180,7 @@ type TestLogin struct {
 	URL  string `json:"url"`
 }
 
-func (f *Feature) testLogin(ctx context.Context, _ *Nothing) (*TestLogin, error) {
+func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*TestLogin, error) {
 	host := f.reachableHost()
 	switch {
 	case state.Config(f.router.State()).Provider == nil:
@@ -198,12 +195,12 @@ func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done s
 	return &Done{done}, f.router.Propose(ctx, state.ConfigureEntry(change))
 }
 
-func (f *Feature) enable(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) enable(ctx context.Context, _ *operation.None) (*Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Enabled: new(true), Tested: f.fingerprint(state.Config(f.router.State()).Provider)},
 		"Single sign-on is enabled. If the IdP fails, run muster sso recovery on.")
 }
 
-func (f *Feature) disable(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) disable(ctx context.Context, _ *operation.None) (*Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Enabled: new(false)}, "Single sign-on is disabled.")
 }
 
@@ -220,7 +217,7 @@ func (f *Feature) recovery(ctx context.Context, in *Recovery) (*Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Recovery: new(in.State == "on")}, done)
 }
 
-func (f *Feature) remove(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) remove(ctx context.Context, _ *operation.None) (*Done, error) {
 	done, err := f.configure(ctx, &ssopb.Configure{Remove: true}, "The SAML configuration is deleted.")
 	if err != nil {
 		return nil, err

@@ -97,9 +97,6 @@ func (f *Feature) revokeToken(ctx context.Context, in *BotName) (*Done, error) {
 	return &Done{textRevoked.Text()}, f.r.Propose(ctx, state.RevokeEntry(c.Id))
 }
 
-// Nothing is the input of an operation without fields.
-type Nothing struct{}
-
 // BotList is the result of bot.list.
 type BotList struct {
 	Bots []BotLine `json:"bots"`
@@ -116,7 +113,7 @@ type BotLine struct {
 	LastError   string    `json:"last_error"`
 }
 
-func (f *Feature) listBots(context.Context, *Nothing) (*BotList, error) {
+func (f *Feature) listBots(context.Context, *operation.None) (*BotList, error) {
 	out := &BotList{Bots: []BotLine{}}
 	for _, bot := range state.Bots(f.r.State()) {
 		account, _ := user.Get(f.r.State(), bot)
@@ -219,7 +216,7 @@ type WebhookLine struct {
 	LastError   string    `json:"last_error"`
 }
 
-func (f *Feature) listWebhooks(context.Context, *Nothing) (*WebhookList, error) {
+func (f *Feature) listWebhooks(context.Context, *operation.None) (*WebhookList, error) {
 	return &WebhookList{f.describe(state.All(f.r.State()))}, nil
 }
 

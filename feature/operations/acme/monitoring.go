@@ -83,7 +83,7 @@ func (f *Feature) Checks() []health.Check {
 	if !f.enabled() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, Nothing{}), {Name: "acme-renewal", Run: func(context.Context) ([]health.Result, error) {
+	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{}), {Name: "acme-renewal", Run: func(context.Context) ([]health.Result, error) {
 		problem := f.currentProblem()
 		return []health.Result{ruleRenewal.Result(problem == "").Because(problem).Explaining(alarmFailed)}, nil
 	}}}

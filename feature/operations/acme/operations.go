@@ -24,9 +24,6 @@ func (f *Feature) Operations() []operation.Operation {
 	)
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // Done is the result of a change.
 type Done struct {
 	Text string `json:"text"`
@@ -43,7 +40,7 @@ type Status struct {
 	Nodes      []Node    `json:"nodes,omitempty"`
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.enabled() {
 		return &Status{Text: textOff.Text()}, nil
 	}
@@ -71,7 +68,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 	return out, nil
 }
 
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
 	out := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
 	if f.store == nil || live.String(setDirectory) == "" {

@@ -8,6 +8,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -18,7 +19,7 @@ func (f *Feature) guarded() bool {
 	return me.Incarnation == 0 || restore.Pending(f.r.State())
 }
 
-func (f *Feature) confirmRestore(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*Done, error) {
 	if !restore.Pending(f.r.State()) {
 		if f.guarded() {
 			return nil, fault.New(fault.Unavailable, "backup.confirm-restore", "", "the node is still starting, so nothing was confirmed; retry when muster status shows it as ready")

@@ -10,6 +10,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
@@ -160,7 +161,7 @@ func (f *Feature) destinationOwner(string) secret.Owner {
 const testTime = 20 * time.Second
 
 // test lists the store, then writes, reads and deletes a small file.
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 	if f.host == nil {
 		return nil, errNoFolder
 	}

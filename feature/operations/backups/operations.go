@@ -39,9 +39,6 @@ func (f *Feature) Operations() []operation.Operation {
 	)
 }
 
-// Nothing goes into an operation.
-type Nothing struct{}
-
 // Kept are the backups of all nodes.
 type Kept struct {
 	Text    string            `json:"text,omitempty"`
@@ -109,7 +106,7 @@ func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folde
 	return out
 }
 
-func (f *Feature) list(ctx context.Context, _ *Nothing) (*Kept, error) {
+func (f *Feature) list(ctx context.Context, _ *operation.None) (*Kept, error) {
 	folders := f.Folders(ctx)
 	out := &Kept{Backups: backupfile.Latest(folders), RestoredFrom: f.owner().Sources}
 	var problems []string

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/storage/backupstore"
 	"muster/log"
 	"muster/router/jobs"
@@ -273,7 +274,7 @@ func (f *Feature) report(ctx context.Context, p state.Progress) error {
 	return f.propose(ctx, state.ProgressEntry(p))
 }
 
-func (f *Feature) initRepository(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*Done, error) {
 	switch {
 	case f.host == nil:
 		return nil, errNoFolder

@@ -56,9 +56,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// None is an empty input.
-type None struct{}
-
 // Done is the result of a change.
 type Done struct {
 	Text string `json:"text"`
@@ -80,7 +77,7 @@ type Jump struct {
 	To   time.Time `json:"to"`
 }
 
-func (f *Feature) status(context.Context, *None) (*Status, error) {
+func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	now := time.Now()
 	s := &Status{Text: textCorrect.Text(), NodeClock: rounded(now), ControlLog: rounded(f.r.State().Clock().Now),
 		Deletion: rounded(compliance.DeletionTime(f.r.State(), now)), Jumps: []Jump{}}
@@ -100,7 +97,7 @@ func (f *Feature) status(context.Context, *None) (*Status, error) {
 
 func rounded(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
 
-func (f *Feature) confirm(ctx context.Context, _ *None) (*Done, error) {
+func (f *Feature) confirm(ctx context.Context, _ *operation.None) (*Done, error) {
 	if lead := f.lead(); lead > maxLead {
 		return nil, fault.New(fault.Conflict, "time.confirm", "", textAheadNow.Text(span(lead)))
 	}

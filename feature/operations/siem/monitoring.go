@@ -76,7 +76,7 @@ func (f *Feature) Checks() []health.Check {
 	if f.router.Live().String(audit.Server) == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, Nothing{})}
+	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
 }
 
 // Metrics implements metric.Source.

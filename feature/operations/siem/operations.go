@@ -27,9 +27,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // Status is the result of siem.status.
 type Status struct {
 	Text    string    `json:"text"`
@@ -50,7 +47,7 @@ func (f *Feature) answerProblem([]byte) []byte {
 	return body
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	q := f.queue()
 	out := &Status{Text: textOff.Text(), Server: q.Server, Queued: q.Len(), Oldest: f.oldest().Truncate(time.Second), Lost: q.Lost - q.Accepted}
 	if q.Server == "" {
@@ -75,7 +72,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 	return out, nil
 }
 
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
 	out, server := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}, live.String(audit.Server)
 	if server == "" {
@@ -99,7 +96,7 @@ type Accepted struct {
 // AuditOutcome implements operation.Batch.
 func (a *Accepted) AuditOutcome() (detail string, err error) { return a.Text, nil }
 
-func (f *Feature) acceptLoss(ctx context.Context, _ *Nothing) (*Accepted, error) {
+func (f *Feature) acceptLoss(ctx context.Context, _ *operation.None) (*Accepted, error) {
 	before, discarded := f.queue(), uint64(0)
 	for q := before; q.Len() > 0 && audit.Server.Get(f.router.State(), 0) == ""; q = f.queue() {
 		if err := f.remove(ctx, q.Last); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/security/tlspolicy"
 )
@@ -33,9 +34,6 @@ var (
 	textStale    = phrase.New("tls.stale", "it is stale since %s; publish a new one")
 	textLoading  = phrase.New("tls.loading", "it is not loaded yet")
 )
-
-// None is an empty input.
-type None struct{}
 
 // Status is the result of tls.status and tls.refresh.
 type Status struct {
@@ -168,7 +166,7 @@ func (f *Feature) collect(ctx context.Context, request string) (all report) {
 
 func (f *Feature) profile() tlspolicy.Profile { return f.r.Live().TLS().Profile() }
 
-func (f *Feature) status(ctx context.Context, _ *None) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	r, profile := f.collect(ctx, ""), string(f.profile())
 	s := &Status{Text: textProfile.Text(profile), Profile: profile, Peers: r.Peers, CRLs: r.CRLs, More: r.More}
 	if len(r.silent) > 0 {
@@ -178,7 +176,7 @@ func (f *Feature) status(ctx context.Context, _ *None) (*Status, error) {
 }
 
 // refresh succeeds only if every node has current CRLs afterwards.
-func (f *Feature) refresh(ctx context.Context, _ *None) (*Status, error) {
+func (f *Feature) refresh(ctx context.Context, _ *operation.None) (*Status, error) {
 	if strings.TrimSpace(f.r.Live().String(setSources)) == "" {
 		return &Status{Text: textNoCRLs.Text(), Profile: string(f.profile())}, nil
 	}

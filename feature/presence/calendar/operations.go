@@ -35,8 +35,8 @@ func (f *Feature) On() bool { return f.server != nil && f.server.Settings() != "
 
 // Personal returns what people choose for themselves from their clients.
 func (f *Feature) Personal() []operation.Operation {
-	choose := func(off bool) func(context.Context, *Nothing) (*Done, error) {
-		return func(ctx context.Context, _ *Nothing) (*Done, error) { return f.choose(ctx, off) }
+	choose := func(off bool) func(context.Context, *operation.None) (*Done, error) {
+		return func(ctx context.Context, _ *operation.None) (*Done, error) { return f.choose(ctx, off) }
 	}
 	return []operation.Operation{
 		operation.Frequent("calendar.hide", operation.Reader, "Stop showing my contacts when I am in a meeting.", choose(true)),
@@ -69,9 +69,6 @@ const (
 
 // noServer is what to do where there is none.
 var noServer = textCalendarOff.Text()
-
-// Nothing is the input of operations that need none.
-type Nothing struct{}
 
 // Status is how reading calendars goes.
 type Status struct {
@@ -191,7 +188,7 @@ func (f *Feature) answerWatch([]byte) []byte {
 	return out
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.On() {
 		return &Status{Text: noServer, Mailboxes: []Mailbox{}}, nil
 	}

@@ -35,9 +35,6 @@ const (
 
 func utc(unix int64) time.Time { return time.Unix(unix, 0).UTC() }
 
-// Nothing is the input of operations without fields.
-type Nothing struct{}
-
 // ApplicationName names an application user.
 type ApplicationName struct {
 	Application string `json:"application" arg:"" help:"Name of the application user."`
@@ -94,7 +91,7 @@ type ApplicationLine struct {
 	LoggedIn    bool      `json:"logged_in"`
 }
 
-func (f *Feature) listApplications(context.Context, *Nothing) (*ApplicationList, error) {
+func (f *Feature) listApplications(context.Context, *operation.None) (*ApplicationList, error) {
 	r, out := f.router.State(), &ApplicationList{[]ApplicationLine{}}
 	for _, a := range state.Applications(r) {
 		out.Applications = append(out.Applications, ApplicationLine{a.Name, a.Description, utc(a.Created), state.GetSession(r, a.Name, "") != nil})
@@ -118,7 +115,7 @@ type EndpointLine struct {
 	Problem     string    `json:"problem"`
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	r := f.router.State()
 	out := &Status{len(fsm.Keys(r, state.SessionTable, nil)), len(fsm.Keys(r, state.SubscriptionTable, nil)), []EndpointLine{}}
 	endpoints, problems := state.Endpoints(r), map[uint32]string{}

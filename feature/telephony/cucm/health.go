@@ -2,10 +2,11 @@ package cucm
 
 import (
 	"maps"
-	"muster/internal/operation"
-	"muster/monitor/health"
 	"slices"
 	"strings"
+
+	"muster/internal/operation"
+	"muster/monitor/health"
 )
 
 var connectionCheck = health.DeclareConnection(health.Connection{Name: "cucm", Title: "Unified CM (CUCM)", Severity: health.Critical, Role: operation.HelpDesk,
@@ -16,5 +17,5 @@ func (f *Feature) Checks() []health.Check {
 	if f.cm == nil || strings.Join(slices.Collect(maps.Values(f.cm.All())), "") == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.preflight, Nothing{})}
+	return []health.Check{health.Test(connectionCheck, "", f.preflight, operation.None{})}
 }

@@ -35,15 +35,12 @@ func (f *Feature) Operations() []operation.Operation {
 	)
 }
 
-// Nothing is the input of operations that need none.
-type Nothing struct{}
-
 // noCallManager is what to do where there is none.
 var noCallManager = textSyncOff.Text()
 
 func (f *Feature) there() bool { return f.cm != nil && len(f.cm.All()) > 0 }
 
-func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+func (f *Feature) preflight(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	var steps []operation.Step
 	if f.cm != nil {
 		steps = f.cm.Examine(ctx)
@@ -133,7 +130,7 @@ func (f *Feature) worker(ctx context.Context) (all []progress, node uint32) {
 	return nil, 0
 }
 
-func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.there() {
 		return &Status{State: StateOff, Text: noCallManager, Problems: []Problem{}, CallManagers: []Manager{}}, nil
 	}
@@ -284,7 +281,7 @@ func (f *Feature) wakeWorker(ctx context.Context, everything bool) bool {
 // beginTime is for a node to begin after the settings were changed, or after there was an election.
 const beginTime = 5 * time.Second
 
-func (f *Feature) now(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) now(ctx context.Context, _ *operation.None) (*Done, error) {
 	if !f.there() {
 		return nil, fault.New(fault.NotFound, "sync.now", "", noCallManager)
 	}
@@ -300,7 +297,7 @@ func (f *Feature) now(ctx context.Context, _ *Nothing) (*Done, error) {
 // confirmTime is for how long a confirmation holds.
 const confirmTime = time.Hour
 
-func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
+func (f *Feature) confirm(ctx context.Context, _ *operation.None) (*Done, error) {
 	var entries []*log.Entry
 	losses := 0
 	if f.there() {

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 // Configuration is the result of sync.config.
@@ -58,7 +59,7 @@ type GroupLine struct {
 	Reason  string   `json:"reason"` // why not
 }
 
-func (f *Feature) showConfig(context.Context, *Nothing) (*Configuration, error) {
+func (f *Feature) showConfig(context.Context, *operation.None) (*Configuration, error) {
 	r := f.r.State()
 	out := &Configuration{Profiles: []ProfileLine{}, Services: []ServiceLine{}, LDAP: []LDAPLine{}, Groups: []GroupLine{}}
 	out.addProfiles(r, "")
