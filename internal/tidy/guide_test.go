@@ -24,7 +24,7 @@ func TestGuideExample(t *testing.T) {
 	unreleased := 1 + len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAllString(read(t, "docs/releases.md"), -1))
 	const newest = "NewestVersion ClusterVersion = "
 	files["log/kinds.go"] = strings.Replace(files["log/kinds.go"], fmt.Sprint(newest, log.NewestVersion), fmt.Sprint(newest, unreleased), 1)
-	for name, want := range map[string]string{"log/kinds.go": `"feature/motto/state", Control, %d,`, "feature/motto/state/state.go": ".Since(%d)"} {
+	for name, want := range map[string]string{"log/kinds.go": `"feature/contacts/motto/state", Control, %d,`, "feature/contacts/motto/state/state.go": ".Since(%d)"} {
 		if want = fmt.Sprintf(want, unreleased); !strings.Contains(files[name], want) {
 			t.Errorf("the example's %s must use the unreleased cluster version: %s", name, want)
 		}
@@ -50,9 +50,9 @@ func TestGuideExample(t *testing.T) {
 		}
 	}
 	for _, args := range []string{
-		"./feature/motto/state -update",
-		"./feature/motto/... ./edges/quote ./log ./cmd/internal/modules",
-		"./cmd/internal/scenarios -run=^TestScenarios$/^motto$|^(TestAdvertisedIsThere|TestRequestsAreComplete|TestSpecifications)$",
+		"./feature/contacts/motto/state -update",
+		"./feature/contacts/motto/... ./edges/quote ./log ./cmd/internal/modules",
+		"./cmd/internal/scenarios -run=^TestScenarios$/^contacts$/^motto$|^(TestAdvertisedIsThere|TestRequestsAreComplete|TestSpecifications)$",
 		"./internal/tidy -run=^(TestImports|TestDocumented|TestStatePackagesArePure|TestKindOwnersExist)$",
 	} {
 		cmd := exec.Command("go", append([]string{"test"}, strings.Fields(args)...)...)
@@ -69,7 +69,7 @@ func guideFiles(t *testing.T) map[string]string {
 	const kinds, features, edges = "log/kinds.go", "cmd/internal/modules/features.go", "cmd/internal/modules/edges.go"
 	// The output of protoc for the guide's motto.proto, since tests do not have protoc.
 	generated := read(t, "internal/tidy/testdata/motto.pb.go")
-	files := map[string]string{"feature/motto/state/mottopb/motto.pb.go": generated, kinds: read(t, kinds), features: read(t, features), edges: read(t, edges)}
+	files := map[string]string{"feature/contacts/motto/state/mottopb/motto.pb.go": generated, kinds: read(t, kinds), features: read(t, features), edges: read(t, edges)}
 	insert := func(name, after, text string) {
 		if !strings.Contains(files[name], after) {
 			t.Fatalf("%s lacks %q, after which the guide adds a line", name, after)
@@ -92,9 +92,9 @@ func guideFiles(t *testing.T) map[string]string {
 			head, table, _ := strings.Cut(files[kinds], "\nvar kinds = ")
 			files[kinds] = head + "\nvar kinds = " + strings.Replace(table, "\n}\n", "\n"+text+"}\n", 1)
 		case strings.Contains(text, "func (f *Feature)"):
-			files["feature/motto/motto.go"] += text
+			files["feature/contacts/motto/motto.go"] += text
 		case strings.Contains(text, "motto.New()"):
-			insert(features, "import (\n", "\t\"muster/feature/motto\"\n")
+			insert(features, "import (\n", "\t\"muster/feature/contacts/motto\"\n")
 			insert(features, "\t\taccount.New(),\n", text)
 		case strings.Contains(text, "quote.Edge()"):
 			insert(edges, "import (\n", "\t\"muster/edges/quote\"\n")

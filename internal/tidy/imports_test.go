@@ -3,6 +3,7 @@ package tidy
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -152,9 +153,12 @@ func TestStandardLogIsBanned(t *testing.T) {
 	}
 }
 
+// loadTree parses the module once for all tests, which only read it.
+var loadTree = sync.OnceValues(func() (*Tree, error) { return Load("../..") })
+
 func load(t *testing.T) *Tree {
 	t.Helper()
-	tree, err := Load("../..")
+	tree, err := loadTree()
 	if err != nil {
 		t.Fatal(err)
 	}
