@@ -20,11 +20,13 @@ import (
 	"fmt"
 	"math/big"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/security/fips"
 )
 
 // Validity periods. The CA outlives any realistic cluster; a node's
@@ -182,6 +184,11 @@ func (ca *CA) Sign(request []byte, clusterID string, node uint32, name string, n
 		return nil, fault.New(fault.TooLarge, "pki.sign", name, "the certificate request is too large; check that both nodes run compatible releases")
 	}
 	csr, err := x509.ParseCertificateRequest(request)
+	if err == nil && slices.Contains([]x509.SignatureAlgorithm{x509.SHA1WithRSA, x509.ECDSAWithSHA1, x509.DSAWithSHA1}, csr.SignatureAlgorithm) {
+		if err := fips.Refuse("this certificate request", "SHA-1", "sign it with SHA-256"); err != nil {
+			return nil, err
+		}
+	}
 	if err == nil {
 		err = csr.CheckSignature()
 	}
