@@ -42,10 +42,15 @@ type Visit struct {
 type Record struct {
 	Logins   []Visit `json:"logins,omitempty"`
 	Refusals []Visit `json:"refusals,omitempty"`
+	Account  uint64  `json:"account,omitempty"` // see Book.Account; 0 in the records of earlier releases
 }
 
 // Book keeps the records. It is safe for concurrent use.
 type Book struct {
+	// Account identifies the present holder of a JID. It hides the previous holder's record on a node that has missed the
+	// deletion, as by catching up from a snapshot. Set it before use; it may be nil.
+	Account func(user string) uint64
+
 	store fsm.Store
 	users [locks]sync.Mutex
 
@@ -80,6 +85,13 @@ func (b *Book) Refused(v Visit, exists bool) {
 func (b *Book) Of(user string) (r Record) {
 	if v, ok, err := b.store.Get(key(user)); ok && err == nil {
 		_ = json.Unmarshal(v, &r) // what cannot be read is written anew
+	}
+	if b.Account != nil {
+		holder := b.Account(user)
+		if r.Account != 0 && r.Account != holder {
+			r = Record{}
+		}
+		r.Account = holder
 	}
 	return r
 }

@@ -12,6 +12,7 @@ import (
 	"muster/feature/identity/aliases"
 	"muster/feature/identity/sso"
 	message "muster/feature/messaging/message/state"
+	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/operation"
 )
@@ -157,5 +158,23 @@ func testSuccessorCannotUseResumptionID(t *testing.T) {
 	c.exchange(sasl2("PLAIN", "\x00max\x00"+labPassword, ""), "</success>")
 	if got := c.exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed|<failed"); got != "<failed" {
 		t.Errorf("the next holder of the JID gets %s", got)
+	}
+}
+
+func TestSuccessorHasNoLoginHistory(t *testing.T) { nodetest.Run(t, testSuccessorHasNoLoginHistory) }
+
+func testSuccessorHasNoLoginHistory(t *testing.T) {
+	l := newLab(t, "local")
+	u, key := l.user(), []byte("l"+labUser.String())
+	l.session("desk")
+	l.await("the login is not recorded", func() bool { return len(l.logins.Of(u.Name).Logins) > 0 })
+	record, _, err := l.presence.Get(key)
+	l.check(err)
+	l.commit(user.EraseEntry(u.Name))
+	time.Sleep(time.Second)
+	l.commit(user.CreateEntry(u))
+	l.check(l.presence.Apply([]fsm.Op{{Key: key, Value: record}})) // as on a node that has missed the deletion
+	if got := l.logins.Of(u.Name); len(record) == 0 || len(got.Logins) > 0 {
+		t.Errorf("the new account has the logins %+v of the record %s", got.Logins, record)
 	}
 }

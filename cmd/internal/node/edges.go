@@ -10,6 +10,7 @@ import (
 	"muster/edges"
 	"muster/edges/xmpp"
 	"muster/feature/identity/register"
+	"muster/fsm/user"
 	"muster/internal/network/sockets"
 	"muster/internal/process/metric"
 	"muster/monitor"
@@ -21,6 +22,10 @@ const clientKeyLabel = "muster client edge"
 // openAuth creates the authentication service that all edges share.
 func (n *Node) openAuth() {
 	n.logins = history.New(n.presence)
+	n.logins.Account = func(name string) uint64 {
+		u, _ := user.Get(n.machine, name)
+		return u.Incarnation()
+	}
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
 		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Alarms: n.alarms, Propose: proposer{n}.Propose})
