@@ -12,6 +12,7 @@ import (
 var integrations = map[string]func(operator) bool{
 	"cucm":      operator.synchronizeCUCM,
 	"syslog":    operator.notifySyslog,
+	"siem":      operator.exportAudit,
 	"sip-users": operator.migrateSIPUser,
 }
 

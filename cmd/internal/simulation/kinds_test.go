@@ -34,8 +34,6 @@ var unwrittenKinds = map[string]string{
 	"sso.end":                 "it needs a session from sso.login",
 	"pws.expire":              "endpoints and subscriptions last at least an hour, which is longer than a run",
 	"compliance.journal":      "it needs an SMTP server, and the simulated network has none",
-	"audit.batch":             "it needs a syslog server, and the simulated network has none",
-	"audit.progress":          "it needs a syslog server, and the simulated network has none",
 	"peer.remove":             "the model assumes that the clusters stay paired",
 	"scheme.skip":             "it needs a JID that is taken between the start of a scheme change and its rename",
 	"sipfederation.put":       "it needs a dialog with a SIP server, and the nodes have no SIP listener",
