@@ -40,6 +40,8 @@ type Listener struct {
 	Default string // ":5060"; "" for off
 	Demo    int    // the port of the first node of a demo cluster; 0: it has none
 	Help    string // a sentence: what connects here
+
+	Plaintext bool // it offers no TLS
 }
 
 // Node is what an edge gets of the node that it serves.

@@ -265,7 +265,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"checklist.dismiss":  {{in: object{"item": "voters"}, web: "POST checklist/dismiss?item=voters", prepare: first("checklist.restore", object{"item": "voters"})}},
 		"checklist.restore":  {{in: object{"item": "voters"}, web: "POST checklist/restore?item=voters", prepare: first("checklist.dismiss", object{"item": "voters"})}},
 
-		"system.check": {{cli: "check --all", web: "GET checks", shows: "n1 is "}}, // ready or not: other cases stop its services
+		"system.check":           {{cli: "check --all", web: "GET checks", shows: "n1 is "}}, // ready or not: other cases stop its services
+		"system.check-hardening": {{cli: "check --hardening", web: "GET hardening", shows: "the firewall cannot be tested"}},
 		"system.check-login": {{in: object{"user": alice, "body": object{"password": testSecret}}, cli: "check --all --login " + alice,
 			web: "POST checks?user=" + alice + "&password=" + testSecret, shows: "n1: the login check failed"}}, // this node advertises port 0
 		"cluster.version":  {{cli: "cluster version raise", web: "POST version", fails: "the newest that this release supports"}},

@@ -24,9 +24,10 @@ var checkStatuses = map[health.Status]int{health.OK: 0, health.Warning: 1, healt
 const checkTimeout = 25 * time.Second
 
 type checkCmd struct {
-	Login string `placeholder:"JID" help:"Also log in as this user at every node and send a test message. The password is prompted for, or read from the first line of standard input."`
-	All   bool   `help:"Also list the checks that passed or were skipped, and the whole installation checklist."`
-	JSON  bool   `help:"Print JSON."`
+	Login     string `placeholder:"JID" xor:"kind" help:"Also log in as this user at every node and send a test message. The password is prompted for, or read from the first line of standard input."`
+	Hardening bool   `xor:"kind" help:"Test the hardening of every node instead: disk encryption, ports, TLS, accounts and audit."`
+	All       bool   `help:"Also list the checks that passed or were skipped, and the whole installation checklist."`
+	JSON      bool   `help:"Print JSON."`
 }
 
 // Run checks the cluster.
@@ -47,6 +48,9 @@ func (c *checkCmd) Run(a *app) error {
 }
 
 func (c *checkCmd) request(a *app) (report health.Report, err error) {
+	if c.Hardening {
+		return requestCheck(a, checkTimeout, http.MethodGet, "/check/hardening", nil)
+	}
 	if c.Login == "" {
 		return requestCheck(a, checkTimeout, http.MethodGet, "/check", nil)
 	}
@@ -70,6 +74,9 @@ func requestCheck(a *app, timeout time.Duration, method, path string, body any) 
 func (c *checkCmd) print(a *app, r health.Report) {
 	summary := fmt.Sprintf("%d critical, %d unknown, %d warning, %d skipped, %d passed",
 		r.Count(health.Critical), r.Count(health.Unknown), r.Count(health.Warning), r.Count(health.Skipped), r.Count(health.OK))
+	if n := r.Count(health.Attested); n > 0 {
+		summary += fmt.Sprintf(", %d attested but not verified", n)
+	}
 	if r.Status.Bad() {
 		summary = r.Results[0].Title + " (" + summary + ")"
 	}

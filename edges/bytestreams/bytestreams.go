@@ -24,7 +24,7 @@ import (
 
 // Edge declares the edge.
 func Edge() edges.Edge {
-	return edges.Edge{Name: "bytestreams", Harm: monitor.ImpactNone, Open: open, Listeners: []edges.Listener{{Key: "listen", Name: "bytestreams", Demo: 7777,
+	return edges.Edge{Name: "bytestreams", Harm: monitor.ImpactNone, Open: open, Listeners: []edges.Listener{{Key: "listen", Name: "bytestreams", Demo: 7777, Plaintext: true,
 		Help: "SOCKS5 file transfer proxy (XEP-0065), usually :7777"}}}
 }
 

@@ -172,6 +172,8 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.CheckLogin) (health.Report, error) {
 			return op.CheckLogin(ctx, in.User, in.Body.Password)
 		}, sensitive)
+	SystemCheckHardening = declare("system.check-hardening", "GET /check/hardening", operation.Reader, "Test the hardening of every node: disk encryption, ports, TLS, accounts and audit.",
+		plain(Operator.CheckHardening))
 	ClusterEvents = declare("cluster.events", "GET /events", operation.Reader, "Stream status, ha and alarms as server-sent events whenever they change. Reconnect when the stream ends.",
 		stateEvents, produces(EventStream))
 	ClusterVersions = declare("cluster.versions", "GET /version", operation.Reader, "Show the cluster version and what a newer one enables.",

@@ -111,6 +111,8 @@ type Overview interface {
 	Check(ctx context.Context) (health.Report, error)
 	// CheckLogin is Check with a login as the user at every node.
 	CheckLogin(ctx context.Context, user, password string) (health.Report, error)
+	// CheckHardening tests the items of the hardening guide on every node.
+	CheckHardening(ctx context.Context) (health.Report, error)
 	// Backup writes a backup. begin hears its size in bytes before the first of them.
 	Backup(ctx context.Context, w io.Writer, req adminapi.BackupRequest, begin func(size int64)) error
 }

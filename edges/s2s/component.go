@@ -35,7 +35,7 @@ func ComponentEdge() edges.Edge {
 	return edges.Edge{
 		Name: ComponentServiceName, Harm: monitor.ImpactNone,
 		Listeners: []edges.Listener{
-			{Key: "listen", Name: "component", Demo: 5347, Help: "external components (XEP-0114) without TLS; use a loopback address such as 127.0.0.1:5347"},
+			{Key: "listen", Name: "component", Demo: 5347, Plaintext: true, Help: "external components (XEP-0114) without TLS; use a loopback address such as 127.0.0.1:5347"},
 			{Key: "tls_listen", Name: "component-tls", Help: "external components with direct TLS"},
 		},
 		Open: func(n *edges.Node) (monitor.Service, error) { return openComponents(n) },

@@ -57,7 +57,7 @@ func EdgeWithMedia(openMedia softphone.OpenMedia) edges.Edge {
 	return edges.Edge{
 		Name: "sip",
 		Listeners: []edges.Listener{
-			{Key: keyListen, Name: nameListen, Demo: 5060, Help: "SIP trunks and phones over UDP and TCP, usually :5060"},
+			{Key: keyListen, Name: nameListen, Demo: 5060, Plaintext: true, Help: "SIP trunks and phones over UDP and TCP, usually :5060"},
 			{Key: keyTLS, Name: nameTLS, Demo: 5061, Help: "SIP trunks and phones over TLS, usually :5061"},
 			{Key: keyMutual, Name: nameMutual, Help: "SIP trunks with mutual TLS, usually :5062"},
 		},

@@ -18,13 +18,16 @@ type Status string
 // The statuses, from best to worst.
 const (
 	OK       Status = "ok"
-	Skipped  Status = "skipped" // the check does not apply, or the caller's role may not run it
+	Skipped  Status = "skipped"  // the check does not apply, or the caller's role may not run it
+	Attested Status = "attested" // the check cannot tell, and an administrator has stated that the condition holds
 	Warning  Status = "warning"
 	Unknown  Status = "unknown" // the check timed out or could not run
 	Critical Status = "critical"
 )
 
-func (s Status) rank() int { return slices.Index([]Status{OK, Skipped, Warning, Unknown, Critical}, s) }
+func (s Status) rank() int {
+	return slices.Index([]Status{OK, Skipped, Attested, Warning, Unknown, Critical}, s)
+}
 
 // Bad reports whether the status needs an administrator's attention.
 func (s Status) Bad() bool { return s.rank() >= Warning.rank() }

@@ -10,7 +10,7 @@ import (
 
 // Report holds the results of all health checks. It is the output of the system.check operation.
 type Report struct {
-	Status  Status   `json:"status"` // worst status among the results; Skipped counts as OK
+	Status  Status   `json:"status"` // worst status among the results; Skipped and Attested count as OK
 	Node    string   `json:"node"`   // the node that ran the checks
 	Results []Result `json:"results"`
 

@@ -31,7 +31,7 @@ rand_serial = yes
 unique_subject = no
 copy_extensions = copy
 default_md = sha256
-default_days = 2
+default_days = 90
 default_crl_days = 1
 policy = names
 [names]
@@ -68,7 +68,7 @@ class Authority:
         self.dir, self.pem, self.config = folder, folder / "ca.pem", folder / "ca.conf"
         self.config.write_text(CA_CONFIG.format(dir=folder))
         (folder / "index.txt").touch()
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=Test CA", "-days", "2", "-keyout", folder / "ca.key", "-out", self.pem)
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=Test CA", "-days", "90", "-keyout", folder / "ca.key", "-out", self.pem)
 
     def issue(self, name: str, cert: Path, key: Path) -> None:
         request = self.dir / "request.pem"

@@ -286,6 +286,7 @@ func (n *Node) start() (err error) {
 	n.group.Handle(askLogins, n.serveLogins)
 	n.group.Handle(askTrace, n.serveTrace)
 	n.group.Handle(askFigures, n.serveFigures)
+	n.group.Handle(askHardening, n.serveHardening)
 	n.group.Handle(askAlarms, n.serveAlarms)
 	n.group.Handle(askDiagnosis, n.serveDiagnosis)
 	n.keeper = &replication.Gatekeeper{Group: n.group, Machine: n.machine, Mesh: n.mesh, Dir: n.o.Config.Data, Logger: n.logger, Audited: true}

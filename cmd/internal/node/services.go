@@ -134,6 +134,7 @@ func (n *Node) Operator() *operate.Operator {
 		Checkers:       func() []health.Checker { return partsAs[health.Checker](n) },
 		NodeAlarms:     n.askAboutAlarms,
 		Checklist:      part[operate.Checklist](n),
+		Hardening:      n.askAboutHardening,
 		CheckNetwork:   true,
 	})
 }

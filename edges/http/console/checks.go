@@ -11,11 +11,12 @@ import (
 	"muster/monitor/health"
 )
 
-// checksPage is the Troubleshooter.
+// checksPage is the Troubleshooter or the hardening check.
 type checksPage struct {
 	Bad                    []finding
 	Groups                 []checkGroup
-	Skipped                []string
+	Hardening              bool
+	Skipped, Attested      []string
 	Passed, Warned, Failed int
 	Records                []struct{ Record string } // for the DNS zone
 }
@@ -41,6 +42,16 @@ func showChecks(q *request) error {
 	return q.showHealth(report)
 }
 
+func showHardening(q *request) error {
+	report, err := execute(q, http.SystemCheckHardening, adminapi.None{})
+	if err != nil {
+		return err
+	}
+	page := q.resultsOf(report)
+	page.Hardening = true
+	return q.page("checks", page)
+}
+
 func checkLogin(q *request) error {
 	in := adminapi.CheckLogin{User: strings.TrimSpace(q.PostFormValue("user")), Body: adminapi.LoginPassword{Password: q.PostFormValue("password")}}
 	report, err := execute(q, http.SystemCheckLogin, in)
@@ -51,11 +62,21 @@ func checkLogin(q *request) error {
 }
 
 func (q *request) showHealth(r health.Report) error {
+	page := q.resultsOf(r)
+	var dns struct{ Records []struct{ Record string } }
+	_ = q.call("federation.dns", nil, &dns) // the checks are useful without them
+	page.Records = dns.Records
+	return q.page("checks", page)
+}
+
+func (q *request) resultsOf(r health.Report) checksPage {
 	page := checksPage{Passed: r.Count(health.OK), Warned: r.Count(health.Warning), Failed: r.Count(health.Critical) + r.Count(health.Unknown)}
 	for _, one := range r.Results {
 		switch one.Status {
 		case health.Skipped:
 			page.Skipped = append(page.Skipped, one.Title)
+		case health.Attested:
+			page.Attested = append(page.Attested, one.Title)
 		case health.OK:
 			i := slices.IndexFunc(page.Groups, func(g checkGroup) bool { return g.Name == one.Group })
 			if i < 0 {
@@ -66,10 +87,7 @@ func (q *request) showHealth(r health.Report) error {
 			page.Bad = append(page.Bad, q.findingOf(one))
 		}
 	}
-	var dns struct{ Records []struct{ Record string } }
-	_ = q.call("federation.dns", nil, &dns) // the checks are useful without them
-	page.Records = dns.Records
-	return q.page("checks", page)
+	return page
 }
 
 // findingOf links a result to its page, if the reader may open that.

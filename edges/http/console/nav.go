@@ -67,6 +67,7 @@ var navigation = []navSection{
 	}},
 	{"integrations", "part", integrationEntries()},
 	{"security", "key", []navEntry{
+		{"nav.hardening", "hardening", "system.check-hardening", nil},
 		{"nav.certificates", "certificates", "certs.list", nil},
 		{"do.tls.status", "do/tls.status", "tls.status", []string{"do/tls."}},
 		{"feature.token", "tokens", "token.list", []string{"features/token", "do/token."}},

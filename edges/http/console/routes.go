@@ -120,6 +120,7 @@ func init() { // the handlers show links to one another
 
 		{"GET " + Root + "alarms", "alarm.list", showAlarms},
 		{"GET " + Root + "checks", "system.check", snapshot(showChecks)},
+		{"GET " + Root + "hardening", "system.check-hardening", snapshot(showHardening)},
 		{"POST " + Root + "checks", "system.check-login", checkLogin},
 		{"GET " + Root + "reports", "report.saved", showReports},
 		{"POST " + Root + "reports", "report.make", keepReport}, // each kind says which role it needs

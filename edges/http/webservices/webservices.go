@@ -45,7 +45,7 @@ const requestTimeout = 20 * time.Second
 // Edge declares the edge. Both services also answer on the HTTPS port.
 func Edge() edges.Edge {
 	return edges.Edge{Name: "pws", Harm: monitor.ImpactNone, Open: open, Listeners: []edges.Listener{
-		{Key: "listen", Name: "pws", Demo: 8082, Help: "Presence Web Service without TLS, usually :8082"},
+		{Key: "listen", Name: "pws", Demo: 8082, Plaintext: true, Help: "Presence Web Service without TLS, usually :8082"},
 		{Key: "tls_listen", Name: "pws-tls", Demo: 8083, Help: "separate port for the Presence Web Service, usually :8083; https.listen also serves it"},
 	}}
 }

@@ -47,7 +47,7 @@ func Edge() edges.Edge {
 	return edges.Edge{Name: "sip_federation", Harm: monitor.ImpactNone, Open: openFederation,
 		Listeners: []edges.Listener{
 			{Key: keyFederationTLS, Name: "sip_federation", Demo: 5063, Help: "federated SIP servers with mutual TLS, usually :5061"},
-			{Key: keyFederationTCP, Name: "sip_federation_tcp", Demo: 5064, Help: "federated SIP servers and TLS-terminating proxies over plain TCP, in a trusted network"},
+			{Key: keyFederationTCP, Name: "sip_federation_tcp", Demo: 5064, Plaintext: true, Help: "federated SIP servers and TLS-terminating proxies over plain TCP, in a trusted network"},
 		}}
 }
 

@@ -88,7 +88,7 @@ func (f *Feature) Checklist(ctx context.Context) []health.Item {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	known := facts{f.sources, f.host, f.r.State(), sync.OnceValue(func() map[string][]Certificate { return f.host.ServerCertificates(ctx) })}
+	known := f.facts(ctx)
 	steps, skipped := known.steps(), dismissed(known.state)
 	items := make([]health.Item, len(steps))
 	var running sync.WaitGroup
@@ -100,6 +100,18 @@ func (f *Feature) Checklist(ctx context.Context) []health.Item {
 	}
 	running.Wait()
 	return items
+}
+
+// Certificates checks the item of that name, even if it is dismissed. It requires a Host.
+func (f *Feature) Certificates(ctx context.Context) (item health.Item) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	item.State, item.Problem = f.judge(ctx, f.facts(ctx).serverCertificates)
+	return item
+}
+
+func (f *Feature) facts(ctx context.Context) facts {
+	return facts{f.sources, f.host, f.r.State(), sync.OnceValue(func() map[string][]Certificate { return f.host.ServerCertificates(ctx) })}
 }
 
 func (f *Feature) judge(ctx context.Context, probe Probe) (health.ItemState, string) {

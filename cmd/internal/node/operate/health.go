@@ -24,6 +24,7 @@ var ruleWitness = health.Declare(health.Rule{Name: "witness", Group: health.Inte
 // Checklist is the feature that owns the installation checklist.
 type Checklist interface {
 	Checklist(ctx context.Context) []health.Item
+	Certificates(ctx context.Context) health.Item
 }
 
 // Check implements http.Overview.

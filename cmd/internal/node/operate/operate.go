@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/auth/names"
+	"muster/cmd/internal/node/hardening"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm"
@@ -123,6 +124,7 @@ type Parts struct {
 	Checkers     func() []health.Checker                              // the features and edges that have checks
 	NodeAlarms   func(ctx context.Context) map[string][]monitor.Alarm // by the name of each node that answers
 	Checklist    Checklist                                            // may be nil
+	Hardening    func(ctx context.Context) map[string]hardening.Facts // by the name of each node that answers
 	CheckNetwork bool                                                 // checks may connect to the nodes' client ports and query DNS
 }
 

@@ -1,0 +1,80 @@
+package hardening
+
+import (
+	"maps"
+	"net"
+	"os"
+	"slices"
+
+	"muster/cmd/internal/bootstrap"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/internal/security/tlspolicy"
+	"muster/internal/storage/encryption"
+	"muster/monitor"
+	"muster/monitor/health"
+)
+
+var (
+	ruleDisk = health.Declare(health.Rule{Name: "hardening-disk", Group: groupDisk, Severity: health.Unknown, Page: "settings?search=hardening",
+		Passed: "%s: the data directory and any swap space are encrypted", Failed: "%s: no disk encryption was detected",
+		Problem: "Messages, files and keys are plain text on these disks, unless a hypervisor or SAN encrypts them.",
+		Fix:     "Use LUKS or fscrypt. If the disks are encrypted otherwise, run muster settings set hardening.attest_disk STATEMENT --node %s."})
+	rulePrivate = health.Declare(health.Rule{Name: "hardening-permissions", Group: groupDisk, Severity: health.Critical,
+		Passed: "%s: only the service user can open the data directory", Failed: "%s: other users may be able to open the data directory",
+		Problem: "Whoever can read it has all messages and keys.", Fix: "On %s, run chmod 700 %s."})
+	ruleListeners = health.Declare(health.Rule{Name: "hardening-listeners", Group: groupPorts, Severity: health.Critical,
+		Passed: "%s: no SIP, component, web service or SOCKS5 listener is open to the network without TLS", Failed: "%s: listeners without TLS are open to the network",
+		Problem: "Their traffic can be read and altered.", Fix: "In musterd.yaml on %s, set them to off or to a loopback address, and restart the node."})
+	ruleFirewall = health.Declare(health.Rule{Name: "hardening-firewall", Group: groupPorts, Severity: health.Unknown, Page: "settings?search=hardening",
+		Failed: "%s: the firewall cannot be tested", Problem: "The cluster port, /health and /metrics may be open to all networks.",
+		Fix: "Restrict them, then run muster settings set hardening.attest_firewall STATEMENT --node %s."})
+	ruleProfile = health.Declare(health.Rule{Name: "hardening-profile", Group: groupTLS, Severity: health.Critical, Page: "do/tls.status",
+		Passed: "%s uses the TLS profile %s", Failed: "%s uses the TLS profile %s, which accepts CBC with SHA-1",
+		Problem: "Connections can use weak cipher suites.", Fix: "Review muster status tls, then set tls.profile to modern or fips."})
+)
+
+// Facts are what only a node itself knows.
+type Facts struct {
+	Node      string
+	Data      string   // the data directory
+	Unproven  []string // storage that is not known to be encrypted, or why that could not be determined
+	Exposure  string   // the data directory's mode if others have access, or why it could not be read
+	Plaintext []string // listeners
+	Profile   tlspolicy.Profile
+	Alarms    []monitor.Alarm
+}
+
+// Inspect returns the facts of this host and its configuration file.
+func Inspect(c bootstrap.Config) Facts {
+	f := Facts{Data: c.Data}
+	var err error
+	if f.Unproven, err = encryption.Local().Unproven(c.Data); err != nil {
+		f.Unproven = append(f.Unproven, err.Error())
+	}
+	if info, err := os.Stat(c.Data); err != nil {
+		f.Exposure = err.Error()
+	} else if info.Mode().Perm()&0o077 != 0 {
+		f.Exposure = info.Mode().String()
+	}
+	for _, edge := range slices.Sorted(maps.Keys(c.Edges)) {
+		for _, l := range c.Edges[edge] {
+			if host, _, _ := net.SplitHostPort(l.Address); l.Plaintext && l.Address != "" && !isLoopback(host) {
+				f.Plaintext = append(f.Plaintext, edge+"."+l.Key+" ("+l.Address+")")
+			}
+		}
+	}
+	return f
+}
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+func (f Facts) results(state fsm.Reader, n cluster.Node) []health.Result {
+	return []health.Result{
+		attest(ruleDisk.Result(len(f.Unproven) == 0, n.Name).Because(health.List(f.Unproven)), state, attestDisk, n.ID),
+		rulePrivate.Result(f.Exposure == "", n.Name, f.Data).Because(f.Exposure),
+		ruleListeners.Result(len(f.Plaintext) == 0 || n.Witness, n.Name).Because(health.List(f.Plaintext)), // a witness starts no edge
+		attest(ruleFirewall.Result(false, n.Name), state, attestFirewall, n.ID),
+		ruleProfile.Result(slices.Contains(tlspolicy.Strict, f.Profile), n.Name, string(f.Profile)),
+	}
+}
