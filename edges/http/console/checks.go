@@ -100,7 +100,8 @@ func (q *request) findingOf(r health.Result) finding {
 		r.Page = cmp.Or(strings.TrimPrefix(taskOf(monitor.Alarm{Name: r.Subject}, q.texts).URL(), Root), r.Page)
 		f.Alarms = nil // the title names it
 	}
-	if e := entryOf(r.Page); r.Page != "" && q.mayRun(e.operation) {
+	path, _, _ := strings.Cut(r.Page, "?")
+	if e := entryOf(path); r.Page != "" && q.mayRun(e.operation) {
 		f.URL, f.Link = Root+r.Page, q.texts.say(e.label)
 	}
 	return f
