@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/auth/names"
+	"muster/cmd/internal/node/hardening"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm"
@@ -124,6 +125,7 @@ type Parts struct {
 	Checkers     func() []health.Checker                              // the features and edges that have checks
 	NodeAlarms   func(ctx context.Context) map[string][]monitor.Alarm // by the name of each node that answers
 	Checklist    Checklist                                            // may be nil
+	Hardening    func(ctx context.Context) map[string]hardening.Facts // by the name of each node that answers
 	CheckNetwork bool                                                 // checks may connect to the nodes' client ports and query DNS
 }
 
