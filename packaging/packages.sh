@@ -30,7 +30,7 @@ find dist/root -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 for form in deb rpm; do
 	dist/tool/nfpm package --config packaging/nfpm.yaml --packager "$form" --target dist/
 done
-"$GO" run ./packaging/sbom -version "$VERSION-$REVISION" -epoch "$SOURCE_DATE_EPOCH" -modules "$("$GO" env GOMODCACHE)" dist/root/usr/bin/* >"dist/muster_$VERSION-${REVISION}_$ARCH.cdx.json"
+"$GO" run ./packaging/sbom -version "$VERSION-$REVISION" -epoch "$SOURCE_DATE_EPOCH" dist/root/usr/bin/* >"dist/muster_$VERSION-${REVISION}_$ARCH.cdx.json"
 rm -rf dist/root dist/tool
 
 cd dist

@@ -54,6 +54,10 @@ type hash struct {
 	Content   string `json:"content"`
 }
 
+type license struct {
+	Expression string `json:"expression"`
+}
+
 type property struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
@@ -68,9 +72,8 @@ func main() {
 	version := flag.String("version", "", "version of the packages")
 	epoch := flag.Int64("epoch", 0, "time of the commit, in seconds since 1970")
 	chat := flag.String("chat", "edges/http/chat", "directory of the web chat")
-	cache := flag.String("modules", "", "directory of the Go module cache")
 	flag.Parse()
-	doc, err := describe(*version, time.Unix(*epoch, 0), *chat, *cache, flag.Args())
+	doc, err := describe(*version, time.Unix(*epoch, 0), *chat, flag.Args())
 	if err == nil {
 		out := json.NewEncoder(os.Stdout)
 		out.SetIndent("", "  ")
@@ -83,8 +86,8 @@ func main() {
 }
 
 // describe lists the programs, their Go modules, and the libraries of the web chat.
-func describe(version string, at time.Time, chat, cache string, programs []string) (*document, error) {
-	root := component{Ref: "muster", Type: "application", Name: "muster", Version: version, Licenses: []license{{spdx{"Apache-2.0"}}}}
+func describe(version string, at time.Time, chat string, programs []string) (*document, error) {
+	root := component{Ref: "muster", Type: "application", Name: "muster", Version: version, Licenses: []license{{"Apache-2.0"}}}
 	doc := &document{Format: "CycloneDX", SpecVersion: "1.6", Version: 1,
 		Metadata: metadata{at.UTC().Format(time.RFC3339), []named{{"The Muster developers"}}, root}}
 	all := map[string]component{}
@@ -100,7 +103,7 @@ func describe(version string, at time.Time, chat, cache string, programs []strin
 		return nil, err
 	}
 	for _, path := range programs {
-		program, modules, err := readProgram(path, version, cache)
+		program, modules, err := readProgram(path, version)
 		if err != nil {
 			return nil, err
 		}
@@ -122,13 +125,13 @@ func serialNumber(doc *document) string {
 	return fmt.Sprintf("urn:uuid:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
 }
 
-func library(kind, name, version string, licenses []license) component {
+func library(kind, name, version string) component {
 	purl := "pkg:" + kind + "/" + strings.ReplaceAll(name, "@", "%40") + "@" + strings.ReplaceAll(version, "+", "%2B")
-	return component{Ref: purl, Type: "library", Name: name, Version: version, PURL: purl, Licenses: licenses}
+	return component{Ref: purl, Type: "library", Name: name, Version: version, PURL: purl}
 }
 
 // readProgram describes a Go program and the modules that are linked into it, including the standard library.
-func readProgram(path, version, cache string) (program component, modules []component, err error) {
+func readProgram(path, version string) (program component, modules []component, err error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return program, nil, err
@@ -146,12 +149,12 @@ func readProgram(path, version, cache string) (program component, modules []comp
 		}
 	}
 	toolchain, _, _ := strings.Cut(strings.TrimPrefix(info.GoVersion, "go"), " ")
-	modules = []component{library("golang", "stdlib", toolchain, []license{{spdx{"BSD-3-Clause"}}})}
+	modules = []component{library("golang", "stdlib", toolchain)}
 	for _, m := range info.Deps {
 		if m.Replace != nil {
 			m = m.Replace
 		}
-		c := library("golang", m.Path, m.Version, licensesIn(moduleDir(cache, m.Path, m.Version)))
+		c := library("golang", m.Path, m.Version)
 		c.Properties = []property{{"muster:go.sum", m.Sum}}
 		modules = append(modules, c)
 	}
@@ -177,7 +180,7 @@ func chatLibraries(chat string) (all []component, err error) {
 		if version == "" {
 			return nil, fmt.Errorf("the web chat imports %s, which has no version in package.json", name)
 		}
-		all = append(all, library("npm", name, version, licensesIn(filepath.Join(chat, "third_party", filepath.Base(name)))))
+		all = append(all, library("npm", name, version))
 	}
 	return all, nil
 }

@@ -45,5 +45,4 @@ done
 for library in golang/stdlib npm/preact npm/%40preact/signals npm/%40preact/signals-core; do
 	grep -qF "\"purl\": \"pkg:$library@" ./*.cdx.json || fail "the SBOM lacks $library"
 done
-[ "$(grep -c '"licenses"' ./*.cdx.json)" -gt "$(grep -c '"purl"' ./*.cdx.json)" ] || fail "a library in the SBOM has no license"
 echo "PASS packages"
