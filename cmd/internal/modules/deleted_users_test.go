@@ -161,3 +161,31 @@ func TestDomainOfDeletedUsersStays(t *testing.T) {
 	r.Refused(config.RemoveDomainEntry(dora.Domain), fault.Conflict)
 	r.Must(user.EraseEntry(alias), config.RemoveDomainEntry(dora.Domain))
 }
+
+// TestAllowancesFollowTheAccount: a privacy list that admits only alice does not admit the next holder of her JID.
+func TestAllowancesFollowTheAccount(t *testing.T) {
+	for name, reuse := range map[string]func(*fsmtest.Rig){
+		"created": func(r *fsmtest.Rig) { create(r, alice) },
+		"renamed": func(r *fsmtest.Rig) { rename(r, bob, alice) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := renameRig(t)
+			r.Must(blocking.PutListEntry(carol, "strict", []blocking.Item{
+				{Order: 1, Type: blocking.ByJID, Value: alice.String(), Deny: true, Traffic: blocking.IQ},
+				{Order: 2, Type: blocking.ByJID, Value: alice.String()},
+				{Order: 3, Deny: true}}))
+			want := func(allowed string) {
+				t.Helper()
+				items := blocking.StoredPrivacy(r.M, carol).ByName("strict").Items
+				if items[0].JID != alice || items[1].JID.String() != allowed {
+					t.Errorf("the list denies %s and allows %s, want %s", items[0].JID, items[1].JID, allowed)
+				}
+			}
+			alias := remove(r, alice)
+			reuse(r)
+			want(alias)
+			undelete(r, alias, alicia.String())
+			want(alicia.String())
+		})
+	}
+}

@@ -10,7 +10,7 @@ import (
 
 const keptBlockers = "blockers" // user who blocks the bare JID → that JID
 
-// retainUser sets a deleted user's lists aside. Other users' lists keep the JID.
+// retainUser sets a deleted user's lists aside. Other users' lists keep the JID, apart from moveAllowances.
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	for _, key := range blockers.Rows(tx, name) {
 		if parts := fsm.SplitKey(key); parts[1] == name {

@@ -30,23 +30,35 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		}
 		tx.Move(Lists, key, next)
 	}
+	renameItems(tx, from, to, true)
+	for _, group := range earlierGroups(tx) {
+		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
+	}
+	renamePeerMember(tx, from, to)
+	return moveLists(tx, from, to)
+}
+
+// moveAllowances keeps the privacy list items that allow an account with that account, when its JID passes to another
+// or it is restored. Items that deny stay with the JID.
+func moveAllowances(tx *fsm.Tx, from, to string) error {
+	renameItems(tx, from, to, false)
+	return nil
+}
+
+// renameItems renames a JID in the privacy list items that allow it, and optionally in those that deny it.
+func renameItems(tx *fsm.Tx, from, to string, denials bool) {
 	for _, key := range listers.Rows(tx, from) {
 		row, _ := tx.Get(PrivacyTable, key)
 		p := DecodePrivacy(row)
 		for _, l := range p.Lists {
 			for n, i := range l.Items {
-				if i.Type == ByJID {
+				if i.Type == ByJID && (denials || !i.Deny) {
 					l.Items[n].Value = user.RenameJID(i.Value, from, to)
 				}
 			}
 		}
 		p.save(tx, string(key))
 	}
-	for _, group := range earlierGroups(tx) {
-		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
-	}
-	renamePeerMember(tx, from, to)
-	return moveLists(tx, from, to)
 }
 
 // shelveWalls keeps the wall group memberships of a peer cluster's user. They restrict, so the local duplicate has them too.

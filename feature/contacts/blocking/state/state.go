@@ -42,13 +42,14 @@ func Module() fsm.Module {
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
 			log.WallPut: putWall, log.WallGroup: changeGroup, log.WallPeer: fsm.Handle(changePeerWalls),
 		},
-		UserDeleted:    DeleteUser,
-		UserRenamed:    renameUser,
-		UserRetained:   retainUser,
-		UserRestored:   restoreUser,
-		UserDeparted:   departUser,
-		RightsShelved:  shelveWalls,
-		ContactRenamed: fsm.ForContacts(renameUser),
+		UserDeleted:      DeleteUser,
+		UserRenamed:      renameUser,
+		UserRetained:     retainUser,
+		UserRestored:     restoreUser,
+		UserDeparted:     departUser,
+		MessagesSetAside: moveAllowances,
+		RightsShelved:    shelveWalls,
+		ContactRenamed:   fsm.ForContacts(renameUser),
 	}
 }
 
