@@ -42,14 +42,14 @@ type Visit struct {
 type Record struct {
 	Logins   []Visit `json:"logins,omitempty"`
 	Refusals []Visit `json:"refusals,omitempty"`
-	Account  uint64  `json:"account,omitempty"` // see Book.Account; 0 in the records of earlier releases
+	Account  string  `json:"account,omitempty"` // see Book.Account; empty in the records of earlier releases
 }
 
 // Book keeps the records. It is safe for concurrent use.
 type Book struct {
 	// Account identifies the present holder of a JID. It hides the previous holder's record on a node that has missed the
 	// deletion, as by catching up from a snapshot. Set it before use; it may be nil.
-	Account func(user string) uint64
+	Account func(user string) string
 
 	store fsm.Store
 	users [locks]sync.Mutex
@@ -88,7 +88,7 @@ func (b *Book) Of(user string) (r Record) {
 	}
 	if b.Account != nil {
 		holder := b.Account(user)
-		if r.Account != 0 && r.Account != holder {
+		if r.Account != "" && r.Account != holder {
 			r = Record{}
 		}
 		r.Account = holder

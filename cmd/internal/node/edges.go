@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/hex"
 	"log/slog"
 	"net"
 
@@ -22,9 +23,9 @@ const clientKeyLabel = "muster client edge"
 // openAuth creates the authentication service that all edges share.
 func (n *Node) openAuth() {
 	n.logins = history.New(n.presence)
-	n.logins.Account = func(name string) uint64 {
+	n.logins.Account = func(name string) string {
 		u, _ := user.Get(n.machine, name)
-		return u.Incarnation()
+		return hex.EncodeToString([]byte(u.ID()))
 	}
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
