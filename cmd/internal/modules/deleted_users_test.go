@@ -170,15 +170,18 @@ func TestAllowancesFollowTheAccount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := renameRig(t)
-			r.Must(blocking.PutListEntry(carol, "strict", []blocking.Item{
-				{Order: 1, Type: blocking.ByJID, Value: alice.String(), Deny: true, Traffic: blocking.IQ},
-				{Order: 2, Type: blocking.ByJID, Value: alice.String()},
-				{Order: 3, Deny: true}}))
+			allow := blocking.Item{Order: 2, Type: blocking.ByJID, Value: alice.String()}
+			hide := blocking.Item{Order: 1, Type: blocking.ByJID, Value: alice.String(), Deny: true, Traffic: blocking.PresenceOut}
+			others := blocking.Item{Order: 3, Deny: true}
+			r.Must(blocking.PutListEntry(carol, "strict", []blocking.Item{allow, others}), blocking.PutListEntry(carol, "hidden", []blocking.Item{hide, allow, others}))
 			want := func(allowed string) {
 				t.Helper()
-				items := blocking.StoredPrivacy(r.M, carol).ByName("strict").Items
-				if items[0].JID != alice || items[1].JID.String() != allowed {
-					t.Errorf("the list denies %s and allows %s, want %s", items[0].JID, items[1].JID, allowed)
+				p := blocking.StoredPrivacy(r.M, carol)
+				if items := p.ByName("strict").Items; len(items) != 2 || items[0].JID.String() != allowed {
+					t.Errorf("got %+v, want an item that allows %s", items, allowed)
+				}
+				if items := p.ByName("hidden").Items; len(items) != 2 || items[0].JID != alice || !items[0].Deny || !items[1].Deny {
+					t.Errorf("an allowance outlasts its restriction: %+v", items)
 				}
 			}
 			alias := remove(r, alice)

@@ -30,7 +30,13 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		}
 		tx.Move(Lists, key, next)
 	}
-	renameItems(tx, from, to, true)
+	editLists(tx, from, func(l *PrivacyList) {
+		for n, i := range l.Items {
+			if i.Type == ByJID {
+				l.Items[n].Value = user.RenameJID(i.Value, from, to)
+			}
+		}
+	})
 	for _, group := range earlierGroups(tx) {
 		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
 	}
@@ -39,23 +45,35 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 }
 
 // moveAllowances keeps the privacy list items that allow an account with that account, when its JID passes to another
-// or it is restored. Items that deny stay with the JID.
+// or it is restored. Items that deny stay with the JID, so an allowance that one of them restricts is deleted instead.
 func moveAllowances(tx *fsm.Tx, from, to string) error {
-	renameItems(tx, from, to, false)
+	editLists(tx, from, func(l *PrivacyList) {
+		var kept []Item
+		restricted := false
+		for _, i := range l.Items {
+			switch {
+			case i.Type != ByJID || i.JID.Bare().String() != from:
+			case i.Deny:
+				restricted = true
+			case restricted:
+				continue
+			default:
+				i.Value = user.RenameJID(i.Value, from, to)
+			}
+			kept = append(kept, i)
+		}
+		l.Items = kept
+	})
 	return nil
 }
 
-// renameItems renames a JID in the privacy list items that allow it, and optionally in those that deny it.
-func renameItems(tx *fsm.Tx, from, to string, denials bool) {
-	for _, key := range listers.Rows(tx, from) {
+// editLists changes all privacy lists of the users who list a JID.
+func editLists(tx *fsm.Tx, listed string, edit func(*PrivacyList)) {
+	for _, key := range listers.Rows(tx, listed) {
 		row, _ := tx.Get(PrivacyTable, key)
 		p := DecodePrivacy(row)
-		for _, l := range p.Lists {
-			for n, i := range l.Items {
-				if i.Type == ByJID && (denials || !i.Deny) {
-					l.Items[n].Value = user.RenameJID(i.Value, from, to)
-				}
-			}
+		for n := range p.Lists {
+			edit(&p.Lists[n])
 		}
 		p.save(tx, string(key))
 	}
