@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -44,6 +45,44 @@ func TestArchitectureMap(t *testing.T) {
 		path := filepath.ToSlash(dir)[len("../../"):]
 		if info, err := os.Stat(dir); err == nil && info.IsDir() && !named[path] && info.Name() != "testdata" {
 			t.Errorf("add %s to the map", path)
+		}
+	}
+}
+
+// indexedFiles is the number of source files from which a package needs a README.md that lists them.
+const indexedFiles = 15
+
+// TestLargePackagesListTheirFiles: the first column of such a README.md has exactly the package's source files.
+func TestLargePackagesListTheirFiles(t *testing.T) {
+	sources := map[string][]string{}
+	for _, f := range load(t).Files {
+		if !f.Test && !f.Generated {
+			sources[f.Dir] = append(sources[f.Dir], filepath.Base(f.Path))
+		}
+	}
+	name := regexp.MustCompile("`(\\w+\\.go)`")
+	for dir, files := range sources {
+		text, _ := os.ReadFile("../../" + dir + "/README.md") // a missing one lists nothing
+		var listed []string
+		for line := range strings.Lines(string(text)) {
+			if cells := strings.Split(line, "|"); len(cells) > 2 {
+				for _, m := range name.FindAllStringSubmatch(cells[1], -1) {
+					listed = append(listed, m[1])
+				}
+			}
+		}
+		if len(files) < indexedFiles && listed == nil {
+			continue
+		}
+		for _, file := range files {
+			if !slices.Contains(listed, file) {
+				t.Errorf("add %s and its job to %s/README.md", file, dir)
+			}
+		}
+		for _, file := range listed {
+			if !slices.Contains(files, file) {
+				t.Errorf("%s/README.md lists %s, which does not exist", dir, file)
+			}
 		}
 	}
 }
