@@ -23,9 +23,9 @@ done
 for page in docs/*/*.md; do
 	sed 's|](\.\./\.\./|](../|g' "$page" >"$doc/${page#docs/}"
 done
-for page in README.md CHANGELOG.md CONTRIBUTING.md */DESIGN.md; do
+for page in README.md CHANGELOG.md CONTRIBUTING.md */DESIGN.md */*/DESIGN.md edges/http/*/DESIGN.md cmd/musterbench/README.md; do
 	install -d "$doc/$(dirname "$page")"
-	sed 's|](docs/|](|g; s|](\.\./docs/|](../|g' "$page" >"$doc/$page"
+	sed 's|\(](\(\.\./\)*\)docs/|\1|g' "$page" >"$doc/$page"
 done
 # Not under share/doc, which minimal systems do not install.
 install -d "$to/share/muster/monitoring"

@@ -14,10 +14,12 @@ import (
 	"muster/router/stanza"
 )
 
+// NSAttendance is the namespace of the joins and leaves in a MUC room's archive.
+const NSAttendance = "urn:muster:attendance"
+
 const (
-	nsRetract    = "urn:xmpp:message-retract:1"
-	nsModerate   = "urn:xmpp:message-moderate:1"
-	NSAttendance = "urn:muster:attendance"
+	nsRetract  = "urn:xmpp:message-retract:1"
+	nsModerate = "urn:xmpp:message-moderate:1"
 
 	filePath = "/files/" // precedes the key in the URL of an uploaded file
 	maxFiles = 100       // links of one message that are indexed
