@@ -143,7 +143,7 @@ func (st *stream) enter(a sasl.Account) {
 	st.user = a.User
 	st.noteGrant(a.Incarnation, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
 	st.grant.sso = a.Session
-	st.neg.exchange, st.neg.request = nil, nil
+	st.neg.exchange, st.neg.request, st.neg.accepted = nil, nil, time.Now()
 	st.admitted()
 	if !st.unlimited && !a.Admin {
 		st.throttle = newThrottle(st.run.srv.o.Live, st.wire.in.Load())

@@ -17,6 +17,15 @@ func (st *stream) noteRefusal(step sasl.Step) {
 	st.run.srv.o.Auth.RecordFailure(st.visit(step.Name), step)
 }
 
+// noteUnbound records the login of a stream that ends after SASL, without a session. Otherwise a password could be verified unnoticed.
+func (st *stream) noteUnbound() {
+	if st.neg != nil && !st.neg.accepted.IsZero() {
+		v := st.visit(st.user.String())
+		v.At = st.neg.accepted
+		st.run.srv.o.Auth.RecordLogin(v)
+	}
+}
+
 // noteLogin tells the history that the stream's client has a session now.
 func (st *stream) noteLogin(s *session) {
 	if st.neg == nil {

@@ -30,6 +30,7 @@ type negotiation struct {
 	from      jid.JID        // that the client's last stream header claimed
 	mechanism string         // that the client tries, or logged in with
 	client    string         // what it calls itself; "": it does not say
+	accepted  time.Time      // when SASL succeeded; zero before
 	tries     int            // logins that failed
 	rounds    int            // messages of the attempt under way
 	binds     int            // bind requests that failed

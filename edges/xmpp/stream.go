@@ -245,6 +245,7 @@ func (st *stream) teardown() {
 	st.run.poller.remove(st)
 	st.dec.Release()
 	st.admitted()
+	st.noteUnbound()
 	st.run.streams.remove(st)
 	if st.web != nil {
 		st.run.srv.counters.webSockets.Add(-1)
