@@ -14,10 +14,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"muster/internal/security/crl"
 )
@@ -101,7 +103,8 @@ func (p *Policy) Client(raw net.Conn, base *tls.Config) *tls.Config {
 func (p *Policy) Connect(ctx context.Context, raw net.Conn, base *tls.Config) (*tls.Conn, error) {
 	c := tls.Client(raw, p.Client(raw, base))
 	if err := c.HandshakeContext(ctx); err != nil {
-		return nil, p.Explain(err)
+		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) // GnuTLS servers may send no alert
+		return nil, p.explain(err, closed || isMismatch(err))
 	}
 	return c, nil
 }
@@ -134,9 +137,11 @@ func (p *Policy) derive(profile Profile, base *tls.Config, raw net.Conn, accepte
 }
 
 // Explain adds the profile to the error of an outbound handshake that it may have caused.
-func (p *Policy) Explain(err error) error {
+func (p *Policy) Explain(err error) error { return p.explain(err, err != nil && isMismatch(err)) }
+
+func (p *Policy) explain(err error, mismatch bool) error {
 	profile := p.Profile()
-	if err == nil || profile == Compatible || !isMismatch(err) {
+	if profile == Compatible || !mismatch {
 		return err
 	}
 	return fmt.Errorf("%w (tls.profile is %s, so the server must support %s)", err, profile, profile.Requires())

@@ -235,3 +235,20 @@ func TestRefusalsCannotDisplaceClients(t *testing.T) {
 		t.Errorf("%d peers, the first %+v", len(all), all[0])
 	}
 }
+
+// TestCloseWithoutAlert: a server that closes during the handshake may lack the profile's parameters.
+func TestCloseWithoutAlert(t *testing.T) {
+	p, set := adjustable()
+	for profile, named := range map[Profile]bool{Compatible: false, Modern: true} {
+		set(profile)
+		client, server := net.Pipe()
+		go func() {
+			_, _ = server.Read(make([]byte, 1<<16))
+			server.Close()
+		}()
+		_, err := p.Connect(t.Context(), client, &tls.Config{ServerName: "siem.test"})
+		if err == nil || strings.Contains(err.Error(), "tls.profile") != named {
+			t.Errorf("%s: %v", profile, err)
+		}
+	}
+}
