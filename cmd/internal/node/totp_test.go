@@ -108,6 +108,23 @@ func testTOTP(t *testing.T) {
 	wantClientRights("result")
 }
 
+func TestTOTPAlarmEndsWithTheAccount(t *testing.T) { nodetest.Run(t, testTOTPAlarmEndsWithTheAccount) }
+
+func testTOTPAlarmEndsWithTheAccount(t *testing.T) {
+	l := newLab(t, "local")
+	name, seed := labUser.String(), make([]byte, roles.SeedSize)
+	l.commit(roles.EnrollEntry(name, seed, 1))
+	for range roles.MaxFailures {
+		l.commit(roles.AttemptEntry(name, seed, 0))
+	}
+	l.awaitAlarmText("totp-locked", true)
+	l.commit(user.DeleteEntry(l.State(), name))
+	l.awaitAlarmText("totp-locked", false)
+	if len(user.DeletedWith(l.State(), name)) != 1 {
+		t.Error("the account was erased, so the test proves nothing")
+	}
+}
+
 func TestRequiredTOTP(t *testing.T) { nodetest.Run(t, testRequiredTOTP) }
 
 func testRequiredTOTP(t *testing.T) {

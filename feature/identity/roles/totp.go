@@ -14,6 +14,7 @@ import (
 
 	"muster/feature/identity/roles/state"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -129,7 +130,7 @@ func (f *Feature) RemoveTOTP(ctx context.Context, name, code string) error {
 func (f *Feature) Alarms() []monitor.Alarm {
 	var users []string
 	state.EachTOTP(f.router.State(), func(name string, t state.TOTP) {
-		if t.Failures >= state.MaxFailures {
+		if t.Failures >= state.MaxFailures && user.Exists(f.router.State(), name) { // not under a deleted user's alias
 			users = append(users, name)
 		}
 	})
