@@ -193,6 +193,35 @@ func testSIEM(t *testing.T) {
 	}
 }
 
+func TestSIEMIsToldOfRedirection(t *testing.T) { nodetest.Run(t, testSIEMIsToldOfRedirection) }
+
+func testSIEMIsToldOfRedirection(t *testing.T) {
+	l := newLab(t, "local")
+	s := l.newSIEM()
+	s.await(1, "siem.server")
+	elsewhere := nodetest.Listen(t)
+	elsewhere.Close()
+	l.admin("PUT", "/settings/siem.server", `{"value":"tls://`+elsewhere.Addr().String()+`"}`)
+	l.await("the former receiver lacks the change", func() bool { return s.count("siem.server", elsewhere.Addr().String()) == 1 })
+	time.Sleep(time.Minute)
+	l.session("desk")
+	time.Sleep(time.Minute)
+	if queued := audit.QueueOf(l.State()).Len(); queued != 2 || s.count(`"event":"login"`) != 0 {
+		t.Errorf("%d events are queued for the new receiver, and the former one has %q", queued, s.events)
+	}
+}
+
+func TestLoginWithoutSessionIsRecorded(t *testing.T) {
+	nodetest.Run(t, testLoginWithoutSessionIsRecorded)
+}
+
+func testLoginWithoutSessionIsRecorded(t *testing.T) {
+	l := newLab(t, "local")
+	s := l.newSIEM()
+	l.plainLogin("lea", labPassword)
+	s.await(1, `"event":"login","outcome":"success","user":"lea@x.test"`)
+}
+
 func TestSIEMAfterRestore(t *testing.T) { nodetest.Run(t, testSIEMAfterRestore) }
 
 func testSIEMAfterRestore(t *testing.T) {
@@ -200,6 +229,8 @@ func testSIEMAfterRestore(t *testing.T) {
 	s := l.newSIEM()
 	s.await(1, "siem.server")
 	l.commit(restore.RecordEntry(restore.Source{ClusterID: "original"}))
+	time.Sleep(2 * time.Second)
+	l.contains("hardening", l.admin("GET", "/check/hardening", ""), "sends no events until")
 	l.session("desk")
 	time.Sleep(time.Minute)
 	l.awaitAlarmText("sends no events until", true)

@@ -1,6 +1,7 @@
 package siem
 
 import (
+	"context"
 	"time"
 
 	"muster/fsm/audit"
@@ -25,6 +26,9 @@ var (
 
 	connectionCheck = health.DeclareConnection(health.Connection{Name: "siem", Title: "SIEM", Severity: health.Critical, Role: operation.HelpDesk,
 		Effect: "The SIEM receives no audit entries or login events."})
+	ruleDelivery = health.Declare(health.Rule{Name: "siem-delivery", Group: health.Integrations, Severity: health.Critical, Page: "integrations/siem",
+		Passed: "A node is sending events to the SIEM", Failed: "Events are not being sent to the SIEM",
+		Problem: "They stay queued.", Fix: "See muster status siem."})
 )
 
 // oldest returns the time of the first queued event; zero if there is none.
@@ -46,10 +50,9 @@ func (f *Feature) lag() time.Duration {
 // problem returns why this node does not send the queue; "" if it does, or if another node sends.
 func (f *Feature) problem() string {
 	switch job := f.router.Jobs().Status(sendJob); {
-	case f.queue().Len() == 0:
 	case job.Held:
 		return textUnconfirmed.Text()
-	case job.Failure() != nil:
+	case job.Failure() != nil && f.queue().Len() > 0:
 		return fault.Public(job.Failure())
 	}
 	return ""
@@ -58,7 +61,7 @@ func (f *Feature) problem() string {
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() (all []monitor.Alarm) {
 	since := f.router.Jobs().Status(sendJob).FailingSince
-	if problem := f.problem(); problem != "" && (f.lag() >= failedAfter || !since.IsZero() && time.Since(since) >= failedAfter) {
+	if problem := f.problem(); problem != "" && f.queue().Len() > 0 && (f.lag() >= failedAfter || !since.IsZero() && time.Since(since) >= failedAfter) {
 		reason := reasonFailed
 		if f.router.Live().String(audit.Server) == "" {
 			reason = reasonDraining
@@ -76,7 +79,20 @@ func (f *Feature) Checks() []health.Check {
 	if f.router.Live().String(audit.Server) == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{}), {Name: "siem-delivery", Run: f.checkDelivery}}
+}
+
+// checkDelivery asks the sending node, whose connection may fail although this node's test passes.
+func (f *Feature) checkDelivery(ctx context.Context) ([]health.Result, error) {
+	status, err := f.status(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	problem := status.Problem
+	if status.Node == "" {
+		problem = textNoNode.Text()
+	}
+	return []health.Result{ruleDelivery.Result(problem == "").Because(problem).Explaining(alarmFailed)}, nil
 }
 
 // Metrics implements metric.Source.

@@ -30,11 +30,13 @@ import (
 const (
 	sendJob = "siem"
 
-	collectTime   = 250 * time.Millisecond // during which a node's events are collected into one log entry
-	commitTimeout = 10 * time.Second
-	maxLoginText  = 256    // bytes of each text of a login event
-	maxRound      = 20_000 // events per connection
-	maxRoundBytes = 4 << 20
+	collectTime     = 250 * time.Millisecond // during which a node's events are collected into one log entry
+	commitTimeout   = 10 * time.Second
+	auditDelay      = time.Second // between a change and its audit entry, at most
+	farewellTimeout = 15 * time.Second
+	maxLoginText    = 256    // bytes of each text of a login event
+	maxRound        = 20_000 // events per connection
+	maxRoundBytes   = 4 << 20
 )
 
 var setAuthorities = config.Certificates("siem.authorities",
@@ -49,6 +51,7 @@ type Feature struct {
 	system *outside.System
 	certs  serverCertificate // nil: no client certificate
 	spool  *spool
+	server string // that the send job used last; owned by that job
 }
 
 var (
@@ -77,7 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Schedule(router.Job{Name: "siem-spool", Where: jobs.EveryNode, Step: f.commit, Wake: f.spool.filled,
 		Begin: func() func() { return f.spool.closeFile }, FirstRetry: time.Second, MaxRetry: 5 * time.Second})
 	reg.Schedule(router.Job{Name: sendJob, Where: jobs.ControlLeader, Step: f.send, Tables: []*fsm.Table{audit.StatusTable},
-		Begin: f.system.Polling, FirstRetry: time.Second, MaxRetry: time.Second, AfterRestore: true, OwnAlarm: true})
+		Begin: f.beginSending, FirstRetry: time.Second, MaxRetry: time.Second, AfterRestore: true, OwnAlarm: true})
 	reg.OnCallNode(askProblem, f.answerProblem)
 	return nil
 }
@@ -124,8 +127,33 @@ func (f *Feature) commit(ctx context.Context) (more bool, err error) {
 	return true, nil
 }
 
+func (f *Feature) beginSending() (end func()) {
+	f.server = f.queue().Server
+	return f.system.Polling()
+}
+
+// tellFormerServer sends the queue, which then has the audit entry of the change, to the receiver that siem.server
+// named before. It tries once and removes nothing, so a receiver that is gone delays its successor only briefly.
+func (f *Feature) tellFormerServer(ctx context.Context) {
+	former := f.server
+	if f.server = f.queue().Server; former == "" || f.server == "" || f.server == former {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, farewellTimeout)
+	defer cancel()
+	jobs.Signal(nil).Wait(ctx, auditDelay)
+	err := f.receiver(f.router.Live(), former).deliver(ctx, func() []byte {
+		frames, _ := f.nextRound()
+		return frames
+	})
+	if err != nil {
+		f.router.Logger().Warn("siem_former_server_unreachable", "server", former, "error", err)
+	}
+}
+
 // send delivers the oldest queued events, and then removes them.
 func (f *Feature) send(ctx context.Context) (more bool, err error) {
+	f.tellFormerServer(ctx)
 	if err := f.system.Wait(ctx); err != nil || f.queue().Len() == 0 { // new events wake the job during the backoff
 		return false, err
 	}
