@@ -204,6 +204,17 @@ def cucm_and_url(site: Site) -> None:
         passed("the CRL stays in force through a restart while its URL is down")
 
 
+def own_certificate(site: Site) -> None:
+    cluster, cert, key = site.cluster, site.work / "own.pem", site.work / "own.key"
+    site.ca.issue(cluster.domain, cert, key)
+    cluster.must("certs", "install", cert, key)
+    site.revoke(cert)
+    until("the alarm is raised", lambda: "may refuse the server certificate" in cluster.muster("alarms").stdout)
+    report = cluster.muster("check", "--hardening").stdout
+    expect("may refuse the server certificate" in report, report)
+    passed("a revoked server certificate raises an alarm and fails the hardening check")
+
+
 def staleness(site: Site) -> None:
     site.ca.publish(site.crl, "-crlsec", "1")
     site.cluster.set("tls.crls", site.crl)
@@ -219,5 +230,5 @@ def staleness(site: Site) -> None:
 if __name__ == "__main__":
     with demo(3) as started:
         whole = Site(*started)
-        for step in (federation, trunk, directory, cucm_and_url, staleness):
+        for step in (federation, trunk, directory, cucm_and_url, staleness, own_certificate):
             step(whole)

@@ -77,6 +77,10 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: trusted,
 		Domains: domains, Days: n.expiryDays(chain[0])})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
+	if err := n.live.TLS().Revoked(chain); err != nil {
+		v.Text = textCertificateRevoked.Text(err.Error())
+		c.Problem, c.severity, c.refused = v.Text, monitor.Critical, true
+	}
 	if s.Error != "" { // the files of now are not those in use
 		c.severity, c.since = monitor.Critical, s.ErrorAt
 		if c.Problem = s.Error; v.Text != "" {

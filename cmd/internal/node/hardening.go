@@ -1,11 +1,14 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"muster/cmd/internal/node/hardening"
+	"muster/internal/security/certs"
 )
 
 const (
@@ -16,6 +19,10 @@ const (
 func (n *Node) serveHardening(context.Context, uint32, []byte) ([]byte, error) {
 	f := hardening.Inspect(n.o.Config)
 	f.Node, f.Profile, f.Alarms = n.identity.Name, n.live.TLS().Profile(), n.alarms.Active()
+	f.SelfSigned = slices.ContainsFunc(n.certs.Sources(), func(s *certs.Source) bool {
+		leaf := s.Certificate().Leaf
+		return bytes.Equal(leaf.RawIssuer, leaf.RawSubject)
+	})
 	return json.Marshal(f)
 }
 

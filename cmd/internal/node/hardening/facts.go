@@ -36,13 +36,14 @@ var (
 
 // Facts are what only a node itself knows.
 type Facts struct {
-	Node      string
-	Data      string   // the data directory
-	Unproven  []string // storage that is not known to be encrypted, or why that could not be determined
-	Exposure  string   // the data directory's mode if others have access, or why it could not be read
-	Plaintext []string // listeners
-	Profile   tlspolicy.Profile
-	Alarms    []monitor.Alarm
+	Node       string
+	Data       string   // the data directory
+	Unproven   []string // storage that is not known to be encrypted, or why that could not be determined
+	Exposure   string   // the data directory's mode if others have access, or why it could not be read
+	Plaintext  []string // listeners
+	SelfSigned bool     // a server certificate is
+	Profile    tlspolicy.Profile
+	Alarms     []monitor.Alarm
 }
 
 // Inspect returns the facts of this host and its configuration file.

@@ -12,6 +12,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/phrase"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -27,7 +28,7 @@ const (
 
 // The health checks, by Check.Name, and the alarms that belong to the items.
 var (
-	sharedChecks = []string{"tls", "totp", "ldap-revocation", "siem"}
+	sharedChecks = []string{"tls", "totp", "ldap-revocation", "siem", "siem-delivery"}
 	sharedAlarms = []string{"siem-failed", "siem-events-lost", "crl-failed", "crl-stale"}
 )
 
@@ -36,8 +37,10 @@ var (
 		Failed: "%s did not report its hardening", Problem: "Its disks, ports and TLS profile are unknown.",
 		Fix: "Start the node, or upgrade it to this release."})
 	ruleCertificates = health.Declare(health.Rule{Name: "hardening-certificates", Group: groupTLS, Severity: health.Critical, Page: "certificates",
-		Passed: "Every node serves a valid certificate other than setup's temporary one", Failed: "The server certificates are not ready for production",
+		Passed: "Every node serves a valid certificate from a CA", Failed: "The server certificates are not ready for production",
 		Problem: "Clients may be unable to verify the server.", Fix: "Install a certificate from your CA with muster certs install."})
+
+	textSelfSigned = phrase.New("check.hardening.self-signed", "a certificate is self-signed on %s")
 )
 
 // Cluster is what Check reads.
@@ -53,6 +56,7 @@ type Cluster struct {
 // Check tests every item on every node.
 func Check(ctx context.Context, c Cluster) health.Report {
 	var results []health.Result
+	var selfSigned []string
 	alarms := map[string][]monitor.Alarm{}
 	for _, n := range cluster.Nodes(c.State) {
 		facts, answered := c.Facts[n.Name]
@@ -61,9 +65,12 @@ func Check(ctx context.Context, c Cluster) health.Report {
 			continue
 		}
 		results = append(results, facts.results(c.State, n)...)
+		if facts.SelfSigned && !n.Witness {
+			selfSigned = append(selfSigned, n.Name)
+		}
 		alarms[n.Name] = slices.DeleteFunc(slices.Clone(facts.Alarms), func(a monitor.Alarm) bool { return !slices.Contains(sharedAlarms, a.Name) })
 	}
-	results = slices.Concat(results, []health.Result{certificates(c.Certificates)}, settingResults(c.State), c.shared(ctx))
+	results = slices.Concat(results, []health.Result{certificates(c.Certificates, selfSigned)}, settingResults(c.State), c.shared(ctx))
 	report := health.NewReport(c.Self, results, alarms)
 	report.Results = slices.DeleteFunc(report.Results, func(r health.Result) bool {
 		return r.Name == health.AlarmResult && r.Status == health.OK // other alarms may be active
@@ -71,7 +78,10 @@ func Check(ctx context.Context, c Cluster) health.Report {
 	return report
 }
 
-func certificates(item health.Item) health.Result {
+func certificates(item health.Item, selfSigned []string) health.Result {
+	if item.State == health.ItemDone && len(selfSigned) > 0 {
+		return ruleCertificates.Result(false).Because(textSelfSigned.Text(health.List(selfSigned)))
+	}
 	r := ruleCertificates.Result(item.State == health.ItemDone).Because(item.Problem)
 	if item.State == health.ItemUnknown {
 		r.Status = health.Unknown

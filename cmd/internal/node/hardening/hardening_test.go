@@ -112,3 +112,9 @@ func TestInspect(t *testing.T) {
 		t.Errorf("a directory that cannot be read passes: %+v", f)
 	}
 }
+
+func TestSelfSignedCertificate(t *testing.T) {
+	c := hardened(t)
+	c.Facts["n1"] = Facts{Profile: tlspolicy.Modern, SelfSigned: true}
+	expect(t, c, "certificates critical a certificate is self-signed on n1")
+}
