@@ -375,7 +375,7 @@ func TestKeylessKinds(t *testing.T) {
 func TestDeclaredErrorsAreStoredAsKeys(t *testing.T) {
 	r := fsmtest.New(t, toy())
 	for _, text := range []string{"fail-declared a", "put x 1"} {
-		if err := r.Apply(keyed("k", line(text)))[0].Err; !fault.Is(err, fault.Conflict) || fault.Public(err) != "a is taken" {
+		if err := r.Apply(keyed("k", line("%s", text)))[0].Err; !fault.Is(err, fault.Conflict) || fault.Public(err) != "a is taken" {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

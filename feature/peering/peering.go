@@ -45,7 +45,7 @@ const (
 func peerOf(c *peeringpb.Cluster) Peer {
 	p := Peer{ID: state.ID(c), Name: c.Name, Domains: c.Domains, Scheme: c.Scheme}
 	for _, n := range c.Nodes {
-		p.Nodes = append(p.Nodes, Node{n.Id, n.Name, n.Address})
+		p.Nodes = append(p.Nodes, Node{ID: n.Id, Name: n.Name, Address: n.Address})
 	}
 	return p
 }

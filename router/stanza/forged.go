@@ -10,6 +10,9 @@ import (
 // NSBot is the namespace of the element with which the server marks a message from a bot or webhook.
 const NSBot = "urn:muster:bot:0"
 
+// NSAttendance is the namespace of the joins and leaves in a MUC room's archive.
+const NSAttendance = "urn:muster:attendance"
+
 // NSMusterInbox is the namespace of Muster's additions to the conversation list.
 const NSMusterInbox = "urn:muster:inbox:0"
 

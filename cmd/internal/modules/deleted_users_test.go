@@ -166,7 +166,7 @@ func TestDomainOfDeletedUsersStays(t *testing.T) {
 func TestAllowancesFollowTheAccount(t *testing.T) {
 	for name, reuse := range map[string]func(*fsmtest.Rig){
 		"created": func(r *fsmtest.Rig) { create(r, alice) },
-		"renamed": func(r *fsmtest.Rig) { rename(r, bob, alice) },
+		"renamed": func(r *fsmtest.Rig) { rename(r, bob, alice); goldentest.Settle(r) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := renameRig(t)

@@ -18,10 +18,6 @@ import (
 	"muster/router/stanza"
 )
 
-const (
-	nsAttendance = "urn:muster:attendance"
-)
-
 // row is a row of muster.messages: a compliance record, an archived message, or both.
 type row struct {
 	compliance.Record
@@ -53,9 +49,9 @@ func rowOfArchived(a *message.Archival) row {
 			if a.From != a.To {
 				r.RealFrom = a.From
 			}
-			if p.Has(nsAttendance, "entered") {
+			if p.Has(stanza.NSAttendance, "entered") {
 				r.Type = compliance.Join
-			} else if p.Has(nsAttendance, "left") {
+			} else if p.Has(stanza.NSAttendance, "left") {
 				r.Type = compliance.Leave
 			}
 		case !p.Has(stanza.NSMUCUser, "x"):

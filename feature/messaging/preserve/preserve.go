@@ -122,9 +122,9 @@ func fromArchive(m *message.Message) (state.Record, bool) {
 		r.RealTo = m.To
 	}
 	switch {
-	case p.Has(capture.NSAttendance, "entered"):
+	case p.Has(stanza.NSAttendance, "entered"):
 		r.Type = state.Join
-	case p.Has(capture.NSAttendance, "left"):
+	case p.Has(stanza.NSAttendance, "left"):
 		r.Type = state.Leave
 	}
 	return r, true

@@ -21,8 +21,6 @@ import (
 var archiveJoins = config.Bool("rooms.archive_joins", false, config.Cluster,
 	"Record joins and leaves in MUC room archives. View them with muster room attendance.")
 
-const nsAttendance = "urn:muster:attendance"
-
 // attend keeps that somebody came or went.
 func (r *room) attend(c *router.Ctx, o *occupant, what string, e event) {
 	if what == "entered" {
@@ -36,7 +34,7 @@ func (r *room) attend(c *router.Ctx, o *occupant, what string, e event) {
 	}
 	// The address stands beside the message: who reads the archive of an anonymous room does not see it.
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid.WithResource(o.nick), r.jid,
-		stanza.NewBuilder("").Leaf(what, nsAttendance).Bytes())
+		stanza.NewBuilder("").Leaf(what, stanza.NSAttendance).Bytes())
 	r.attendance.waiting = append(r.attendance.waiting, attendanceWrite{p, o.user})
 	r.writeAttendance(c)
 }
@@ -118,7 +116,7 @@ func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendan
 
 // attends reports whether a message of a room's archive is somebody's coming or going.
 func attends(m *message.Message) bool {
-	if !bytes.Contains(m.XML, []byte(nsAttendance)) {
+	if !bytes.Contains(m.XML, []byte(stanza.NSAttendance)) {
 		return false
 	}
 	_, ok := attendanceOf(m) // the namespace may just be quoted in a body
@@ -133,7 +131,7 @@ func attendanceOf(m *message.Message) (e AttendanceEntry, ok bool) {
 	if err != nil {
 		return e, false
 	}
-	ch, ok := p.Child(nsAttendance, "")
+	ch, ok := p.Child(stanza.NSAttendance, "")
 	who, _ := jid.Parse(m.From)
 	return AttendanceEntry{Time: m.Time, Event: ch.Local, Nickname: p.From.Resource, JID: who.String()}, ok
 }

@@ -169,7 +169,7 @@ func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 			return
 		}
 		r.delivered = p.Number
-		if !p.Has(nsAttendance, "") {
+		if !p.Has(stanza.NSAttendance, "") {
 			out := r.attributed(p).Clone()
 			out.Number = 0
 			if f.versioned() {

@@ -28,7 +28,7 @@ func rankOf(m *message.Message) historyRank {
 	}
 	_, subject := newSubject(p)
 	switch {
-	case subject || p.Has(nsAttendance, ""):
+	case subject || p.Has(stanza.NSAttendance, ""):
 		return omitted
 	case p.Has(stanza.NSClient, "body") || p.Has(nsRetract, "") || slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Local == "encrypted" }):
 		return content

@@ -18,7 +18,7 @@ const (
 func (r *room) sanitize(p *stanza.Packet) *stanza.Packet {
 	return p.Without(func(ch *stanza.Child) bool {
 		switch ch.Space {
-		case stanza.NSMUC, stanza.NSMUCUser, stanza.NSMAM, stanza.NSBot, nsOccupantID, nsHats, nsRooms, nsVersions, nsAttendance, nsModerate, nsOldModerate:
+		case stanza.NSMUC, stanza.NSMUCUser, stanza.NSMAM, stanza.NSBot, nsOccupantID, nsHats, nsRooms, nsVersions, stanza.NSAttendance, nsModerate, nsOldModerate:
 			return true
 		case stanza.NSStanzaID:
 			return ch.Local == "stanza-id"

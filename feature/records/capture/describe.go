@@ -14,9 +14,6 @@ import (
 	"muster/router/stanza"
 )
 
-// NSAttendance is the namespace of the joins and leaves in a MUC room's archive.
-const NSAttendance = "urn:muster:attendance"
-
 const (
 	nsRetract  = "urn:xmpp:message-retract:1"
 	nsModerate = "urn:xmpp:message-moderate:1"
