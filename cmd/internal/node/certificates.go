@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -78,7 +79,8 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 		Domains: domains, Days: n.expiryDays(chain[0])})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
 	if err := n.live.TLS().Revoked(chain); err != nil {
-		v.Text = textCertificateRevoked.Text(err.Error())
+		cause, _, _ := strings.Cut(err.Error(), "; ") // its remedy is for a peer's certificate
+		v.Text = textCertificateRevoked.Text(cause)
 		c.Problem, c.severity, c.refused = v.Text, monitor.Critical, true
 	}
 	if s.Error != "" { // the files of now are not those in use
