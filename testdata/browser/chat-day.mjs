@@ -52,7 +52,6 @@ async function unreadInArchive(user) {
   return Object.fromEntries(Object.entries(unread).filter(([, all]) => all.length)
     .map(([jid, all]) => [jid, all.some((m) => m.getChildText("body")?.includes("@" + user.name)) ? "@" + all.length : all.length]));
 }
-process.on("unhandledRejection", (error) => { if (error.name !== "StanzaError") throw error; }); // iqCaller reports a quick error twice
 
 /** @type {(user: typeof ann, counts: Record<string, number | string>) => Promise<void>} */
 async function expectUnread(user, counts) {

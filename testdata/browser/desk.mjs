@@ -88,6 +88,8 @@ export async function chat({ jid, password }, { node = 0, resource = "desk", sho
     credentials: (authenticate) => authenticate({ username, password }, "PLAIN", xml("user-agent", { id: crypto.randomUUID() })) }); // its SCRAM can outlast the login timeout on a busy machine
   xmpp.timeout = PATIENCE; // two seconds else
   xmpp.reconnect.stop();
+  const { handlers } = xmpp.iqCaller, expectReply = handlers.set.bind(handlers);
+  handlers.set = (id, reply) => { reply.promise.catch(() => {}); return expectReply(id, reply); }; // an error can arrive before iqCaller awaits it
   xmpp.on("error", () => {}); // start() throws it
   await xmpp.start();
   await xmpp.send(xml("presence", {}, show ? xml("show", {}, show) : null, status ? xml("status", {}, status) : null));
