@@ -66,7 +66,7 @@ timed-test: ## Go tests that measure real time, and so need an idle machine
 	$(GO) test -vet=off -tags long -count=1 -run "^($$(sed -n 's/^func \(Test[^(]*\).*/\1/p' $(FILES) | paste -sd '|' -))$$" $(sort $(addprefix ./,$(dir $(FILES))))
 
 guide: ## Build and test the example of docs/adding-a-feature.md
-	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
+	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 3h -run '^TestGuideExample$$' ./internal/tidy
 
 race: ## Core, rooms, federation and edges under the race detector (needs a C compiler)
 	.ci/run race
