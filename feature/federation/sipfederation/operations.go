@@ -34,9 +34,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// NoInput is the input of operations that need none.
-type NoInput struct{}
-
 // Status is the output of sipfederation.status.
 type Status struct {
 	Domains []sipdomain.Status `json:"domains"`
@@ -62,7 +59,7 @@ func (f *Feature) localStatus([]byte) []byte {
 	return out
 }
 
-func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
 	out := &Status{Domains: []sipdomain.Status{}}

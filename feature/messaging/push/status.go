@@ -24,9 +24,6 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// NoInput is the input of push.status.
-type NoInput struct{}
-
 // Status is the output of push.status.
 type Status struct {
 	Text     string          `json:"text"`
@@ -42,7 +39,7 @@ type ServiceStatus struct {
 	Problem       string `json:"problem"`
 }
 
-func (f *Feature) status(context.Context, *NoInput) (*Status, error) {
+func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	counts := map[ServiceStatus]int{}
 	state.Each(f.r.State(), func(_ jid.JID, s state.Service) {
 		if s.Browser == nil {

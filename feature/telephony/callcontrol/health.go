@@ -13,5 +13,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.router.Live().Bool(setEnabled) {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, NoInput{})}
+	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
 }

@@ -39,9 +39,6 @@ func (f *Feature) Personal() []operation.Operation {
 	}
 }
 
-// NoInput is the input of operations that need none.
-type NoInput struct{}
-
 // Who names a user.
 type Who struct {
 	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
@@ -235,7 +232,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 	return body
 }
 
-func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	out := &Status{Text: textOff.Text(), Services: []string{}, Nodes: []NodeStatus{}}
 	if !f.CallControlEnabled() {
 		return out, nil
@@ -257,7 +254,7 @@ func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
 	return out, nil
 }
 
-func (f *Feature) test(ctx context.Context, _ *NoInput) (*operation.TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
 	if !live.Bool(setEnabled) {

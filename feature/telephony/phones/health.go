@@ -19,7 +19,7 @@ var ruleNumbers = health.Declare(health.Rule{Name: "line-numbers", Group: health
 // Checks implements health.Checker.
 func (f *Feature) Checks() (all []health.Check) {
 	if health.Configured(f.router.State(), f.router.Node(), "sip.trunks", "sip.trunk_names", "sip.gateways") {
-		all = append(all, health.Test(connectionCheck, "", f.testPeers, NoInput{}))
+		all = append(all, health.Test(connectionCheck, "", f.testPeers, operation.None{}))
 	}
 	if len(all) > 0 || health.Configured(f.router.State(), f.router.Node(), "callcontrol.trunks", "softphone.trunks") {
 		all = append(all, health.Check{Name: ruleNumbers.Name, Run: f.checkNumbers})

@@ -30,9 +30,6 @@ func (f *Feature) UseTrunks(
 	f.trunks = trunks{status, test}
 }
 
-// NoInput is the input of operations that need none.
-type NoInput struct{}
-
 // Peers is the output of sip.status.
 type Peers struct {
 	Peers []Peer `json:"peers"`
@@ -63,7 +60,7 @@ func (f *Feature) localPeers([]byte) []byte {
 	return out
 }
 
-func (f *Feature) peers(ctx context.Context, _ *NoInput) (*Peers, error) {
+func (f *Feature) peers(ctx context.Context, _ *operation.None) (*Peers, error) {
 	ctx, cancel := context.WithTimeout(ctx, askPeersTime)
 	defer cancel()
 	out := &Peers{Peers: []Peer{}}
@@ -79,7 +76,7 @@ func (f *Feature) peers(ctx context.Context, _ *NoInput) (*Peers, error) {
 	return out, nil
 }
 
-func (f *Feature) testPeers(ctx context.Context, _ *NoInput) (*operation.TestReport, error) {
+func (f *Feature) testPeers(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	if f.trunks.test == nil {
 		return nil, fault.New(fault.Unavailable, "sip.test", "", "this node has no SIP service")
 	}
