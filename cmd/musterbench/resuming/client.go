@@ -264,7 +264,7 @@ func (c *Client) serve(conn *client.Conn) error {
 	}
 }
 
-// currentOutage returns the outage from which the client is not back; nil if there is none.
+// currentOutage returns the outage that has not ended yet, or nil.
 func (c *Client) currentOutage() *Outage {
 	if n := len(c.outages); n > 0 && c.outages[n-1].Back.IsZero() {
 		return &c.outages[n-1]

@@ -202,7 +202,7 @@ func Tag(frame []byte, name string) []byte {
 // ConditionPattern captures the condition of a stanza, stream or SASL error.
 var ConditionPattern = regexp.MustCompile(`<([a-z-]+)[^>]*xmlns=['"]urn:ietf:params:xml:ns:xmpp-(?:stanzas|streams|sasl)`)
 
-// Condition returns the condition of an error stanza; "" if the frame is none.
+// Condition returns the condition of an error stanza; "" for any other frame.
 func Condition(frame []byte) string {
 	if string(Attr(frame, "type")) != "error" {
 		return ""

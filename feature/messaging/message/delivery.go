@@ -13,7 +13,7 @@ import (
 
 const (
 	backlog        = router.BacklogAttr // its values:
-	backlogQueue   = "inbox"            // what waits
+	backlogQueue   = "inbox"            // the offline queue
 	backlogAll     = "all"              // all that came
 	handledOffline = "offline-handled"  // mark of a session whose client looks at what waits by itself (XEP-0013)
 )
