@@ -199,6 +199,40 @@ func TestTransferArchive(t *testing.T) {
 	})
 }
 
+// TestImportIntoReusedJID: the copies that an earlier holder of the JID keeps do not count as imported.
+func TestImportIntoReusedJID(t *testing.T) {
+	const waiting = "<message xmlns='jabber:client' from='nurse@example.org/x' to='alice@example.com' type='chat'><body>Madam!</body></message>"
+	letters := "<offline-messages>" + waiting + "</offline-messages>"
+	history := "<archive xmlns='urn:xmpp:pie:0#mam'>" + archived("1", "1999-05-01T10:00:00Z", waiting) + "</archive>"
+	leave := map[string]func(*world) *log.Entry{
+		"deleted": func(w *world) *log.Entry { return user.DeleteEntry(w.machine, at("alice")) },
+		"renamed": func(*world) *log.Entry { return user.RenameEntry(at("alice"), at("former")) },
+	}
+	for how, entry := range leave {
+		for kind, xml := range map[migrate.Kind]string{migrate.Offline: letters, migrate.Archived: history} {
+			t.Run(how+"/"+string(kind), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					if _, err := (keeper{w}).Propose(t.Context(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
+						t.Fatal(err)
+					}
+					operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: letters})
+					w.must(entry(w))
+					w.finishRenames()
+					for i, want := range []int{1, 0} {
+						took := operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: xml, Recreate: i == 0})
+						if took.Kinds.Of(kind).Imported != want {
+							t.Errorf("import %d: %+v", i+1, took)
+						}
+					}
+					if archive, _, _ := strings.Cut(w.whole(at("alice")), "<offline-messages"); strings.Count(archive, "Madam!") != 1 {
+						t.Errorf("the new account's archive must have the message once: %s", archive)
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestImportSkipsRenamedUsers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for _, name := range []string{"renamed", "deleted"} {

@@ -10,6 +10,7 @@ import (
 	"muster/feature/messaging/preserve"
 	"muster/feature/operations/migration/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/migrate"
@@ -28,8 +29,9 @@ type imported struct {
 	offline offline
 	out     Taken
 
-	unrecorded bool // a move: no fingerprints are stored
-	itemized   bool // the result lists every finding
+	accountID  user.ID // empty in a dry run that would create the account
+	unrecorded bool    // a move: no fingerprints are stored
+	itemized   bool    // the result lists every finding
 }
 
 func (f *Feature) newImport(who jid.JID, xml string, dryRun bool) (*imported, error) {
@@ -122,6 +124,9 @@ func (im *imported) count(it userdata.Item, results []fsm.Result) {
 
 // collect queues what an account's piece has. Elements that others depend on go first.
 func (im *imported) collect() {
+	if u, ok := user.Get(im.State, im.User.String()); ok {
+		im.accountID = u.ID()
+	}
 	for _, pass := range []bool{true, false} {
 		for _, el := range im.el.Elements() {
 			if take, first := im.importer(el); first == pass {

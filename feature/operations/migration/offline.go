@@ -46,10 +46,29 @@ func (k letterKey) origin(n int) message.Origin {
 	return message.Origin{ID: fmt.Sprintf("import-%x-%d-%d", k.content, k.second, n)}
 }
 
+// importOrigin returns the origin under which the nth message with a key is, or will be, imported into this account.
+// An earlier holder of the JID keeps the plain origin for as long as its copy is stored.
+func (im *imported) importOrigin(from string, key letterKey, n int) (origin message.Origin, present bool) {
+	messages := im.f.r.Messages()
+	plain := key.origin(n)
+	own := message.Origin{ID: fmt.Sprintf("%s-%x", plain.ID, im.accountID)}
+	if _, ok := message.ByOrigin(messages, from, own); ok {
+		return own, true
+	}
+	number, taken := message.ByOrigin(messages, from, plain)
+	if !taken {
+		return plain, false
+	}
+	if m, _ := message.ByNumber(messages, number); m.To == im.User.String() {
+		return plain, true
+	}
+	return own, false
+}
+
 // wasOffline reports whether a message was imported as an offline message with a stamp in one of those seconds.
 func (im *imported) wasOffline(p *stanza.Packet, content [32]byte, seconds ...int64) bool {
 	for _, second := range seconds {
-		if _, ok := message.ByOrigin(im.f.r.Messages(), p.From.Bare().String(), letterKey{content, second}.origin(0)); ok {
+		if _, ok := im.importOrigin(p.From.Bare().String(), letterKey{content, second}, 0); ok {
 			return true
 		}
 	}
@@ -69,13 +88,14 @@ func (im *imported) letter(el *stanza.Element) {
 	p = stampedBy(ownedBy(p, im.User), im.User.Domain)
 	im.readQueue()
 	key := keyOf(p)
-	origin := key.origin(im.offline.seen[key])
+	n := im.offline.seen[key]
 	im.offline.seen[key]++
-	it, ok := im.Fresh(migrate.Offline, "an offline message", []byte(origin.ID))
+	it, ok := im.Fresh(migrate.Offline, "an offline message", []byte(key.origin(n).ID))
 	if !ok {
 		return
 	}
-	if _, known := message.ByOrigin(im.f.r.Messages(), p.From.Bare().String(), origin); known || im.offline.queued[key] || key.second != 0 && im.wasOffline(p, key.content, 0) {
+	origin, present := im.importOrigin(p.From.Bare().String(), key, n)
+	if present || im.offline.queued[key] || key.second != 0 && im.wasOffline(p, key.content, 0) {
 		im.Add(it)
 		return
 	}
