@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/security/certs"
+	"muster/internal/security/crl"
 	"muster/internal/security/fips"
 )
 
@@ -56,6 +58,7 @@ type CertificateFacts struct {
 	Domains []string            // IM domains that the certificate must be valid for
 	Days    string              // expiry alarm thresholds in days: the value of the ExpiryDays setting
 	Trusted bool                // the chain verifies against the system trust store
+	Revoked error               // the result of checking the chain against the CRLs
 }
 
 // InspectKeyPair runs InspectCertificate on a certificate that is not installed yet. The days argument lists the expiry
@@ -85,6 +88,9 @@ func InspectCertificate(f CertificateFacts) Verdict {
 	j := &certInspector{f: f}
 	leaf := f.Chain[0]
 	j.validity(leaf)
+	if revoked, ok := errors.AsType[*crl.RevokedError](f.Revoked); ok {
+		j.refuse(textCertificateRevoked, revoked.Cause())
+	}
 	j.names(leaf)
 	j.key(leaf)
 	j.chain()

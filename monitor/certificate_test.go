@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/internal/security/crl"
 )
 
 // issued is a certificate with its key, so that it can sign others.
@@ -124,6 +126,8 @@ func TestInspectCertificate(t *testing.T) {
 	}
 	own := issue(t, nil, nil, same)
 	check(t, InspectCertificate(CertificateFacts{Now: haNow, Chain: []*x509.Certificate{own.Certificate}, Domains: []string{"corp.test"}, Days: "30"}), "")
+	check(t, InspectCertificate(CertificateFacts{Now: haNow, Chain: []*x509.Certificate{own.Certificate}, Domains: []string{"other.test"}, Days: "30",
+		Revoked: &crl.RevokedError{Certificate: own.Certificate, At: haNow}}), "critical 0 refused|on 2026-05-01): install a new one. It is for corp.test")
 }
 
 func check(t *testing.T, v Verdict, want string) {

@@ -25,6 +25,7 @@ var (
 	textCertificateNoIntermediate      = phrase.New("certificate.no-intermediate", "lacks its intermediate certificate, so clients reject it: append the certificate of %s")
 	textCertificateNoNames             = phrase.New("certificate.no-names", "has no DNS name in its subjectAltName (the common name is ignored)")
 	textCertificateNotYetValid         = phrase.New("certificate.not-yet-valid", "is valid only from %s, so clients reject it: check the system clock, or reinstall the previous certificate")
+	textCertificateRevoked             = phrase.New("certificate.revoked", "is revoked, so clients may reject it (%s): install a new one")
 	textCertificateUsage               = phrase.New("certificate.usage", "is not valid for server authentication, so clients reject it: request one with the serverAuth extended key usage")
 	textCertificateWeakRsa             = phrase.New("certificate.weak-rsa", "has an RSA key of %d bits, which clients reject as too weak: %s")
 	textCertificateWeakSignature       = phrase.New("certificate.weak-signature", "is signed with %s, which clients reject as too weak: have it reissued")

@@ -209,9 +209,9 @@ def own_certificate(site: Site) -> None:
     site.ca.issue(cluster.domain, cert, key)
     cluster.must("certs", "install", cert, key)
     site.revoke(cert)
-    until("the alarm is raised", lambda: "may refuse the server certificate" in cluster.muster("alarms").stdout)
+    until("the alarm is raised", lambda: "is revoked, so clients may reject" in cluster.muster("alarms").stdout)
     report = cluster.muster("check", "--hardening").stdout
-    expect("may refuse the server certificate" in report, report)
+    expect("is revoked, so clients may reject" in report, report)
     passed("a revoked server certificate raises an alarm and fails the hardening check")
 
 

@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,13 +75,8 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	operate.Identify(&c.Certificate, chain[0])
 	c.Given = s.Given
 	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: trusted,
-		Domains: domains, Days: n.expiryDays(chain[0])})
+		Domains: domains, Days: n.expiryDays(chain[0]), Revoked: n.live.TLS().Revoked(chain)})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
-	if err := n.live.TLS().Revoked(chain); err != nil {
-		cause, _, _ := strings.Cut(err.Error(), "; ") // its remedy is for a peer's certificate
-		v.Text = textCertificateRevoked.Text(cause)
-		c.Problem, c.severity, c.refused = v.Text, monitor.Critical, true
-	}
 	if s.Error != "" { // the files of now are not those in use
 		c.severity, c.since = monitor.Critical, s.ErrorAt
 		if c.Problem = s.Error; v.Text != "" {

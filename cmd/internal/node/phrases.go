@@ -37,7 +37,6 @@ var (
 	textServiceDown               = phrase.New("alarm.critical-service-down", "node %s: %s")
 	textOnNode                    = phrase.New("alarm.on-node", "on %s: %s")
 	textLogUnhealthy              = phrase.New("alarm.log-unhealthy", "%s log: %s")
-	textCertificateRevoked        = phrase.New("certificate.revoked", "clients may refuse the server certificate: %s; install a new one")
 	textCertificateInUse          = phrase.New("certificate.in-use", "%s. In use until then: %s")
 	textPutBackDone               = phrase.New("alarm.node-put-back.done", "%s; its %s log ended at index %d instead of %d and has been resynchronized")
 	textPutBackRunning            = phrase.New("alarm.node-put-back.running", "%s; its %s log ended at index %d instead of %d, and it does not vote until automatic resynchronization completes")

@@ -16,9 +16,12 @@ type RevokedError struct {
 }
 
 // Error implements error.
-func (e *RevokedError) Error() string {
+func (e *RevokedError) Error() string { return e.Cause() + "; the peer needs a new certificate" }
+
+// Cause says which certificate was revoked, by whom and when.
+func (e *RevokedError) Cause() string {
 	c := e.Certificate
-	return fmt.Sprintf("the certificate %.200q (serial %X) was revoked by %.200q on %s; the peer needs a new certificate", c.Subject, c.SerialNumber, c.Issuer, e.At.UTC().Format(time.DateOnly))
+	return fmt.Sprintf("the certificate %.200q (serial %X) was revoked by %.200q on %s", c.Subject, c.SerialNumber, c.Issuer, e.At.UTC().Format(time.DateOnly))
 }
 
 // Set is an immutable collection of CRLs. A nil Set revokes nothing.
