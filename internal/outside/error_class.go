@@ -71,14 +71,14 @@ func RetryAfter(err error) time.Duration {
 	return 0
 }
 
-// ParseRetryAfter parses a Retry-After value (RFC 9110 section 10.2.3). It returns 0 for an invalid or past one.
-func ParseRetryAfter(value string, now time.Time) time.Duration {
+// ParseRetryAfter parses a Retry-After value (RFC 9110 section 10.2.3). It returns 0 for an invalid or past one, and at most limit.
+func ParseRetryAfter(value string, now time.Time, limit time.Duration) time.Duration {
 	value = strings.TrimSpace(value)
 	if seconds, err := strconv.ParseUint(value, 10, 64); err == nil || errors.Is(err, strconv.ErrRange) {
-		return time.Duration(min(seconds, uint64(MaxRetryAfter/time.Second))) * time.Second
+		return time.Duration(min(seconds, uint64(limit/time.Second))) * time.Second
 	}
 	if at, err := http.ParseTime(value); err == nil {
-		return max(0, min(at.Sub(now), MaxRetryAfter))
+		return max(0, min(at.Sub(now), limit))
 	}
 	return 0
 }
@@ -111,7 +111,7 @@ func FromStatus(status int, header http.Header, err error) error {
 	if invalid != nil {
 		now = time.Now()
 	}
-	return After(ParseRetryAfter(header.Get("Retry-After"), now), err)
+	return After(ParseRetryAfter(header.Get("Retry-After"), now, MaxRetryAfter), err)
 }
 
 // Backoff is a delay that doubles with each consecutive failure. The zero value runs from 1 second to 1 minute.

@@ -41,7 +41,7 @@ func (f *Feature) fetch(ctx context.Context, address, authorities string) ([]byt
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, outside.After(outside.ParseRetryAfter(response.Header.Get("Retry-After"), time.Now()), fmt.Errorf("HTTP status %d from %s", response.StatusCode, address))
+		return nil, outside.After(outside.ParseRetryAfter(response.Header.Get("Retry-After"), time.Now(), outside.MaxRetryAfter), fmt.Errorf("HTTP status %d from %s", response.StatusCode, address))
 	}
 	document, err := io.ReadAll(io.LimitReader(response.Body, maxMetadata+1))
 	if len(document) > maxMetadata {

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"muster/fsm/config"
+	"muster/internal/outside"
 	"muster/internal/security/fips"
 )
 
@@ -87,7 +88,7 @@ func TestRetryAfter(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for value, want := range map[string]time.Duration{"": 0, "-5": 0, "soon": 0, "90": 90 * time.Second, "99999999": maxRetryAfter,
 		"Wed, 02 Jan 2030 00:00:00 GMT": 24 * time.Hour, "Mon, 31 Dec 2029 00:00:00 GMT": 0} {
-		if got := parseRetryAfter(value, now); got != want {
+		if got := outside.ParseRetryAfter(value, now, maxRetryAfter); got != want {
 			t.Errorf("%q: %v", value, got)
 		}
 	}
@@ -102,7 +103,7 @@ func FuzzServerText(f *testing.F) {
 		if utf8.RuneCountInString(line) > maxProblem+1 || !utf8.ValidString(line) || strings.ContainsFunc(line, unicode.IsControl) {
 			t.Errorf("%q", line)
 		}
-		if wait := parseRetryAfter(text, time.Now()); wait < 0 || wait > maxRetryAfter {
+		if wait := outside.ParseRetryAfter(text, time.Now(), maxRetryAfter); wait < 0 || wait > maxRetryAfter {
 			t.Error(wait)
 		}
 	})

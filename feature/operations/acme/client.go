@@ -23,10 +23,10 @@ import (
 
 const (
 	requestTimeout = time.Minute
-	maxResponse    = 1 << 20 // bytes
-	maxProblem     = 600     // characters of the server's text in a message
-	maxCommonName  = 64      // bytes (RFC 5280, ub-common-name)
-	maxRetryAfter  = 7 * 24 * time.Hour
+	maxResponse    = 1 << 20            // bytes
+	maxProblem     = 600                // characters of the server's text in a message
+	maxCommonName  = 64                 // bytes (RFC 5280, ub-common-name)
+	maxRetryAfter  = 7 * 24 * time.Hour // the rate limits of CAs last for days
 )
 
 // client talks to the ACME server for one attempt or test, from one goroutine.
@@ -60,20 +60,11 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.retryAfter = parseRetryAfter(res.Header.Get("Retry-After"), time.Now()); c.retryAfter == 0 {
+	if c.retryAfter = outside.ParseRetryAfter(res.Header.Get("Retry-After"), time.Now(), maxRetryAfter); c.retryAfter == 0 {
 		res.Header.Del("Retry-After") // the library would poll without a pause after a negative or past one
 	}
 	res.Body = http.MaxBytesReader(nil, res.Body, maxResponse)
 	return res, nil
-}
-
-// parseRetryAfter differs from outside.ParseRetryAfter in its limit: the rate limits of CAs last for days.
-func parseRetryAfter(value string, now time.Time) time.Duration {
-	wait, _ := time.ParseDuration(value + "s")
-	if at, err := http.ParseTime(value); err == nil {
-		wait = at.Sub(now)
-	}
-	return min(max(wait, 0), maxRetryAfter)
 }
 
 // retryDelay retries a rejected nonce (RFC 8555 section 6.5) and a brief server error. All else waits for the next attempt.
