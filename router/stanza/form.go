@@ -65,3 +65,6 @@ func (f Form) Values(name string) (all []string) {
 	}
 	return all
 }
+
+// IsTrue reads an xs:boolean, as in a form field or an attribute.
+func IsTrue(s string) bool { return s == "1" || s == "true" }

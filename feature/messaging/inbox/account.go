@@ -65,7 +65,7 @@ func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 		recent: time.Now().Add(-recentPeriod), withinWalls: archive.WithinWalls(c.Router(), c.User(), nil), earlierJIDs: formerJIDs(c.State(), u),
 		rooms: map[string]*rooms.Readable{}, bookmarks: map[jid.JID]bookmark{}, formerJID: map[string]bool{}}
 	a.eachItem(nsBookmarks, func(id jid.JID, el *stanza.Element, published time.Time) {
-		if isTrue(el.Attr("autojoin")) {
+		if stanza.IsTrue(el.Attr("autojoin")) {
 			extensions := el.Find(nsBookmarks, "extensions")
 			a.bookmarks[id.Bare()] = bookmark{el.Find(nsBookmarks, "nick").Text(), published, extensions.Find(nsWebChat, "joined") != nil, extensions.Find(nsWebChat, "added") != nil}
 		}

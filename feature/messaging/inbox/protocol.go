@@ -32,7 +32,7 @@ func parseRequest(iq *stanza.Packet) (request, *stanza.Error) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	page := stanza.ReadPage(el).Trimmed()
-	req := request{unreadOnly: isTrue(el.Attr("unread-only")), messages: el.Attr("messages") == "" || isTrue(el.Attr("messages")), max: page.Size(maxPage, maxPage)}
+	req := request{unreadOnly: stanza.IsTrue(el.Attr("unread-only")), messages: el.Attr("messages") == "" || stanza.IsTrue(el.Attr("messages")), max: page.Size(maxPage, maxPage)}
 	if iq.Type != stanza.TypeGet {
 		return req, stanza.NewError(stanza.BadRequest, "an inbox request must be an IQ of type get")
 	}
@@ -48,8 +48,6 @@ func parseRequest(iq *stanza.Packet) (request, *stanza.Error) {
 	}
 	return req, nil
 }
-
-func isTrue(s string) bool { return s == "true" || s == "1" }
 
 func (e *entry) render(queryID string, owner jid.JID, withPreview bool) []byte {
 	kind := stanza.TypeChat

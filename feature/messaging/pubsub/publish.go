@@ -162,11 +162,9 @@ func (q *request) retract() *stanza.Error {
 		return q.write(v, nil, nil)
 	}
 	n, _ := state.GetNode(q.c.State(), q.c.User(), q.node)
-	notify := isTrue(q.action.Attr("notify")) || q.action.Attr("notify") == "" && n.Config.Is(state.NotifyRetract)
+	notify := stanza.IsTrue(q.action.Attr("notify")) || q.action.Attr("notify") == "" && n.Config.Is(state.NotifyRetract)
 	if !q.own() {
 		return q.propose(nil, state.ContributeEntry(q.c.User(), q.node, q.asker, nil, nil, notify, ids...))
 	}
 	return q.propose(nil, state.RetractEntry(q.c.User(), q.node, notify, ids...))
 }
-
-func isTrue(s string) bool { return s == "1" || s == "true" }

@@ -4,8 +4,6 @@ import (
 	"muster/router/stanza"
 )
 
-func isTrue(s string) bool { return s == "1" || s == "true" }
-
 // field renders a field with its values. options are pairs of value and label.
 func field(b *stanza.Builder, kind, name, label string, value ...string) {
 	choice(b, kind, name, label, nil, value...)

@@ -50,7 +50,7 @@ func FuzzSearch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, q, name, value string) {
 		form := stanza.Form{{Name: "q", Values: []string{q}}, {Name: name, Values: []string{value}}}
 		w, refusal := readWish(form)
-		if refusal == nil && len(w.words) == 0 && !isTrue(form.Value("all")) {
+		if refusal == nil && len(w.words) == 0 && !stanza.IsTrue(form.Value("all")) {
 			t.Errorf("%q is a search for nothing", q)
 		}
 	})

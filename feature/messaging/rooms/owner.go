@@ -106,14 +106,14 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	}
 	for name, to := range switches(cfg) {
 		if v := form.Value(prefix + name); v != "" {
-			if !isTrue(v) && v != "0" && v != "false" {
+			if !stanza.IsTrue(v) && v != "0" && v != "false" {
 				return ch, stanza.NewError(stanza.NotAcceptable, prefix+name+" must be 1 or 0")
 			}
-			*to = isTrue(v)
+			*to = stanza.IsTrue(v)
 		}
 	}
 	if v := form.Value(prefix + "enablelogging"); v != "" {
-		cfg.Unlogged = !isTrue(v)
+		cfg.Unlogged = !stanza.IsTrue(v)
 	}
 	if v := form.Value(prefix + "whois"); v != "" {
 		cfg.Anonymous = v == "moderators"
@@ -125,9 +125,9 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	}
 	protected := form.Value(prefix + "passwordprotectedroom")
 	switch {
-	case protected != "" && !isTrue(protected):
+	case protected != "" && !stanza.IsTrue(protected):
 		cfg.Password = ""
-	case isTrue(protected) && cfg.Password == "":
+	case stanza.IsTrue(protected) && cfg.Password == "":
 		return ch, stanza.NewError(stanza.NotAcceptable, "a password-protected room requires a password")
 	}
 	var err *stanza.Error
@@ -155,7 +155,7 @@ func readTexts(cfg *state.Config, form stanza.Form) *stanza.Error {
 		cfg.Pubsub = node
 	}
 	if v := form.Value(prefix + "publicroom"); v != "" {
-		cfg.Hidden = !isTrue(v)
+		cfg.Hidden = !stanza.IsTrue(v)
 	}
 	if v := form.Value(prefix + "allowpm"); v != "" {
 		i := slices.Index(pmNames, v)

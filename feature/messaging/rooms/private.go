@@ -242,7 +242,7 @@ func (r *room) voice(c *router.Ctx, p *stanza.Packet, x *stanza.Element) {
 		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 	case form.Has("muc#request_allow") && s.who.role == moderator:
 		o := r.nicks[form.Value("muc#roomnick")]
-		if o != nil && o.role == visitor && isTrue(form.Value("muc#request_allow")) {
+		if o != nil && o.role == visitor && stanza.IsTrue(form.Value("muc#request_allow")) {
 			r.setRole(c, o, participant, "", s.who.nick)
 		}
 	case s.who.role != visitor:

@@ -72,8 +72,8 @@ func readWish(form stanza.Form) (w wish, refusal *stanza.Error) {
 		e.Type, e.Extra = stanza.Modify, stanza.NewBuilder("").Leaf(condition, nsSearchError).Bytes()
 		return e
 	}
-	on := func(name string) bool { return !form.Has(name) || isTrue(form.Value(name)) }
-	q, all := form.Value("q"), isTrue(form.Value("all"))
+	on := func(name string) bool { return !form.Has(name) || stanza.IsTrue(form.Value(name)) }
+	q, all := form.Value("q"), stanza.IsTrue(form.Value("all"))
 	words, refusal := searchWords(q)
 	if refusal != nil {
 		return w, fail(stanza.BadRequest, "invalid-search-terms", refusal.Text)
@@ -83,7 +83,7 @@ func readWish(form stanza.Form) (w wish, refusal *stanza.Error) {
 		w.least = n
 	}
 	key := form.Value("key")
-	w.byAddress, w.own = key == byAddress, isTrue(form.Value(ownRooms))
+	w.byAddress, w.own = key == byAddress, stanza.IsTrue(form.Value(ownRooms))
 	all = all || w.own && q == ""
 	switch {
 	case all && q != "":
