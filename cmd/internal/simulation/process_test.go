@@ -23,6 +23,7 @@ import (
 
 	"muster/cmd/internal/simulation/datacenter"
 	"muster/cmd/internal/simulation/overlay"
+	backupfile "muster/replication/backup"
 )
 
 const unitFile = "../../../packaging/muster.service"
@@ -31,6 +32,9 @@ const unitFile = "../../../packaging/muster.service"
 const hangLimit = 20 * time.Minute
 
 var runs atomic.Int64
+
+// At its real cost, the key derivation of backups would take a quarter of a run's CPU time.
+func init() { backupfile.UseTestCost() }
 
 type job struct{ Script, Unit string }
 
