@@ -50,9 +50,10 @@ func TestArchitectureMap(t *testing.T) {
 }
 
 // indexedFiles is the number of source files from which a package needs a README.md that lists them.
-const indexedFiles = 15
+const indexedFiles = 8
 
-// TestLargePackagesListTheirFiles: the first column of such a README.md has exactly the package's source files.
+// TestLargePackagesListTheirFiles: the first column of such a README.md has exactly the package's source files,
+// and the paths under "Elsewhere" exist.
 func TestLargePackagesListTheirFiles(t *testing.T) {
 	sources := map[string][]string{}
 	for _, f := range load(t).Files {
@@ -60,7 +61,12 @@ func TestLargePackagesListTheirFiles(t *testing.T) {
 			sources[f.Dir] = append(sources[f.Dir], filepath.Base(f.Path))
 		}
 	}
-	name := regexp.MustCompile("`(\\w+\\.go)`")
+	scripts, _ := filepath.Glob("../../edges/http/chat/static/*.[jt]s")
+	for _, script := range scripts {
+		sources["edges/http/chat"] = append(sources["edges/http/chat"], "static/"+filepath.Base(script))
+	}
+	name := regexp.MustCompile("`(\\w+\\.go|static/[\\w.-]+\\.[jt]s)`")
+	path := regexp.MustCompile("`(\\w[\\w./-]*/[\\w.-]+)`")
 	for dir, files := range sources {
 		text, _ := os.ReadFile("../../" + dir + "/README.md") // a missing one lists nothing
 		var listed []string
@@ -69,6 +75,12 @@ func TestLargePackagesListTheirFiles(t *testing.T) {
 				for _, m := range name.FindAllStringSubmatch(cells[1], -1) {
 					listed = append(listed, m[1])
 				}
+			}
+		}
+		_, elsewhere, _ := strings.Cut(string(text), "\nElsewhere:\n")
+		for _, m := range path.FindAllStringSubmatch(elsewhere, -1) {
+			if _, err := os.Stat("../../" + m[1]); err != nil {
+				t.Errorf("%s/README.md refers to %s, which does not exist", dir, m[1])
 			}
 		}
 		if len(files) < indexedFiles && listed == nil {
