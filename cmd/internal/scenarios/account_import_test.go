@@ -233,6 +233,21 @@ func TestImportIntoReusedJID(t *testing.T) {
 	}
 }
 
+// TestImportDuringRenameBack: the account's own offline message is found while it still names the former JID.
+func TestImportDuringRenameBack(t *testing.T) {
+	const waiting = "<message xmlns='jabber:client' from='nurse@example.org/x' to='alice@example.com' type='chat'><body>Madam!</body></message>"
+	inWorld(t, func(t *testing.T, w *world) {
+		operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: "<offline-messages>" + waiting + "</offline-messages>"})
+		w.must(user.RenameEntry(at("alice"), at("former")))
+		w.finishRenames()
+		w.must(user.RenameEntry(at("former"), at("alice")))
+		history := "<archive xmlns='urn:xmpp:pie:0#mam'>" + archived("1", "1999-05-01T10:00:00Z", waiting) + "</archive>"
+		if took := operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: history}); took.Messages != 0 || len(took.Left) != 0 {
+			t.Errorf("the archived twin of the offline message: %+v", took)
+		}
+	})
+}
+
 func TestImportSkipsRenamedUsers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for _, name := range []string{"renamed", "deleted"} {

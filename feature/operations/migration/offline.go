@@ -10,6 +10,7 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/preserve"
 	compliance "muster/feature/records/state"
+	"muster/fsm/user"
 	"muster/internal/migrate"
 	"muster/router/stanza"
 	"muster/router/userdata"
@@ -59,7 +60,7 @@ func (im *imported) importOrigin(from string, key letterKey, n int) (origin mess
 	if !taken {
 		return plain, false
 	}
-	if m, _ := message.ByNumber(messages, number); m.To == im.User.String() {
+	if m, _ := message.ByNumber(messages, number); user.Destination(im.State, m.To) == im.User.String() {
 		return plain, true
 	}
 	return own, false
