@@ -37,7 +37,7 @@ const (
 	stateNotStarted = 0 // known, but it hears no leader yet
 	stateCount      = 1 // not in the members that the log replicates to, or waiting for a whole snapshot
 	stateGood       = 2
-	stateBad        = 3 // behind by more than MaxLag, or its tables differ
+	stateBad        = 3 // behind by more than adminapi.MaxLag, or its tables differ
 	stateFailed     = 4 // not reached, or its log cannot be applied
 )
 
@@ -45,9 +45,6 @@ var stateText = map[int]string{
 	stateNotStarted: "Initializing", stateCount: "Number of Replicates not correct", stateGood: "Setup Completed",
 	stateBad: "Mismatched / suspended", stateFailed: "Setup Failed/Dropped",
 }
-
-// MaxLag is how many entries a node may be behind the cluster and still count as caught up.
-const MaxLag = 1000
 
 // Compare looks for tables whose digests differ between nodes that noted them
 // at the same index. It returns their names and how many tables there are.
@@ -119,7 +116,7 @@ func classify(n replication.NodeHealth, commit, first uint64, differs bool) (sta
 		return stateCount, textNotInRaft.Text()
 	case n.Status.Applied+1 < first:
 		return stateCount, textAwaitsSnapshot.Text()
-	case lag > MaxLag:
+	case lag > adminapi.MaxLag:
 		return stateBad, plural.Count(lag, "entry", "entries") + " behind"
 	}
 	return stateGood, n.Status.Reason

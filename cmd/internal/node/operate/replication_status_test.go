@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/modules"
+	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
@@ -51,8 +52,8 @@ func TestClassify(t *testing.T) {
 		}), false, stateCount, "41 of 120 MiB at 2.00 MiB/s, 40s remaining"},
 		{"copies the state", edit(func(h *replication.NodeHealth) { h.Status.Copied, h.Status.CopySize = 41<<20, 120<<20 }), false, stateCount, "41 of 120 MiB"},
 		{"waits for a snapshot", edit(func(h *replication.NodeHealth) { h.Status.Applied = 50 }), false, stateCount, "snapshot"},
-		{"far behind", edit(func(h *replication.NodeHealth) { h.Status.Applied = 5000 - MaxLag - 1 }), false, stateBad, "1001 entries behind"},
-		{"a little behind", edit(func(h *replication.NodeHealth) { h.Status.Applied = 5000 - MaxLag }), false, stateGood, ""},
+		{"far behind", edit(func(h *replication.NodeHealth) { h.Status.Applied = 5000 - adminapi.MaxLag - 1 }), false, stateBad, "1001 entries behind"},
+		{"a little behind", edit(func(h *replication.NodeHealth) { h.Status.Applied = 5000 - adminapi.MaxLag }), false, stateGood, ""},
 		{"ahead of what the others know", edit(func(h *replication.NodeHealth) { h.Status.Applied = 6000 }), false, stateGood, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
