@@ -62,10 +62,11 @@ func TestLargePackagesListTheirFiles(t *testing.T) {
 		}
 	}
 	scripts, _ := filepath.Glob("../../edges/http/chat/static/*.[jt]s")
-	for _, script := range scripts {
-		sources["edges/http/chat"] = append(sources["edges/http/chat"], "static/"+filepath.Base(script))
+	views, _ := filepath.Glob("../../edges/http/chat/static/views/*.ts*")
+	for _, script := range append(scripts, views...) {
+		sources["edges/http/chat"] = append(sources["edges/http/chat"], strings.TrimPrefix(filepath.ToSlash(script), "../../edges/http/chat/"))
 	}
-	name := regexp.MustCompile("`(\\w+\\.go|static/[\\w.-]+\\.[jt]s)`")
+	name := regexp.MustCompile("`(\\w+\\.go|static/[\\w./-]+\\.[jt]sx?)`")
 	path := regexp.MustCompile("`(\\w[\\w./-]*/[\\w.-]+)`")
 	for dir, files := range sources {
 		text, _ := os.ReadFile("../../" + dir + "/README.md") // a missing one lists nothing
