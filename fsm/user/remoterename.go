@@ -117,8 +117,10 @@ func (h Hooks) unlist(tx *fsm.Tx, peer string, r *userpb.Rename) error {
 }
 
 func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
-	if err := h.evict(tx, r.To); err != nil {
-		return err
+	for _, name := range []string{r.From, r.To} { // the old JID is vacant if the renamed account was never listed under it
+		if err := h.evict(tx, name); err != nil {
+			return err
+		}
 	}
 	copyHandover(tx, r.From, r.To)
 	for _, fn := range h.RenameContact {

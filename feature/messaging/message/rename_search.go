@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/user"
 )
@@ -12,25 +13,21 @@ import (
 // fewRenames is the number of JIDs up to which asking an archive for each is cheaper than listing its correspondents.
 const fewRenames = 16
 
-// findArchives returns, by old JID, the owners of archives that have messages with it, but to which neither the user's
-// own archive nor a peer cluster may lead. An eviction examines every archive, and a rename those of deleted accounts.
+// findArchives returns, by old JID, the owners of all archives that have messages with it. The user's own archive does
+// not lead to all of them: archive preferences, retention or a restore of a peer cluster may have left it incomplete.
+// Below cluster version 7, a JID in an archive may also stand for an earlier holder, so only evictions search.
 func (t *Retention) findArchives(ctx context.Context, pending []user.Rename) map[string][]string {
+	if !t.evicts() && !slices.ContainsFunc(pending, user.Rename.SetsAside) {
+		return nil
+	}
 	found, next := map[string][]string{}, map[string]string{}
-	var wanted, owners []string
+	var wanted []string
+	duplicate := map[string]bool{} // one from before version 7 shares its JID's conversations with the peer's user
 	for _, r := range pending {
 		wanted, found[r.From], next[r.From] = append(wanted, r.From), []string{}, r.To
+		duplicate[r.From] = !r.SetsAside() && user.Exists(t.Control, r.To) && len(peers.Homes(t.Control, r.From)) > 0
 	}
-	if slices.ContainsFunc(pending, user.Rename.SetsAside) {
-		for owner, ok := state.NextOwner(t.Messages, ""); ok; owner, ok = state.NextOwner(t.Messages, owner) {
-			owners = append(owners, owner)
-		}
-	} else {
-		user.ScanDeleted(t.Control, func(d user.Deleted) bool { owners = append(owners, d.Name, d.Alias); return true })
-	}
-	for _, owner := range owners {
-		if ctx.Err() != nil {
-			break
-		}
+	for owner, ok := state.NextOwner(t.Messages, ""); ok && ctx.Err() == nil; owner, ok = state.NextOwner(t.Messages, owner) {
 		var with []string
 		if len(wanted) > fewRenames {
 			with = state.Correspondents(t.Messages, owner)
@@ -38,7 +35,7 @@ func (t *Retention) findArchives(ctx context.Context, pending []user.Rename) map
 			with = slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return !state.HasWith(t.Messages, owner, name) })
 		}
 		for _, name := range with {
-			if found[name] == nil {
+			if found[name] == nil || duplicate[name] && user.Exists(t.Control, owner) {
 				continue
 			}
 			if found[name] = append(found[name], owner); next[owner] != "" { // the archive may move first

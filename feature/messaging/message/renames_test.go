@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
+	"muster/feature/identity/peers/state/peeringpb"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -85,6 +87,39 @@ func TestRenameContinuesAfterACrash(t *testing.T) {
 			}
 		}
 		k.users("ann") // the rename is complete
+	})
+}
+
+// TestRenameFindsUnlinkedMessages: cat is not ann's contact, and ann's archive lacks their conversation.
+func TestRenameFindsUnlinkedMessages(t *testing.T) {
+	renaming(t, func(k *keeping) {
+		k.say(ann, cat, false, true)
+		k.say(cat, ann, true, false)
+		k.messages.Must(state.TakenEntry([]state.Taken{{Owner: ann, Numbers: state.Queue(k.messages.M, ann)}, {Owner: cat, Numbers: state.Queue(k.messages.M, cat)}}, nil))
+		cats := k.ids(cat, ann)
+		k.rename(ann, anna)
+		if got := k.ids(cat, anna); len(cats) != 2 || !slices.Equal(got, cats) || len(k.ids(cat, ann)) != 0 {
+			t.Errorf("cat had %v with ann, and has %v with anna", cats, got)
+		}
+	})
+}
+
+// TestRenamedDuplicateLeavesThePeersConversations: nothing set them aside when the duplicate was created at version 6.
+func TestRenamedDuplicateLeavesThePeersConversations(t *testing.T) {
+	prepare(t, func(k *keeping) {
+		k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: 6, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+		peer := &peeringpb.Cluster{Ca: make([]byte, 32), Name: "b", Scheme: "user-id", Domains: []string{"example.com"}, Nodes: []*peeringpb.Node{{Name: "b1", Address: "b1:1"}}}
+		k.must(peers.AddEntry(peer, "a", nil), peers.DirectoryEntry(peers.ID(peer), []string{ann}, nil))
+		k.users("cat")
+		k.say(ann, cat, false, true)
+		k.messages.Must(state.TakenEntry([]state.Taken{{Owner: cat, Numbers: state.Queue(k.messages.M, cat)}}, nil))
+		k.users("ann")
+		k.must(cluster.VersionEntry(log.NewestVersion))
+		k.messages.Must(cluster.MessageVersionEntry(log.NewestVersion))
+		k.rename(ann, anna)
+		if _, pending := user.PendingRename(k.control.M, anna); pending || len(k.ids(cat, ann)) != 1 {
+			t.Errorf("pending: %t; cat has %v with the peer's user and %v with the duplicate", pending, k.ids(cat, ann), k.ids(cat, anna))
+		}
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	peers "muster/feature/identity/peers/state"
 	archive "muster/feature/messaging/archive/state"
 	"muster/feature/messaging/message/state"
 	"muster/fsm"
@@ -70,7 +71,7 @@ func (k *keeping) probe() {
 // prepare is keep for a retention that does not run yet.
 func prepare(t *testing.T, test func(k *keeping)) {
 	synctest.Test(t, func(t *testing.T) {
-		k := &keeping{t: t, control: fsmtest.New(t, cluster.Module(), config.Module(), archive.Module(), user.ModuleWith(user.HooksOf(archive.Module()))), messages: fsmtest.NewMessage(t, state.Module(), state.PastModule(), cluster.MessageModule()), unknown: map[string]bool{}}
+		k := &keeping{t: t, control: fsmtest.New(t, cluster.Module(), config.Module(), archive.Module(), peers.Module(), user.ModuleWith(user.HooksOf(archive.Module()))), messages: fsmtest.NewMessage(t, state.Module(), state.PastModule(), cluster.MessageModule()), unknown: map[string]bool{}}
 		k.must(config.AddDomainEntry("example.com"))
 		k.r = NewRetention(RetentionConfig{
 			Control: k.control.M, ControlLog: controlLog{k},

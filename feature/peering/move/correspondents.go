@@ -13,8 +13,8 @@ import (
 const maxCorrespondentBytes = 3 << 20
 
 // withCorrespondents adds to each rename the peer's users who have exchanged messages with the account, and shortens
-// the batch to about batchBytes. The peer cannot find them itself: its archives are indexed by owner, and may have
-// conversations with other holders of the JID.
+// the batch to about batchBytes. Below cluster version 7, the peer does not find them itself, because its archives
+// may have conversations with other holders of the JID.
 func (f *Feature) withCorrespondents(peerID string, renames []user.RemoteRename) []user.RemoteRename {
 	size := 0
 	for i := range renames {
