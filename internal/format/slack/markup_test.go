@@ -26,6 +26,7 @@ var texts = map[string]struct{ text, want string }{
 	"Markdown table":       {"| **a** |\n|:-:|\n| b | c |", "| *a* |\n|:-:|\n| b | c |"},
 	"Markdown escapes":     {`**a** \[b\] &lt;!here&gt; &amp;lt;`, "*a* [b] <!here> &lt;"},
 	"Markdown backslashes": {`**a** \\srv\share C:\logs\_old\*.log .*\.example\.com 1\. b\_c`, `*a* \\srv\share C:\logs\_old\*.log .*\.example\.com 1. b_c`},
+	"only a fence":         {"**a**\n> ```disk full\nb", "*a*\n> ```\n> disk full\n> ```\nb"},
 	"Slack code in it":     {"**a**\n```b c\nd```\n[e](https://a.test)", "*a*\n```\nb c\nd\n```\ne (https://a.test)"},
 	"text in Markdown": {"**a** 2*3*4 __init__ <nil> <b>x</b> f[0](y) https://a.test/_b_/*c*/d\n\n[1]: z",
 		"*a* 2*3*4 __init__ <nil> <b>x</b> f[0](y) https://a.test/_b_/*c*/d\n\n[1]: z"},

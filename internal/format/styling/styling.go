@@ -126,8 +126,11 @@ func flatten(spans []Span, quotes int) (out []piece) {
 		case s.Kind == Link:
 			out = append(out, link(flatten(s.Children, quotes), text)...)
 		case s.Kind == CodeBlock, s.Kind == Code && strings.Contains(text, "\n"):
-			if text = strings.Trim(text, "\n"); text != "" {
-				caption := strings.ReplaceAll(Clean(s.Language), "\n", " ")
+			caption := strings.ReplaceAll(Clean(s.Language), "\n", " ")
+			if text = strings.Trim(text, "\n"); text == "" { // the author's text is on the line of the fence
+				text, caption = caption, ""
+			}
+			if text != "" {
 				out = append(out, piece{CodeBlock, fence + caption + "\n" + fenceLine.ReplaceAllString(text, joiner+fence) + "\n" + fence})
 			}
 		case s.Kind == Code:
