@@ -35,6 +35,7 @@ type machine struct {
 	*datacenter.Machine
 	cluster *cluster
 	ready   bool
+	joined  time.Time // when it was first ready
 	able    time.Time // when it was last ready, or not meant to be
 	unable  time.Time // when it had last been unable to write for longer than quorumLoss
 	reason  string

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/simulation/datacenter"
+	"muster/internal/network/heartbeat"
 )
 
 // disruption is what the simulation knows about present and past faults.
@@ -156,9 +157,11 @@ func (w *world) fill(args []string) bool {
 const clockMemory = 65 * time.Second
 
 // setClock makes one node's clock wrong. To the other nodes, no second one is wrong at the same time.
+// A node that has not yet read a second clock trusts its own (time.md).
 func (w *world) setClock(args []string) bool {
 	m, last := pick(w.nodes(args[0])), w.wrongClock
-	if m == nil || len(w.main.machines) < 2 || last != nil && last != m && (last.ClockIsWrong() || time.Since(w.clockFault) < clockMemory) {
+	compared := filter(w.main.machines, func(m *machine) bool { return !m.joined.IsZero() && time.Since(m.joined) >= 2*heartbeat.Interval })
+	if m == nil || len(compared) < 2 || last != nil && last != m && (last.ClockIsWrong() || time.Since(w.clockFault) < clockMemory) {
 		return false
 	}
 	return w.impair(args[0], func(m *machine) {

@@ -62,6 +62,7 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 		switch {
 		case d.showsPredecessor(other.name, other.resource):
 			report("cache.presence-reused", "%v sees %v with the status %q of the JID's previous holder", d, other, status)
+		case !seen && w.importedSubscription(d, other):
 		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
 			w.count("presence views")
 			if !seen && (w.tradedName(d.account) || w.tradedName(other.account)) {
@@ -93,6 +94,14 @@ func (w *world) importedApproval(contact, watcher *device) bool {
 	subscription := contact.roster.items[userJID(watcher.name)].subscription
 	return contact.account.origin != nil && w.clusterOf(contact.account) != w.clusterOf(watcher.account) &&
 		(subscription == "from" || subscription == "both")
+}
+
+// importedSubscription reports whether an imported roster claims a subscription that the contact, a user of the other
+// cluster, does not grant (migration.md).
+func (w *world) importedSubscription(watcher, contact *device) bool {
+	subscription := contact.roster.items[userJID(watcher.name)].subscription
+	return watcher.account.origin != nil && w.clusterOf(contact.account) != w.clusterOf(watcher.account) &&
+		subscription != "from" && subscription != "both"
 }
 
 // tradedName reports whether an account and another one were both renamed, have held the same JID, and one of them has moved.

@@ -65,7 +65,9 @@ func (w *world) observe() {
 	}
 	for _, c := range w.clusters() {
 		for _, m := range c.machines {
-			m.ready, m.reason = m.Ready()
+			if m.ready, m.reason = m.Ready(); m.ready && m.joined.IsZero() {
+				m.joined = time.Now()
+			}
 			m.leader = false
 			m.Inspect(func(n *node.Node) { w.observeNode(c, m, n) })
 			steady = steady && (m.ready || m.leaving || !m.Enabled() && !m.Running())
