@@ -9,12 +9,13 @@ import (
 
 // account is one holder of JIDs. What can change about it is in facts.
 type account struct {
-	number   int
-	names    []string   // all that it ever had
-	origin   *account   // the account from whose export it was imported
-	imported []*token   // the messages in that export
-	moved    bool       // to another cluster, at any time
-	blocked  []*account // its block list at the last audit
+	number      int
+	names       []string   // all that it ever had
+	origin      *account   // the account from whose export it was imported
+	imported    []*token   // the messages in that export
+	moved       bool       // to another cluster, at any time
+	blocked     []*account // its block list at the last audit
+	everBlocked []*account // whom it has asked to block
 }
 
 func (a *account) String() string {

@@ -82,7 +82,10 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 		}
 	}
 	for jid, status := range d.session.presence {
-		if !slices.ContainsFunc(online, func(other *device) bool { return other.jid() == jid }) {
+		blocked := slices.ContainsFunc(d.account.everBlocked, func(b *account) bool { // the block stopped its unavailable presence
+			return slices.ContainsFunc(b.names, func(name string) bool { return userJID(name) == bare(jid) })
+		})
+		if !blocked && !slices.ContainsFunc(online, func(other *device) bool { return other.jid() == jid }) {
 			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
 		}
 	}

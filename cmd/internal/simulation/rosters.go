@@ -72,6 +72,9 @@ func (w *world) block(args []string) bool {
 	if a == nil || b == nil || a == b || !w.inForce().all(func(f facts) bool { return f.name(b) == args[1] }) {
 		return false
 	}
+	if args[2] == "yes" {
+		a.everBlocked = append(a.everBlocked, b)
+	}
 	payload := fmt.Sprintf("<%s xmlns='urn:xmpp:blocking'><item jid='%s'/></%[1]s>", either(args[2], "block", "unblock"), w.jid(b))
 	return w.store(args[0], "phone", payload, fact{kind: blockFact, of: a.number, to: b.number}, args[2])
 }
