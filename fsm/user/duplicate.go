@@ -84,6 +84,9 @@ func becomesDuplicate(tx *fsm.Tx, to string) bool {
 
 // shelveRenamed moves the rights of a peer cluster's user to the placeholder of the new JID, which a local account has.
 func (h Hooks) shelveRenamed(tx *fsm.Tx, from, to string) error {
+	if err := h.evict(tx, from); err != nil { // it is vacant if the renamed account was never listed under it
+		return err
+	}
 	if err := h.vacate(tx, from, to); err != nil {
 		return err
 	}

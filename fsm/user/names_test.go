@@ -50,6 +50,20 @@ func TestPreviousHolder(t *testing.T) {
 	r.Verify()
 }
 
+// TestUnlistedHolderIsRenamed: a peer deletes an account, reuses its JID and renames the new account before listing it.
+func TestUnlistedHolderIsRenamed(t *testing.T) {
+	const reused, local = "a@x.test", "local@x.test"
+	for _, to := range []string{"free@x.test", local} {
+		r := clusterAt(t, user.SinceAccountIDs)
+		r.Must(user.CreateEntry(user.User{Name: local}), user.RemoteRenamesEntry("peer", []user.RemoteRename{{Position: 1, From: reused}}))
+		alias := user.Alias(reused, user.VacatedBy(r.M, reused))
+		r.Must(user.RemoteRenamesEntry("peer", []user.RemoteRename{{Position: 2, From: reused, To: to}}))
+		if got := user.Destination(r.M, reused); got != alias {
+			t.Errorf("after the rename to %s, the deleted account's messages go to %s", to, got)
+		}
+	}
+}
+
 // TestVersion6IgnoresNewFields: nodes of release 1.6 must compute the same rows.
 func TestVersion6IgnoresNewFields(t *testing.T) {
 	r := clusterAt(t, 6)
