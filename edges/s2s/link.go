@@ -298,7 +298,7 @@ func (l *link) counted(ctx context.Context, st *stream) error {
 	l.manage(true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if resume := item.Attr("resume"); resume == "true" || resume == "1" {
+	if stanza.IsTrue(item.Attr("resume")) {
 		l.previous = item.Attr("id")
 	}
 	return nil

@@ -194,7 +194,7 @@ func (in *incoming) manage(ctx context.Context, item *xmltok.Item) error {
 	}
 	switch item.Local {
 	case "enable":
-		return in.enable(ctx, item.Attr("resume") == "true" || item.Attr("resume") == "1")
+		return in.enable(ctx, stanza.IsTrue(item.Attr("resume")))
 	case "resume":
 		return in.resume(ctx, item.Attr("previd"), item.Attr("h"))
 	case "r":

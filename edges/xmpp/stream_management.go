@@ -289,7 +289,7 @@ func (s *session) newManagement(bound Session, resume string) (*management, []by
 	timeout := s.run.srv.o.Live.Duration(router.ResumeTimeout)
 	b := []byte(`<enabled xmlns='` + stanza.NSSM + `'`)
 	m := &management{}
-	if (resume == "true" || resume == "1") && timeout > 0 {
+	if stanza.IsTrue(resume) && timeout > 0 {
 		m.id = s.run.srv.issueResumeID(bound.ID(), s.user)
 		b = append(append(b, ` resume='true' id='`...), m.id...)
 		b = strconv.AppendInt(append(b, `' max='`...), int64(timeout/time.Second), 10)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/router/stanza"
 	"muster/router/xmltok"
 )
 
@@ -103,7 +104,7 @@ func (h *Head) set(a xmltok.Attr) string {
 		}
 		h.Terminate = true
 	case nsXMPP + " restart":
-		h.Restart = v == "true" || v == "1"
+		h.Restart = stanza.IsTrue(v)
 	default:
 		if at := h.text(a.Space + " " + a.Local); at != nil {
 			*at = v

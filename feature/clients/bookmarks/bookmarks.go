@@ -175,7 +175,7 @@ func conference(id string, el *stanza.Element) *stanza.Element {
 	if name := el.Attr("name"); name != "" {
 		out.Attrs = append(out.Attrs, stanza.Attr{Local: "name", Value: name})
 	}
-	if auto := el.Attr("autojoin"); auto == "1" || auto == "true" {
+	if stanza.IsTrue(el.Attr("autojoin")) {
 		out.Attrs = append(out.Attrs, stanza.Attr{Local: "autojoin", Value: "true"})
 	}
 	for _, name := range []string{"nick", "password"} {

@@ -86,7 +86,7 @@ func (f *Feature) decide(c *router.Ctx, p *stanza.Packet) bool {
 		return true // it waits on
 	}
 	node, decision := form.Value("pubsub#node"), "none"
-	if allow := form.Value("pubsub#allow"); allow == "1" || allow == "true" {
+	if stanza.IsTrue(form.Value("pubsub#allow")) {
 		decision = "subscribed"
 	}
 	if !owns(c, node, p.From) || !f.admits(p.From) {

@@ -118,7 +118,7 @@ func bookmarksOf(r fsm.Reader, u jid.JID) map[jid.JID]bookmark {
 		if badJID != nil || err != nil {
 			return true
 		}
-		if level := wanted.OfBookmark(el, wanted.Web); level == wanted.Never || el.Attr("autojoin") == "true" || el.Attr("autojoin") == "1" {
+		if level := wanted.OfBookmark(el, wanted.Web); level == wanted.Never || stanza.IsTrue(el.Attr("autojoin")) {
 			all[room] = bookmark{el.Attr("name"), el.Find(nsBookmarks, "nick").Text(), el.Find(nsBookmarks, "password").Text(), level, true}
 		}
 		return true
