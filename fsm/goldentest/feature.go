@@ -88,7 +88,7 @@ func ownedBy(modules []fsm.Module) func(log.KindInfo) bool {
 // auditTables lists the tables that hold audit data. Their rows survive a user's deletion and have their own retention
 // rules.
 var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempotency",
-	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "user.names", "move.finished", "move.renames", "move.successors"}
+	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "user.names", "user.names-in-messages", "move.finished", "move.renames", "move.successors"}
 
 // peerTables names the tables that list users of other clusters. The deletion and rename checks skip these tables,
 // because such a user may have the same JID as the local test user.

@@ -96,16 +96,22 @@ func endTenure(tx *fsm.Tx, name string, row *userpb.Tenure) {
 	if tx.Version() < SinceAccountIDs {
 		return
 	}
+	tx.Save(names, tenureKey(name, nextTick(tx)), row)
+}
+
+func nextTick(tx *fsm.Tx) uint64 {
 	tick := max(uint64(tx.Time().UnixNano()), Tick(tx)+1)
 	tx.Put(names, nil, binary.BigEndian.AppendUint64(nil, tick))
-	tx.Save(names, tenureKey(name, tick), row)
+	return tick
 }
 
 // Follow returns the present JID or alias of the account that had a JID at a tick.
-func Follow(r fsm.Reader, name string, tick uint64) string {
+func Follow(r fsm.Reader, name string, tick uint64) string { return follow(r, names, name, tick) }
+
+func follow(r fsm.Reader, history *fsm.Table, name string, tick uint64) string {
 	for {
 		var ended tenure
-		r.Scan(names, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
+		r.Scan(history, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
 			ended = decodeTenure(name, k, v)
 			return false
 		})

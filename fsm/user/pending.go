@@ -129,6 +129,7 @@ func renamed(tx *fsm.Tx, body *userpb.Rename) error {
 			return nil
 		}
 		released = ReleaseOf(tx, p.From).Index
+		recordRenamedMessages(tx, p.From, p.To)
 	}
 	for _, name := range []string{p.From, p.To} {
 		savePending(tx, name, pendingOf(tx, name)[1:])

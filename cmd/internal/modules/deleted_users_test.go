@@ -140,6 +140,41 @@ func TestRenameWaitsBehindTheEviction(t *testing.T) {
 	}
 }
 
+// TestFollowMessages: a copy of messages follows their authors, whether it was made before, during or after a rename.
+func TestFollowMessages(t *testing.T) {
+	r := renameRig(t)
+	want := func(name jid.JID, tick uint64, want string) {
+		t.Helper()
+		if got := user.FollowMessages(r.M, name.String(), tick); got != want {
+			t.Errorf("the messages of %s belong to %s, not %s", name, got, want)
+		}
+	}
+	before := user.Tick(r.M)
+	alias := remove(r, alice)
+	vacant := user.Tick(r.M)
+	want(alice, before, alice.String())
+
+	r.Must(user.RenameEntry(bob.String(), alice.String()))
+	evicting := user.Tick(r.M)
+	r.Must(user.RenamedEntry(user.PendingRenames(r.M)[0]))
+	renaming := user.Tick(r.M)
+	want(alice, vacant, alias)
+
+	goldentest.Settle(r)
+	create(r, bob)
+	settled := user.Tick(r.M)
+	rename(r, alice, alicia)
+	goldentest.Settle(r)
+	for _, tick := range []uint64{before, vacant, evicting} {
+		want(alice, tick, alias)
+		want(bob, tick, alicia.String())
+	}
+	want(alice, renaming, alicia.String())
+	want(bob, renaming, alicia.String())
+	want(alice, settled, alicia.String())
+	want(bob, settled, bob.String())
+}
+
 func TestAliasOfAnyJID(t *testing.T) {
 	for _, local := range []string{"a", "a#deleted-1", "שלום", "jörg", strings.Repeat("x", jid.MaxPart)} {
 		r, who := renameRig(t), jid.MustParse(local+"@example.com")

@@ -151,11 +151,7 @@ func TestImportOfAnOlderExport(t *testing.T) {
 			w.login(name + "/pc").send("<message type='chat' to='" + at("tom") + "'><body>from " + name + "</body></message>")
 		}
 		w.settle()
-		file := filepath.Join(t.TempDir(), "tom.xml")
-		if err := os.WriteFile(file, []byte("<server-data xmlns='urn:xmpp:pie:0'><host jid='"+domain+"'><user name='tom'>"+w.whole(at("tom"))+"</user></host></server-data>"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		w.must(user.EraseEntry(at("tom")))
+		file := w.exportOfTom()
 		w.must(user.EraseEntry(at("anna")))
 		w.must(user.RenameEntry(at("ben"), at("benjamin")))
 		w.addUser("anna", false)
@@ -166,6 +162,62 @@ func TestImportOfAnOlderExport(t *testing.T) {
 			if (item.Sub == roster.Both) != same || message.HasWith(w.messages, at("tom"), at(name)) != same {
 				t.Errorf("%s has the subscription %v, and tom has conversations with %v", name, item.Sub, message.Correspondents(w.messages, at("tom")))
 			}
+		}
+	})
+}
+
+// exportOfTom returns a file with tom's data, and erases that account.
+func (w *world) exportOfTom() string {
+	file := filepath.Join(w.t.TempDir(), "tom.xml")
+	if err := os.WriteFile(file, []byte("<server-data xmlns='urn:xmpp:pie:0'><host jid='"+domain+"'><user name='tom'>"+w.whole(at("tom"))+"</user></host></server-data>"), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	w.must(user.EraseEntry(at("tom")))
+	return file
+}
+
+// TestImportOfAFormerJID: the export names a correspondent by a JID that it had already left, and that is then reused.
+func TestImportOfAFormerJID(t *testing.T) {
+	for name, leave := range map[string]*log.Entry{"deleted": user.EraseEntry(at("anna")), "rename pending": user.RenameEntry(at("anna"), at("ann"))} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
+				w.addUser("tom", false)
+				w.addUser("anna", false)
+				w.login("anna/pc").send("<message type='chat' to='" + at("tom") + "'><body>hello</body></message>")
+				w.settle()
+				w.must(leave)
+				file := w.exportOfTom()
+				w.finishRenames()
+				w.addUser("anna", false)
+				w.finishRenames()
+				w.migrate(file, false)
+				if with := message.Correspondents(w.messages, at("tom")); len(with) != 1 || with[0] == at("anna") {
+					t.Errorf("tom has conversations with %v", with)
+				}
+			})
+		})
+	}
+}
+
+// TestRepeatedImportAfterARename: an offline message is recognized although its sender has another JID.
+func TestRepeatedImportAfterARename(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
+		w.addUser("tom", false)
+		w.addUser("anna", false)
+		w.login("anna/pc").send("<message type='chat' to='" + at("tom") + "'><body>hello</body></message>")
+		w.settle()
+		file := w.exportOfTom()
+		w.finishRenames()
+		if got := w.migrate(file, false).Of(migrate.Offline); got.Imported != 1 {
+			t.Fatalf("first import: %+v", got)
+		}
+		w.mustMessage(message.TakenEntry([]message.Taken{{Owner: at("tom"), Numbers: message.Queue(w.messages, at("tom"))}}, nil))
+		w.must(user.RenameEntry(at("anna"), at("ann")))
+		w.finishRenames()
+		if got := w.migrate(file, false).Total(); got.Imported != 0 {
+			t.Errorf("second import: %+v", got)
 		}
 	})
 }

@@ -56,15 +56,21 @@ func (im *imported) archived(result *stanza.Element) {
 		return
 	}
 	past.ID = result.Attr("id")
+	now := im.readdressed(p)
 	if !past.Sent {
 		twin, ok := im.Fresh(it.Kind, it.What, []byte(another(past))) // the record still applies after the sender was renamed
 		if !ok {
 			return
 		}
-		if key, at := keyOf(p), past.Time.Unix(); im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(p, key.content, 0, key.second, at, at+1, at-1) {
+		if key, at := keyOf(p), past.Time.Unix(); im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(now, key.content, 0, key.second, at, at+1, at-1) {
 			im.Reached(twin) // the offline message is in the archive
 			return
 		}
+	}
+	if now.From != p.From {
+		past.Other, past.XML = now.From.Bare().String(), now.AppendTo(nil)
+	} else if now.To != p.To {
+		past.Other, past.XML = now.To.Bare().String(), now.AppendTo(nil)
 	}
 	im.keep(it, past)
 }

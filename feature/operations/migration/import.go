@@ -29,6 +29,8 @@ type imported struct {
 	offline offline
 	out     Taken
 
+	correspondents map[jid.JID]jid.JID // present JID by exported JID; see followAccounts
+
 	accountID  user.ID // empty in a dry run that would create the account
 	unrecorded bool    // a move: no fingerprints are stored
 	itemized   bool    // the result lists every finding

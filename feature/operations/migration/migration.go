@@ -167,7 +167,9 @@ func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, err
 	if err := im.account(ctx, in); err != nil {
 		return nil, err
 	}
-	im.followAccounts(in.AsOf)
+	if err := im.followAccounts(ctx, in.AsOf); err != nil {
+		return nil, err
+	}
 	im.collect()
 	return im.write(ctx)
 }

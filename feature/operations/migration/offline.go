@@ -95,8 +95,9 @@ func (im *imported) letter(el *stanza.Element) {
 	if !ok {
 		return
 	}
+	p = im.readdressed(p)
 	origin, present := im.importOrigin(p.From.Bare().String(), key, n)
-	if present || im.offline.queued[key] || key.second != 0 && im.wasOffline(p, key.content, 0) {
+	if present || im.offline.queued[keyOf(p)] || key.second != 0 && im.wasOffline(p, key.content, 0) {
 		im.Add(it)
 		return
 	}
