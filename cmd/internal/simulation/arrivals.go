@@ -48,13 +48,20 @@ func (d *device) checkUnavailable(from, kind string) {
 		s.gone = filter(s.gone, func(jid string) bool { return jid != from })
 	case kind != "unavailable":
 	case d.w.peer != nil && slices.Contains(d.w.released, bare(from)): // peering.md: both clusters may withdraw it
-	case slices.Contains(s.gone, from) && d.w.peer != nil && slices.Contains(d.w.peer.machines, s.nodes[0]) && !d.w.calmFor(time.Minute):
-		// The peer gave up on the main cluster, which withdraws the presence again when it returns.
+	case slices.Contains(s.gone, from) && d.mayCrossClusters(from) && !d.w.calmFor(time.Minute):
+		// peering.md: a cluster that returns, or the successor of a failed node, may withdraw the presence again.
 	case slices.Contains(s.gone, from):
 		d.w.violate("cache.unavailable", "%v received unavailable presence from %s twice in a row", d, from)
 	default:
 		s.gone = append(s.gone, from)
 	}
+}
+
+// mayCrossClusters reports whether the session is at the peer, or a holder of the sender's JID has been there.
+func (d *device) mayCrossClusters(from string) bool {
+	return d.w.peer != nil && slices.Contains(d.w.peer.machines, d.session.nodes[0]) || slices.ContainsFunc(d.w.accounts, func(a *account) bool {
+		return a.moved && slices.ContainsFunc(a.names, func(name string) bool { return userJID(name) == bare(from) })
+	})
 }
 
 // checkBounce checks that a message bounces once. The error is transient, so a failover or fallback may repeat it (availability.md).
