@@ -34,8 +34,9 @@ type session struct {
 	cluster  *cluster
 	nodes    []*machine // all at which it has been
 	resumed  bool
-	handled  int // stanzas from the server
-	acked    int // stanzas that the server has handled
+	diverted time.Time // when an abandoned resumption last went to another node
+	handled  int       // stanzas from the server
+	acked    int       // stanzas that the server has handled
 	unacked  []outgoing
 	heard    time.Time           // when the server last acknowledged, or owed nothing
 	replies  map[string]*element // by stanza ID

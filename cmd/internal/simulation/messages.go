@@ -87,13 +87,13 @@ func (d *device) receiveMessage(e *element) {
 }
 
 // checkDelivery checks that a session receives a token once. It may be repeated, with the same ID, after a crash, a loss
-// of quorum, or a handover that a fault has delayed (messages.md).
+// of quorum, or a handover that a fault has delayed (xmpp.md).
 func (d *device) checkDelivery(t *token, now delivery) {
 	first, repeated := d.session.received[t]
 	switch {
 	case !repeated:
 		d.session.received[t] = now
-	case first.stanzaID == now.stanzaID && first.node != now.node && (d.w.impaired || d.w.lastFault.After(first.at)):
+	case first.stanzaID == now.stanzaID && (first.node != now.node || !d.session.diverted.Before(first.at)) && (d.w.impaired || d.w.lastFault.After(first.at)):
 		d.w.count("excused: repeated after a resumption during a fault")
 	case first.stanzaID != now.stanzaID || !d.w.interrupted(t, d.session):
 		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)

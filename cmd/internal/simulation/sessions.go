@@ -56,6 +56,9 @@ func (w *world) resume(args []string) bool {
 		session := d.session
 		d.connecting = true
 		if s, err := w.dial(m, d.credentials, d.resource); err == nil {
+			if m != session.nodes[len(session.nodes)-1] {
+				session.diverted = time.Now()
+			}
 			s.write(session.resumeRequest())
 			time.AfterFunc(rand.N(abandonedFor), s.close)
 		}
