@@ -81,6 +81,19 @@ var sixthSettings = strings.Fields(`
 	turn.addresses turn.allowed_peers turn.denied_peers turn.enabled turn.external_addresses turn.host turn.node_allocations turn.node_bandwidth
 	turn.port turn.relay_ports turn.tls_port turn.user_allocations turn.user_bandwidth`)
 
+var seventhSettings = strings.Fields(`
+	account.deleted_retention account.refuse_inactive acme.accept_terms acme.authorities acme.directory acme.eab_key_id
+	acme.email acme.key_type acme.listen acme.names backup.deduplicate backup.retention callmanager.user_groups
+	calls.meeting_token checklist.dismissed console.require_totp directory.extra_bases directory.policy_groups
+	files.node_urls hardening.attest_disk hardening.attest_firewall hardening.attest_storage push.web_contact
+	rooms.group_chats_for_all rooms.max_group_chats rooms.member_bookmarks rooms.presence_threshold search.rate
+	session.bounce_without_quorum siem.authorities siem.max_queued siem.server softphone.allowed_numbers
+	softphone.blocked_numbers softphone.emergency_numbers softphone.enabled softphone.external_address
+	softphone.group_numbers softphone.groups softphone.line_prefix softphone.max_calls softphone.max_calls_per_user
+	softphone.media_address softphone.media_ports softphone.outside_prefixes softphone.route_emergency_calls
+	softphone.trunks softphone.voicemail_pilot sso.bind_subjects tls.crl_issuers tls.crl_refresh tls.crls tls.profile
+	tls.trusted_cas`)
+
 // since returns the lowest cluster version that supports a setting. Names that start with "test." are reserved for
 // tests.
 func since(name string) log.ClusterVersion {
@@ -97,6 +110,8 @@ func since(name string) log.ClusterVersion {
 		return 5
 	case slices.Contains(sixthSettings, name):
 		return 6
+	case slices.Contains(seventhSettings, name):
+		return 7
 	}
-	return 7
+	return 8
 }

@@ -23,7 +23,7 @@ func TestGuideExample(t *testing.T) {
 	// Each released format has one cluster version.
 	unreleased := 1 + len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAllString(read(t, "docs/releases.md"), -1))
 	const newest = "NewestVersion ClusterVersion = "
-	files["log/kinds.go"] = strings.Replace(files["log/kinds.go"], fmt.Sprint(newest, log.NewestVersion), fmt.Sprint(newest, unreleased), 1)
+	files["log/versions.go"] = strings.Replace(read(t, "log/versions.go"), fmt.Sprint(newest, log.NewestVersion), fmt.Sprint(newest, unreleased), 1)
 	for name, want := range map[string]string{"log/kinds.go": `"feature/contacts/motto/state", Control, %d,`, "feature/contacts/motto/state/state.go": ".Since(%d)"} {
 		if want = fmt.Sprintf(want, unreleased); !strings.Contains(files[name], want) {
 			t.Errorf("the example's %s must use the unreleased cluster version: %s", name, want)
