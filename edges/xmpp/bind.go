@@ -92,6 +92,9 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 // live makes s the stream's session.
 func (st *stream) live(s *session) {
 	st.noteLogin(s)
+	if st.neg != nil {
+		st.chat = chatDeviceOf(st.neg.client)
+	}
 	s.grant.Store(st.grant) // before others can see the session
 	st.sess.Store(s)
 	st.phase, st.neg = phaseLive, nil

@@ -63,9 +63,6 @@ func (st *stream) beginLogin(item *xmltok.Item) {
 	st.beginExchange(initial)
 }
 
-// webChatClient is the software name that the web chat sends (XEP-0388).
-const webChatClient = "Muster chat"
-
 // beginExchange passes the initial response to the mechanism that the client chose, if the client may use it.
 func (st *stream) beginExchange(initial []byte) {
 	webChat := st.web != nil && st.web.ownPage || strings.HasPrefix(st.neg.client, webChatClient)

@@ -63,11 +63,12 @@ type stream struct {
 	slot      int32 // in the poller
 	discarded int   // bytes after the last word
 	phase     phase
-	secure    bool // TLS is up
-	direct    bool // TLS from the first byte
-	unlimited bool // from an unlimited network
-	counted   bool // by the gate
-	torn      bool // teardown has run
+	chat      chatDevice // set before sess
+	secure    bool       // TLS is up
+	direct    bool       // TLS from the first byte
+	unlimited bool       // from an unlimited network
+	counted   bool       // by the gate
+	torn      bool       // teardown has run
 
 	displaced atomic.Bool // it resumed the session of another node
 

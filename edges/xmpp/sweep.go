@@ -165,7 +165,10 @@ func (st *stream) check(p patience) {
 		go st.end(stanza.StreamPolicyViolation, "a stanza took too long to arrive", nil)
 	case passed(st.asked.Load(), p.probe, p.now):
 		st.kill() // lost: its session may be resumed
-	case st.sess.Load() != nil:
+	case st.sess.Load() == nil:
+	case st.chat != notWebChat:
+		st.sess.Load().checkWebChat(st, p)
+	default:
 		st.sess.Load().probe(st, passed(st.heard.Load(), p.idle, p.now), p.now)
 	}
 }

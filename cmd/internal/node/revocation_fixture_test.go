@@ -224,7 +224,9 @@ func submatch(pattern, text string) string {
 func (c *labConn) try(text, pattern string) (group string, ok bool) {
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	defer c.SetDeadline(time.Time{})
-	_, _ = io.WriteString(c, text) // a failure shows when reading
+	if text != "" { // over WebSocket, even nothing is a message
+		_, _ = io.WriteString(c, text) // a failure shows when reading
+	}
 	re, buf := regexp.MustCompile("(?s)"+pattern), make([]byte, 4096)
 	for {
 		if m := re.FindStringSubmatchIndex(c.unread); m != nil {
