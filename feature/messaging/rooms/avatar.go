@@ -47,7 +47,10 @@ func (f *Feature) avatarChanged(user jid.JID) {
 		f.r.Active(where, func(c *router.Ctx) {
 			f.in(c, func(c *router.Ctx, r *room) {
 				for _, o := range r.users[user] {
-					o.inner, o.avatarChanged = withoutHash(o.inner), true
+					for _, s := range o.seats {
+						s.status = withoutHash(s.status)
+					}
+					o.avatarChanged = true
 					r.statusChanged(c, o)
 				}
 			})

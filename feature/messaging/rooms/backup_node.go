@@ -62,6 +62,9 @@ func (up update) split() []update {
 		bytes := len(s.JID) + 2*len(s.Nick) + len(s.Presence)
 		if s.Shown != nil {
 			bytes += len(s.Shown.Status)
+			if own := s.Shown.Own; own != nil {
+				bytes += len(*own)
+			}
 		}
 		p := part(bytes)
 		p.Seats = append(p.Seats, s)

@@ -118,3 +118,13 @@ func seated(c *router.Ctx, body []byte, reply func([]byte, error)) {
 		no(fault.NotFound, "the session is not in the room")
 	}
 }
+
+// dropSharedStatus is called when an occupant loses a device. A node of release 1.7 copies one status for all seats of a
+// nickname, which may be that device's. The other seats therefore take the status that their sessions have for contacts.
+func (o *occupant) dropSharedStatus() {
+	for _, s := range o.seats {
+		if s.updated == 0 {
+			s.status = s.fallback
+		}
+	}
+}

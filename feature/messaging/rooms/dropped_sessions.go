@@ -15,6 +15,7 @@ type droppedSession struct {
 	affiliation state.Affiliation
 	role        role
 	version     version
+	status      []byte
 }
 
 // drop removes a session whose node may be down and remembers it for readmit.
@@ -22,7 +23,7 @@ func (r *room) drop(c *router.Ctx, s *seat) {
 	if r.dropped == nil || len(r.dropped) >= maxRelayed {
 		r.dropped = map[uint64]droppedSession{}
 	}
-	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version}
+	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version, s.status}
 	r.leave(c, s, event{})
 }
 

@@ -173,14 +173,13 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, chang
 		if at := changed[g.JID]; at.After(o.changed.Time) { // for clients that were away then
 			o.changed.Time = at
 		}
-		if len(g.Presence) > 0 {
-			o.inner = r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
-		}
+		r.setStatus(s, r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner)
 		r.restorePresence(s, m, copies[g.JID])
 		if s.away {
 			r.expect(c, s)
 		}
 	}
+	r.restoreAppearances(copies)
 	r.numberUncopied()
 	r.expelPredecessors(c)
 	if r.row { // rights may have changed while the room had no home
@@ -301,10 +300,13 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 	}
 	o = r.add(c, s, m.nick, who.affiliation, who.role)
 	r.verify(c, s)
-	if q.packet.Kind == stanza.KindPresence {
-		o.inner = r.sanitize(q.packet).Inner
+
+	status := was.status
+	if !dropped && q.packet.Kind == stanza.KindPresence {
+		status = r.sanitize(q.packet).Inner
 	}
-	if !known {
+	changed := r.setStatus(s, status)
+	if changed || !known {
 		r.show(c, o, event{}, s)
 	}
 	return s

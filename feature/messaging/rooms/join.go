@@ -38,11 +38,13 @@ func (r *room) enter(c *router.Ctx, q *question) {
 	}
 	s := &seat{jid: p.From, session: q.session, node: q.node, version: q.version(), heard: r.delivered}
 	o := r.add(c, s, nick, who.affiliation, as)
-	o.inner = r.sanitize(p).Inner
+	changed := r.setStatus(s, r.sanitize(p).Inner)
 	r.f.figures.entered.Add(1)
 	if len(o.seats) == 1 {
 		r.show(c, o, event{}, s)
 		r.attend(c, o, "entered", event{})
+	} else if changed {
+		r.show(c, o, event{}, s)
 	}
 	r.welcome(c, s, p, e)
 	if !r.row && !r.locked {
@@ -155,7 +157,8 @@ func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
 	}
 	r.gone(c, o, o.seats, event{codes: []int{newNick}, nick: nick}, true)
 	r.unname(o)
-	o.nick, o.inner = nick, r.sanitize(p).Inner
+	o.nick = nick
+	r.setStatus(s, r.sanitize(p).Inner)
 	r.name(o)
 	for _, s := range o.seats {
 		r.note(c, s.jid, nick)

@@ -147,11 +147,11 @@ func (r *room) takeLeave(c *router.Ctx, q *question) {
 	m, marked := parseSessionAttr(q.mark)
 	switch {
 	case s != nil && (q.session == 0 || q.session == s.session):
-		s.version, s.who.inner = later(s.version, q.version()), r.sanitize(q.packet).Inner
+		s.version = later(s.version, q.version())
 		if q.session != 0 && q.input == 0 { // the home node may see a node failure before the room does
 			r.drop(c, s)
 		} else {
-			r.leave(c, s, event{})
+			r.leave(c, s, event{status: r.sanitize(q.packet).Inner})
 		}
 	case marked && !q.ended:
 		r.notifyRemoved(c, q)

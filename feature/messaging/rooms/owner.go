@@ -312,7 +312,7 @@ func (r *room) destroy(c *router.Ctx, iq *stanza.Packet, d *stanza.Element) {
 // end sends everybody out of a room that is no more.
 func (r *room) end(c *router.Ctx, e event) {
 	for _, o := range slices.Clone(r.occupants) {
-		o.inner, o.is = nil, state.None
+		o.is = state.None
 		was := slices.Clone(o.seats)
 		for _, s := range was {
 			r.revoke(c, s.session, s.version, e)

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,6 +33,7 @@ type event struct {
 	reason string
 	actor  string // nickname of who did it
 	extra  []byte // more inside <x/>, canonical for muc#user
+	status []byte // with none: children of the client's unavailable presence
 	none   bool   // the occupant is gone
 }
 
@@ -73,20 +75,17 @@ func (r *room) externalElement(o *occupant) []byte {
 
 // presence renders what is told of an occupant; real is the address that is shown, or zero.
 func (r *room) presence(o *occupant, typ string, real jid.JID, e event) *stanza.Packet {
-	inner := append(append(append([]byte(nil), o.inner...), r.idElement(o)...), r.hats(o.user)...)
-	return r.withAvatar(o, stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), jid.JID{}, append(inner, r.x(o, real, e)...)))
+	status := e.status
+	if !e.none {
+		status = o.appearance().status
+	}
+
+	inner := slices.Concat(status, r.idElement(o), r.hats(o.user), r.x(o, real, e))
+	return r.withAvatar(o, stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), jid.JID{}, inner))
 }
 
 // open reports whether a viewer sees real addresses.
 func (r *room) open(viewer *occupant) bool { return !r.config.Anonymous || viewer.role == moderator }
-
-// address is that of the client that an occupant's presence is from, if the viewer may see it.
-func (o *occupant) address() jid.JID {
-	if len(o.seats) == 0 {
-		return o.user
-	}
-	return o.seats[0].jid
-}
 
 // view returns an occupant's presence for the others, which is unavailable if it is not broadcast. It is cached.
 func (r *room) view(o *occupant, open bool) *stanza.Packet {
@@ -215,15 +214,18 @@ func (r *room) gone(c *router.Ctx, o *occupant, was []*seat, e event, others boo
 // leave takes one client out of the room and tells who has to know.
 func (r *room) leave(c *router.Ctx, s *seat, e event) {
 	o := s.who
+	before := o.appearance()
 	last := r.remove(c, s)
 	r.gone(c, o, []*seat{s}, e, last)
 	if last {
 		r.attend(c, o, "left", e)
-	}
-	if last {
 		r.emptied(c)
-	} else {
-		o.shown = [2]*stanza.Packet{}
+		return
+	}
+
+	o.dropSharedStatus()
+	if !before.equal(o.appearance()) {
+		r.show(c, o, event{}, nil)
 	}
 }
 
@@ -279,8 +281,8 @@ func (r *room) update(c *router.Ctx, s *seat, q *question) {
 	}
 	if p.To.Resource != s.who.nick {
 		r.rename(c, s, p)
-	} else if status := r.sanitize(p).Inner; !rejoins || !bytes.Equal(status, s.who.inner) {
-		s.who.inner = status
+	} else if status := r.sanitize(p).Inner; !rejoins || !bytes.Equal(status, s.status) {
+		r.setStatus(s, status)
 		defer r.statusChanged(c, s.who) // after the occupant list, which a self-presence would end
 	}
 	if rejoins && p.To.Resource == s.who.nick {

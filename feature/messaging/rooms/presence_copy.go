@@ -1,6 +1,9 @@
 package rooms
 
 import (
+	"bytes"
+	"cmp"
+	"math"
 	"slices"
 
 	"muster/feature/messaging/rooms/state"
@@ -19,6 +22,9 @@ type presenceCopy struct {
 	Listed   uint64 `json:"listed,omitempty"`
 	Behind   uint64 `json:"behind,omitempty"`
 
+	Updated uint64  `json:"updated,omitempty"` // 0 from or through a node of release 1.7
+	Own     *string `json:"own,omitempty"`     // the seat's status, if it is not the occupant's
+
 	Nick        string            `json:"nick"`
 	Role        role              `json:"role"`
 	Affiliation state.Affiliation `json:"affiliation"`
@@ -30,9 +36,15 @@ type presenceCopy struct {
 
 func (r *room) presenceCopy(s *seat) *presenceCopy {
 	o := s.who
-	return &presenceCopy{Serial: r.serial, Large: r.large,
+	had := &presenceCopy{Serial: r.serial, Large: r.large,
 		Session: s.session, Claims: s.version.claims, Input: s.version.input, Welcomed: s.welcomed, Listed: s.listed, Behind: s.unconfirmed(),
-		Nick: o.nick, Role: o.role, Affiliation: o.is, Status: o.inner, Change: o.changed.Serial, Hidden: !o.broadcast, Delayed: o.delayed}
+		Nick: o.nick, Role: o.role, Affiliation: o.is, Change: o.changed.Serial, Hidden: !o.broadcast, Delayed: o.delayed,
+		Status: o.appearance().status, Updated: s.updated}
+
+	if !bytes.Equal(s.status, had.Status) {
+		had.Own = new(string(s.status))
+	}
+	return had
 }
 
 // presenceCopies are by full JID.
@@ -74,14 +86,59 @@ func (r *room) restorePresence(s *seat, m sessionAttr, had *presenceCopy) {
 		return
 	}
 	s.behind, s.resized = had.Behind, m.large != r.large
+	s.welcomed = had.Welcomed
 	newer := m.version.input != 0 && version{had.Claims, had.Input}.before(m.version)
 	if !newer {
-		s.welcomed, s.listed, o.inner = had.Welcomed, had.Listed, had.Status
+		s.listed = had.Listed
+		s.restoreStatus(had)
 	}
 	// A departure after the copy means that the others saw it leave.
 	changed := had.Nick != o.nick || had.Role != o.role || had.Affiliation != o.is || !had.Hidden && r.departed[o.nick].Serial > had.Change
 	o.changed.Serial, o.delayed = had.Change, o.delayed || had.Delayed || newer || changed
 	r.setBroadcast(o, !had.Hidden)
+}
+
+// restoreStatus replaces the status that a seat's session has for contacts by the one that it had in the room.
+func (s *seat) restoreStatus(had *presenceCopy) {
+	if had.Updated == 0 {
+		s.fallback = s.status
+	}
+
+	s.status, s.updated = had.Status, had.Updated
+	if had.Own != nil {
+		s.status = []byte(*had.Own)
+	}
+}
+
+// restoreAppearances orders each occupant's seats, and has the occupant announced again if they no longer yield what
+// the room's previous node showed.
+func (r *room) restoreAppearances(copies presenceCopies) {
+	shown := map[string]*presenceCopy{} // the newest, by nickname
+	devices := map[string]int{}
+	for _, had := range copies {
+		devices[had.Nick]++
+		if have := shown[had.Nick]; have == nil || have.Serial < had.Serial {
+			shown[had.Nick] = had
+		}
+	}
+
+	for _, o := range r.occupants {
+		slices.SortStableFunc(o.seats, func(a, b *seat) int {
+			return cmp.Compare(cmp.Or(a.welcomed, math.MaxUint64), cmp.Or(b.welcomed, math.MaxUint64))
+		})
+
+		switch first := o.seats[0]; {
+		case devices[o.nick] > len(o.seats):
+			o.dropSharedStatus()
+			o.delayed = true
+		case len(o.seats) == 1 && first.updated == 0: // the status can only be its own
+			r.setStatus(first, first.status)
+		}
+
+		if had := shown[o.nick]; had != nil && !bytes.Equal(had.Status, o.appearance().status) {
+			o.delayed = true
+		}
+	}
 }
 
 // numberUncopied numbers the occupants that no copy has. It sends nothing: clients that resynchronize get them.

@@ -40,7 +40,7 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 func (r *room) copyOf(s *seat) copied {
 	had := copied{JID: s.jid.String(), Nick: s.who.nick, Heard: s.heard, Changed: s.who.changed.Time, Shown: r.presenceCopy(s)}
 	if s.isRemote() {
-		had.Mark, had.Presence = sessionAttr{since: s.heard, role: s.who.role, nick: s.who.nick}.String(), s.who.inner
+		had.Mark, had.Presence = sessionAttr{since: s.heard, role: s.who.role, nick: s.who.nick}.String(), s.status
 		had.OccupantID = s.who.id
 	}
 	return had

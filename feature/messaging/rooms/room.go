@@ -148,9 +148,8 @@ type occupant struct {
 	user  jid.JID // bare
 	is    state.Affiliation
 	role  role
-	id    string // for ever, and tells nothing (XEP-0421)
-	seats []*seat
-	inner []byte            // what the client says in its presence
+	id    string            // for ever, and tells nothing (XEP-0421)
+	seats []*seat           // in join order
 	shown [2]*stanza.Packet // the presence without and with the real address, as others get it
 
 	changed       change // its latest presence
@@ -180,6 +179,10 @@ type seat struct {
 	away    bool   // its node is gone; the client may resume its session
 	start   uint64 // incarnation of its node
 	heard   uint64 // number of the last message that its client is known to have, if it can resume
+
+	status   []byte // children of its latest presence to the room
+	updated  uint64 // orders the statuses of an occupant's seats; 0: the status may be another seat's (compat.go)
+	fallback []byte // with updated 0: the status that its session has for contacts
 
 	joined    uint64 // number of the last message before it joined
 	welcomed  uint64 // number of its occupant list on joining; 0: unknown

@@ -1,0 +1,45 @@
+package rooms
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"muster/internal/jid"
+)
+
+// Several devices of a user can share a nickname (XEP-0045 section 7.2.8). Each seat has its own status, and what the
+// room shows of the occupant is derived from its seats.
+
+// appearance is the part of an occupant's presence that depends on its seats.
+type appearance struct {
+	address jid.JID
+	status  []byte
+}
+
+func (a appearance) equal(b appearance) bool {
+	return a.address == b.address && bytes.Equal(a.status, b.status)
+}
+
+// appearance chooses the most recent status, and the address of the device that joined first.
+func (o *occupant) appearance() appearance {
+	if len(o.seats) == 0 {
+		return appearance{address: o.user}
+	}
+
+	latest := slices.MaxFunc(o.seats, func(a, b *seat) int { return cmp.Compare(a.updated, b.updated) })
+	return appearance{address: o.seats[0].jid, status: latest.status}
+}
+
+// address is an occupant's real JID, for those who may see it.
+func (o *occupant) address() jid.JID { return o.appearance().address }
+
+// setStatus records a device's status, and reports whether that changes its occupant's appearance.
+func (r *room) setStatus(s *seat, status []byte) (changed bool) {
+	before := s.who.appearance()
+
+	s.status = status
+	s.updated = r.nextChange().Serial
+
+	return !before.equal(s.who.appearance())
+}
