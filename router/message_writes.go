@@ -276,10 +276,6 @@ func (a *Actor) disconnectInDoubt(at *Attached) {
 	}
 }
 
-// InDoubt tells the router that an RPC made for the client's current stanza has timed out with an unknown outcome. If
-// this node is isolated, it disconnects the client, which can then resume on a node that knows the outcome.
-func (c *Ctx) InDoubt() { c.disconnectInDoubt(c.Session) }
-
 // end queues the write's completion callback in the actor that requested the write. If end returns true, the caller
 // must run that actor.
 func (w *write) end(res fsm.Result) (start bool) {

@@ -71,11 +71,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 	s := r.seats[p.From]
 	if s == nil {
 		if s = r.readmit(c, q); s == nil {
-			if committed(c, p, q) { // a replay from before the session left
-				done(nil)
-			} else {
-				done(stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
-			}
+			done(stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 			return
 		}
 		m, _ := parseSessionAttr(q.mark)

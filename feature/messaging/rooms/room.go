@@ -52,6 +52,7 @@ type room struct {
 	invitations map[string][]jid.JID // occupant ID of the invitee → bare JIDs of the inviters; until declined
 	moved       time.Time            // when the room arrived here with occupants; zero once one was removed
 	recording   int                  // proposals of messages in flight
+	attempts    map[clientInput]int  // unanswered RPCs for each message
 	ending      bool                 // the room is being destroyed
 	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
 
@@ -83,7 +84,7 @@ type roomKey struct{}
 func (f *Feature) room(c *router.Ctx) *room {
 	return router.Value(c.Actor, roomKey{}, func() *room {
 		return &room{f: f, jid: c.User(), nicks: map[string]*occupant{}, looks: map[string]*occupant{}, seats: map[jid.JID]*seat{}, due: map[uint64]func(){},
-			users: map[jid.JID][]*occupant{}, visible: map[*occupant]struct{}{}}
+			users: map[jid.JID][]*occupant{}, visible: map[*occupant]struct{}{}, attempts: map[clientInput]int{}}
 	})
 }
 

@@ -86,10 +86,31 @@ func (f *Feature) takeMessage(c *router.Ctx, r *room, q *question, reply func([]
 	r.takeMessage(c, q, r.respond(c, q, reply))
 }
 
+// clientInput identifies a client's stanza across retries and resumptions.
+type clientInput struct{ session, input uint64 }
+
 // respond returns the function that ends the RPC for a message. It puts a refusal in the response, so that the message
 // is not acknowledged if the error is lost.
 func (r *room) respond(c *router.Ctx, q *question, reply func([]byte, error)) func(error) {
+	input := clientInput{q.session, q.input}
+	r.attempts[input]++
+
 	return func(err error) {
+		r.attempts[input]--
+		others := r.attempts[input]
+		if others == 0 {
+			delete(r.attempts, input)
+		}
+
+		// The sender may have left or lost its voice since an earlier attempt, whose outcome is the message's.
+		switch {
+		case err == nil:
+		case r.f.committed(q):
+			err = nil
+		case others > 0 && q.session != 0:
+			err = fault.New(fault.Timeout, askSay, r.jid.String(), "the message is still being stored; try again")
+		}
+
 		e, refused := errors.AsType[*stanza.Error](err)
 		if !refused {
 			reply(nil, err)
@@ -190,6 +211,12 @@ func turnAway(c *router.Ctx, p *stanza.Packet, why error) {
 	c.Reply(refusal(p, stanza.FromFault(why)))
 }
 
+// Retries of a presence after a timeout or a full queue.
+const (
+	presenceRetryFor   = time.Minute
+	presenceRetryDelay = 250 * time.Millisecond
+)
+
 // tellPresence submits a client's presence to its room. The room answers a join with a stanza, which clears the pending
 // join. The RPC's failure is therefore reported only while the join is still pending.
 func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joins bool, began time.Time) {
@@ -210,7 +237,7 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joi
 		case retry && fault.Is(err, fault.Timeout):
 			again(c, nil)
 		case retry && fault.Is(err, fault.Overloaded):
-			c.Async(func(ctx context.Context) error { return pause.For(ctx, sayRetryDelay) }, again)
+			c.Async(func(ctx context.Context) error { return pause.For(ctx, presenceRetryDelay) }, again)
 		case err != nil:
 			fail(c, err)
 		default:
@@ -407,37 +434,30 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 	if (p.MessageType() != stanza.TypeGroupchat || !f.isRoom(p.To)) && !f.recordsPrivate(p) {
 		return false
 	}
-	f.say(c, p, f.keyed(c, questionOf(c, p)), false)
+	f.say(c, p, f.keyed(c, questionOf(c, p)))
 	if p.MessageType() != stanza.TypeGroupchat {
 		c.Sent(p) // for carbons, as if it were routed
 	}
 	return true
 }
 
-const (
-	presenceRetryFor = time.Minute // after a timeout or a full queue
-	sayRetryDelay    = 250 * time.Millisecond
-)
-
-// say submits a message to its room. After a timeout it is in doubt: it may still commit, so it must not bounce until
-// the log has answered (router/DESIGN.md, "Messages that cannot be stored").
-func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, inDoubt bool) {
+// say submits a message to its room. It bounces only if it is not stored (router/DESIGN.md, "Messages that cannot be stored").
+func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question) {
 	about := askSay
 	if p.MessageType() != stanza.TypeGroupchat {
 		about = askPrivate
 	}
-	c.Call(p.To.Bare(), about, q.encode(), func(c *router.Ctx, response []byte, err error) {
+
+	call := router.RemoteWrite{To: p.To.Bare(), Method: about, Body: q.encode(), Stored: func() bool { return f.committed(q) }}
+	c.CallWrite(call, func(c *router.Ctx, refusal []byte, err error) {
 		var refused *stanza.Packet
-		if len(response) > 0 {
-			refused, err = stanza.ParsePacket(response)
+		if len(refusal) > 0 {
+			refused, err = stanza.ParsePacket(refusal)
 		}
+
 		switch {
 		case err == nil:
 			c.Reply(refused)
-		case committed(c, p, q):
-		case fault.Is(err, fault.Timeout), inDoubt && fault.Is(err, fault.NoQuorum):
-			c.InDoubt()
-			c.Async(func(ctx context.Context) error { return pause.For(ctx, sayRetryDelay) }, func(c *router.Ctx, _ error) { f.say(c, p, q, true) })
 		case about == askPrivate: // its carbon copies are out, so it must not be postponed
 			c.Reply(p.ErrorReply(stanza.FromFault(err)))
 		default:
@@ -447,7 +467,8 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, inDoubt bool
 }
 
 // committed reports whether this node's message log has a client's message to a room.
-func committed(c *router.Ctx, p *stanza.Packet, q *question) bool {
-	_, ok := message.ByOrigin(c.Messages(), p.From.Bare().String(), origin(p.To.Bare(), q))
+func (f *Feature) committed(q *question) bool {
+	p := q.packet
+	_, ok := message.ByOrigin(f.r.Messages(), p.From.Bare().String(), origin(p.To.Bare(), q))
 	return ok
 }
