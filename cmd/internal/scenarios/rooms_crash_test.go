@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/log"
 )
 
 // TestConfirmedRoomMessagesSurviveCrash: the client's node, the room's node and its backup crash together. The client
 // gets what it has not confirmed, also if it has confirmed more than a resumption replays, and nothing else.
+// From cluster version 8 its session ends instead (TestRoomThatLostItsNumberingResetsSessions).
 func TestConfirmedRoomMessagesSurviveCrash(t *testing.T) {
 	for _, confirmed := range []int{5, 1100} {
 		t.Run(fmt.Sprint(confirmed, " confirmed"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newCluster(t, 3)
+				w := newClusterAt(t, log.LostOccupantLists-1, 3)
 				defer w.close()
 				w.settle()
 				var room jid.JID

@@ -77,6 +77,7 @@ func (a *attendee) look(inFlight int) {
 		switch p := a.conn.unacked[a.h-a.conn.acked]; {
 		case p.Kind != stanza.KindPresence:
 			a.last = p
+		case p.From.Bare() != a.room:
 		case p.Type == stanza.TypeError:
 			a.errors++
 		case p.From.Resource == a.nick:

@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
+	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -82,11 +83,28 @@ func (up update) split() []update {
 	return parts
 }
 
-// Times between two updates, and until it is told what clients have heard.
 const (
-	copyEvery  = 200 * time.Millisecond
-	heardEvery = 2 * time.Second
+	copyAgain  = 200 * time.Millisecond // after an update has failed
+	heardEvery = 2 * time.Second        // between two updates of what clients have confirmed
 )
+
+// backupNode is a process that keeps a room's copy in its memory; zero: none.
+type backupNode struct {
+	id          uint32
+	incarnation uint64
+}
+
+// chooseBackup returns the node that would run the room without this one. During a rolling restart, that can be one
+// that takes no rooms yet.
+func (r *room) chooseBackup(c *router.Ctx) backupNode {
+	node, ok := r.f.r.ServiceBackup(r.jid)
+	if !ok {
+		others := slices.DeleteFunc(cluster.Nodes(c.State()), func(n cluster.Node) bool { return n.ID == r.f.r.Node() })
+		next, _ := cluster.PlacementOf(others).Home(r.jid.String())
+		node = next.Node
+	}
+	return backupNode{node, r.startOf(c, node)}
+}
 
 // note has the backup told that a client is in under a nickname, or has left.
 func (r *room) note(c *router.Ctx, who jid.JID, nick string) {
@@ -101,10 +119,12 @@ func (r *room) note(c *router.Ctx, who jid.JID, nick string) {
 	r.scheduleCopy(c)
 }
 
+// scheduleCopy sends the changes right after the current event, because clients are sent them too. Those that occur
+// while an update is in flight form the next one.
 func (r *room) scheduleCopy(c *router.Ctx) {
 	if !r.copying {
 		r.copying = true
-		c.After(copyEvery, r.tellBackup)
+		c.After(0, r.tellBackup)
 	}
 }
 
@@ -129,60 +149,91 @@ func (r *room) noteHeard(c *router.Ctx, s *seat) {
 	r.confirmed[s] = true
 }
 
-// tellBackup sends the backup what changed, or everything if it is another node than before.
+// tellBackup sends the backup what changed, or everything if it lacks the copy.
 func (r *room) tellBackup(c *router.Ctx) {
-	node, ok := r.f.r.ServiceBackup(r.jid)
+	node := r.chooseBackup(c)
 	up := update{Room: r.jid.String(), Seats: r.changed, Begin: node != r.backup, Departed: r.uncopied}
 	r.changed, r.uncopied = nil, nil
-	if !ok {
-		r.copying, r.backup = false, 0
+	if node.id == 0 {
+		r.copying, r.backup = false, backupNode{}
 		return
 	}
+
 	if up.Begin {
 		up.Seats, up.Departed = make([]copied, 0, len(r.seats)), r.departed
 		for _, s := range r.seats {
 			up.Seats = append(up.Seats, r.copyOf(s))
 		}
 	}
-	before := r.backup
-	parts := up.split()
+	if !slices.Contains(r.copiedTo, node.id) {
+		r.copiedTo = append(r.copiedTo, node.id)
+	}
+
+	parts, partial := up.split(), false
 	c.Async(func(ctx context.Context) error {
-		if before != 0 && before != node { // what it knows grows old; if it is gone, it has forgotten
-			old, _ := json.Marshal(update{Room: r.jid.String(), Begin: true}) // texts
-			_, _ = r.f.r.CallNode(ctx, before, askCopy, old)
-		}
 		for _, part := range parts {
 			body, _ := json.Marshal(part) // texts and numbers
-			if _, err := r.f.r.CallNode(ctx, node, askCopy, body); err != nil {
+			answer, err := r.f.r.CallNode(ctx, node.id, askCopy, body)
+			if err != nil {
 				return err
 			}
+			partial = partial || string(answer) == partialCopy
 		}
 		return nil
 	}, func(c *router.Ctx, err error) {
-		r.backup, r.copying = node, false
-		if err != nil {
-			r.backup = 0 // it gets everything with the next change
+		r.backup = backupNode{}
+		if err != nil && !unanswerable(err) {
+			c.After(copyAgain, r.tellBackup)
+			return
 		}
-		if len(r.changed)+len(r.uncopied) > 0 {
-			r.copying = true
-			c.After(copyEvery, r.tellBackup)
+
+		if !partial {
+			r.backup = node
+			r.dropOtherCopies(c)
+		}
+
+		r.copying = false
+		outdated := len(r.seats) > 0 && r.chooseBackup(c) != r.backup
+		if outdated || len(r.changed)+len(r.uncopied) > 0 {
+			r.scheduleCopy(c)
 		}
 	})
 }
 
+// dropOtherCopies deletes the copies that are no longer updated, which a later start of the room would take for current.
+func (r *room) dropOtherCopies(c *router.Ctx) {
+	for _, node := range r.copiedTo {
+		if node == r.backup.id || node == r.f.r.Node() {
+			continue
+		}
+
+		body, _ := json.Marshal(update{Room: r.jid.String(), Begin: true}) // texts
+		c.Async(func(ctx context.Context) error {
+			_, err := r.f.r.CallNode(ctx, node, askCopy, body)
+			return err
+		}, func(*router.Ctx, error) {}) // if the node has stopped, its copy is gone
+	}
+	r.copiedTo = append(r.copiedTo[:0], r.backup.id)
+}
+
+// partialCopy is the answer of a backup that received changes without having the copy that they apply to.
+const partialCopy = "partial"
+
 // takeCopy notes on the backup who is in a room.
 func (f *Feature) takeCopy(body []byte) []byte {
 	var up update
-	if json.Unmarshal(body, &up) == nil {
-		f.applyCopy(up)
+	if json.Unmarshal(body, &up) == nil && !f.applyCopy(up) {
+		return []byte(partialCopy)
 	}
 	return nil
 }
 
-func (f *Feature) applyCopy(up update) {
+func (f *Feature) applyCopy(up update) (whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	delete(f.handed, up.Room)
 	m := f.copies[up.Room]
+	whole = m != nil || up.Begin
 	if m == nil || up.Begin {
 		m = map[string]copied{}
 		f.copies[up.Room] = m
@@ -198,9 +249,22 @@ func (f *Feature) applyCopy(up update) {
 	departed.merge(up.Departed)
 	f.departed[up.Room] = departed
 	if len(m) == 0 {
-		delete(f.copies, up.Room)
-		delete(f.departed, up.Room)
+		f.deleteCopy(up.Room)
 	}
+	return whole
+}
+
+// heldRooms returns the rooms that this node runs or has a copy of.
+func (f *Feature) heldRooms() []jid.JID {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := slices.Collect(maps.Keys(f.open))
+	for name := range f.copies {
+		if room, err := jid.Parse(name); err == nil {
+			all = append(all, room)
+		}
+	}
+	return all
 }
 
 // copiesOf returns what this node was told of who is in a room.
@@ -210,7 +274,7 @@ func (f *Feature) copiesOf(room jid.JID) ([]copied, departures) {
 	return slices.Collect(maps.Values(f.copies[room.String()])), maps.Clone(f.departed[room.String()])
 }
 
-// handOver keeps for a while what clients have heard of a room that has its home elsewhere now.
+// handOver leaves a copy of a room that stops running on this node.
 func (f *Feature) handOver(r *room) {
 	name, all := r.jid.String(), map[string]copied{}
 	partitioned, _ := f.r.Isolated()
@@ -221,40 +285,81 @@ func (f *Feature) handOver(r *room) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(all) == 0 || f.copies[name] != nil {
+	if len(all) == 0 {
 		return
 	}
-	f.copies[name], f.departed[name] = all, maps.Clone(r.departed)
-	time.AfterFunc(againFor, func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		for _, have := range f.copies[name] {
-			if have.Nick != "" { // this node is its backup by now
-				return
-			}
+	for _, have := range f.copies[name] {
+		if have.Shown == nil || have.Shown.Serial > r.serial { // this node is the backup of the room's next node already
+			return
 		}
-		delete(f.copies, name)
-		delete(f.departed, name)
-	})
+	}
+
+	f.copies[name], f.departed[name] = all, maps.Clone(r.departed)
+	f.handed[name] = r
+	time.AfterFunc(againFor, func() { f.expireHandover(r) })
 }
 
-// missing announces the departure of the occupants that the backup knew and that were not found again. The backup is
-// another node if the room starts again at its own.
+// expireHandover deletes the copy that an actor has left, once the room has begun again. During a partition it may be
+// the only one.
+func (f *Feature) expireHandover(r *room) {
+	name := r.jid.String()
+	f.mu.Lock()
+	kept := f.handed[name] == r
+	f.mu.Unlock()
+	if !kept {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
+	defer cancel()
+	_, err := f.r.Call(ctx, r.jid, askShow, nil) // answered after the room has gathered the copies
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.handed[name] != r:
+	case err != nil && !unanswerable(err):
+		time.AfterFunc(againFor, func() { f.expireHandover(r) })
+	default:
+		f.deleteCopy(name)
+	}
+}
+
+// deleteCopy deletes this node's copy of a room. The caller holds mu.
+func (f *Feature) deleteCopy(name string) {
+	delete(f.copies, name)
+	delete(f.departed, name)
+	delete(f.handed, name)
+}
+
+// missing announces the departure of the nicknames that the copies have and that were not found again.
 func (r *room) missing(c *router.Ctx, nicks map[string]string, copies presenceCopies) {
 	r.f.mu.Lock()
-	delete(r.f.copies, r.jid.String())
-	delete(r.f.departed, r.jid.String())
+	r.f.deleteCopy(r.jid.String())
 	r.f.mu.Unlock()
+
 	for name, nick := range nicks {
-		if who, err := jid.Parse(name); err == nil && nick != "" && r.seats[who] == nil {
-			r.farewell(c, who, nick, copies[name] == nil || !copies[name].Hidden)
+		had := copies[name]
+		if had != nil {
+			nick = had.Nick
+		}
+
+		announced := had != nil && r.departed[nick].Serial > had.Serial
+		if who, err := jid.Parse(name); err == nil && nick != "" && !announced {
+			r.farewell(c, who, nick, had == nil || !had.Hidden)
 		}
 	}
 }
 
 // farewell tells that somebody has left who was in the room at its last home only; once, however many say so.
 func (r *room) farewell(c *router.Ctx, who jid.JID, nick string, broadcast bool) {
-	if r.nicks[nick] != nil || r.parted[who] || len(r.occupants) == 0 {
+	if r.nicks[nick] != nil || r.parted[who] {
+		return
+	}
+	if len(r.occupants) == 0 {
+		if broadcast && r.exists() { // for sessions that return from a partition
+			r.noteDeparture(c, &occupant{nick: nick, user: who.Bare()})
+		}
 		return
 	}
 	if r.parted == nil || len(r.parted) >= maxRelayed {

@@ -21,6 +21,9 @@ var broadcastThreshold = config.Int("rooms.presence_threshold", defaultThreshold
 // shrinkDelay is how long a large room waits before it broadcasts everybody again. After a meeting it is empty by then.
 const shrinkDelay = 5 * time.Second
 
+// resizeDelay is how long after crossing the threshold a room begins to update its clients.
+const resizeDelay = 400 * time.Millisecond
+
 // nsRooms is the namespace of Muster's MUC extensions.
 const nsRooms = "urn:muster:rooms"
 
@@ -78,7 +81,7 @@ func (r *room) setLarge(c *router.Ctx, large bool) {
 	before := r.position
 	r.applyBroadcast(c)
 	r.fallBehind(c, before)
-	r.after(c, 2*copyEvery, r.updateClients) // the backup node learns it first, so that a failover completes the change
+	r.after(c, resizeDelay, r.updateClients) // the backup node learns it first, so that a failover completes the change
 }
 
 // broadcastChanged applies a new configuration.

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -17,9 +19,12 @@ import (
 // epochShift places the epoch above the count in a change's number, so that numbers rise when the room moves.
 const epochShift = 28
 
+// firstNumber is the lowest number that the actor of an epoch gives.
+func firstNumber(epoch uint64) uint64 { return epoch<<epochShift + 1 }
+
 // change dates a change of an occupant's presence.
 type change struct {
-	After  uint64    `json:"after"` // number of the last message before it
+	After  uint64    `json:"after"` // number of the last message before it; only nodes up to release 1.7 read it
 	Time   time.Time `json:"time"`
 	Serial uint64    `json:"serial,omitempty"`
 }
@@ -30,6 +35,19 @@ func (ch change) repeat() stanza.Step { return stanza.Step{From: ch.Serial, To: 
 func (r *room) nextChange() change {
 	r.serial++
 	return change{After: r.delivered, Time: time.Now(), Serial: r.serial}
+}
+
+// issued reports whether the room knows the changes up to a number. Its previous node may have sent some after its last copy.
+func (r *room) issued(number uint64) bool {
+	return number <= r.inherited || number >= firstNumber(r.epoch) && number <= r.serial
+}
+
+// restartNumbering records that the room knows no earlier departure. No step leads on from an earlier position.
+func (r *room) restartNumbering(c *router.Ctx) {
+	if cluster.AtLeast(c.State(), log.LostOccupantLists) { // an older node can stop in order without leaving a copy
+		r.floor = r.nextChange().Serial
+		r.position = r.floor
+	}
 }
 
 // departure is the last unavailable presence of a nickname.
@@ -43,9 +61,23 @@ type departure struct {
 // departures are by nickname.
 type departures map[string]departure
 
-// maxDepartures bounds them per room. Beyond it the older half is dropped, and a resuming client may keep showing those occupants.
-// The remaining half holds a full room.
+// maxDepartures bounds them per room. Beyond it the older half is dropped. The remaining half holds a full room.
 const maxDepartures = 24_000
+
+// completeAfter reports whether no departure after a number can have been dropped, here or by a backup.
+func (d departures) completeAfter(number uint64) bool {
+	if len(d) < maxDepartures/2 {
+		return true
+	}
+
+	later := 0
+	for _, left := range d {
+		if left.Serial > number {
+			later++
+		}
+	}
+	return later < maxDepartures/2
+}
 
 // merge adds the departures that are newer than those it has.
 func (d *departures) merge(more departures) {
@@ -58,7 +90,9 @@ func (d *departures) merge(more departures) {
 		}
 	}
 	if all := *d; len(all) > maxDepartures {
-		oldest := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return all[a].Time.Compare(all[b].Time) })
+		oldest := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
+			return cmp.Or(cmp.Compare(all[a].Serial, all[b].Serial), all[a].Time.Compare(all[b].Time))
+		})
 		for _, nick := range oldest[:len(oldest)-maxDepartures/2] {
 			delete(all, nick)
 		}

@@ -64,6 +64,7 @@ func (r *room) forget(c *router.Ctx) {
 	r.invitations, r.relayed, r.dropped, r.listed, r.moved = nil, nil, nil, "", time.Time{}
 	r.attendance.waiting, r.lastHistory = nil, historyCache{}
 	r.departed, r.uncopied, r.kicks, r.reserved = nil, nil, nil, nil
+	r.restartNumbering(c)
 	r.delivered, r.latest = max(r.delivered, message.Last(c.Messages())), 0 // queued messages are not for the next occupants
 	for number, done := range r.due {
 		delete(r.due, number)

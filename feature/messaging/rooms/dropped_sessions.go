@@ -16,6 +16,7 @@ type droppedSession struct {
 	role        role
 	version     version
 	status      []byte
+	welcomed    uint64
 }
 
 // drop removes a session whose node may be down and remembers it for readmit.
@@ -23,7 +24,7 @@ func (r *room) drop(c *router.Ctx, s *seat) {
 	if r.dropped == nil || len(r.dropped) >= maxRelayed {
 		r.dropped = map[uint64]droppedSession{}
 	}
-	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version, s.status}
+	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version, s.status, s.welcomed}
 	r.leave(c, s, event{})
 }
 

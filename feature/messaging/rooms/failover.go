@@ -13,6 +13,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -41,6 +42,7 @@ type present struct {
 	Copies []copied `json:"copies,omitempty"` // what the room's last home told of its occupants
 
 	Departed departures `json:"departed,omitempty"`
+	Running  bool       `json:"running,omitempty"` // the room has yet to leave this node, and to leave its copy
 }
 
 // here answers which sessions of this node are in a room.
@@ -50,6 +52,7 @@ func (f *Feature) here(body []byte) []byte {
 		return nil
 	}
 	var all present
+	all.Running = f.runs(room)
 	all.Copies, all.Departed = f.copiesOf(room)
 	for _, m := range f.r.JoinedSessions(room) {
 		g := guest{Session: m.Session, Node: f.r.Node(), JID: m.JID.String(), Mark: m.Value, Claims: m.Claims, Heard: m.Acked}
@@ -64,6 +67,51 @@ func (f *Feature) here(body []byte) []byte {
 
 // gatherTime is for the nodes to say who is in a room. One that is silent is about to be down.
 const gatherTime = 2 * time.Second
+
+// Delays before the nodes are asked again; each is twice the previous one.
+const (
+	firstGatherDelay = 50 * time.Millisecond
+	lastGatherDelay  = 800 * time.Millisecond
+)
+
+// gather asks the nodes about a room. It repeats that while the room's last copy may still turn up: the previous node
+// can learn of the move later than this one.
+func (f *Feature) gather(ctx context.Context, room jid.JID) map[uint32]present {
+	parts := map[uint32]present{}
+	for delay := firstGatherDelay; ; delay *= 2 {
+		attempt, cancel := context.WithTimeout(ctx, gatherTime)
+		for node, answer := range f.r.CallNodes(attempt, askHere, []byte(room.String())) {
+			var part present
+			if json.Unmarshal(answer, &part) == nil {
+				parts[node] = part
+			}
+		}
+		cancel()
+
+		if !awaitsCopy(parts) || delay > lastGatherDelay || pause.For(ctx, delay) != nil {
+			return parts
+		}
+	}
+}
+
+func awaitsCopy(parts map[uint32]present) bool {
+	guests, copies := 0, 0
+	for _, part := range parts {
+		if part.Running {
+			return true
+		}
+		guests += len(part.Guests)
+		copies += len(part.Copies)
+	}
+	return guests > 0 && copies == 0
+}
+
+// runs reports whether a room has occupants on this node.
+func (f *Feature) runs(room jid.JID) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.open[room] > 0
+}
 
 // begin finds out who is in a room before anything else happens in it.
 func (f *Feature) begin(c *router.Ctx) {
@@ -82,20 +130,18 @@ func (f *Feature) begin(c *router.Ctx) {
 	changed := map[string]time.Time{} // by full JID, from the backup
 	nicks := map[string]string{}      // by full JID, from the backup
 	handedOver := false
+	var holders []uint32
 	c.Async(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, gatherTime)
-		defer cancel()
-		for _, answer := range f.r.CallNodes(ctx, askHere, []byte(r.jid.String())) {
-			var part present
-			if json.Unmarshal(answer, &part) != nil {
-				continue
+		for node, part := range f.gather(ctx, r.jid) {
+			if len(part.Copies) > 0 {
+				holders = append(holders, node)
 			}
 			found = append(append(found, part.Guests...), remoteGuests(part.Copies)...)
 			departed.merge(part.Departed)
 			for _, had := range part.Copies {
 				copies.merge(had)
 				heard[had.JID] = max(heard[had.JID], had.Heard)
-				listed[had.JID] = listed[had.JID] || had.Nick != ""
+				listed[had.JID] = true
 				unsure[had.JID] = unsure[had.JID] || had.Unsure
 				nicks[had.JID] = cmp.Or(had.Nick, nicks[had.JID])
 				if handedOver = handedOver || had.Nick == ""; !had.Changed.Before(changed[had.JID]) {
@@ -109,8 +155,14 @@ func (f *Feature) begin(c *router.Ctx) {
 		found = append(found, f.lost.in(f.r, r.jid, listed)...)
 		return nil
 	}, func(c *router.Ctx, _ error) {
-		r.departed = departed
+		r.departed, r.copiedTo = departed, holders
 		r.restoreNumbering(copies, found)
+		if len(holders) == 0 {
+			r.restartNumbering(c)
+		} else {
+			r.scheduleCopy(c) // also if the room is empty, to delete those copies
+		}
+
 		r.seat(c, found, heard, changed, copies)
 		r.resumePresence(c, unsure)
 		r.repeatPresence(c, changed, handedOver)
@@ -123,11 +175,11 @@ func (f *Feature) begin(c *router.Ctx) {
 // left drops what the node counts of a room that has another home.
 func (f *Feature) left(c *router.Ctx) {
 	if c.User().Local != "" {
+		f.handOver(f.room(c)) // first, so that this node always has the room or its copy
 		f.count(c.User(), 0, false)
 		for _, o := range f.room(c).occupants {
 			f.track(o.user, c.User(), false)
 		}
-		f.handOver(f.room(c))
 		if n := len(f.room(c).attendance.waiting); n > 0 {
 			f.r.Logger().Warn("room_attendance_lost", "room", c.User(), "entries", n, "effect", "muster room attendance lacks these joins and leaves")
 		}
@@ -294,6 +346,7 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 		}
 	}
 	s := &seat{jid: q.packet.From, session: q.session, node: q.node, version: later(m.version, version{claims: q.claims}), heard: m.since, joined: m.since}
+	s.welcomed = was.welcomed
 	known := o != nil
 	if !known {
 		r.resize(c, 1)
@@ -358,9 +411,8 @@ const settled = time.Second
 
 // followNodes looks whose nodes are gone: some can be resumed, the others have left.
 func (r *room) followNodes(c *router.Ctx) {
-	if node, _ := r.f.r.ServiceBackup(r.jid); node != r.backup && !r.copying && len(r.seats) > 0 {
-		r.copying = true
-		c.After(copyEvery, r.tellBackup)
+	if len(r.seats) > 0 && r.chooseBackup(c) != r.backup {
+		r.scheduleCopy(c)
 	}
 	r.pollOlder(c)
 	nodes := map[uint32]cluster.Node{}
@@ -417,10 +469,14 @@ func (f *Feature) wakeRooms() {
 	f.waking = false
 }
 
-// wakeMoved has those rooms begin whose home is another node than when it ran last.
+// wakeMoved has those rooms begin whose home is another node than when it ran last. A room whose occupants are
+// all away has to begin too, because only a running room replaces a lost copy.
 func (f *Feature) wakeMoved() {
 	now := map[jid.JID]uint32{}
-	for _, room := range f.r.JoinedServices() {
+	for _, room := range append(f.r.JoinedServices(), f.heldRooms()...) {
+		if _, seen := now[room]; seen {
+			continue
+		}
 		home, ok := f.r.ServiceHome(room)
 		if now[room] = home; ok && f.homes[room] != home {
 			for _, m := range f.r.JoinedSessions(room) {

@@ -114,8 +114,10 @@ func (r *room) capacity() int {
 
 // welcome tells a client who is there, what was said, and the subject, in this order (XEP-0045 section 7.1).
 func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
-	s.joined, s.welcomed = r.delivered, r.nextChange().Serial
-	s.listed = s.welcomed
+	s.joined, s.listed = r.delivered, r.nextChange().Serial
+	if s.welcomed == 0 { // a client whose join is replayed keeps its first list
+		s.welcomed = s.listed
+	}
 	r.note(c, s.jid, s.who.nick)
 	r.pacer.charge(joinCost)
 	if since, ok := asksForLists(p); ok {
@@ -134,7 +136,7 @@ func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
 	if s.behind != 0 { // it joins again, and may keep its list
 		missed = func(ch change) bool { return ch.Serial > s.behind }
 	}
-	all := r.chain(s, stanza.Step{To: s.welcomed}, r.changesFor(c, s, missed, true), self)
+	all := r.chain(s, stanza.Step{To: s.listed}, r.changesFor(c, s, missed, true), self)
 	all = append(append(all, r.saidBefore(c, p)...), r.subjectMessage())
 	if !s.away {
 		r.sendBatch(c, s, all)

@@ -207,7 +207,7 @@ func (r *room) kicksOf(o *occupant) (all []*state.Kick) {
 // reseat records which session has a seat now, and at which node.
 func (r *room) reseat(c *router.Ctx, s *seat, q *question) {
 	if q.session != s.session { // sessions are not ordered: this one may be the older
-		s.version, s.listed = version{}, 0
+		s.version, s.welcomed, s.listed = version{}, 0, 0
 		delete(r.tombstones, q.session)
 		defer r.verify(c, s)
 	}

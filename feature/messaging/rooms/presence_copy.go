@@ -13,6 +13,7 @@ import (
 // presenceCopy is what a room's next node needs to continue a seat's presence numbering.
 type presenceCopy struct {
 	Serial uint64 `json:"serial"` // the room's, when it was copied
+	Floor  uint64 `json:"floor,omitempty"`
 	Large  bool   `json:"large,omitempty"`
 
 	Session  uint64 `json:"session,omitempty"`
@@ -36,7 +37,7 @@ type presenceCopy struct {
 
 func (r *room) presenceCopy(s *seat) *presenceCopy {
 	o := s.who
-	had := &presenceCopy{Serial: r.serial, Large: r.large,
+	had := &presenceCopy{Serial: r.serial, Floor: r.floor, Large: r.large,
 		Session: s.session, Claims: s.version.claims, Input: s.version.input, Welcomed: s.welcomed, Listed: s.listed, Behind: s.unconfirmed(),
 		Nick: o.nick, Role: o.role, Affiliation: o.is, Change: o.changed.Serial, Hidden: !o.broadcast, Delayed: o.delayed,
 		Status: o.appearance().status, Updated: s.updated}
@@ -68,6 +69,7 @@ func (r *room) restoreNumbering(copies presenceCopies, found []guest) {
 		if had.Serial > newest {
 			newest, r.large = had.Serial, had.Large
 		}
+		r.floor = max(r.floor, had.Floor)
 		if !had.Hidden {
 			r.position = max(r.position, had.Change)
 		}
@@ -75,7 +77,10 @@ func (r *room) restoreNumbering(copies presenceCopies, found []guest) {
 	for _, left := range r.departed {
 		r.position = max(r.position, left.Serial)
 	}
-	r.serial = max(r.serial, r.position, newest)
+
+	r.position = max(r.position, r.floor)
+	r.inherited = max(r.position, newest)
+	r.serial = max(r.serial, r.inherited)
 }
 
 // restorePresence gives a seat the numbers of its copy, which may be nil. If the session's mark is newer than the copy,
@@ -83,6 +88,9 @@ func (r *room) restoreNumbering(copies presenceCopies, found []guest) {
 func (r *room) restorePresence(s *seat, m sessionAttr, had *presenceCopy) {
 	o := s.who
 	if had == nil || had.Session != s.session {
+		if r.knownUpTo(s, m, 0) < r.floor { // its next self-presence would hide that the mark predates the numbering
+			s.welcomed = beforeAll
+		}
 		return
 	}
 	s.behind, s.resized = had.Behind, m.large != r.large

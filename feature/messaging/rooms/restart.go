@@ -15,7 +15,8 @@ import (
 )
 
 // A cluster of one node has no backup node. At a graceful shutdown it saves the backup's data to a file instead, so that
-// clients that resume after the restart receive only the changes. Without the file, they receive the occupant list.
+// clients that resume after the restart receive only the changes. Without the file, the rooms would not know who has
+// left, and would end those sessions.
 
 const (
 	savedRoomsFile = "room-occupants.json"
@@ -36,7 +37,7 @@ func (f *Feature) keepAcrossRestart(reg *router.Registry) {
 	path := env.FS.PathJoin(env.DataDir, savedRoomsFile)
 	report := func(err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			f.r.Logger().Warn("room_occupants_not_kept", "error", err, "effect", "clients that resume receive complete occupant lists")
+			f.r.Logger().Warn("room_occupants_not_kept", "error", err, "effect", "clients in MUC rooms must log in again")
 		}
 	}
 	report(f.loadRooms(path))
@@ -53,7 +54,7 @@ func (f *Feature) saveRooms(ctx context.Context, path string) error {
 	for room, seats := range f.copies {
 		up := update{Room: room, Departed: maps.Clone(f.departed[room])}
 		for _, had := range seats {
-			if had.Shown != nil && had.Nick == "" { // without Mark, a remote occupant is announced as gone
+			if had.Shown != nil { // without Mark, a remote occupant is announced as gone
 				up.Seats = append(up.Seats, copied{JID: had.JID, Nick: had.Shown.Nick, Heard: had.Heard, Changed: had.Changed, Shown: had.Shown})
 			}
 		}

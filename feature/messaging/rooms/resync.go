@@ -48,40 +48,53 @@ func (r *room) resync(c *router.Ctx, q *question) (s *seat, interrupted bool) {
 	return s, interrupted
 }
 
-// lossWindow is how far back presence may have been lost or overtaken when a session's home changes: longer than a failover takes.
-const lossWindow = 30 * time.Second
+// beforeAll is a number below every change's.
+const beforeAll = 1
 
-// resend sends a client the presence changes after its position. Without a position from this membership, it estimates:
-// after an interruption every change since the last confirmed message, and otherwise those within lossWindow.
+// knownUpTo returns the number up to which a client needs no departures: it has them, or they precede its join.
+func (r *room) knownUpTo(s *seat, m sessionAttr, position uint64) uint64 {
+	switch known := max(position, s.welcomed); {
+	case known != 0:
+		return known
+	case firstNumber(m.order.Epoch) >= r.floor: // the room has lost the seat, but had it under this numbering
+		return r.floor
+	}
+	return beforeAll
+}
+
+// resend makes a client's occupant list equal to a newcomer's. With a position from this membership it sends the later
+// changes, and otherwise all occupants and the departures. If the room lacks some of those, it ends the session.
 func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, interrupted bool) {
-	exact := s.listed != 0 && position >= s.listed && position <= r.serial
-	missed := func(ch change) bool {
-		if exact {
-			return ch.Serial > position
-		}
-		return s.behind != 0 && ch.Serial > s.behind ||
-			ch.Serial >= s.welcomed && (interrupted && ch.After >= s.heard || time.Since(ch.Time) < lossWindow)
+	known := r.knownUpTo(s, m, position)
+	if s.welcomed == 0 {
+		s.welcomed = known
 	}
-	unwelcomed := interrupted && s.heard <= s.joined // it has confirmed no message since the occupant list
-	changes := r.changesFor(c, s, missed, unwelcomed && !exact)
-	var span stanza.Step
-	switch {
-	case exact:
-		span = stanza.Step{From: position, To: r.position}
-	case unwelcomed:
-		span.To = r.nextChange().Serial
-		if s.listed == 0 {
-			s.listed = span.To
-			r.note(c, s.jid, s.who.nick)
-		}
+	if known < r.floor || !r.departed.completeAfter(known) {
+		r.reset(s)
+		return
 	}
+
+	exact := s.listed != 0 && position >= s.listed && r.issued(position)
+	missed := func(ch change) bool { return ch.Serial > known || ch.Serial == 0 && !exact } // 0: before release 1.7
+	changes := r.changesFor(c, s, missed, !exact)
+
+	span := stanza.Step{From: position, To: r.position}
+	if !exact {
+		span = stanza.Step{To: r.nextChange().Serial}
+		s.listed = span.To
+		r.note(c, s.jid, s.who.nick)
+	}
+
 	// The room's next node takes nickname and role from the mark, which only a self-presence updates.
 	var self *stanza.Packet
-	if o := s.who; interrupted || missed(o.changed) || m.nick != o.nick || m.role != o.role || m.owner != (o.is == state.Owner) || m.large != r.large {
+	o := s.who
+	markOutdated := m.nick != o.nick || m.role != o.role || m.owner != (o.is == state.Owner) || m.large != r.large
+	if interrupted || !exact || missed(o.changed) || markOutdated {
 		self = r.selfView(o, s, event{})
 	}
+
 	all := r.chain(s, span, changes, self)
-	if unwelcomed {
+	if interrupted && s.heard <= s.joined { // it has confirmed no message since the occupant list
 		all = append(all, r.subjectMessage())
 	}
 	if !interrupted {
@@ -90,6 +103,14 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 		}
 	}
 	r.sendBatch(c, s, all)
+}
+
+// reset ends a session whose occupant list cannot be repaired, so that its client logs in and joins again. If the
+// session's home changes first, its next resynchronization has the same result.
+func (r *room) reset(s *seat) {
+	r.f.r.Logger().Info("room_occupant_reset", "room", r.jid, "session", s.jid)
+	r.f.r.EndSessions(s.jid, s.jid.Resource, stanza.StreamReset,
+		"the session missed changes of a MUC room's occupants that cannot be resent; log in again")
 }
 
 // flightWindow is how long before a room's failover its presence may still have been queued on a failing link.

@@ -43,7 +43,8 @@ type room struct {
 	changed   []copied          // that the backup was not told yet
 	confirmed map[*seat]bool    // whose clients have heard more since it was told
 	copying   bool              // it is being told, or will be
-	backup    uint32            // the node that was told last
+	backup    backupNode        // the node that has the whole copy
+	copiedTo  []uint32          // the nodes that may have a copy
 	relayed   map[relay]jid.JID // requests between occupants that are under way → who asked
 	listed    string            // version of the lists of who is what; "": not known now
 	writing   int               // proposals about the room itself
@@ -63,6 +64,8 @@ type room struct {
 	kicks      []*state.Kick         // stored in the control log
 	serial     uint64                // last number given to a presence change or an occupant list
 	position   uint64                // number of the last change that was broadcast
+	floor      uint64                // the departures up to this number are unknown
+	inherited  uint64                // highest number in the copies that the actor started from
 	reserved   map[string]string     // what a reserved nickname looks like → bare JID of its holder; nil: not loaded
 	departed   departures
 	uncopied   departures // not yet sent to the backup
@@ -186,7 +189,7 @@ type seat struct {
 	fallback []byte // with updated 0: the status that its session has for contacts
 
 	joined    uint64 // number of the last message before it joined
-	welcomed  uint64 // number of its occupant list on joining; 0: unknown
+	welcomed  uint64 // number of its first occupant list; it needs no earlier departure. 0: unknown
 	listed    uint64 // lowest position that implies a complete occupant list; 0: none does
 	behind    uint64 // it has yet to be sent the changes after this position; 0: none
 	inFlight  uint64 // behind, for the batches of the last flightWindow

@@ -114,6 +114,7 @@ type Feature struct {
 
 	reports  reports
 	departed map[string]departures // of the rooms in copies; under mu
+	handed   map[string]*room      // the actors that left some of those copies; under mu
 	sequence atomic.Uint64         // of stamps; it must not restart with a room's actor
 	upgraded atomic.Bool           // the cluster has reached versionedSince
 	stepping atomic.Bool           // the cluster has reached stepsSince
@@ -121,7 +122,7 @@ type Feature struct {
 	figures struct{ said, delivered, entered atomic.Int64 }
 
 	waking, again bool               // wakeRooms is at work; it is to look once more; under mu
-	homes         map[jid.JID]uint32 // of the rooms that sessions of this node are in, when wakeRooms last looked; touched by it only
+	homes         map[jid.JID]uint32 // of the rooms that this node has a part in, when wakeRooms last looked; touched by it only
 
 	aliases usernames.Index
 }
@@ -131,7 +132,7 @@ var _ router.Feature = (*Feature)(nil)
 // New returns the feature.
 func New() *Feature {
 	return &Feature{joined: map[jid.JID][]jid.JID{}, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{},
-		departed: map[string]departures{}, archive: archive.New()}
+		departed: map[string]departures{}, handed: map[string]*room{}, archive: archive.New()}
 }
 
 // UseArchive sets the feature that answers MAM queries. Call it before Setup.

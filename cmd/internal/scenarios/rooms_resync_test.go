@@ -1,0 +1,154 @@
+package scenarios_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/router/stanza"
+)
+
+// confirm has the attendees acknowledge what they were sent, and waits until their session records say so.
+func confirm(all ...*attendee) {
+	time.Sleep(time.Second)
+	for _, a := range all {
+		a.look(0)
+		a.acknowledge()
+	}
+	time.Sleep(10 * time.Second)
+}
+
+// TestOccupantListAfterALongGap: the changes that a session has missed are minutes old when its home changes.
+func TestOccupantListAfterALongGap(t *testing.T) {
+	for _, acknowledged := range []bool{false, true} {
+		withAttendees(t, 4, nil, func(t *testing.T, w *world, all []*attendee) {
+			for i, home := range []int{2, 1, 1, 1} {
+				w.step(fmt.Sprintf("home u%d %d", i, home))
+			}
+			wantSeen(t, all, false, all...)
+			if acknowledged {
+				confirm(all...)
+			}
+
+			w.net.Cut(host(2), host(3))
+			all[2].leave()
+			all[3].status("changed")
+			time.Sleep(2 * time.Minute)
+			w.step("home u0 1")
+
+			wantStatuses(t, map[string]string{"u1": "", "u3": "changed"}, all[0])
+		})
+	}
+}
+
+// TestOccupantWhoJoinsJustBeforeACrashLeaves: only the backup's copy can name an occupant without a session record.
+func TestOccupantWhoJoinsJustBeforeACrashLeaves(t *testing.T) {
+	withAttendees(t, 3, nil, func(t *testing.T, w *world, all []*attendee) {
+		w.addUser("late", false)
+		w.step("home late 3")
+		late := w.loginAt(3, "late/x").session
+		confirm(all...)
+
+		join := stanza.WithInner(stanza.KindPresence, "", "", late.JID(), all[0].room.WithResource("late"), nil)
+		if err := late.Receive(t.Context(), join); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(50 * time.Millisecond)
+		all[2].look(0)
+		if _, shown := all[2].sees["late"]; !shown {
+			t.Fatal("the join was not broadcast")
+		}
+
+		w.step("kill 3")
+		all[2].resume(1)
+		wantStatuses(t, map[string]string{"u0": "", "u1": "", "u2": ""}, all...)
+	})
+}
+
+// TestRoomIsCopiedToANodeThatTakesNoRooms: in a rolling restart, the last node stops before the others have their users back.
+func TestRoomIsCopiedToANodeThatTakesNoRooms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 2)
+		defer w.close()
+		w.settle()
+		all := w.attendees(roomAt(t, w, 2), 2)
+		w.must(cluster.FailoverEntry(1))
+		for _, a := range all {
+			a.enter()
+		}
+		w.addUser("late", false)
+		w.loginAt(2, "late/x").send("<presence to='" + all[0].room.String() + "/late'/>")
+		confirm(all...)
+
+		w.step("kill 2")
+		all[1].resume(1)
+		wantStatuses(t, map[string]string{"u0": "", "u1": ""}, all...)
+	})
+}
+
+// TestRoomThatLostItsNumberingResetsSessions: the room's node and its backup crash, together or one after the other.
+// All occupants are away meanwhile.
+func TestRoomThatLostItsNumberingResetsSessions(t *testing.T) {
+	for _, together := range []bool{false, true} {
+		withAttendees(t, 3, nil, func(t *testing.T, w *world, all []*attendee) {
+			sleeper := all[2]
+			backup, _ := w.router.ServiceBackup(sleeper.room)
+			survivor := 3 - backup
+			confirm(all...)
+			all[0].leave()
+			all[1].leave()
+			time.Sleep(5 * time.Second)
+
+			w.die(3)
+			if together {
+				w.die(backup)
+				w.down(3)
+			} else {
+				w.down(3)
+				time.Sleep(5 * time.Second)
+				w.die(backup)
+			}
+			w.down(backup)
+			sleeper.resume(survivor)
+
+			if together {
+				wantReset(t, sleeper)
+				sleeper = sleeper.otherDevice(survivor, sleeper.nick)
+				sleeper.enter()
+			}
+			wantStatuses(t, nil, sleeper)
+		})
+	}
+}
+
+// TestTooManyMissedDeparturesResetTheSession: a client that has kept up is not affected.
+func TestTooManyMissedDeparturesResetTheSession(t *testing.T) {
+	withAttendees(t, 3, []string{"presence.max_updates", "0"}, func(t *testing.T, w *world, all []*attendee) {
+		awake, sleeper, restless := all[0], all[1], all[2]
+		w.step("home u0 3")
+		w.step("home u2 3")
+		confirm(all...)
+
+		w.step("kill 2")
+		for i := range 24_001 {
+			restless.nick = fmt.Sprint("n", i)
+			restless.status("")
+		}
+		confirm(awake)
+
+		w.step("home u0 1")
+		sleeper.resume(1)
+		wantReset(t, sleeper)
+		wantStatuses(t, map[string]string{restless.nick: ""}, awake)
+	})
+}
+
+func wantReset(t *testing.T, a *attendee) {
+	t.Helper()
+	time.Sleep(15 * time.Second)
+	if got := a.endedWith(); got != stanza.StreamReset {
+		t.Fatalf("%s has the stream error %q, want reset", a.nick, got)
+	}
+}
