@@ -21,6 +21,7 @@ import (
 	directory "muster/feature/identity/groups/state"
 	phones "muster/feature/identity/phones/state"
 	roles "muster/feature/identity/roles/state"
+	membership "muster/feature/messaging/membership/state"
 	messagestate "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	push "muster/feature/messaging/push/state"
@@ -28,6 +29,8 @@ import (
 	calendar "muster/feature/presence/calendar/state"
 	reports "muster/feature/records/reports/state"
 	compliance "muster/feature/records/state"
+	"muster/fsm"
+	"muster/fsm/audit"
 	"muster/fsm/config"
 	guard "muster/fsm/restore"
 	"muster/fsm/user"
@@ -40,7 +43,8 @@ const release = "../../testdata/release"
 
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
-	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat, "format6": checkSixthFormat} {
+	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat, "format6": checkSixthFormat,
+		"format7": checkSeventhFormat} {
 		folder := filepath.Join(release, format)
 		nodetest.Subtest(t, format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
 		nodetest.Subtest(t, format+"/backup", func(t *testing.T) {
@@ -189,7 +193,7 @@ func checkFifthFormat(t *testing.T, r *rig) {
 	if got, _, _ := config.Effective(s, "cache.size", 0); got != "128" {
 		t.Errorf("cache.size is %s", got)
 	}
-	if holds := compliance.Holds(s); len(holds) != 1 || holds[0].Name != "case-5" || holds[0].Reason != "Release test" {
+	if holds := holdsNamed(s, "case-5"); len(holds) != 1 || holds[0].Reason != "Release test" {
 		t.Errorf("the legal holds are %+v", holds)
 	}
 	checkFourthFormat(t, r)
@@ -217,4 +221,45 @@ func checkSixthFormat(t *testing.T, r *rig) {
 		}
 	}
 	checkFifthFormat(t, r)
+}
+
+func holdsNamed(s fsm.Reader, name string) []compliance.Hold {
+	return slices.DeleteFunc(compliance.Holds(s), func(h compliance.Hold) bool { return h.Name != name })
+}
+
+// checkSeventhFormat also checks the data of cluster version 7. hugo was deleted, and his JID was reused.
+func checkSeventhFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s, gina, hugo, ines := r.nodes[0].State(), "gina@"+domain, "hugo@"+domain, "ines@"+domain
+	if members := directory.JIDs(s, directory.LocalID("Legal")); !slices.Equal(members, []string{gina, ines}) {
+		t.Errorf("the user group has the members %v", members)
+	}
+	if role := roles.Get(s, ines); role != operation.Auditor {
+		t.Errorf("the group gives ines the role %v", role)
+	}
+	if held := compliance.Held(s); !held[ines] {
+		t.Errorf("the group's legal hold covers %v", held)
+	}
+	if !membership.Bookmarked(s, "legal@conference."+domain, ines) {
+		t.Error("ines is no member of the group's room")
+	}
+
+	if chats := rooms.GroupChats(s); len(chats) != 1 {
+		t.Errorf("the group chats are %v", chats)
+	}
+	if queue := audit.QueueOf(s); queue.Removed != 0 || queue.Len() == 0 {
+		t.Errorf("the queue for the SIEM is %+v", queue)
+	}
+
+	deleted := user.DeletedWith(s, hugo)
+	if len(deleted) != 1 {
+		t.Fatalf("the restorable users are %+v", deleted)
+	}
+	for with, want := range map[string]int{deleted[0].Alias: 1, hugo: 0} {
+		page, err := messagestate.Read(r.nodes[0].MessageState(), messagestate.Query{Owner: gina, With: with, Max: 100})
+		if err != nil || len(page.Messages) != want {
+			t.Errorf("gina's archive has %d messages with %s, want %d: %v", len(page.Messages), with, want, err)
+		}
+	}
+	checkSixthFormat(t, r)
 }

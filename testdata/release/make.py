@@ -147,6 +147,39 @@ def fill_sixth(port: int, muster: Callable[..., str]) -> None:
     write_as_erin('second holder')
 
 
+def fill_seventh(port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 7: a user group with its uses, a group chat, an announcement, a deleted user whose
+    JID is reused, and audit entries that are queued for a SIEM."""
+    muster('settings', 'set', 'account.deleted_retention', '87600h')
+    muster('settings', 'set', 'siem.server', 'tls://127.0.0.1:' + str(free_port()))
+    for user in 'gina', 'hugo', 'ines':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+
+    muster('usergroup', 'add', 'Legal', 'gina', 'ines')
+    muster('usergroup', 'set', 'Legal', '--role', 'auditor')
+    muster('compliance', 'hold', 'case-7', '--group', 'Legal', '--reason', 'Release test')
+    muster('room', 'create', 'legal@conference.example.test', '--owner', 'gina@example.test')
+    muster('room', 'add-group', 'legal@conference.example.test', 'Legal')
+    muster('announcement', 'send', 'Maintenance on Saturday', '--expires', '1m')  # at most a year, so tests get an expired one
+
+    gina, chat = Client(port, 'gina'), f'group-chat-{7:024}@conference.example.test'
+    gina.ask('<presence/>', 'message')  # the announcement
+    gina.ask(f"<presence to='{chat}/Gina'><x xmlns='http://jabber.org/protocol/muc'/></presence>", 'message')
+    fields = ''.join(f"<field var='muc#roomconfig_{name}'><value>{value}</value></field>"
+                     for name, value in {'persistentroom': 1, 'membersonly': 1, 'publicroom': 0, 'allowinvites': 1, 'whois': 'anyone'}.items())
+    gina.ask(f"<iq type='set' id='c' to='{chat}'><query xmlns='http://jabber.org/protocol/muc#owner'>"
+             f"<x xmlns='jabber:x:data' type='submit'>{fields}</x></query></iq>", 'iq')
+    gina.leave()
+
+    hugo = Client(port, 'hugo')
+    hugo.ask("<message type='chat' to='gina@example.test' id='bye'><body>farewell</body></message>"
+             "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>", 'iq')
+    hugo.leave()
+    muster('user', 'delete', 'hugo', '--yes')
+    time.sleep(10)  # the JID is reserved until the messages have moved to the alias
+    muster('user', 'create', 'hugo', '--stdin', stdin='pw-hugo\n')
+
+
 def main():
     home = tempfile.mkdtemp(prefix='release-')
     os.chdir(home)
@@ -179,6 +212,8 @@ def main():
             fill_fifth(muster)
         if 'bots.message_rate' in muster('settings', 'list', '--json'):
             fill_sixth(port, muster)
+        if 'tls.profile' in muster('settings', 'list', '--json'):
+            fill_seventh(port, muster)
         os.makedirs(TARGET, exist_ok=True)
         muster('backup', '-q', 'backup.mbk')
         shutil.move('backup.mbk', TARGET + '/backup.mbk')

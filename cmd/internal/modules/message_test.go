@@ -63,7 +63,7 @@ var messageGenerators = []func(*rapid.T) *log.Entry{
 	func(rt *rapid.T) *log.Entry {
 		return message.TrimPastEntry(fsmtest.Start.Add(time.Duration(number(rt)%50) * time.Second))
 	},
-	func(rt *rapid.T) *log.Entry { return cluster.MessageVersionEntry(log.ClusterVersion(node(rt) % 7)) },
+	func(rt *rapid.T) *log.Entry { return cluster.MessageVersionEntry(log.ClusterVersion(node(rt))) },
 }
 
 func drawPut(rt *rapid.T) *log.Entry {
