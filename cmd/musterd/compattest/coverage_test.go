@@ -23,7 +23,7 @@ var localized = strings.NewReplacer(
 	"192.0.2.", "127.0.2.", "10.2.0.", "127.2.0.", "10.0.0.11,2001:db8::11", "127.0.0.11,::1",
 	"ldap1.example.com", "127.0.0.1", "ldap2.example.com", "localhost",
 	"/etc/muster/musterd.yaml", "FILE", "bin/muster --data run/node1/data peer", "muster peer", "bin/muster", "muster",
-	" /backup", " backup", " /mnt/", " $HOME/", "/srv/", "$HOME/srv/",
+	" /backup", " backup", " /mnt/", " $HOME/", " /media/", " $HOME/media/", "/srv/", "$HOME/srv/",
 	"run2/node1", "run/node3", "example.test", "example.com", "--node im1", "--node node1", "apac", "amer", "reader@", "muster@",
 	"warn --node node2", "warn --node node1",
 	"--lost node1,", "--lost ", "ssh-ed25519 AAAA...", "KEY", "ssh-ed25519 AAAA…", "KEY", "settings-20270104-091500", "ID",

@@ -91,6 +91,7 @@ func startMocks(t *testing.T, dir string) {
 		go accept(listen(t, address), serveSIP)
 	}
 	go accept(tls.NewListener(listen(t, "127.0.0.1:5061"), secure), serveSIP)
+	go accept(tls.NewListener(listen(t, "127.0.0.1:6514"), secure), func(c net.Conn) { io.Copy(io.Discard, c) }) // a SIEM
 	dns, err := net.ListenPacket("udp", "127.0.0.1:53")
 	must(t, err)
 	go serveDNS(dns)
