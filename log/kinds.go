@@ -178,6 +178,8 @@ const (
 	RosterIndex       Kind = 401
 	MessageEndHold    Kind = 402
 	MessageFence      Kind = 403
+	MessageTransfers  Kind = 404
+	RosterSent        Kind = 405
 	BotCreate         Kind = 420
 	BotGrant          Kind = 421
 	BotRevoke         Kind = 422
@@ -376,6 +378,8 @@ var kinds = []KindInfo{
 	{RosterIndex, "roster.index", "feature/contacts/roster/state", Control, 6, false, false},
 	{MessageEndHold, "message.end-hold", "feature/messaging/message/state", Message, 6, false, false},
 	{MessageFence, "message.fence", "feature/messaging/message/state", Message, 6, false, false},
+	{MessageTransfers, "message.transfers", "feature/messaging/message/state", Message, 8, false, true},
+	{RosterSent, "roster.sent", "feature/contacts/roster/state", Control, 8, false, true},
 	{BotCreate, "bot.create", "feature/identity/bots/state", Control, 6, false, false},
 	{BotGrant, "bot.grant", "feature/identity/bots/state", Control, 6, false, false},
 	{BotRevoke, "bot.revoke", "feature/identity/bots/state", Control, 6, false, false},

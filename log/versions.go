@@ -120,4 +120,7 @@ var (
 	SessionHandover = gate(8, "A session that resumes on another node takes its outbound queue along, so that its client misses no stanza.")
 
 	LostOccupantLists = gate(8, "If a MUC room loses its node and its backup node at once, its occupants' sessions end with <reset/> when they resume, instead of keeping a wrong occupant list.")
+
+	SubscriptionOutbox = gate(8, "A presence subscription request or answer reaches the contact even if the sender's node fails.")
+	MovedTransfers     = gate(8, "A message that a peer cluster retransmits is not repeated after its recipient has moved to another cluster.")
 )

@@ -67,6 +67,40 @@ func (c *Ctx) Propose(done func(c *Ctx, res fsm.Result), entries ...*log.Entry) 
 	})
 }
 
+// ProposeUntilKnown is like Propose, but retries an unknown outcome by the rule of ProposeMessage. If a client's stanza
+// caused the write, an error in res.Err therefore means that the entry has no effect.
+func (c *Ctx) ProposeUntilKnown(done func(c *Ctx, res fsm.Result), e *log.Entry) {
+	w := &write{c: c, entry: e, done: done}
+	if at := c.Session; at != nil {
+		w.input = at.current
+		if at.Repeated() {
+			w.setInDoubt()
+		}
+	}
+	w.proposeControl()
+}
+
+// proposeControl makes one attempt of ProposeUntilKnown. The entry keeps its idempotency key, so a retry returns the
+// first result.
+func (w *write) proposeControl() {
+	w.c.Propose(func(c *Ctx, res fsm.Result) {
+		if applied := res.Index != 0; applied || res.Err == nil || !w.undecided(res.Err) {
+			w.done(c, res)
+			return
+		}
+		if c.r.ctx.Err() != nil {
+			c.holdInput(c.Session) // never released: the next home node handles the stanza again
+			return
+		}
+
+		from := c.from
+		c.await(c.Session)
+		time.AfterFunc(writeRetryDelay, func() {
+			c.finish(func(a *Actor) { a.finished(c, from, func(*Ctx, error) { w.proposeControl() }, nil) })
+		})
+	}, w.entry)
+}
+
 // ProposeSequentially is like Propose, but writes each entry only after the previous one was accepted.
 func (c *Ctx) ProposeSequentially(done func(c *Ctx, res fsm.Result), entries ...*log.Entry) {
 	c.Propose(func(c *Ctx, res fsm.Result) {

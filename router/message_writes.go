@@ -23,7 +23,7 @@ const (
 	inDoubtTimeout = 10 * time.Second // how long a partitioned node waits to learn whether a message was committed before disconnecting its sender
 )
 
-// write is an entry that an actor has to write to the message log.
+// write is an entry that an actor has to write to the message log, or with ProposeUntilKnown to the control log.
 type write struct {
 	c       *Ctx
 	from    jid.JID

@@ -38,8 +38,8 @@ type ServiceDomain struct {
 	//   - All its IQ requests go to Receive, never to HandleIQ handlers.
 	Transport func(domain string) string
 	// Enqueue persists a stanza in the outbound queue of a remote JID. It runs in the sender's actor. Only the service
-	// that handles remote JIDs sets it.
-	Enqueue func(c *Ctx, p *stanza.Packet)
+	// that handles remote JIDs sets it. See Ctx.RouteSubscription.
+	Enqueue func(c *Ctx, p *stanza.Packet, id Transfer, done func(c *Ctx, err error))
 	// Begin runs as a service actor's first event; it may be nil.
 	Begin func(c *Ctx)
 	// Leave runs just before one of the service's actors stops on this node. That happens when the actor moves to

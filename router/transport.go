@@ -132,13 +132,15 @@ func (a *Actor) RouteBehind(p *stanza.Packet, number uint64) {
 // control log index.
 //
 // For a remote recipient, the stanza is stored in the outbound queue before the client's request is acknowledged.
-// Losing the stanza would leave the two users' rosters inconsistent.
-func (c *Ctx) RouteSubscription(p *stanza.Packet, index uint64) {
+// Losing the stanza would leave the two users' rosters inconsistent. The queue stores it once for each id, unless
+// that is zero. If the done callback gets an error, call again later.
+func (c *Ctx) RouteSubscription(p *stanza.Packet, index uint64, id Transfer, done func(c *Ctx, err error)) {
 	if h, _ := c.r.serviceOf(p.To); h != nil && h.Enqueue != nil {
-		h.Enqueue(c, p)
+		h.Enqueue(c, p, id, done)
 		return
 	}
 	c.RouteChange(p, index)
+	done(c, nil)
 }
 
 // HandleDomainIQ answers an IQ request that a remote JID sent to one of the cluster's IM domains. It allows only

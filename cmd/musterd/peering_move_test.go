@@ -433,3 +433,40 @@ func rosterOf(c *simnode.Cluster, owner string) string {
 	}
 	return strings.Join(all, ", ")
 }
+
+// The source stores a message, and its acknowledgement never reaches the sending cluster.
+func TestMoveRepeatsNoUnacknowledgedMessage(t *testing.T) {
+	for name, readBefore := range map[string]bool{"offline": false, "read before the move": true} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, b, c := meshOfThree(m, 1, 1)
+				acceptMoves(b, "a")
+				carol := c.Login("carol", "desk", nil)
+				want := []string{"m stored", "m unsent"}
+
+				m.Net.Cut(a.AnyReady().Name, c.AnyReady().Name)
+				chatTo(carol, "alice", want[0])
+				a.Until("the source has the message", trafficWait, func() bool { return len(archiveOf(a, mover)) == 1 })
+				m.Cut(a, c)
+				chatTo(carol, "alice", want[1])
+
+				unread := want
+				if readBefore {
+					expectOnce(t, a.Login("alice", "desk", nil), "m ", want[:1])
+					unread = want[1:]
+				}
+
+				startMove(a, b, mover)
+				awaitPhase(a, "done")
+				m.Heal(a, c)
+				expectOnce(t, b.Login("alice", "desk", nil), "m ", unread)
+				if got := archiveOf(b, mover); !slices.Equal(got, want) {
+					t.Errorf("the archive has %v", got)
+				}
+				if got := carol.Received(`type="error"`); got != nil {
+					t.Errorf("the sender received %v", got)
+				}
+			})
+		})
+	}
+}

@@ -5,19 +5,18 @@ import (
 	"time"
 
 	"muster/feature/contacts/blocking/reach"
+	"muster/feature/contacts/roster/outbox"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/fsm"
 	"muster/fsm/user"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
 
-// subscription writes a subscription stanza to the log; what it means for both
-// sides comes back, and is passed on (RFC 6121 section 3). A request that can reach nobody is refused: it would be
-// pending for ever.
+// subscription writes a subscription stanza to the log, whose handler decides what each side is sent (RFC 6121
+// section 3). A request that can reach nobody is refused: it would be pending for ever.
 func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.Type) *stanza.Error {
 	bare := p.Clone()
 	bare.From, bare.To = c.User(), p.To.Bare()
@@ -29,50 +28,20 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 	case typ == rosterstate.Subscribe && bare.To.Local == "":
 		return stanza.NewError(stanza.ServiceUnavailable, "subscriptions to the server's own presence are not supported")
 	}
-	proposeSubscription(c, p, bare, f.entry(c, bare, typ), subscriptionTries)
-	return nil
-}
 
-// subscriptionTries is how often a subscription stanza is proposed while its outcome is unknown.
-const subscriptionTries = 6
-
-// proposeSubscription retries after a timeout, because the rosters may have changed, and the contact must then get the
-// stanza. The entry keeps its idempotency key, so a retry returns the first result.
-func proposeSubscription(c *router.Ctx, p, bare *stanza.Packet, entry *log.Entry, tries int) {
-	c.Propose(func(c *router.Ctx, res fsm.Result) {
-		if fault.Is(res.Err, fault.Timeout) && tries > 1 {
-			proposeSubscription(c, p, bare, entry, tries-1)
-		} else if err := passOn(c, res, bare); err != nil {
-			c.Reply(p.ErrorReply(stanza.FromFault(err)))
+	c.ProposeUntilKnown(func(c *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			c.Reply(p.ErrorReply(stanza.FromFault(res.Err)))
+			return
 		}
-	}, entry)
+		outbox.Flush(c, res, bare)
+	}, f.entry(c, bare, typ))
+	return nil
 }
 
 func (f *Feature) entry(c *router.Ctx, bare *stanza.Packet, typ rosterstate.Type) *log.Entry {
-	return rosterstate.SubscriptionEntry(reach.Subscription(c.Router(), rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil)}))
-}
-
-// passOn sends what follows from a subscription stanza that the log has taken.
-func passOn(c *router.Ctx, res fsm.Result, own *stanza.Packet) error {
-	if res.Err != nil {
-		return res.Err
-	}
-	outcome, err := rosterstate.DecodeOutcome(res.Value)
-	if err != nil {
-		return err
-	}
-	for _, s := range outcome.Stanzas {
-		c.RouteSubscription(passed(s, own), res.Index)
-	}
-	return nil
-}
-
-// passed is the stanza to pass on: the client's own with all that is in it, or one of the server's.
-func passed(s rosterstate.Stanza, own *stanza.Packet) *stanza.Packet {
-	if !s.Auto {
-		return own
-	}
-	return stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil)
+	request := rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil), Send: true}
+	return rosterstate.SubscriptionEntry(reach.Subscription(c.Router(), request))
 }
 
 // request is a kept subscription request as it came, or a plain one if it was too large to keep.
@@ -103,8 +72,12 @@ func (f *Feature) askAgain(c *router.Ctx, contact jid.JID) {
 	}
 	ask := stanza.WithInner(stanza.KindPresence, stanza.TypeSubscribe, "", c.User(), contact, nil)
 	entry := f.entry(c, ask, rosterstate.Subscribe)
-	entry.Key = "ask-" + rand.Text()                                                  // not one of the client's input, which may be handled again with other proposals
-	c.Propose(func(c *router.Ctx, res fsm.Result) { _ = passOn(c, res, ask) }, entry) // it is tried again at the next login
+	entry.Key = "ask-" + rand.Text() // not one of the client's input, which may be handled again with other proposals
+	c.Propose(func(c *router.Ctx, res fsm.Result) {
+		if res.Err == nil { // else it is tried again at the next login
+			outbox.Flush(c, res, ask)
+		}
+	}, entry)
 }
 
 // A watcher learns of a grant in two ways: by the change of the subject's roster, upon which it is shown the subject's

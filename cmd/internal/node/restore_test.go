@@ -183,9 +183,11 @@ var otherTables = map[string]string{
 
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
-	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases move.acquisitions message.transfers": "progress of exchanges with a second cluster",
+	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases move.acquisitions message.transfers message.transfers-to": "progress of exchanges with a second cluster",
 
 	"user.releases user.closing message.fences": "they order messages that are in flight; TestFenceExpires",
+
+	"roster.outbox": "empty except while a stanza is being sent; TestSubscriptionOutlivesItsProposer",
 
 	"scheme.user-ids": "written by a scheme change; TestConflictingNames",
 	"scheme.progress scheme.planned scheme.skipped sipfederation.arrivals": "progress of background work, which continues",

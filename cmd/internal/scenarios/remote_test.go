@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	roster "muster/feature/contacts/roster/state"
 	"muster/feature/federation/remote"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -173,6 +175,55 @@ func TestSubscriptionsSurviveOutage(t *testing.T) {
 		p.turn(false)
 		time.Sleep(time.Minute)
 		wantSaid(t, p, "presence alice unsubscribe", "presence alice unsubscribed")
+	})
+}
+
+// TestSubscriptionWithoutProposerReachesPartner: no actor learns the entries' results, as after a crash.
+func TestSubscriptionWithoutProposerReachesPartner(t *testing.T) {
+	withPartner(t, func(w *world, p *partner) {
+		alice, bob := jid.MustParse("alice@example.com"), jid.MustParse("bob@partner.example")
+		w.login("alice/desk").send("<presence/>")
+		w.fromPartner("<presence from='bob@partner.example' to='alice@example.com' type='subscribe'/>")
+
+		w.must(roster.SubscriptionEntry(roster.Request{From: alice, To: bob, Type: roster.Subscribed, Send: true}))
+		time.Sleep(time.Minute)
+		wantSaid(t, p, "presence alice subscribed", "presence alice")
+
+		w.must(roster.SubscriptionEntry(roster.Request{From: bob, To: alice, Type: roster.Unsubscribe, Send: true}))
+		time.Sleep(time.Minute)
+		wantSaid(t, p, "presence alice unavailable", "presence alice unsubscribed")
+	})
+}
+
+// TestSubscriptionsAcrossTheVersionChange: below cluster version 8 the proposer sends the stanzas, then the outbox.
+func TestSubscriptionsAcrossTheVersionChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newClusterAt(t, 7, 2)
+		defer w.close()
+		w.addUser("alice", false)
+		w.addUser("bob", false)
+		alice, bob := w.login("alice/desk"), w.loginAt(2, "bob/desk")
+		bob.send("<presence/>")
+		bob.take()
+
+		askAndCancel := func() {
+			alice.send("<presence to='bob@example.com' type='subscribe'/>")
+			alice.send("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='bob@example.com' subscription='remove'/></query></iq>")
+		}
+		askAndCancel()
+		w.must(cluster.VersionEntry(8))
+		askAndCancel()
+		time.Sleep(time.Minute)
+
+		var got []string
+		for _, p := range bob.take() {
+			if p.From.Local == "alice" {
+				got = append(got, p.Type)
+			}
+		}
+		if !slices.Equal(got, []string{"subscribe", "unsubscribe", "subscribe", "unsubscribe"}) {
+			t.Errorf("bob received %q", got)
+		}
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/contacts/roster/outbox"
 	"muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
 	"muster/fsm"
@@ -66,6 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
 	reg.FilterOut(observeReply)
 	reg.OnBind(catchUp)
+	outbox.Setup(reg)
 	return nil
 }
 
@@ -135,31 +137,19 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 	if old, ok := state.Get(c.State(), c.User(), ch.contact); ok && old.Name == "" && named(c.State(), old).Name == ch.name && len(old.Groups)+len(ch.groups) > 0 {
 		ch.name = "" // a client that changes the groups repeats the directory's name, which must keep following the directory
 	}
-	entry := state.SetEntry(c.User(), ch.contact, ch.name, ch.groups)
-	if ch.remove {
-		if own, ok := state.Own(c.State(), c.User(), ch.contact); groups != nil && (!ok || own.Hidden) {
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is in the LDAP group "+strings.Join(groups, ", ")+" and cannot be removed")))
-			return
-		}
-		entry = state.RemoveEntry(c.User(), ch.contact)
+	if !ch.remove {
+		c.ProposeReply(iq, state.SetEntry(c.User(), ch.contact, ch.name, ch.groups))
+		return
 	}
-	c.Propose(router.ReplyOnResult(iq, func(c *router.Ctx, res fsm.Result) {
-		if ch.remove {
-			passOn(c, res)
-		}
-		c.Reply(iq.Result(nil))
-	}), entry)
-}
 
-// passOn sends the stanzas that end a removed contact's subscriptions.
-func passOn(c *router.Ctx, res fsm.Result) {
-	outcome, err := state.DecodeOutcome(res.Value)
-	if err != nil {
-		return // the entry's own handler wrote it; the rosters are right in any case
+	if own, ok := state.Own(c.State(), c.User(), ch.contact); groups != nil && (!ok || own.Hidden) {
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is in the LDAP group "+strings.Join(groups, ", ")+" and cannot be removed")))
+		return
 	}
-	for _, s := range outcome.Stanzas {
-		c.RouteSubscription(stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil), res.Index)
-	}
+	c.ProposeUntilKnown(router.ReplyOnResult(iq, func(c *router.Ctx, res fsm.Result) {
+		outbox.Flush(c, res, nil)
+		c.Reply(iq.Result(nil))
+	}), state.RemoveAndSendEntry(c.User(), ch.contact))
 }
 
 // deltaOf returns what a change did to somebody's contact list; false: nothing that is seen.

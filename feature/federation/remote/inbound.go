@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/contacts/blocking/reach"
+	"muster/feature/contacts/roster/outbox"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
@@ -343,18 +344,12 @@ func (f *Feature) subscription(c *router.Ctx, at arrival, typ rosterstate.Type, 
 		f.forwardSubscription(c, bare, done)
 		return
 	}
+
+	request := rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil), Checked: at.id.Checked, Send: true}
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
 		if res.Err == nil {
-			outcome, err := rosterstate.DecodeOutcome(res.Value)
-			for _, s := range outcome.Stanzas {
-				out := bare
-				if s.Auto {
-					out = stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil)
-				}
-				c.RouteSubscription(out, res.Index)
-			}
-			res.Err = err
+			outbox.Flush(c, res, bare)
 		}
 		done(c, res.Err)
-	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil), Checked: at.id.Checked})))
+	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, request)))
 }

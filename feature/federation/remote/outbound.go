@@ -62,20 +62,26 @@ const (
 )
 
 // enqueue persists a subscription stanza. If the log refuses it, it is sent as a transient stanza, which bounces on failure.
-func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
+// A stanza with an ID can safely be enqueued again, so a temporary failure is left to the caller.
+func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet, id router.Transfer, done func(*router.Ctx, error)) {
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
-		if user.IsReleased(res.Err) {
+		switch {
+		case user.IsReleased(res.Err):
 			f.bounce(p, res.Err)
-		} else if res.Err != nil {
+		case passing(res.Err) && id.Time != 0:
+			done(c, res.Err)
+			return
+		case res.Err != nil:
 			c.Route(p)
 			f.onSent(p)
 		}
-	}, f.subscriptionEntry(p))
+		done(c, nil)
+	}, f.subscriptionEntry(p, id))
 }
 
-func (f *Feature) subscriptionEntry(p *stanza.Packet) *log.Entry {
+func (f *Feature) subscriptionEntry(p *stanza.Packet, id router.Transfer) *log.Entry {
 	return message.PutEntry(message.Put{
-		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil),
+		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil), TransferTime: id.Time, TransferID: id.ID,
 		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To), Check: message.CheckAccounts(f.r.State(), p.To.Bare().String()),
 	})
 }

@@ -21,7 +21,7 @@ func (f *Feature) forwardSubscription(c *router.Ctx, p *stanza.Packet, done func
 		number, _ := message.PutResult(res.Value)
 		senderOf(c).last = max(senderOf(c).last, number)
 		done(c, res.Err)
-	}, f.subscriptionEntry(p))
+	}, f.subscriptionEntry(p, router.Transfer{}))
 }
 
 // markRepeat adds a delay stamp to a message in transit that may have been forwarded before. Only the home cluster

@@ -61,6 +61,8 @@ func (f *Feature) ReleaseEntries(to jid.JID) (store []*log.Entry, remove *log.En
 		}
 		put := state.Put{From: m.From, To: owner, XML: m.XML, SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: math.MaxInt32,
 			Origin: state.Origin{ID: "held-" + strconv.FormatUint(n, 16)}}
+		// The outbound queue may have sent it to the source under this ID, and missed the acknowledgement.
+		put.TransferTime, put.TransferID = m.Time.UnixNano(), m.SenderID()
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
 			put.XML = delayed(p, &m, to.Domain).AppendTo(nil)
 			put.KeepReceived = lasting(p) == archived && f.archive(f.r.Live(), f.r.State(), to, p.From)

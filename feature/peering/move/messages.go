@@ -42,6 +42,11 @@ func (f *Feature) copyLimit(m *state.Move) uint64 {
 
 // copyMessages sends the offline and archived messages up to copyLimit that the target lacks.
 func (f *Feature) copyMessages(ctx context.Context, m *state.Move) (err error) {
+	// An empty entry brings this node's message log up to date.
+	if err := f.write(ctx, message.TakenEntry(nil, nil)); err != nil {
+		return err
+	}
+
 	limit := f.copyLimit(m)
 	for done := false; !done && err == nil; {
 		if err = f.copyOffline(ctx, m, limit); err == nil {
@@ -169,10 +174,13 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 	switch {
 	case err != nil:
 		return nothing{}, err
-	case len(in.Offline)+len(in.Archived) > batchMessages:
+	case len(in.Offline)+len(in.Archived) > batchMessages, len(in.Transfers) > batchTransfers:
 		return nothing{}, fault.New(fault.TooLarge, methodMessages, m.User, "the peer cluster sent more messages in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	case len(in.Offline) > 0 && !user.Exists(r, m.User):
 		return nothing{}, errNoAccount(m)
+	}
+	if len(in.Transfers) > 0 {
+		return nothing{}, f.takeTransfers(ctx, m, in.Transfers)
 	}
 	var entries []*log.Entry
 	held := compliance.Held(r)

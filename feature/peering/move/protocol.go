@@ -68,6 +68,8 @@ type messageBatch struct {
 	ref
 	Offline  []storedMessage
 	Archived []storedMessage
+
+	Transfers [][]byte `json:",omitempty"` // see copyTransfers; releases before 1.8.0 ignore them
 }
 
 type storedMessage struct {

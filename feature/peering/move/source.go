@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	rosterstate "muster/feature/contacts/roster/state"
 	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering"
@@ -85,9 +86,11 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil { // lock only if the target is ready
 			return err
 		}
+		sessions := f.sessionsOf(m.User)
 		if err := f.enter(ctx, m, state.Switching, ""); err != nil {
 			return err
 		}
+		f.awaitLogout(ctx, m.User, sessions)
 		_ = pause.For(ctx, settleTime)
 	}
 	return f.handOver(ctx, m)
@@ -95,6 +98,10 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 
 // checkSent fails while stanzas of a user are queued for peers, which accept them only from the user's cluster.
 func (f *Feature) checkSent(name string) (err error) {
+	if len(rosterstate.Unsent(f.r.State(), jid.MustParse(name))) > 0 {
+		return fault.New(fault.Unavailable, "move.copy", name, "the user's subscription stanzas are still being sent; the move continues afterwards")
+	}
+
 	r := f.r.Messages()
 	message.EachQueue(r, func(owner string, _ int) {
 		to, bad := jid.Parse(owner)
@@ -188,9 +195,7 @@ func (f *Feature) complete(ctx context.Context, m *state.Move) error {
 	_ = pause.For(ctx, settleTime)
 	var err error = fault.New(fault.Gone, "move.finish", m.User, "the peer "+m.PeerName+" was removed")
 	if peers.Peer(f.r.State(), m.Peer) != nil {
-		if err = f.copyMessages(ctx, m); err == nil {
-			err = f.call(ctx, m.Peer, methodFinish, refOf(m), nil)
-		}
+		err = f.finish(ctx, m)
 	}
 	problem := ""
 	if permanent(err) {
@@ -202,6 +207,16 @@ func (f *Feature) complete(ctx context.Context, m *state.Move) error {
 		return err
 	}
 	return f.enter(ctx, m, state.Done, problem)
+}
+
+func (f *Feature) finish(ctx context.Context, m *state.Move) error {
+	if err := f.copyMessages(ctx, m); err != nil {
+		return err
+	}
+	if err := f.copyTransfers(ctx, m); err != nil {
+		return err
+	}
+	return f.call(ctx, m.Peer, methodFinish, refOf(m), nil)
 }
 
 func (f *Feature) query(_ context.Context, from peering.Peer, in *ref) (outcome, error) {

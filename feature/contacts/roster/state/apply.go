@@ -93,6 +93,9 @@ func subscribe(tx *fsm.Tx, body *rosterpb.Subscription) error {
 	if err := f.request(from, to, Type(body.Type), body.Blocked); err != nil {
 		return err
 	}
+	if body.Send && tx.Version() >= log.SubscriptionOutbox {
+		f.moveToOutbox(from, slices.Concat(body.Payload, body.LargePayload))
+	}
 	tx.SetResult(encodeOutcome(f.out))
 	return nil
 }
@@ -246,6 +249,9 @@ func removeItem(tx *fsm.Tx, e *log.Entry, body *rosterpb.Remove) error {
 	if err := f.end(owner, old); err != nil {
 		return err
 	}
+	if body.Send && tx.Version() >= log.SubscriptionOutbox {
+		f.moveToOutbox(owner, nil)
+	}
 	tx.SetResult(encodeOutcome(f.out))
 	return nil
 }
@@ -309,12 +315,14 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 func encodeOutcome(o Outcome) []byte {
 	pb := &rosterpb.Outcome{Stored: o.Stored}
 	for _, s := range o.Stanzas {
-		pb.Stanzas = append(pb.Stanzas, &rosterpb.Stanza{
-			Type: uint32(s.Type), From: s.From.String(), To: s.To.String(), Local: s.Local, Auto: s.Auto,
-		})
+		pb.Stanzas = append(pb.Stanzas, encodeStanza(s))
 	}
 	pb.Gained, pb.Lost = encodeWatches(o.Gained), encodeWatches(o.Lost)
 	return fsm.Encode(pb)
+}
+
+func encodeStanza(s Stanza) *rosterpb.Stanza {
+	return &rosterpb.Stanza{Type: uint32(s.Type), From: s.From.String(), To: s.To.String(), Local: s.Local, Auto: s.Auto}
 }
 
 func encodeWatches(in []Watch) []*rosterpb.Watch {

@@ -18,5 +18,6 @@ func TestGolden(t *testing.T) {
 		goldentest.Setup(user.CreateEntry(user.User{Name: carol.String()})),
 		goldentest.Record(state.ConnectEntry(bob, carol, true)),
 		goldentest.Record(state.IndexEntry()),
+		goldentest.Record(state.SentEntry([]string{"key"})),
 	)
 }

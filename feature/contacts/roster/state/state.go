@@ -46,13 +46,14 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/roster/state",
-		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, remoteHolders, shelvedItems, shelvedContacts},
+		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, remoteHolders, shelvedItems, shelvedContacts, Outbox},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.RosterSet:     fsm.HandleEntry(setItem),
 			log.RosterIndex:   indexHolders,
 			log.RosterRemove:  fsm.HandleEntry(removeItem),
 			log.Subscription:  fsm.Handle(subscribe),
 			log.RosterConnect: fsm.Handle(connect),
+			log.RosterSent:    fsm.Handle(deleteSent),
 		},
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
@@ -103,6 +104,11 @@ func RemoveEntry(user, contact jid.JID) *log.Entry {
 	return log.New(log.RosterRemove, &rosterpb.Remove{User: user.Bare().String(), Contact: contact.Bare().String()})
 }
 
+// RemoveAndSendEntry is RemoveEntry whose stanzas go to the Outbox.
+func RemoveAndSendEntry(user, contact jid.JID) *log.Entry {
+	return log.New(log.RosterRemove, &rosterpb.Remove{User: user.Bare().String(), Contact: contact.Bare().String(), Send: true})
+}
+
 // Request is a presence stanza that changes a subscription.
 type Request struct {
 	From, To jid.JID // made bare
@@ -111,22 +117,27 @@ type Request struct {
 	Blocked  bool   // the recipient's blocking list refuses the sender: only the sender's roster changes
 	Approve  bool   // a request is approved without asking the recipient
 	Checked  uint64 // if not 0, the entry fails with Unavailable if either JID was released after this control log index
+	Send     bool   // the resulting stanzas go to the Outbox
 }
 
 // SubscriptionEntry applies a subscription stanza to the rosters of both sides,
 // as far as their domains are the cluster's. The result is an Outcome.
 func SubscriptionEntry(r Request) *log.Entry {
-	if len(r.Payload) > MaxRequest {
-		r.Payload = nil
+	body := &rosterpb.Subscription{
+		From: r.From.Bare().String(), To: r.To.Bare().String(), Type: uint32(r.Type),
+		Blocked: r.Blocked, Approve: r.Approve, Checked: r.Checked, Send: r.Send,
 	}
-	return log.New(log.Subscription, &rosterpb.Subscription{
-		From: r.From.Bare().String(), To: r.To.Bare().String(), Type: uint32(r.Type), Payload: r.Payload, Blocked: r.Blocked, Approve: r.Approve, Checked: r.Checked,
-	})
+	if len(r.Payload) <= MaxRequest {
+		body.Payload = r.Payload
+	} else if r.Send {
+		body.LargePayload = r.Payload
+	}
+	return log.New(log.Subscription, body)
 }
 
 // Outcome says what the runtime has to do after a subscription entry or a removal.
 type Outcome struct {
-	Stanzas []Stanza // presence stanzas to deliver or to send on, in order
+	Stanzas []Stanza // presence stanzas to deliver or to send on, in order, unless they are in the Outbox
 	Gained  []Watch  // who now receives whose presence
 	Lost    []Watch  // who no longer does
 	Stored  bool     // the request is kept, and delivered again at each login until it is answered

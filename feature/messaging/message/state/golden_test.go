@@ -50,5 +50,8 @@ func TestGolden(t *testing.T) {
 		goldentest.Setup(cluster.MessageVersionEntry(6)),
 		goldentest.Record(state.EndHoldEntry(7)),
 		goldentest.Record(state.FenceEntry(bob.String(), 9)),
+		goldentest.Setup(cluster.MessageVersionEntry(7)),
+		goldentest.Setup(cluster.MessageVersionEntry(8)),
+		goldentest.Record(state.TransfersEntry(alice.String(), [][]byte{[]byte("0123456789abcdef")})),
 	)
 }

@@ -116,6 +116,7 @@ func rename(tx *fsm.Tx, body *messagepb.Rename) error {
 	switch evicts := tx.Version() >= user.SinceAccountIDs; {
 	case evicts && body.Finish:
 		last.Finished = append(last.Finished, hash)
+		renameTransfers(tx, body.From, body.To)
 	case evicts && len(body.Queued) > 0:
 		w.rewriteQueued(body.Queued)
 	default:

@@ -57,10 +57,11 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten, transfersTo},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: fsm.Handle(put), log.MessageAck: fsm.Handle(taken), log.SessionDelete: fsm.Handle(forget),
 			log.MessageTrim: fsm.Handle(trim), log.MessageEndHold: fsm.Handle(endHold), log.MessagePurge: fsm.Handle(purge), log.MessageRename: fsm.Handle(rename), log.MessageMove: fsm.Handle(move),
-			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence)},
+			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence),
+			log.MessageTransfers: fsm.Handle(adoptTransfers)},
 		Redate: redate,
 	}
 }

@@ -95,6 +95,7 @@ type Remove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Contact       string                 `protobuf:"bytes,2,opt,name=contact,proto3" json:"contact,omitempty"`
+	Send          bool                   `protobuf:"varint,3,opt,name=send,proto3" json:"send,omitempty"` // as in Subscription
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,15 +144,24 @@ func (x *Remove) GetContact() string {
 	return ""
 }
 
+func (x *Remove) GetSend() bool {
+	if x != nil {
+		return x.Send
+	}
+	return false
+}
+
 type Subscription struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Type          uint32                 `protobuf:"varint,3,opt,name=type,proto3" json:"type,omitempty"`       // 1 subscribe, 2 subscribed, 3 unsubscribe, 4 unsubscribed
-	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`  // the complete stanza, kept for later delivery
-	Blocked       bool                   `protobuf:"varint,5,opt,name=blocked,proto3" json:"blocked,omitempty"` // the recipient's blocking list refuses the sender
-	Approve       bool                   `protobuf:"varint,6,opt,name=approve,proto3" json:"approve,omitempty"` // the server approves a request in the recipient's name; since cluster version 5
-	Checked       uint64                 `protobuf:"varint,7,opt,name=checked,proto3" json:"checked,omitempty"` // control log index at which a peer cluster's stanza was checked; since cluster version 6
+	Type          uint32                 `protobuf:"varint,3,opt,name=type,proto3" json:"type,omitempty"`                                    // 1 subscribe, 2 subscribed, 3 unsubscribe, 4 unsubscribed
+	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`                               // the complete stanza, kept for later delivery
+	Blocked       bool                   `protobuf:"varint,5,opt,name=blocked,proto3" json:"blocked,omitempty"`                              // the recipient's blocking list refuses the sender
+	Approve       bool                   `protobuf:"varint,6,opt,name=approve,proto3" json:"approve,omitempty"`                              // the server approves a request in the recipient's name; since cluster version 5
+	Checked       uint64                 `protobuf:"varint,7,opt,name=checked,proto3" json:"checked,omitempty"`                              // control log index at which a peer cluster's stanza was checked; since cluster version 6
+	Send          bool                   `protobuf:"varint,8,opt,name=send,proto3" json:"send,omitempty"`                                    // the resulting stanzas go to the outbox; since cluster version 8
+	LargePayload  []byte                 `protobuf:"bytes,9,opt,name=large_payload,json=largePayload,proto3" json:"large_payload,omitempty"` // with send: replaces a payload that is too large for a roster item
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +245,133 @@ func (x *Subscription) GetChecked() uint64 {
 	return 0
 }
 
+func (x *Subscription) GetSend() bool {
+	if x != nil {
+		return x.Send
+	}
+	return false
+}
+
+func (x *Subscription) GetLargePayload() []byte {
+	if x != nil {
+		return x.LargePayload
+	}
+	return nil
+}
+
+type OutboxRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stanza        *Stanza                `protobuf:"bytes,1,opt,name=stanza,proto3" json:"stanza,omitempty"`
+	Xml           []byte                 `protobuf:"bytes,2,opt,name=xml,proto3" json:"xml,omitempty"`      // the sender's own stanza; empty for one of the server
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of the entry
+	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`  // of the entry, Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutboxRow) Reset() {
+	*x = OutboxRow{}
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutboxRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutboxRow) ProtoMessage() {}
+
+func (x *OutboxRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutboxRow.ProtoReflect.Descriptor instead.
+func (*OutboxRow) Descriptor() ([]byte, []int) {
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OutboxRow) GetStanza() *Stanza {
+	if x != nil {
+		return x.Stanza
+	}
+	return nil
+}
+
+func (x *OutboxRow) GetXml() []byte {
+	if x != nil {
+		return x.Xml
+	}
+	return nil
+}
+
+func (x *OutboxRow) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *OutboxRow) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+// Sent is the body of roster.sent.
+type Sent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          [][]byte               `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"` // of outbox rows
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sent) Reset() {
+	*x = Sent{}
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sent) ProtoMessage() {}
+
+func (x *Sent) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sent.ProtoReflect.Descriptor instead.
+func (*Sent) Descriptor() ([]byte, []int) {
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Sent) GetKeys() [][]byte {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 // Connect subscribes two local users to each other; since cluster version 5.
 type Connect struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -247,7 +384,7 @@ type Connect struct {
 
 func (x *Connect) Reset() {
 	*x = Connect{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[3]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -259,7 +396,7 @@ func (x *Connect) String() string {
 func (*Connect) ProtoMessage() {}
 
 func (x *Connect) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[3]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -272,7 +409,7 @@ func (x *Connect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connect.ProtoReflect.Descriptor instead.
 func (*Connect) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{3}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Connect) GetUser() string {
@@ -308,7 +445,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[4]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +457,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[4]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +470,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{4}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Outcome) GetStanzas() []*Stanza {
@@ -377,7 +514,7 @@ type Stanza struct {
 
 func (x *Stanza) Reset() {
 	*x = Stanza{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[5]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +526,7 @@ func (x *Stanza) String() string {
 func (*Stanza) ProtoMessage() {}
 
 func (x *Stanza) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[5]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +539,7 @@ func (x *Stanza) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stanza.ProtoReflect.Descriptor instead.
 func (*Stanza) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{5}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Stanza) GetType() uint32 {
@@ -450,7 +587,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[6]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +599,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[6]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +612,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{6}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Watch) GetWatcher() string {
@@ -509,7 +646,7 @@ type ItemRow struct {
 
 func (x *ItemRow) Reset() {
 	*x = ItemRow{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[7]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +658,7 @@ func (x *ItemRow) String() string {
 func (*ItemRow) ProtoMessage() {}
 
 func (x *ItemRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[7]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +671,7 @@ func (x *ItemRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemRow.ProtoReflect.Descriptor instead.
 func (*ItemRow) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{7}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ItemRow) GetName() string {
@@ -614,7 +751,7 @@ type RosterRow struct {
 
 func (x *RosterRow) Reset() {
 	*x = RosterRow{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[8]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +763,7 @@ func (x *RosterRow) String() string {
 func (*RosterRow) ProtoMessage() {}
 
 func (x *RosterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[8]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +776,7 @@ func (x *RosterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterRow.ProtoReflect.Descriptor instead.
 func (*RosterRow) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RosterRow) GetVersion() uint64 {
@@ -694,7 +831,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[9]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +843,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[9]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +856,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{9}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Snapshot) GetItems() []*Snapshot_Item {
@@ -739,7 +876,7 @@ type Snapshot_Item struct {
 
 func (x *Snapshot_Item) Reset() {
 	*x = Snapshot_Item{}
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[10]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +888,7 @@ func (x *Snapshot_Item) String() string {
 func (*Snapshot_Item) ProtoMessage() {}
 
 func (x *Snapshot_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[10]
+	mi := &file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +901,7 @@ func (x *Snapshot_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot_Item.ProtoReflect.Descriptor instead.
 func (*Snapshot_Item) Descriptor() ([]byte, []int) {
-	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{9, 0}
+	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *Snapshot_Item) GetContact() string {
@@ -790,10 +927,11 @@ const file_feature_contacts_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\acontact\x18\x02 \x01(\tR\acontact\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups\"6\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\"J\n" +
 	"\x06Remove\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
-	"\acontact\x18\x02 \x01(\tR\acontact\"\xae\x01\n" +
+	"\acontact\x18\x02 \x01(\tR\acontact\x12\x12\n" +
+	"\x04send\x18\x03 \x01(\bR\x04send\"\xe7\x01\n" +
 	"\fSubscription\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x12\n" +
@@ -801,7 +939,16 @@ const file_feature_contacts_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12\x18\n" +
 	"\ablocked\x18\x05 \x01(\bR\ablocked\x12\x18\n" +
 	"\aapprove\x18\x06 \x01(\bR\aapprove\x12\x18\n" +
-	"\achecked\x18\a \x01(\x04R\achecked\"P\n" +
+	"\achecked\x18\a \x01(\x04R\achecked\x12\x12\n" +
+	"\x04send\x18\b \x01(\bR\x04send\x12#\n" +
+	"\rlarge_payload\x18\t \x01(\fR\flargePayload\"~\n" +
+	"\tOutboxRow\x125\n" +
+	"\x06stanza\x18\x01 \x01(\v2\x1d.muster.feature.roster.StanzaR\x06stanza\x12\x10\n" +
+	"\x03xml\x18\x02 \x01(\fR\x03xml\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\"\x1a\n" +
+	"\x04Sent\x12\x12\n" +
+	"\x04keys\x18\x01 \x03(\fR\x04keys\"P\n" +
 	"\aConnect\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\acontact\x18\x02 \x01(\tR\acontact\x12\x17\n" +
@@ -856,31 +1003,34 @@ func file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescGZIP() []by
 	return file_feature_contacts_roster_state_rosterpb_roster_proto_rawDescData
 }
 
-var file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_feature_contacts_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_feature_contacts_roster_state_rosterpb_roster_proto_goTypes = []any{
 	(*Set)(nil),           // 0: muster.feature.roster.Set
 	(*Remove)(nil),        // 1: muster.feature.roster.Remove
 	(*Subscription)(nil),  // 2: muster.feature.roster.Subscription
-	(*Connect)(nil),       // 3: muster.feature.roster.Connect
-	(*Outcome)(nil),       // 4: muster.feature.roster.Outcome
-	(*Stanza)(nil),        // 5: muster.feature.roster.Stanza
-	(*Watch)(nil),         // 6: muster.feature.roster.Watch
-	(*ItemRow)(nil),       // 7: muster.feature.roster.ItemRow
-	(*RosterRow)(nil),     // 8: muster.feature.roster.RosterRow
-	(*Snapshot)(nil),      // 9: muster.feature.roster.Snapshot
-	(*Snapshot_Item)(nil), // 10: muster.feature.roster.Snapshot.Item
+	(*OutboxRow)(nil),     // 3: muster.feature.roster.OutboxRow
+	(*Sent)(nil),          // 4: muster.feature.roster.Sent
+	(*Connect)(nil),       // 5: muster.feature.roster.Connect
+	(*Outcome)(nil),       // 6: muster.feature.roster.Outcome
+	(*Stanza)(nil),        // 7: muster.feature.roster.Stanza
+	(*Watch)(nil),         // 8: muster.feature.roster.Watch
+	(*ItemRow)(nil),       // 9: muster.feature.roster.ItemRow
+	(*RosterRow)(nil),     // 10: muster.feature.roster.RosterRow
+	(*Snapshot)(nil),      // 11: muster.feature.roster.Snapshot
+	(*Snapshot_Item)(nil), // 12: muster.feature.roster.Snapshot.Item
 }
 var file_feature_contacts_roster_state_rosterpb_roster_proto_depIdxs = []int32{
-	5,  // 0: muster.feature.roster.Outcome.stanzas:type_name -> muster.feature.roster.Stanza
-	6,  // 1: muster.feature.roster.Outcome.gained:type_name -> muster.feature.roster.Watch
-	6,  // 2: muster.feature.roster.Outcome.lost:type_name -> muster.feature.roster.Watch
-	10, // 3: muster.feature.roster.Snapshot.items:type_name -> muster.feature.roster.Snapshot.Item
-	7,  // 4: muster.feature.roster.Snapshot.Item.row:type_name -> muster.feature.roster.ItemRow
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	7,  // 0: muster.feature.roster.OutboxRow.stanza:type_name -> muster.feature.roster.Stanza
+	7,  // 1: muster.feature.roster.Outcome.stanzas:type_name -> muster.feature.roster.Stanza
+	8,  // 2: muster.feature.roster.Outcome.gained:type_name -> muster.feature.roster.Watch
+	8,  // 3: muster.feature.roster.Outcome.lost:type_name -> muster.feature.roster.Watch
+	12, // 4: muster.feature.roster.Snapshot.items:type_name -> muster.feature.roster.Snapshot.Item
+	9,  // 5: muster.feature.roster.Snapshot.Item.row:type_name -> muster.feature.roster.ItemRow
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_feature_contacts_roster_state_rosterpb_roster_proto_init() }
@@ -894,7 +1044,7 @@ func file_feature_contacts_roster_state_rosterpb_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_contacts_roster_state_rosterpb_roster_proto_rawDesc), len(file_feature_contacts_roster_state_rosterpb_roster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

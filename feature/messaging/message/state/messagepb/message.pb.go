@@ -2018,6 +2018,59 @@ func (x *Fence) GetTime() int64 {
 	return 0
 }
 
+// Transfers is the body of message.transfers.
+type Transfers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recipient     string                 `protobuf:"bytes,1,opt,name=recipient,proto3" json:"recipient,omitempty"` // bare
+	Ids           [][]byte               `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`             // each Put.transfer_time and Put.transfer_id, big-endian
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Transfers) Reset() {
+	*x = Transfers{}
+	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Transfers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Transfers) ProtoMessage() {}
+
+func (x *Transfers) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Transfers.ProtoReflect.Descriptor instead.
+func (*Transfers) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Transfers) GetRecipient() string {
+	if x != nil {
+		return x.Recipient
+	}
+	return ""
+}
+
+func (x *Transfers) GetIds() [][]byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 var File_feature_messaging_message_state_messagepb_message_proto protoreflect.FileDescriptor
 
 const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" +
@@ -2198,7 +2251,10 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x10R\x04timeB2Z0muster/feature/messaging/message/state/messagepbb\x06proto3"
+	"\x04time\x18\x04 \x01(\x10R\x04time\";\n" +
+	"\tTransfers\x12\x1c\n" +
+	"\trecipient\x18\x01 \x01(\tR\trecipient\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\fR\x03idsB2Z0muster/feature/messaging/message/state/messagepbb\x06proto3"
 
 var (
 	file_feature_messaging_message_state_messagepb_message_proto_rawDescOnce sync.Once
@@ -2212,7 +2268,7 @@ func file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP() 
 	return file_feature_messaging_message_state_messagepb_message_proto_rawDescData
 }
 
-var file_feature_messaging_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_feature_messaging_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_feature_messaging_message_state_messagepb_message_proto_goTypes = []any{
 	(*Put)(nil),         // 0: muster.feature.message.Put
 	(*Idempotency)(nil), // 1: muster.feature.message.Idempotency
@@ -2238,6 +2294,7 @@ var file_feature_messaging_message_state_messagepb_message_proto_goTypes = []any
 	(*EditRow)(nil),     // 21: muster.feature.message.EditRow
 	(*Hold)(nil),        // 22: muster.feature.message.Hold
 	(*Fence)(nil),       // 23: muster.feature.message.Fence
+	(*Transfers)(nil),   // 24: muster.feature.message.Transfers
 }
 var file_feature_messaging_message_state_messagepb_message_proto_depIdxs = []int32{
 	22, // 0: muster.feature.message.Put.hold:type_name -> muster.feature.message.Hold
@@ -2264,7 +2321,7 @@ func file_feature_messaging_message_state_messagepb_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_message_state_messagepb_message_proto_rawDesc), len(file_feature_messaging_message_state_messagepb_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
