@@ -117,7 +117,7 @@ var (
 
 // The changes of cluster version 8, which is unreleased. Add new gates here.
 var (
-	SessionHandover = gate(8, "A session that resumes on another node takes its outbound queue along, so that its client misses no stanza.")
+	SessionHandover = gate(8, "If no node knows which contacts a client shows, as after a crash of all nodes, the client must log in again instead of resuming its session.")
 
 	LostOccupantLists = gate(8, "If a MUC room loses its node and its backup node at once, its occupants' sessions end with <reset/> when they resume, instead of keeping a wrong occupant list.")
 

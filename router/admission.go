@@ -115,7 +115,7 @@ func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
 		a.copies = copied
 		if p.Kind == stanza.KindMessage {
 			a.dispatchMessage(c, admitted)
-		} else if !c.Session.gone {
+		} else if !c.Session.Gone() {
 			a.sendPresence(c, admitted)
 		}
 	})

@@ -123,7 +123,7 @@ func (a *Actor) attach(req *attachRequest) {
 
 // attachmentOf returns the session with the given ID if it is attached to this actor, or nil.
 func (a *Actor) attachmentOf(id uint64) *Attached {
-	if at := a.r.attached.get(id); at != nil && at.actor == a && !at.gone {
+	if at := a.r.attached.get(id); at != nil && at.actor == a && !at.Gone() {
 		return at
 	}
 	return nil
@@ -138,9 +138,10 @@ func (a *Actor) add(req *attachRequest, resource string) *Attached {
 	at := &Attached{
 		JID: a.user.WithResource(resource), Node: req.node, ID: req.Session, Transport: req.Transport, Remote: req.Remote,
 		actor: a, session: req.session, generation: req.Generation, legacy: req.Legacy, incarnation: req.Incarnation,
-		reattached: req.Reattached, tracksView: req.TracksView, claims: req.Claims, done: req.Done, credited: req.Done, sent: req.Sent,
-		Presence: req.Presence, published: req.Published, row: req.Row, offered: req.Offered, attrs: session.NewAttrs(req.Attrs),
-		began: time.Now().Add(-req.Age), copies: copies, view: view,
+		reattached: req.Reattached, claims: req.Claims, Presence: req.Presence, attrs: session.NewAttrs(req.Attrs),
+		began:            time.Now().Add(-req.Age),
+		inputProgress:    inputProgress{done: req.Done, credited: req.Done, sent: req.Sent, published: req.Published, row: req.Row},
+		deliveryProgress: deliveryProgress{offered: req.Offered, copies: copies},
 	}
 	at.bounces.Set(req.Bounces)
 	if at.Presence != nil {
@@ -148,6 +149,7 @@ func (a *Actor) add(req *attachRequest, resource string) *Attached {
 	}
 	if req.Reattached {
 		a.tookOver = time.Now()
+		at.snapshot = &snapshot{view: view, partial: !req.TracksView}
 	}
 	a.bound++
 	at.number = a.bound
@@ -180,13 +182,14 @@ func (a *Actor) continueDelivery(at, old *Attached) {
 
 // resynchronize runs the OnBind handlers for a session and delivers the stanzas that it has missed.
 func (a *Actor) resynchronize(at *Attached) {
-	at.syncing = at.reattached
 	for _, fn := range a.r.reg.onBind {
 		fn(&at.ctx)
 	}
-	if at.syncing, at.view = false, nil; at.reattached && at.Available() {
-		a.update(at, frame.Item{Op: frame.OpSynced, N: uint64(at.kept)})
+	if at.snapshot != nil && at.Available() {
+		a.update(at, frame.Item{Op: frame.OpSynced, N: uint64(at.snapshot.kept)})
 	}
+	at.snapshot = nil
+
 	if at.reattached && at.eligible() {
 		a.catchUp(at)
 	}
@@ -242,10 +245,10 @@ func (r *Router) refuseAttach(req *attachRequest, err error) {
 // drop removes a session from this actor without ending it. The client's unhandled stanzas are replayed when the
 // session attaches again.
 func (a *Actor) drop(at *Attached) {
+	a.unpause(at)
 	a.flush(at)
 	a.remove(at)
-	at.gone, at.detached = true, true
-	at.transferred.Store(true)
+	a.advance(at, detached)
 	a.r.attached.remove(at)
 }
 
@@ -264,7 +267,7 @@ func (a *Actor) detach(at *Attached) {
 
 // end ends a session with a stream error. Its resource is free at once.
 func (a *Actor) end(at *Attached, cond stanza.StreamCondition, text string) {
-	if !at.gone {
+	if !at.Gone() {
 		a.removeAndNotify(at, false)
 		a.sendEnd(at, cond, text)
 	}

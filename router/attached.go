@@ -29,53 +29,75 @@ type Attached struct {
 	ctx         Ctx
 	generation  uint32 // number of the session's attach request; sent with each update, so that the session can ignore updates for an earlier request
 	legacy      bool   // true if the session's node runs an older release that does not support frame.Update
-	out         outbox
 	reattached  bool
-	tracksView  bool
-	syncing     bool   // true while the OnBind handlers send a reattached session its contacts' current presence
 	claims      uint64 // how often the client has resumed this session at another node; a resumed session may reuse stanza sequence numbers
 	began       time.Time
-	gone        bool // true once the session has ended, was replaced or has moved to another home node
 	attrs       session.Attrs
 	data        map[any]any
 
-	held            int                    // number of unfinished operations, such as log writes, that block the client's next stanza
-	pending         []event                // stanzas from the client that are queued until the pending operations finish
-	current         uint64                 // sequence number of the client stanza being handled, or 0 if there is none
-	input           *stanza.Packet         // the stanza being handled
-	batchIndex      int                    // position of the current message, from 0, among the client's messages that are written to the log together
-	refusal         refusal                // state of the messages being handled that could not be stored
-	alone           bool                   // true if the current message must be the last one in its batch of message log writes
-	early           bool                   // true if the current stanza must be requeued until the client's earlier messages are written to the log
-	done            uint64                 // sequence number of the last client stanza that was completely handled
-	credited        uint64                 // highest stanza sequence number reported to the session as handled
-	durable         uint64                 // sequence number of the last client stanza that was persisted as a message
-	sent            uint64                 // sequence number of the last client stanza sent to a previous home node, which may have partly handled it and earlier ones
-	ordinal         int                    // counts the log entries written for the current stanza, so that each entry gets its own idempotency key
-	missed          []*stanza.Packet       // stanzas that the client did not receive; rerouted when the session ends
-	withheld        []*stanza.Packet       // stanzas not sent because the session is ending or the link is congested
-	replaced        bool                   // true if the client has a new connection, on which it resends its unhandled stanzas
-	detached        bool                   // true if the session is moving to another home node, where its unhandled stanzas are replayed
-	transferred     atomic.Bool            // true once the session has left this actor for a new connection or home node; safe to read from any goroutine
-	nodeDown        bool                   // true if the session's node has gone down or restarted
-	ending          bool                   // true once the session has reported its end; its earlier stanzas may still be queued
-	published       uint64                 // number of presence changes that the session has published
-	publishing      bool                   // true while the client's stanzas are paused because its node has not stored its latest presence yet
-	row             presencestore.Position // identifies the client's last stored presence change; recipients' nodes wait for that change before delivering the client's later stanzas
-	stored          uint64                 // number of the last persisted message that this session sent
-	linksUsed       map[uint32]bool        // nodes to which the client's stanzas were sent directly; its next persisted message must not overtake those stanzas (Ctx.OrderToken)
-	offered         uint64                 // number of the last persisted message that was sent to this session or skipped as not meant for it
-	resendFrom      uint64                 // number of the first persisted message to resend because the link to the client's node was full; 0 if none
-	deliveredEarly  map[uint64]bool        // numbers of the persisted messages delivered while the session was unavailable or had negative priority
-	deliveredDirect numberRing             // recently delivered persisted messages that were addressed to a full JID
-	bounces         session.Bounces        // message errors that the client has not acknowledged
-
-	copies         *Copies // the carbon copies that the client had received when the session attached; nil if unknown
-	copiesReplayed bool
-
-	view *frame.Digest // the presence that the client had when the session attached; nil if unknown, and after the snapshot
-	kept frame.Buckets // the part of it that the snapshot omitted
+	progress atomic.Uint32 // an attachState
+	out      outbox
+	snapshot *snapshot // nil unless the OnBind handlers are bringing a reattached session up to date
+	inputProgress
+	deliveryProgress
 }
+
+// inputProgress is how far the actor has handled a client's stanzas.
+type inputProgress struct {
+	held       int                    // number of unfinished operations, such as log writes, that block the client's next stanza
+	pending    []event                // stanzas from the client that are queued until the pending operations finish
+	current    uint64                 // sequence number of the client stanza being handled, or 0 if there is none
+	input      *stanza.Packet         // the stanza being handled
+	batchIndex int                    // position of the current message, from 0, among the client's messages that are written to the log together
+	refusal    refusal                // state of the messages being handled that could not be stored
+	alone      bool                   // true if the current message must be the last one in its batch of message log writes
+	early      bool                   // true if the current stanza must be requeued until the client's earlier messages are written to the log
+	done       uint64                 // sequence number of the last client stanza that was completely handled
+	credited   uint64                 // highest stanza sequence number reported to the session as handled
+	durable    uint64                 // sequence number of the last client stanza that was persisted as a message
+	sent       uint64                 // sequence number of the last client stanza sent to a previous home node, which may have partly handled it and earlier ones
+	ordinal    int                    // counts the log entries written for the current stanza, so that each entry gets its own idempotency key
+	published  uint64                 // number of presence changes that the session has published
+	publishing bool                   // true while the client's stanzas are paused because its node has not stored its latest presence yet
+	row        presencestore.Position // identifies the client's last stored presence change; recipients' nodes wait for that change before delivering the client's later stanzas
+	stored     uint64                 // number of the last persisted message that this session sent
+	linksUsed  map[uint32]bool        // nodes to which the client's stanzas were sent directly; its next persisted message must not overtake those stanzas (Ctx.OrderToken)
+}
+
+// deliveryProgress is what the actor has sent a client, and still owes it.
+type deliveryProgress struct {
+	missed          []*stanza.Packet // stanzas that the client did not receive; rerouted when the session ends
+	withheld        []*stanza.Packet // stanzas not sent because the session is ending or the link is congested
+	offered         uint64           // number of the last persisted message that was sent to this session or skipped as not meant for it
+	resendFrom      uint64           // number of the first persisted message to resend because the link to the client's node was full; 0 if none
+	deliveredEarly  map[uint64]bool  // numbers of the persisted messages delivered while the session was unavailable or had negative priority
+	deliveredDirect numberRing       // recently delivered persisted messages that were addressed to a full JID
+	bounces         session.Bounces  // message errors that the client has not acknowledged
+	copies          *Copies          // the carbon copies that the client had received when the session attached; nil if unknown
+	copiesReplayed  bool
+}
+
+// attachState is the step that an attachment has reached. It only advances, and any goroutine may read it.
+type attachState uint32
+
+const (
+	active   attachState = iota
+	ending               // the session has reported its end; its earlier stanzas may still be queued
+	ended                // the OnUnbind handlers have run
+	replaced             // the client has a new connection, on which it resends its unhandled stanzas
+	detached             // the session attaches again, here or at another home node, and replays its unhandled stanzas
+)
+
+func (at *Attached) state() attachState { return attachState(at.progress.Load()) }
+
+// advance moves an attachment to a later state. Only an active one can be paused.
+func (a *Actor) advance(at *Attached, to attachState) {
+	a.unpause(at)
+	at.progress.Store(uint32(max(at.state(), to)))
+}
+
+// transferred reports whether the client's unhandled stanzas are now another attachment's to handle.
+func (at *Attached) transferred() bool { return at.state() >= replaced }
 
 // Available reports whether the session has published presence.
 func (at *Attached) Available() bool { return at.Presence != nil }
@@ -108,7 +130,7 @@ const requestedResourceAttr = "wanted"
 func (at *Attached) RequestedResource() string { return at.Attr(requestedResourceAttr) }
 
 // Gone reports whether the session is no longer attached here.
-func (at *Attached) Gone() bool { return at.gone }
+func (at *Attached) Gone() bool { return at.state() >= ended }
 
 // Data returns the value stored by SetData on this home node, or nil.
 func (at *Attached) Data(key any) any { return at.data[key] }
@@ -126,7 +148,7 @@ func (at *Attached) SetData(key, value any) {
 // presence removes the stored entry. Even then, the user's presence subscribers receive the stanza's child elements,
 // such as the status text (see presencestore.Change.Unavailable).
 func (a *Actor) Publish(at *Attached, p *stanza.Packet) {
-	if at.gone {
+	if at.Gone() {
 		return
 	}
 	available := p != nil && p.Type == ""
@@ -158,7 +180,7 @@ func (a *Actor) Publish(at *Attached, p *stanza.Packet) {
 // SetPriority changes an available session's presence priority without publishing presence. A feature that delays
 // publishing a client's presence calls it, so that message routing uses the new priority immediately.
 func (a *Actor) SetPriority(at *Attached, priority int8) {
-	if at.gone || at.Presence == nil {
+	if at.Gone() || at.Presence == nil {
 		return
 	}
 	was := at.eligible()
@@ -202,7 +224,7 @@ func (a *Actor) Deliver(at *Attached, p *stanza.Packet) {
 
 // DeliverUnfiltered is like Deliver, but ignores the session's privacy list. It is for stanzas that the server generates.
 func (a *Actor) DeliverUnfiltered(at *Attached, p *stanza.Packet) {
-	if at.ending && len(at.withheld) < MaxMailbox {
+	if at.state() == ending && len(at.withheld) < MaxMailbox {
 		at.withheld = append(at.withheld, p) // hold the stanza: an ending session would send it back as undelivered, causing a loop
 		return
 	}
@@ -220,7 +242,7 @@ func (a *Actor) DeliverUnfiltered(at *Attached, p *stanza.Packet) {
 	switch {
 	case at == a.sender && at.bouncedBy(p):
 		a.bounceInput(at, p)
-	case at.session != nil:
+	case at.session != nil && at.out.pause == nil:
 		at.session.Deliver(p, a.batch())
 	default:
 		a.update(at, frame.Item{Op: frame.OpDeliver, Packet: p})
@@ -234,23 +256,16 @@ func (a *Actor) DeliverUnfiltered(at *Attached, p *stanza.Packet) {
 // resource. The client's node compares this list with what the client already has. It sends only the presence that has
 // changed, plus unavailable presence for each resource that is not in the list.
 func (a *Actor) ShowPresence(at *Attached, p *stanza.Packet, version uint32) {
-	if at.ending {
+	if at.state() == ending {
 		return
 	}
 	a.r.count.delivered[stanza.KindPresence].Add(1)
 	op := frame.OpPresence
-	if at.syncing {
+	if at.snapshot != nil {
 		op = frame.OpSnapshot
 	}
 	a.update(at, frame.Item{Op: op, N: uint64(version), Packet: p})
 }
-
-// TracksView reports whether the client's node knows which contacts' resources the client shows as online. The node
-// does not know this after a stream resumption, for example.
-//
-// If the result is false, the client may still show resources that recently went offline. A feature that resends
-// presence must then also send unavailable presence for those resources.
-func (at *Attached) TracksView() bool { return at.tracksView }
 
 // Bounces returns the message errors that were sent to the client and that it has not acknowledged yet.
 func (at *Attached) Bounces() []*stanza.Packet { return at.bounces.List() }
@@ -284,8 +299,8 @@ func (a *Actor) Reply(p *stanza.Packet) {
 		return
 	}
 	if at := a.sender; at != nil && p.IsBounce() && p.To == at.JID {
-		at.bounces.Add(p)                   // remember the error until the client acknowledges it, even if the session has detached and Deliver is not called below
-		if at.nodeDown && at.bouncedBy(p) { // never released: if the node still runs, the session replays this message and the later ones
+		at.bounces.Add(p)                       // remember the error until the client acknowledges it, even if the session has detached and Deliver is not called below
+		if at.out.nodeDown && at.bouncedBy(p) { // never released: if the node still runs, the session replays this message and the later ones
 			a.holdInput(at)
 		}
 	}

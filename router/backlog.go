@@ -17,7 +17,7 @@ import (
 func (at *Attached) Input() uint64 { return at.current }
 
 // NodeDown reports whether the session ended because its node is down.
-func (at *Attached) NodeDown() bool { return at.nodeDown }
+func (at *Attached) NodeDown() bool { return at.out.nodeDown }
 
 // eligible reports whether the session receives messages addressed to the bare JID.
 func (at *Attached) eligible() bool { return at.Presence != nil && at.Priority >= 0 }
@@ -135,7 +135,7 @@ func (a *Actor) reroutePersisted(p *stanza.Packet) {
 //
 // The caller must then not send the message to the user's other sessions. They may already have a carbon copy.
 func (a *Actor) resumes(p *stanza.Packet) bool {
-	if at := a.SessionByResource(p.To.Resource); at != nil && at.claims > 0 && !at.ending && at.deliveredDirect.has(p.Number) {
+	if at := a.SessionByResource(p.To.Resource); at != nil && at.claims > 0 && at.state() != ending && at.deliveredDirect.has(p.Number) {
 		return true
 	}
 	return slices.ContainsFunc(a.r.presenceStore.Heads(a.user), func(row presencestore.Row) bool {
@@ -181,7 +181,7 @@ func (r *Router) lastStored() uint64 { return (r.messages.Index()+1)<<fsm.Ordina
 
 // continueBacklog sends the next batch of queued messages to a session that is still catching up.
 func (a *Actor) continueBacklog(at *Attached) {
-	if !a.moved && !at.gone && at.Attr(BacklogAttr) != "" && at.eligible() {
+	if !a.moved && !at.Gone() && at.Attr(BacklogAttr) != "" && at.eligible() {
 		a.catchUp(at)
 	}
 }

@@ -261,7 +261,7 @@ func (a *Actor) finished(c *Ctx, from jid.JID, done func(*Ctx, error), err error
 	at := c.Session
 	if at != nil {
 		defer a.release(at)
-		if at.detached || at.replaced {
+		if at.transferred() {
 			return // the client's stanza will be handled again after the session moves, and gets its reply then
 		}
 	}

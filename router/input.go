@@ -13,10 +13,12 @@ import (
 // queued if the session's earlier stanzas are still being processed.
 func (a *Actor) input(e *event) {
 	at := e.at
-	if a.moved || at.detached {
+	if a.moved || at.state() == detached {
 		return // the session's node resends this event to the user's new home node
 	}
-	at.ending = at.ending || e.end != nil
+	if e.end != nil {
+		a.advance(at, ending)
+	}
 	if e.end != nil && e.end.Elsewhere {
 		at.done = max(at.done, e.end.Done) // skip the queued stanzas that another home node has already handled
 		a.releasePublishHold(at)
@@ -36,7 +38,7 @@ func (a *Actor) handleInput(e *event) {
 		a.unbind(at, e.end)
 		return
 	}
-	if e.seq <= at.done || at.replaced {
+	if e.seq <= at.done || at.state() == replaced {
 		return // skip the stanza: either it was already handled, or the client will resend it on its new connection
 	}
 	at.current, at.ordinal, at.input = e.seq, 0, e.p
@@ -54,7 +56,7 @@ func (a *Actor) handleInput(e *event) {
 			a.finishInput(at)
 		}
 	}()
-	if at.gone && e.p.Kind != stanza.KindMessage {
+	if at.Gone() && e.p.Kind != stanza.KindMessage {
 		return // the session has ended, so drop its IQs and presence: a reply could reach a newer session with the same resource
 	}
 	a.send(&at.ctx, e.p)
@@ -63,7 +65,7 @@ func (a *Actor) handleInput(e *event) {
 // finishInput marks the client's current stanza as handled and schedules its acknowledgement.
 func (a *Actor) finishInput(at *Attached) {
 	at.endMessages()
-	if at.current == 0 || at.detached || at.replaced {
+	if at.current == 0 || at.transferred() {
 		return
 	}
 	at.done, at.current, at.input = max(at.done, at.current), 0, nil
@@ -76,7 +78,7 @@ func (a *Actor) release(at *Attached) {
 	if at.held--; at.held > 0 {
 		return
 	}
-	if at.detached {
+	if at.state() == detached {
 		at.pending = nil // the session resends these stanzas to its next home node
 		return
 	}
@@ -241,13 +243,13 @@ func (a *Actor) dispatchIQ(c *Ctx, scope Scope, p *stanza.Packet) {
 // unbind ends a session permanently. It reroutes the stanzas that the client did not receive, and confirms the end to
 // the client's node.
 func (a *Actor) unbind(at *Attached, u *session.Ending) {
-	if !at.gone {
+	if !at.Gone() {
 		a.removeAndNotify(at, u.Clean)
 	}
 	a.r.attached.remove(at)
 	a.closing = slices.DeleteFunc(a.closing, func(other *Attached) bool { return other == at })
 	for _, p := range slices.Concat(at.missed, u.Undelivered, at.withheld) {
-		if !at.replaced || p.Number == 0 { // skip persisted messages if the client has resumed elsewhere: it gets them there
+		if at.state() != replaced || p.Number == 0 { // skip persisted messages if the client has resumed elsewhere: it gets them there
 			a.undelivered(p)
 		}
 	}
@@ -262,7 +264,7 @@ func (a *Actor) removeAndNotify(at *Attached, clean bool) {
 		fn(&at.ctx, clean)
 	}
 	a.Publish(at, nil)
-	at.gone = true
+	a.advance(at, ended)
 }
 
 // undelivered handles a stanza that a session did not receive, as if its resource were unavailable.
@@ -278,7 +280,7 @@ func (a *Actor) undelivered(p *stanza.Packet) {
 			if a.r.persistedByService(p) {
 				return // the room has persisted this message, so the client can catch up from there
 			}
-			if at := a.SessionByResource(p.To.Resource); at != nil && !at.ending && at.Attr(ServiceAttr+p.From.Bare().String()) != "" {
+			if at := a.SessionByResource(p.To.Resource); at != nil && at.state() != ending && at.Attr(ServiceAttr+p.From.Bare().String()) != "" {
 				a.Deliver(at, p)
 			}
 			return

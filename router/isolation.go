@@ -37,10 +37,12 @@ func (r *Router) selfChanged(n cluster.Node) {
 			}
 		}
 		r.sessions.Renew()
+		probe := r.sessions.Reconcile()
 		r.fenced.Store(0)
 		r.leaderless.Store(false) // the rejoin was committed, so the cluster has a leader; resume service without waiting for LeaderContact, because other nodes already route here
 		r.updateIsolation()
 		r.sessions.ReattachLocal() // rooms consider these sessions lost until they attach again
+		probe()
 	}
 }
 
@@ -119,7 +121,7 @@ func (r *Router) Isolated() (bool, time.Time) {
 func (r *Router) detachEvacuated(s *Session) {
 	if at := r.attached.get(s.ID()); at != nil {
 		at.actor.post(event{call: func(a *Actor) {
-			if at.session == s && !at.gone {
+			if at.session == s && !at.Gone() {
 				a.displace(at)
 				r.attached.remove(at)
 			}

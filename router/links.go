@@ -85,7 +85,7 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 				r.refuseAttach(req, err)
 			}
 		})
-	case frame.KindInput, frame.KindUndelivered, frame.KindUnbind, frame.KindPublished, frame.KindMore, frame.KindConfirmed, frame.KindBounced:
+	case frame.KindInput, frame.KindUndelivered, frame.KindUnbind, frame.KindPublished, frame.KindMore, frame.KindConfirmed, frame.KindBounced, frame.KindPause:
 		f, err := frame.ParseInput(kind, payload)
 		if err == nil {
 			r.fromSession(peer, f)

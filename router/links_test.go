@@ -33,7 +33,7 @@ func frames() map[byte][]byte {
 		frame.KindReplyPart:    frame.Reply{ID: 1}.Encode(),
 		frame.KindReply:        frame.Reply{ID: 1}.Encode(),
 		frame.KindHandover:     frame.Handover{Session: 1}.Encode(),
-		frame.KindViews:        frame.EncodeViews([]frame.View{{Session: 1}}),
+		frame.KindPause:        frame.Input{Session: 1}.Encode(),
 		frame.KindPromote:      frame.EncodeUser(bob),
 		frame.KindUpdate:       frame.Update{Session: 1, Generation: 1, Items: items}.Encode(),
 	}

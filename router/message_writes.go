@@ -260,7 +260,7 @@ func (a *Actor) startInDoubtTimeout(at *Attached, input uint64) {
 func (a *Actor) scheduleInDoubtCheck(at *Attached, input uint64, after time.Duration) {
 	time.AfterFunc(after, func() {
 		a.post(event{call: func(a *Actor) {
-			if at.gone || at.current != input || a.r.ctx.Err() != nil {
+			if at.Gone() || at.current != input || a.r.ctx.Err() != nil {
 				return
 			}
 			a.disconnectInDoubt(at)

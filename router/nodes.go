@@ -91,6 +91,10 @@ func (r *Router) nodesChanged(before map[uint32]cluster.Node) {
 		}
 	}
 	r.links.SetPeers(peers)
+	select {
+	case r.membersChanged <- struct{}{}:
+	default:
+	}
 	r.rehome()
 }
 
@@ -140,9 +144,10 @@ func (a *Actor) nodeDown(at *Attached, incarnation uint64) {
 	if a.moved || at.incarnation > incarnation {
 		return
 	}
-	at.nodeDown = true
+	at.out.nodeDown = true
+	a.retain(at, at.endPause())
 	a.recent.resetCopies()
-	if !at.gone {
+	if !at.Gone() {
 		a.removeAndNotify(at, false)
 	}
 	for _, p := range slices.Concat(at.missed, at.withheld) {

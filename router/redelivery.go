@@ -30,7 +30,7 @@ func (a *Actor) redeliverLater(at *Attached, p *stanza.Packet) {
 
 func (a *Actor) resumeDelivery(at *Attached) {
 	at.offered, at.resendFrom = min(at.offered, at.resendFrom-1), 0
-	if a.r.ctx.Err() == nil && !a.moved && !at.gone && at.eligible() {
+	if a.r.ctx.Err() == nil && !a.moved && !at.Gone() && at.eligible() {
 		a.catchUp(at)
 	}
 }

@@ -40,7 +40,7 @@ func (u unwritten) Unwrap() error { return u.error }
 func (a *Actor) postpone(p *stanza.Packet, err error) bool {
 	at := a.sender
 	_, local := errors.AsType[unwritten](err)
-	if !local && !fault.Is(err, fault.NoQuorum) || at == nil || at.ending || at.gone || !at.isHandling(p) || !p.Has(stanza.NSClient, "body") {
+	if !local && !fault.Is(err, fault.NoQuorum) || at == nil || at.state() != active || !at.isHandling(p) || !p.Has(stanza.NSClient, "body") {
 		return false
 	}
 	r := &at.refusal

@@ -44,6 +44,9 @@ func (g *Registry) SetRecorder(r Recorder) { g.recorder, g.router.sessions.Recor
 // resume handles a stream resumption: it transfers ownership of the persisted session to the requesting node, and then
 // attaches the session.
 func (a *Actor) resume(req *attachRequest) {
+	move := session.ParseMove(req.Attrs[session.MoveAttr])
+	delete(req.Attrs, session.MoveAttr)
+
 	rec := a.r.reg.recorder
 	switch {
 	case rec == nil:
@@ -52,12 +55,16 @@ func (a *Actor) resume(req *attachRequest) {
 	case a.ReadOnly():
 		a.r.refuseAttach(req, isolatedFault("session.resume", a.user))
 		return
+	case a.outdated(req, move):
+		a.r.refuseAttach(req, fault.New(fault.Unavailable, "session.resume", a.user.String(), "the session's outbound queue has changed"))
+		return
 	}
+
 	a.resuming = append(a.resuming, req)
 	rec.Claim(&a.self, Claim{req.Session, req.ResumeKey, req.node, req.Incarnation, req.Requested, req.After}, func(got Recorded, err error) {
 		a.resuming = slices.DeleteFunc(a.resuming, func(other *attachRequest) bool { return other == req })
 		if err == nil {
-			err = a.attachClaimed(req, &got)
+			err = a.attachClaimed(req, move, &got)
 		}
 		if err != nil {
 			a.r.refuseAttach(req, err)
@@ -76,22 +83,25 @@ func (a *Actor) redirectResumptions() {
 
 // attachClaimed attaches a resumed session to the actor and restores the session's saved state. It is called once the
 // log has recorded which node now owns the session.
-func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
+func (a *Actor) attachClaimed(req *attachRequest, move session.Move, got *Recorded) error {
 	if err := a.checkHome(req); err != nil {
 		return err
 	}
-	if old := a.attachmentOf(req.Session); old != nil && old.isLaterThan(req, got.Claims) {
+	old := a.attachmentOf(req.Session)
+	if old != nil && old.isLaterThan(req, got.Claims) {
 		return a.errResumedElsewhere()
-	} else if old != nil {
-		a.replaceBy(old, req, got)
 	}
-	attrs := map[string]string{}
-	maps.Copy(attrs, got.Attrs)
-	maps.Copy(attrs, req.Attrs) // attributes from the node where the client is resuming override the saved ones
-	got.Attrs = attrs
-	if got.FirstQueued != 0 && got.FirstQueued <= got.Offered {
-		attrs[BaselineAttr] = strconv.FormatUint(got.Offered, 16)
-		got.Offered = got.FirstQueued - 1
+
+	var held []frame.Item
+	complete := old.pausedFor(move)
+	if complete {
+		held = old.endPause()
+	}
+	if old != nil {
+		if !move.HasQueue {
+			a.update(old, frame.Item{Op: frame.OpQueueLeft})
+		}
+		a.replaceBy(old, req, got, complete)
 	}
 	if a.SessionByResource(got.Resource) != nil {
 		err := fault.New(fault.NotFound, "session.resume", a.user.String(), "the session cannot be resumed, because the resource has a newer session")
@@ -100,21 +110,57 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 		}
 		return session.Lapsed{Err: err, Handled: got.Handled - got.Base}
 	}
-	req.Resource, req.ResumeKey, req.Reattached, req.Age = got.Resource, nil, true, presencestore.RecentFor
-	req.Presence, req.Published, req.Attrs, req.Offered = got.Presence, got.Published, got.Attrs, got.Offered
-	req.Claims, req.Done, req.Sent = got.Claims, got.Handled, got.Handled // treat all further client stanzas as new: after a resumption, the log rejects any late write by a previous home node
-	if (sessionNode{a.r}).ClusterVersion() >= session.SinceClaimFence {   // the errors arrive together with the count that covers them
+
+	req.restore(got, move)
+	if complete {
+		req.Attrs[session.QueueAttr] = session.FormatQueueAttr(old.QueueClaim(), got.Claims)
+	}
+	if move.Basis != nil || (sessionNode{a.r}).ClusterVersion() >= session.SinceClaimFence { // the errors arrive together with the count that covers them
 		req.Bounces, got.Bounces = got.Bounces, nil
 	}
+
 	at := a.add(req, got.Resource)
 	at.durable = got.Handled
 	response := frame.Resumed{Key: got.Key, Base: got.Base, Timeout: got.Timeout, State: req.Attach}
 	a.update(at, response.Item())
+	switch {
+	case complete:
+		at.snapshot.handedOver = true
+		a.sendHeld(at, held)
+		a.continueDelivery(at, old)
+		old.withheld = nil
+	case move.Obstacle != "": // the session's node refuses the resumption, and ends the session
+		a.advance(at, ending)
+		a.attachedOrGone(at.ID)
+		return nil
+	}
+
 	a.resynchronize(at)
 	for _, p := range got.Bounces {
 		a.Deliver(at, p)
 	}
 	return nil
+}
+
+// restore turns a resumption request into the attach request of the recorded session.
+func (req *attachRequest) restore(got *Recorded, move session.Move) {
+	attrs := map[string]string{}
+	maps.Copy(attrs, got.Attrs)
+	maps.Copy(attrs, req.Attrs) // attributes from the node where the client is resuming override the saved ones
+	delete(attrs, session.QueueAttr)
+
+	req.Offered, req.Age = got.Offered, presencestore.RecentFor
+	switch {
+	case move.HasQueue:
+		req.Offered, req.Age = move.Offered, move.Age
+	case got.FirstQueued != 0 && got.FirstQueued <= got.Offered:
+		attrs[BaselineAttr] = strconv.FormatUint(got.Offered, 16)
+		req.Offered = got.FirstQueued - 1
+	}
+
+	req.Resource, req.ResumeKey, req.Reattached = got.Resource, nil, true
+	req.Presence, req.Published, req.Attrs = got.Presence, got.Published, attrs
+	req.Claims, req.Done, req.Sent = got.Claims, got.Handled, got.Handled // treat all further client stanzas as new: after a resumption, the log rejects any late write by a previous home node
 }
 
 // replaceBy handles a client that resumed its session before the server noticed that the old connection was lost. It
@@ -123,8 +169,8 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 // That session's state in memory is normally newer than the state saved in the log. replaceBy therefore first copies it
 // into the state to restore (the got argument). It copies nothing if the actor has missed an earlier resumption,
 // because the state in memory is then outdated.
-func (a *Actor) replaceBy(old *Attached, req *attachRequest, got *Recorded) {
-	if old.claims+1 >= got.Claims {
+func (a *Actor) replaceBy(old *Attached, req *attachRequest, got *Recorded, paused bool) {
+	if paused || old.claims+1 >= got.Claims {
 		got.Handled, got.Attrs = max(got.Handled, old.durable), old.attrs.Map() // let the client resend everything after its last persisted message, because replies to those stanzas may have been lost
 		got.Presence, got.Published = old.Presence, old.published
 	}
@@ -196,8 +242,7 @@ func (c *Ctx) ResumedElsewhere() { c.supersede(c.Session) }
 // replaced, but does not close the old connection.
 func (a *Actor) displace(old *Attached) {
 	a.remove(old)
-	old.gone, old.replaced = true, true
-	old.transferred.Store(true)
+	a.advance(old, replaced)
 }
 
 // supersede closes a client's old connection after the client has reconnected. The old session is removed from the

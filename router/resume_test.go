@@ -11,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -24,8 +25,10 @@ func (s fakeRecorder) Name() string            { return "shelf" }
 func (s fakeRecorder) Setup(g *Registry) error { g.SetRecorder(s); return nil }
 func (s fakeRecorder) Record(Recorded)         {}
 
-func (s fakeRecorder) Flush(context.Context) error    { return nil }
-func (s fakeRecorder) Lookup(uint64) (Recorded, bool) { return Recorded{}, false }
+func (s fakeRecorder) Flush(context.Context) error { return nil }
+func (s fakeRecorder) Lookup(id uint64) (Recorded, bool) {
+	return Recorded{Record: Record{Key: []byte("key")}, ID: id, Node: 2, User: addr("alice"), Claims: s.claims.Load()}, true
+}
 
 func (s fakeRecorder) Confirm(_ Progress, done func()) { go done() }
 
@@ -58,11 +61,14 @@ func TestFailedResumeReportsHandledCount(t *testing.T) {
 	})
 }
 
-// resume resumes a session of alice at a node.
-func (g *rig) resume(node uint32, session uint64) *client {
+// resume resumes a session of alice at a node, which knows that her client shows nobody.
+func (g *rig) resume(node uint32, id uint64) *client {
 	g.t.Helper()
+	rec, _ := g.nodes[node].r.reg.recorder.Lookup(id)
+	g.nodes[node].r.sessions.Deposit(&session.Transfer{Session: id, Claims: rec.Claims})
+
 	c := &client{g: g, name: fmt.Sprint("at node ", node)}
-	s, _, err := g.nodes[node].r.Resume(context.Background(), ResumeRequest{User: addr("alice"), ID: session, Key: []byte("key"), Sink: c})
+	s, _, err := g.nodes[node].r.Resume(context.Background(), ResumeRequest{User: addr("alice"), ID: id, Key: []byte("key"), Sink: c})
 	if err != nil {
 		g.t.Fatalf("%s: %v", c.name, err)
 	}

@@ -113,6 +113,10 @@ type Router struct {
 	tokens      order.Tokens[*Actor]
 	count       counters
 
+	pauses         atomic.Uint32 // numbers the pauses of handovers
+	savedSessions  bool          // savedSessionsFile exists; only Start and sweep use it
+	membersChanged chan struct{} // wakes refreshViewCopies
+
 	incarnation  atomic.Uint64
 	applied      atomic.Uint64 // index of the last control log record that the router's cache of users' home nodes reflects
 	dispatched   atomic.Uint64 // message log index up to which messages were dispatched to actors
@@ -155,6 +159,7 @@ func New(o Options) (*Router, error) {
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.stopDeadline, r.forceStop = context.WithCancel(context.Background())
+	r.membersChanged = make(chan struct{}, 1)
 	r.ended = make(chan struct{})
 	r.writes, r.runnable = &writes{r: r}, make(chan runner)
 	cores := runtime.GOMAXPROCS(0)
@@ -208,6 +213,7 @@ func (r *Router) Start() error {
 		n, ok := r.homes.Node(node)
 		return ok && n.Up && n.Incarnation == incarnation
 	})
+	r.withSavedSessions(r.loadSessions)
 	r.links.Start()
 	for range workersPerCPU * runtime.GOMAXPROCS(0) {
 		r.wg.Go(r.work)
@@ -216,7 +222,7 @@ func (r *Router) Start() error {
 	r.wg.Go(r.dispatchMessages)
 	r.wg.Go(r.sweep)
 	r.wg.Go(r.expireSoft)
-	r.wg.Go(r.reportViews)
+	r.wg.Go(r.refreshViewCopies)
 	r.feed.put(feedItem{call: func() { r.nodesChanged(r.homes.Nodes()) }})
 	return nil
 }
@@ -225,11 +231,10 @@ func (r *Router) Start() error {
 // handed over to other nodes (Session.Suspend).
 func (r *Router) Depart() { r.sessions.Depart() }
 
-// SuspendSessions disconnects the clients of resumable sessions, so that they resume on other nodes. It acts only if
+// SuspendSessions moves the resumable sessions to other nodes, and then disconnects their clients. It acts only if
 // this node is about to stop (see Depart) or is isolated from the cluster. If the message log has no quorum,
 // SuspendSessions waits for it for at most two seconds.
 func (r *Router) SuspendSessions(ctx context.Context) {
-	r.sendViews(true)
 	r.sessions.SuspendAll(ctx)
 	if r.isolated.Load() {
 		r.sessions.Evacuate(ctx, !r.leaderless.Load(), r.detachEvacuated)
@@ -252,6 +257,10 @@ func (r *Router) Stop(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(r.stopDeadline, cancel)()
 	r.sessions.Shutdown(ctx)
+	if r.sessions.Departing() {
+		r.withSavedSessions(r.saveSessions)
+	}
+
 	tick := time.NewTicker(stopPoll)
 	defer tick.Stop()
 	for r.sessions.Count() > 0 && ctx.Err() == nil {
@@ -291,6 +300,7 @@ func (r *Router) sweep() {
 		}
 		r.actors.sweep()
 		r.sessions.Expire()
+		r.dropSavedSessions()
 	}
 }
 

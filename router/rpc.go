@@ -226,7 +226,7 @@ func (c *Ctx) ownsInput() bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.dead && !c.Session.transferred.Load()
+	return !c.dead && !c.Session.transferred()
 }
 
 func (as *outboundCalls) add(node uint32, ch chan callResponse) uint64 {
@@ -302,6 +302,9 @@ func (r *Router) sendReply(peer uint32, id uint64, a callResponse) {
 func (r *Router) handlePeerCall(peer uint32, f frame.Call) {
 	response := func(a callResponse) { r.sendReply(peer, f.ID, a) }
 	if f.To.IsZero() {
+		if r.sessions.Call(peer, f.Method, f.Body, func(b []byte, err error) { response(callResponse{body: b, err: err}) }) {
+			return
+		}
 		b, err := r.handleNodeCall(f.Method, f.Body)
 		response(callResponse{body: b, err: err})
 		return

@@ -19,15 +19,26 @@ const maxUpdateBytes = 32 << 10
 
 // outbox buffers the updates that have not been sent yet to a session on another node.
 type outbox struct {
-	items  []frame.Item
-	bytes  int
-	queued bool // true if the session is already listed in Actor.unflushed
-	broken bool // true once sending to the client's node has failed; replies may be lost, so the client's stanzas are no longer acknowledged
+	items    []frame.Item
+	bytes    int
+	pause    *pausedOutput // nil unless the session is moving to another node
+	nodeDown bool          // true if the session's node has gone down or restarted
+	queued   bool          // true if the session is already listed in Actor.unflushed
+	broken   bool          // true once sending to the client's node has failed; replies may be lost, so the client's stanzas are no longer acknowledged
 }
 
 // update applies one change, such as a stanza delivery, to a local session, or buffers it for a session on another
 // node.
 func (a *Actor) update(at *Attached, it frame.Item) {
+	if at.out.pause != nil {
+		a.holdUpdate(at, it)
+		return
+	}
+	a.updateNow(at, it)
+}
+
+// updateNow is update, also for a paused session.
+func (a *Actor) updateNow(at *Attached, it frame.Item) {
 	if at.session != nil {
 		at.session.Apply((*localHome)(at), at.generation, a.batch(), it)
 		return
@@ -62,7 +73,7 @@ func (a *Actor) flushAll() {
 func (a *Actor) flush(at *Attached) {
 	items := at.out.items
 	at.out.items, at.out.bytes = nil, 0
-	if at.credited != at.done && !at.detached && !at.out.broken {
+	if at.credited != at.done && at.state() != detached && !at.out.broken && at.out.pause == nil {
 		at.credited = at.done
 		credit := frame.Item{Op: frame.OpCredit, N: at.done, M: at.durable}
 		if a.r.messageLog == nil {
@@ -74,7 +85,7 @@ func (a *Actor) flush(at *Attached) {
 		}
 		items = append(items, credit)
 	}
-	if len(items) == 0 || at.nodeDown { // send nothing to a failed node: after a restart, it may use this ID for a different session
+	if len(items) == 0 || at.out.nodeDown { // send nothing to a failed node: after a restart, it may use this ID for a different session
 		return
 	}
 	if unsent := a.r.sendUpdate(at.Node, at.legacy, frame.Update{Session: at.ID, Generation: at.generation, Items: items}); len(unsent) > 0 {
@@ -176,6 +187,8 @@ func (r *Router) fromSession(peer uint32, f frame.Input) {
 		home.End(&session.Ending{Clean: f.Clean, Elsewhere: f.Elsewhere, Done: f.Seq})
 	case frame.KindMore:
 		home.More()
+	case frame.KindPause:
+		home.Pause()
 	case frame.KindConfirmed:
 		home.Confirmed(f.Packet)
 	case frame.KindBounced:

@@ -23,12 +23,12 @@ type (
 	Sink          = session.Sink
 	Counter       = session.Counter
 	Suspender     = session.Suspender
-	Freezer       = session.Freezer
-	Unacked       = session.Unacked
+	Mover         = session.Mover
+	Queue         = session.Queue
+	Adopter       = session.Adopter
 	Disconnecter  = session.Disconnecter
 	Numberer      = session.Numberer
 	Sleeper       = session.Sleeper
-	Returner      = session.Returner
 	ResumeRequest = session.ResumeRequest
 	Resumed       = session.Resumed
 	Record        = session.Record
@@ -96,7 +96,7 @@ func randomResource() string {
 
 // Resume continues a saved session on this node, whichever node the client used before. It resends the stanzas that the
 // client has not acknowledged. The error codes are:
-//   - NotFound: there is no such session.
+//   - NotFound: there is no such session, or it was ended because its client could not be brought up to date.
 //   - Gone: a later request has resumed the session.
 //   - Unavailable: no home node was reached before ctx ended, or the session is already resuming or still ending on
 //     this node.
@@ -183,6 +183,12 @@ func (n sessionNode) WhyGone(j jid.JID) string {
 
 // Member implements session.Node.
 func (n sessionNode) Member(node uint32) (cluster.Node, bool) { return n.homes.Node(node) }
+
+// Members implements session.Node.
+func (n sessionNode) Members() map[uint32]cluster.Node { return n.homes.Nodes() }
+
+// IsService implements session.Node.
+func (n sessionNode) IsService(j jid.JID) bool { return n.Resolve(j).Class == ServiceJID }
 
 // ClusterVersion implements session.Node.
 func (n sessionNode) ClusterVersion() log.ClusterVersion {

@@ -37,6 +37,9 @@ type Stats struct {
 	LinkFramesSent     uint64
 	LinkFramesReceived uint64
 	RowChanges         uint64 // presence changes reported to features
+	SessionsHandedOver uint64 // sessions that came from another node with all their stanzas
+	SessionsReconciled uint64 // sessions that were brought up to date after a loss of stanzas
+	SessionsRefused    uint64 // sessions that were ended instead
 	Sessions           int    // sessions connected to this node
 	Attached           int    // sessions attached to this node's actors
 	Actors             int
@@ -48,6 +51,7 @@ type Stats struct {
 // Stats returns the counters since the start and the present sizes.
 func (r *Router) Stats() Stats {
 	c := &r.count
+	moved := &r.sessions.Outcomes
 	sent, taken := r.links.Frames()
 	return Stats{
 		MessagesRouted: c.routed[stanza.KindMessage].Load(), PresenceRouted: c.routed[stanza.KindPresence].Load(), IQsRouted: c.routed[stanza.KindIQ].Load(),
@@ -55,6 +59,7 @@ func (r *Router) Stats() Stats {
 		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Filtered: c.filtered.Load(), Overloaded: c.overloaded.Load() + r.sessions.Overflows(),
 		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesReceived: taken, RowChanges: c.rowChanges.Load(),
+		SessionsHandedOver: moved.HandedOver.Load(), SessionsReconciled: moved.Reconciled.Load(), SessionsRefused: moved.Refused.Load(),
 		BackgroundTasks: r.background.len(),
 		Sessions:        r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.presenceStore.Count(), RowBytes: r.presenceStore.ResidentBytes(),
 	}

@@ -126,7 +126,7 @@ func (a *Actor) rerouteTransient(p *stanza.Packet) {
 func (a *Actor) staying() []*Attached {
 	var out []*Attached
 	for _, at := range a.eligible() {
-		if !at.ending {
+		if at.state() != ending {
 			out = append(out, at)
 		}
 	}

@@ -22,9 +22,8 @@ var (
 
 	_ router.Counter      = (*session)(nil)
 	_ router.Numberer     = (*session)(nil)
-	_ router.Freezer      = (*session)(nil)
+	_ router.Mover        = (*session)(nil)
 	_ router.Disconnecter = (*session)(nil)
-	_ router.Returner     = (*session)(nil)
 )
 
 type routerBinder struct{ r *router.Router }
@@ -55,6 +54,8 @@ func (b routerBinder) Retain(ctx context.Context, q router.ResumeRequest, claims
 }
 
 func (b routerBinder) SuspendSessions(ctx context.Context) { b.r.SuspendSessions(ctx) }
+
+func (b routerBinder) SetAdopter(fn router.Adopter) { b.r.SetAdopter(fn) }
 
 func (b routerBinder) StreamFeatures() []byte { return b.r.StreamFeatures() }
 

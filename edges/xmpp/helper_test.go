@@ -134,6 +134,8 @@ func (r *fakeRouter) SuspendSessions(context.Context) {
 	}
 }
 
+func (r *fakeRouter) SetAdopter(router.Adopter) {}
+
 func (r *fakeRouter) BindFeatures() []string { return []string{stanza.NSCarbons} }
 
 func (r *fakeRouter) Bound(jid.JID) []byte { return r.told }
@@ -188,6 +190,10 @@ func (s *fakeSession) Confirm(uint64) {}
 
 func (s *fakeSession) RepeatPresence() {}
 
+func (s *fakeSession) Offered() bool { return false }
+
+func (s *fakeSession) Reclaim() {}
+
 func (s *fakeSession) Supersede() {
 	s.moved = true
 	s.Terminate(stanza.StreamConflict, "")
@@ -202,6 +208,7 @@ func (s *fakeSession) Suspend() bool {
 	s.r.mu.Lock()
 	departing := s.r.departing
 	s.r.mu.Unlock()
+	departing = departing && s.sink.(router.Mover).Detach()
 	if departing {
 		s.sink.(router.Suspender).Suspend()
 	}

@@ -91,6 +91,12 @@ func (r *resumables) all() []*session {
 	return out
 }
 
+func (s *session) isOver() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.over
+}
+
 // expired reports whether the session waited long enough for its client.
 func (s *session) expired(now time.Time) bool {
 	s.mu.Lock()

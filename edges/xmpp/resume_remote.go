@@ -2,6 +2,7 @@ package xmpp
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,7 @@ type comeback struct {
 	bound Session
 	at    router.Resumed
 	err   error
+	local bool // an adoption or an earlier request has brought the session to this node meanwhile
 }
 
 // resumeRecorded goes on with a session that is on record in the cluster: its node is gone, or the client has come
@@ -37,7 +39,8 @@ type comeback struct {
 // cannot be had now, for want of a majority, may be there all the same: a client that was told that there is none would
 // give up what it keeps for it, so the stream is ended instead, and the client tries again, here or at another node.
 func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func(*session, []byte) []byte) (handled *uint32, answered bool) {
-	defer st.acquireBindSlot(true)()
+	releaseSlot := sync.OnceFunc(st.acquireBindSlot(true))
+	defer releaseSlot()
 	c := &comeback{st: st, q: q, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{})}
 	go c.run(previd)
 	wait := time.NewTimer(time.Until(c.until))
@@ -52,8 +55,11 @@ func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func
 		<-c.done
 	}
 	switch {
+	case c.local:
+		releaseSlot()
+		return st.resumeSession(previd, q, say)
 	case c.err == nil && st.run.stopping.Load(): // the end of this stream would be the session's
-		c.leave()
+		c.leave(time.Time{})
 		st.notNow()
 	case c.err == nil:
 		c.begin(say)
@@ -98,23 +104,28 @@ func (c *comeback) run(previd string) {
 		if c.err == nil || isGone(c.err) || overtaken || c.left.Load() || ctx.Err() != nil || time.Now().Add(resumeRetry).After(c.until) {
 			break
 		}
+
 		_ = pause.For(ctx, resumeRetry)
+		if s, _, _ := run.resumable.find(previd); s != nil && !s.isOver() {
+			c.local = true
+			break
+		}
 	}
 	switch {
 	case c.left.CompareAndSwap(false, true):
 		close(c.done)
 	case c.err == nil:
-		c.leave()
+		c.leave(time.Time{})
 	}
 }
 
 // settle makes the session what the record says. s.mu is held.
 func (c *comeback) settle() {
 	s := c.s
-	c.st.run.srv.counters.sessions.Add(1)
+	s.run.srv.counters.sessions.Add(1)
 	s.bound, s.full = c.bound, c.bound.JID()
 	s.given, s.done, s.lasting, s.sm.base = c.at.Handled, max(s.done, c.at.Handled), max(s.lasting, c.at.Handled), c.at.Base
-	s.sm.claims, s.sm.unseen = c.at.Claims, true
+	s.sm.claims, s.sm.unseen = c.at.Claims, !c.at.Continuous
 	s.run.resumable.add(s)
 }
 
@@ -136,14 +147,18 @@ func (c *comeback) begin(say func(*session, []byte) []byte) {
 	}
 }
 
-// leave keeps the session for its client, which has gone and will try again.
-func (c *comeback) leave() {
+// leave keeps the session for its client, which has gone and will try again. A nonzero time replaces the timeout.
+func (c *comeback) leave(until time.Time) {
 	s := c.s
 	s.mu.Lock()
 	c.settle()
-	kept := !s.over && !s.run.stopping.Load() && s.hibernate()
+	kept := !s.over && s.hibernate()
+	if kept && !until.IsZero() {
+		s.sm.until = until
+	}
 	s.mu.Unlock()
-	if !kept && !c.bound.Suspend() {
+
+	if !kept || s.run.handedOver.Load() && !c.bound.Suspend() {
 		s.end(false)
 	}
 }

@@ -58,6 +58,8 @@ type Session interface {
 	Confirm(input uint64)
 	Suspend() bool
 	Supersede()
+	Offered() bool
+	Reclaim()
 	RepeatPresence()
 	Moved() bool
 	End(clean bool, undelivered []*stanza.Packet)
@@ -75,6 +77,8 @@ type Binder interface {
 	Retain(ctx context.Context, q router.ResumeRequest, claims uint64) (router.Ownership, error)
 	// SuspendSessions hands the resumable sessions over to the other nodes, if this node stops as a whole.
 	SuspendSessions(ctx context.Context)
+	// SetAdopter registers the function that takes over a stopping node's sessions.
+	SetAdopter(fn router.Adopter)
 	// StreamFeatures returns what the features add to the stream features after login, canonical.
 	StreamFeatures() []byte
 	// BindFeatures returns the namespaces of the features that a client can turn on while it binds.
@@ -210,6 +214,7 @@ func (s *Server) Start(context.Context) error {
 		r.close()
 		return err
 	}
+	s.o.Router.SetAdopter(s.adopt)
 	s.workers.setStopped(false)
 	r.done.Go(r.sweep)
 	r.done.Go(func() { s.tokens.write(r.ctx) })

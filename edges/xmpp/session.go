@@ -36,7 +36,7 @@ type session struct {
 	confirming sync.Mutex // held from taking an acknowledgement until the router has it; before mu
 
 	mu       sync.Mutex
-	detached *stream                // of a frozen session, until it is suspended
+	detached *stream                // the connection that a handover has taken the session from
 	st       *stream                // nil: before attach, and while the connection is lost
 	pending  []item                 // to be written
 	bytes    int                    // of stanzas in pending, or with stream management of those not acknowledged
@@ -145,6 +145,7 @@ func (s *session) tooMuch(p *stanza.Packet) bool {
 		count = len(s.sm.unacked) + s.held.count
 	}
 	switch {
+	case s.hibernating() && time.Since(s.sm.moved) < detachedFor: // its client has had no chance to acknowledge
 	case s.hibernating() && isAvailability(p): // presence has the limits of a connected client
 		count, size = s.presence.stanzas, s.presence.bytes
 	case s.hibernating():
@@ -190,13 +191,16 @@ func (s *session) push(p *stanza.Packet) {
 // End implements Sink.
 func (s *session) End(cond stanza.StreamCondition, text string) {
 	s.mu.Lock()
-	st := s.st
+	st, detached := s.st, s.detached
 	attached := s.bound != nil
 	if !attached && !s.over {
 		s.cond, s.text = cond, text // attach ends it
 	}
 	s.over = true
 	s.mu.Unlock()
+	if detached != nil {
+		detached.end(cond, text, nil)
+	}
 	switch {
 	case st != nil:
 		st.end(cond, text, nil)

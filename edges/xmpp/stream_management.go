@@ -1,8 +1,8 @@
 package xmpp
 
 import (
+	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -31,8 +31,9 @@ type management struct {
 	asking  uint64           // up to which input was asked to be made sure
 	acked   uint32           // stanzas acknowledged by the client, modulo 2^32
 	unacked []*stanza.Packet // sent after those, or to be sent
-	unseen  bool             // it came from another node, and the client has acknowledged nothing here: it may not know that, and be at a third one
+	unseen  bool             // it came from another node without its queue, and the client has acknowledged nothing here: it may not know that, and be at a third one
 	asked   bool             // an acknowledgement is due
+	moved   time.Time        // when a handover last took its connection, or brought it here without one
 	until   time.Time        // while the connection is lost: when the session ends
 }
 
@@ -152,27 +153,6 @@ func (s *session) record() {
 	}
 }
 
-// Returned implements router.Returner.
-func (s *session) Returned(handled uint32) (rest router.Unacked, ok bool) {
-	s.confirming.Lock()
-	defer s.confirming.Unlock()
-	s.mu.Lock()
-	var taken []*stanza.Packet
-	if s.sm != nil && !s.sm.unseen && !s.over {
-		taken, ok = s.acknowledge(handled)
-		if s.hibernating() {
-			s.releaseHeld()
-			s.measurePresence()
-		}
-		rest = router.Unacked{Acked: s.sm.acked, Stanzas: slices.Clone(s.sm.unacked)}
-	}
-	s.mu.Unlock()
-	if len(taken) > 0 {
-		s.bound.Acknowledged(taken)
-	}
-	return rest, ok
-}
-
 // Disconnect implements router.Disconnecter.
 func (s *session) Disconnect() {
 	s.mu.Lock()
@@ -219,9 +199,13 @@ func (s *session) acknowledge(h uint32) (taken []*stanza.Packet, ok bool) {
 	return taken, true
 }
 
-// counts reports whether the router is to be told that the client has a stanza: a persisted message, a MUC room's message or presence, or an error for one of its own.
+// counts reports whether the router is to be told that the client has a stanza, which it would otherwise repeat after
+// a crash.
 func counts(p *stanza.Packet) bool {
-	return p.Number != 0 || p.IsBounce() || p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat || p.IsRemoval() || p.PresencePosition() != 0
+	if p.Kind == stanza.KindPresence {
+		return p.Type == stanza.TypeUnavailable || p.PresencePosition() != 0
+	}
+	return p.Number != 0 || p.IsBounce() || p.Kind == stanza.KindMessage && (p.Type == stanza.TypeGroupchat || p.Has(stanza.NSCarbons, ""))
 }
 
 // manage takes an element of stream management in a session.
@@ -371,7 +355,7 @@ func (st *stream) resumeSession(previd string, q router.ResumeRequest, say func(
 	ownership, err := st.run.srv.o.Router.Retain(ctx, q, last.claims)
 	superseded := ownership == router.Superseded
 	switch {
-	case err != nil:
+	case err != nil, s != nil && ownership == router.Unverified && s.bound.Offered():
 		st.notNow()
 		return nil, true
 	case s != nil && superseded:
@@ -388,6 +372,7 @@ func (st *stream) resumeSession(previd string, q router.ResumeRequest, say func(
 
 // resumeHere takes over a session of this node; false if that is over here, as when it has just been resumed at another node.
 func (st *stream) resumeHere(s *session, h uint32, say func(*session, []byte) []byte) bool {
+	s.bound.Reclaim()
 	if !lockWithin(&s.input, takeOverWait) {
 		st.notNow()
 		return true
@@ -408,6 +393,8 @@ func (st *stream) resumeHere(s *session, h uint32, say func(*session, []byte) []
 		s.bound.RepeatPresence()
 	}
 	switch {
+	case outcome == resumeLater:
+		st.notNow()
 	case outcome == resumeTooHigh:
 		st.end(stanza.StreamUndefinedCondition, "you acknowledged more than was sent: the stream management (XEP-0198) count h is too high", countTooHigh(h, sent))
 	case outcome == resumed && old != nil:
@@ -447,6 +434,7 @@ const (
 	resumed resumeOutcome = iota
 	resumeGone
 	resumeTooHigh
+	resumeLater
 )
 
 // takeOver moves the session to st and sends again what the client has not handled. s.input is held.
@@ -455,6 +443,9 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 	defer s.mu.Unlock()
 	if s.over {
 		return nil, 0, nil, resumeGone
+	}
+	if s.bound.Offered() { // a handover has begun meanwhile
+		return nil, 0, nil, resumeLater
 	}
 	ok := true
 	if s.sm.unseen {
@@ -467,7 +458,8 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 		s.sm.until = time.Time{}
 	}
 	s.sm.owed = nil
-	old, s.st = s.st, st
+	old = cmp.Or(s.st, s.detached)
+	s.st, s.detached = st, nil
 	st.live(s)
 	s.quiet = false // XEP-0352 section 5.1: a resumed session begins active
 	s.releaseHeld()

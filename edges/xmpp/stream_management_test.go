@@ -348,15 +348,15 @@ func TestAcknowledgedSoon(t *testing.T) {
 	})
 }
 
-// TestReturned: of a client that has come back at another node, what it has handled is confirmed here.
-func TestReturned(t *testing.T) {
+// TestReceived: of a client that has come back at another node, what it has handled is confirmed here.
+func TestReceived(t *testing.T) {
 	f := start(t)
 	c, _ := f.managed("alice", "desk")
 	s := f.router.session(c.full)
 	deliverKept(t, s)
 	c.expect(`id="2"`)
 	f.drop(c)
-	s.sink.(router.Returner).Returned(2)
+	s.sink.(router.Mover).Received(2)
 	f.until("two are confirmed", func() bool { return slices.Equal(s.confirmed(), []uint64{1, 2}) })
 }
 

@@ -1,10 +1,16 @@
 package xmpp
 
 import (
+	"encoding/json"
 	"slices"
+	"time"
 
 	"muster/router"
+	"muster/router/stanza"
 )
+
+// detachedFor is how long a connection stays open without its session. If the handover fails, its client then resumes.
+const detachedFor = 10 * time.Second
 
 // Numbered implements router.Numberer.
 func (s *session) Numbered() (count uint32, ok bool) {
@@ -23,43 +29,69 @@ func (s *session) mayHaveRoamed(h uint32) bool {
 	return s.sm.unseen && h != s.sm.acked
 }
 
-// Freeze implements router.Freezer. The connection stays open, detached from the session, until Suspend.
-func (s *session) Freeze() (router.Unacked, bool) {
+// Detach implements router.Mover. The connection stays open until End or Suspend says how to close it.
+func (s *session) Detach() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over || s.bound == nil || !s.resumable() {
+		return false
+	}
+	if s.st == nil {
+		return true
+	}
+	if !s.hibernate() {
+		return false
+	}
+
+	s.sm.until = s.st.resumeDeadline(s.sm.until)
+	s.sm.moved = time.Now()
+	s.detached, s.st = s.st, nil
+	time.AfterFunc(detachedFor, s.detached.kill)
+	return true
+}
+
+// Received implements router.Mover.
+func (s *session) Received(handled uint32) {
 	s.confirming.Lock()
 	defer s.confirming.Unlock()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.over || s.bound == nil || s.sm == nil {
-		return router.Unacked{}, false
+	var taken []*stanza.Packet
+	if s.bound != nil && s.sm != nil && !s.sm.unseen && !s.over {
+		taken, _ = s.acknowledge(handled)
+		s.measurePresence()
 	}
-	s.detach()
-	s.releaseHeld()
-	return router.Unacked{Acked: s.sm.acked, Stanzas: slices.Clone(s.sm.unacked), Ambiguous: s.sm.unseen}, true
+	s.mu.Unlock()
+
+	if len(taken) > 0 {
+		s.bound.Acknowledged(taken)
+	}
 }
 
-// Suspend implements router.Suspender: this node stops, and the client resumes at another.
+// Queue implements router.Mover.
+func (s *session) Queue() *router.Queue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over {
+		return nil
+	}
+
+	state, _ := json.Marshal(s.adoption()) // numbers and text
+	return &router.Queue{Acked: s.sm.acked, Stanzas: slices.Concat(s.sm.unacked, s.held.all()), Ambiguous: s.sm.unseen, Adapter: state}
+}
+
+// Suspend implements router.Suspender. It ends the detached session in this edge without telling the router or the client.
 func (s *session) Suspend() {
 	s.mu.Lock()
-	s.detach()
 	st := s.detached
 	s.detached = nil
+	if !s.ended {
+		s.over, s.ended = true, true
+		s.run.srv.counters.hibernated.Add(-1)
+		s.run.srv.counters.sessions.Add(-1)
+	}
 	s.mu.Unlock()
+
 	if st != nil {
 		st.kill()
 	}
-}
-
-// detach ends the session in this edge without telling the router or the client. s.mu is held.
-func (s *session) detach() {
-	if s.st != nil {
-		s.detached, s.st = s.st, nil
-	}
-	if s.ended {
-		return
-	}
-	s.over, s.ended = true, true
-	if s.sm != nil && !s.sm.until.IsZero() {
-		s.run.srv.counters.hibernated.Add(-1)
-	}
-	s.run.srv.counters.sessions.Add(-1)
 }

@@ -42,14 +42,15 @@ func TestStopHandsOverUnacked(t *testing.T) {
 			}
 			acknowledge()
 			f.until("the acknowledgement has arrived", func() bool { return len(bound.confirmed()) == 1 })
-			var got router.Unacked
+			var got *router.Queue
 			var late error
 			f.router.mu.Lock()
 			f.router.onSuspend = func() {
-				sink := bound.sink.(router.Freezer)
-				got, _ = sink.Freeze()
-				late = bound.sink.Deliver(kept(4))
+				sink := bound.sink.(router.Mover)
+				sink.Detach()
+				got = sink.Queue()
 				sink.Suspend()
+				late = bound.sink.Deliver(kept(4))
 			}
 			f.router.mu.Unlock()
 			f.stop()
@@ -57,7 +58,7 @@ func TestStopHandsOverUnacked(t *testing.T) {
 				t.Errorf("handed over %+v", got)
 			}
 			if late == nil {
-				t.Error("the frozen session took a stanza")
+				t.Error("the suspended session took a stanza")
 			}
 			select {
 			case <-bound.ended:

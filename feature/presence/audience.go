@@ -236,14 +236,3 @@ func (a *audience) shows(subject, watcher jid.JID) (_ *reach.Rules, ok bool) {
 	item, _ := rosterstate.Get(r, subject, watcher)
 	return &rules, enabled && authorized(&item, rules.Blocked)
 }
-
-// showsEnd reports whether a subscribed watcher may learn that one of the subject's sessions ended. A disabled account
-// shows no presence, but its watchers must still see the sessions end that disabling closed.
-func (a *audience) showsEnd(subject, watcher jid.JID) bool {
-	if _, ok := a.shows(subject, watcher); ok {
-		return true
-	}
-	r := a.source()
-	u, exists := user.Get(r, subject.String())
-	return exists && !u.Active() && !state.Blocked(state.List(r, subject), watcher)
-}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	rosterstate "muster/feature/contacts/roster/state"
-	"muster/internal/jid"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -110,22 +109,19 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 // greet gives a client that became available the presence of the user's other
 // clients and of its contacts, and the requests that wait for an answer
 // (RFC 6121 sections 4.2.2 and 3.1.3). roster may lack offline colleagues.
-// It returns the subscribed local contacts of whom it showed nothing.
-func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.JID) {
+func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
 	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return rosterstate.Items(c.State(), c.User()) }))
-	rows, unseen := f.gather(c, roster)
-	showMissing(c, rows)
+	showMissing(c, f.gather(c, roster))
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
 		if !c.Router().Separated(c.User(), item.Contact) {
 			c.Deliver(c.Session, request(item, c.User()))
 		}
 	}
-	return unseen
 }
 
 // gather returns the rows that a session may see, and probes its remote contacts. The user's other clients come from
 // the rows too, because they may still be attached to an earlier home.
-func (f *Feature) gather(c *router.Ctx, roster []rosterstate.Item) (all []*presencestore.Row, unseen []jid.JID) {
+func (f *Feature) gather(c *router.Ctx, roster []rosterstate.Item) (all []*presencestore.Row) {
 	add := func(rows []presencestore.Row) {
 		for i := range rows {
 			if from := rows[i].User.WithResource(rows[i].Resource); from != c.Session.JID && accepts(c, c.Session, from) {
@@ -142,15 +138,11 @@ func (f *Feature) gather(c *router.Ctx, roster []rosterstate.Item) (all []*prese
 		if item.Ask {
 			f.askAgain(c, item.Contact)
 		}
-		if !item.Sub.HasTo() {
-			continue
-		}
-		rows := f.visibleRows(item.Contact, c.Session.JID)
-		if add(rows); len(rows) == 0 {
-			unseen = append(unseen, item.Contact)
+		if item.Sub.HasTo() {
+			add(f.visibleRows(item.Contact, c.Session.JID))
 		}
 	}
-	return all, unseen
+	return all
 }
 
 // leave makes the session unavailable; p, the client's own word for it, may be nil.

@@ -11,7 +11,6 @@ import (
 	"muster/router"
 	"muster/router/frame"
 	"muster/router/presencestore"
-	"muster/router/session"
 )
 
 // version identifies the presence of a row on every node. It is never 0.
@@ -25,13 +24,10 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 	if c.Session.Available() {
 		roster := rosterstate.Items(c.State(), c.User())
-		unseen := f.greet(c, roster)
-		if !c.Session.TracksView() {
-			hideWithheld(c, unseen)
-			for _, resource := range f.ended(c.User(), roster, reach.Of(c).Blocked) {
-				hide(c, c.Session, resource.Bare(), resource.Resource)
-			}
+		if c.Session.ViewUnknown() {
+			f.hideUnknown(c, roster)
 		}
+		f.greet(c, roster)
 	}
 	scheduleExpiry(c)
 	f.takeHeld(c)
@@ -57,58 +53,13 @@ func showMissing(c *router.Ctx, rows []*presencestore.Row) {
 	}
 }
 
-// hideWithheld repeats the unavailable presence of a block or an ethical wall, which a resumed client may have missed. It
-// comes from the bare JID, also for a contact who is offline, so it reveals no more than the error for a message does.
-func hideWithheld(c *router.Ctx, contacts []jid.JID) {
-	for _, contact := range contacts {
-		if c.Router().Separated(contact, c.User()) || state.Blocked(state.List(c.State(), contact), c.Session.JID) {
-			hide(c, c.Session, contact, "")
-		}
+// Version implements session.Presence.
+func (f *Feature) Version(resource jid.JID) uint32 {
+	row, ok := f.reg.Router().PresenceStore().Row(resource.Bare(), resource.Resource)
+	if !ok {
+		return 0
 	}
-}
-
-// ended returns the resources of a user and its contacts that became unavailable recently. blocked is the user's blocklist.
-func (f *Feature) ended(user jid.JID, roster []rosterstate.Item, blocked []jid.JID) (resources []jid.JID) {
-	r := f.reg.Router()
-	for _, item := range roster {
-		gone := r.PresenceStore().Recent(item.Contact)
-		if len(gone) == 0 || !item.Sub.HasTo() || !f.audience.showsEnd(item.Contact, user) || r.Separated(item.Contact, user) {
-			continue
-		}
-		for _, g := range gone {
-			if resource := item.Contact.WithResource(g.Resource); !state.Blocked(blocked, resource) && !f.concealed.hides(resource, user) {
-				resources = append(resources, resource)
-			}
-		}
-	}
-	for _, g := range r.PresenceStore().Recent(user) {
-		resources = append(resources, user.WithResource(g.Resource))
-	}
-	return resources
-}
-
-// Candidates implements session.Presence.
-func (f *Feature) Candidates(user jid.JID) []session.Candidate {
-	r := f.reg.Router()
-	roster, blocked := rosterstate.Items(r.State(), user), reach.Load(r.State(), user).Blocked
-	resources := make([]session.Candidate, 0, len(roster)+1)
-	for _, resource := range f.ended(user, roster, blocked) {
-		resources = append(resources, session.Candidate{Resource: resource})
-	}
-	for _, row := range r.PresenceStore().Rows(user) {
-		resources = append(resources, session.Candidate{Resource: user.WithResource(row.Resource), Version: version(&row)})
-	}
-	for _, item := range roster {
-		if !item.Sub.HasTo() {
-			continue
-		}
-		for _, row := range f.visibleRows(item.Contact, user) {
-			if resource := item.Contact.WithResource(row.Resource); !state.Blocked(blocked, resource) {
-				resources = append(resources, session.Candidate{Resource: resource, Version: version(&row)})
-			}
-		}
-	}
-	return resources
+	return version(&row)
 }
 
 // Visible implements session.Presence.

@@ -46,7 +46,8 @@ const (
 	KindUpdate    // stanzas and state changes from a home node for one session (payload: Update)
 	KindBounced   // tells the home node that an OpBounce has reached its session (payload: Input)
 	KindReplyPart // a part of an RPC response; KindReply carries the last one (payload: Reply)
-	KindViews     // digests of the presence that the sending node's clients have (payload: a list of View)
+	KindViews     // presence digests from a node of release 1.7.0; ignored
+	KindPause     // asks the home node to hold a session's updates during a handover (payload: Input)
 )
 
 // reader decodes a payload.

@@ -22,20 +22,22 @@ type Op byte
 
 // The item types, with the fields that each one uses.
 const (
-	OpAttached Op = iota + 1 // the home node accepted the session. N: sequence number of the last processed client stanza. Value: the bound resource.
-	OpResumed                // the session was resumed; Value is an encoded Resumed
-	OpRefused                // the home node refused the session. N: fault code. Value: error text. M: processed client stanzas (XEP-0198) plus 1, or 0 if unknown.
-	OpDetached               // the home node dropped the session, which must attach again
-	OpDeliver                // Packet is a stanza to deliver to the client
-	OpBounce                 // Packet is the error reply to the client's message with sequence number N. M is 1 if the home node waits for KindBounced.
-	OpPresence               // Packet is the new presence of a contact's resource, and N its version
-	OpSnapshot               // like OpPresence, but part of the full presence snapshot sent after an attach
-	OpSynced                 // ends the presence snapshot. N: the Buckets that it omitted because the session's digest matched.
-	OpCredit                 // reports progress with the client's stanzas, as sequence numbers. N: last stanza processed. M: last message persisted.
-	OpPublish                // tells the session to store Packet as its presence (nil: unavailable); N numbers the presence change
-	OpAttr                   // sets the session attribute Key to Value; an empty Value deletes it
-	OpEnd                    // closes the client's stream. Key: stream error condition, or empty if the client resumed elsewhere. Value: error text.
-	OpRelease                // the home node has processed the session's end, so the session can be removed
+	OpAttached  Op = iota + 1 // the home node accepted the session. N: sequence number of the last processed client stanza. Value: the bound resource.
+	OpResumed                 // the session was resumed; Value is an encoded Resumed
+	OpRefused                 // the home node refused the session. N: fault code. Value: error text. M: processed client stanzas (XEP-0198) plus 1, or 0 if unknown.
+	OpDetached                // the home node dropped the session, which must attach again
+	OpDeliver                 // Packet is a stanza to deliver to the client
+	OpBounce                  // Packet is the error reply to the client's message with sequence number N. M is 1 if the home node waits for KindBounced.
+	OpPresence                // Packet is the new presence of a contact's resource, and N its version
+	OpSnapshot                // like OpPresence, but part of the full presence snapshot sent after an attach
+	OpSynced                  // ends the presence snapshot. N: the Buckets that it omitted because the session's digest matched.
+	OpCredit                  // reports progress with the client's stanzas, as sequence numbers. N: last stanza processed. M: last message persisted.
+	OpPublish                 // tells the session to store Packet as its presence (nil: unavailable); N numbers the presence change
+	OpAttr                    // sets the session attribute Key to Value; an empty Value deletes it
+	OpEnd                     // closes the client's stream. Key: stream error condition, or empty if the client resumed elsewhere. Value: error text.
+	OpRelease                 // the home node has processed the session's end, so the session can be removed
+	OpPaused                  // answers KindPause: no update follows until the pause ends. N: the pause's number.
+	OpQueueLeft               // the session was resumed elsewhere without its queue, so this node must reroute that
 )
 
 // Item is one part of an Update.

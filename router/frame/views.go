@@ -63,29 +63,3 @@ func ReadDigest(r *wire.Reader) (d Digest) {
 	}
 	return d
 }
-
-// View says which presence a client has after exactly Count stanzas (XEP-0198) under one claim of its session.
-type View struct {
-	Session, Claims uint64
-	Count           uint32
-	Digest          Digest
-}
-
-// EncodeViews returns the payload of a KindViews frame.
-func EncodeViews(views []View) []byte {
-	b := make([]byte, 0, len(views)*(16+4*DigestBuckets))
-	for i := range views {
-		v := &views[i]
-		b = v.Digest.AppendTo(binary.AppendUvarint(binary.AppendUvarint(wire.AppendUint64(b, v.Session), v.Claims), uint64(v.Count)))
-	}
-	return b
-}
-
-// ParseViews decodes the payload of a KindViews frame.
-func ParseViews(b []byte) (views []View, err error) {
-	r := read(b)
-	for len(r.B) > 0 && !r.Bad {
-		views = append(views, View{r.Uint64(), r.Uvarint(), uint32(r.Uvarint()), ReadDigest(&r.Reader)})
-	}
-	return views, r.err()
-}

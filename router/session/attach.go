@@ -40,9 +40,6 @@ func (t *Table) Bind(ctx context.Context, l Login) (*Session, error) {
 
 // attachFirst attaches a new or resumed session to the user's home node and waits for the reply.
 func (s *Session) attachFirst(ctx context.Context, bound <-chan error, op string) error {
-	s.mu.Lock()
-	s.preparing = false
-	s.mu.Unlock()
 	s.attachIf(func() bool { return s.state == waiting })
 	select {
 	case err := <-bound:
@@ -65,7 +62,7 @@ func (s *Session) attachIf(needed func() bool) {
 	defer s.applying.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.preparing && needed() {
+	if needed() {
 		s.attach()
 	}
 }
@@ -78,7 +75,7 @@ func (s *Session) attach() {
 	}
 	t := s.t
 	s.fence.advance(t.newGeneration(), s.state == attached)
-	if s.bound == nil {
+	if s.fence.current != s.fence.first {
 		s.overlap.begin()
 	}
 	s.state, s.home = attaching, nil
@@ -118,19 +115,26 @@ func (s *Session) attach() {
 	}
 }
 
+// requestAttrBytes exceeds the size of CopiesAttr and ViewAttr.
+const requestAttrBytes = 4 << 10
+
+// sinceDigests is the first cluster version in which a home node reads ViewAttr.
+const sinceDigests = log.ClusterVersion(7)
+
 // requestAttrs returns the attributes for an attach request: the session's own, plus PositionsAttr, CopiesAttr
 // and ViewAttr, which describe what the client has received. The caller must hold the s.mu mutex.
 func (s *Session) requestAttrs() map[string]string {
 	attrs := make(map[string]string, len(s.attrs.m)+3)
 	maps.Copy(attrs, s.attrs.m)
-	if len(s.attrs.m)+3 > MaxAttrs || s.attrs.bytes+2*maxRecordBytes > MaxAttrBytes {
+	positions := s.positions.encode()
+	if len(s.attrs.m)+3 > MaxAttrs || s.attrs.bytes+len(positions)+requestAttrBytes > MaxAttrBytes {
 		return attrs // The session's own attributes are near the size limit. Leave out the MUC and carbon copy state, so that they all fit.
 	}
 	if d := s.view.digest(); d != (frame.Digest{}) && s.t.node.ClusterVersion() >= sinceDigests {
 		attrs[ViewAttr] = encodeAttr(d.AppendTo(nil))
 	}
-	if len(s.positions) > 0 {
-		attrs[PositionsAttr] = s.positions.encode(maxRecordBytes)
+	if positions != "" {
+		attrs[PositionsAttr] = positions
 	}
 	if s.t.CopyNumber != nil && (s.bound == nil || !s.copies.Since.IsZero()) { // Tell the home node which carbon copies the client has. This applies when reattaching, or when resuming with a saved list.
 		attrs[CopiesAttr] = s.copies.interrupted().attr(s.fence.current)

@@ -54,16 +54,6 @@ func (c *Copies) add(n uint64, sent bool) {
 	c.Recent = append(c.Recent, n)
 }
 
-// retract marks the carbon copy of message number n for resending. The copy was queued for the client but never
-// arrived.
-func (c *Copies) retract(n uint64, sent bool) {
-	*c.position(sent) = min(*c.position(sent), n-1)
-	c.Recent = slices.DeleteFunc(c.Recent, func(have uint64) bool { return have == n })
-	if c.Missing == 0 || n < c.Missing {
-		c.Missing = n
-	}
-}
-
 // interrupted returns a clone of the carbon copy state, for a session that is changing its home node or moving to
 // another node.
 //
@@ -96,6 +86,19 @@ func readCopies(r *wire.Reader) Copies {
 		c.Recent = append(c.Recent, last)
 	}
 	return c
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (c Copies) MarshalText() ([]byte, error) { return []byte(encodeAttr(c.appendTo(nil))), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (c *Copies) UnmarshalText(text []byte) error {
+	r := decodeAttr(string(text))
+	*c = readCopies(r)
+	if r.Bad {
+		return errMalformed
+	}
+	return nil
 }
 
 // attr encodes the carbon copy state for an attach request (CopiesAttr).
@@ -155,4 +158,31 @@ func (s *Session) hasCopy(n uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.copies.Has(n)
+}
+
+// confirmCopies notes the carbon copies among acknowledged stanzas. After a crash, the home node rebuilds the later ones.
+func (s *Session) confirmCopies(ps []*stanza.Packet) {
+	for _, p := range ps {
+		if n, sent := s.copyOf(p); n != 0 {
+			s.mu.Lock()
+			position := s.copiesAcked.position(sent)
+			*position = max(*position, n)
+			s.copiesUnreported = true
+			s.mu.Unlock()
+		}
+	}
+}
+
+// reportCopies returns the acknowledged carbon copies, for the session's keeper. The caller must hold the s.out mutex.
+func (s *Session) reportCopies() Copies {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	acked := &s.copiesAcked
+	outstanding := acked.Sent < s.copies.Sent || acked.Received < s.copies.Received
+	if !outstanding && s.state == attached && s.copy.reported != 0 && !s.t.node.IsIsolated() { // shortens the search of the archive
+		acked.Since = time.Now().Add(-copyWindow)
+	}
+
+	s.copiesUnreported = false
+	return *acked
 }

@@ -45,8 +45,8 @@ func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 	if p.IsBounce() && s.lingers() { // Remember the error reply, even if the session is moving to another node. The client may never resend the failed message, so it must get the error.
 		s.bounces.Add(p)
 	}
-	if p.Kind == stanza.KindPresence && s.t.node.IsLocal(p.From) {
-		s.view.bypassedBy(p)
+	if p.Kind == stanza.KindPresence && !s.closed {
+		s.noteOther(p)
 	}
 	if s.write(p, batch) {
 		if p.Number > s.offered.Load() {
@@ -64,12 +64,21 @@ func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 	return true
 }
 
-// write passes a stanza to the client's Sink and reports whether it was accepted. If the sink's queue is full, write
-// ends the session. The caller must hold the s.out mutex.
+// write queues a stanza for the client and reports whether it was accepted. If the queue is full, write ends the
+// session. The caller must hold the s.out mutex.
 func (s *Session) write(p *stanza.Packet, batch Batch) bool {
+	if !s.closed && len(s.gate.waiting) >= maxGated {
+		s.overflow("another cluster node is not responding")
+	}
+	return !s.closed && (s.awaitsCopy(p) || s.writeNow(p, batch))
+}
+
+// writeNow is write for a stanza that need not wait for the view's copy.
+func (s *Session) writeNow(p *stanza.Packet, batch Batch) bool {
 	if s.closed {
 		return false
 	}
+
 	var err error
 	if batch == nil {
 		err = s.sink.Deliver(p)
@@ -77,12 +86,16 @@ func (s *Session) write(p *stanza.Packet, batch Batch) bool {
 		err = batch.Deliver(s.sink, p)
 	}
 	if err != nil {
-		s.closed = true
-		s.t.overflows.Add(1)
-		s.t.logger.Debug("session_overflow", "session", s.full, "error", err)
-		s.sink.End(stanza.StreamResourceConstraint, "the session's outbound queue overflowed because the client is not reading")
+		s.overflow("the client is not reading")
 	}
 	return err == nil
+}
+
+func (s *Session) overflow(cause string) {
+	s.closed = true
+	s.t.overflows.Add(1)
+	s.t.logger.Debug("session_overflow", "session", s.full, "error", cause)
+	s.sink.End(stanza.StreamResourceConstraint, "the session's outbound queue overflowed because "+cause)
 }
 
 // Acknowledged lists persisted messages to remove from a user's offline queue, because a client has acknowledged them
@@ -114,6 +127,8 @@ func (s *Session) AcknowledgedPaced(ps []*stanza.Packet) bool {
 	if t.Session != 0 {
 		s.recordRoomAcks(ps)
 		s.confirmPresence(ps)
+		s.confirmWithdrawals(ps)
+		s.confirmCopies(ps)
 	}
 	bounces := false
 	for _, p := range ps {

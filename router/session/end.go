@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -27,14 +28,15 @@ type Ending struct {
 func (s *Session) End(clean bool, undelivered []*stanza.Packet) {
 	s.out.Lock()
 	s.closed = true
-	undelivered = append(undelivered, s.missed...)
-	s.missed = nil
+	undelivered = slices.Concat(undelivered, s.gate.stanzas(), s.missed)
+	s.gate.waiting, s.missed = nil, nil
 	s.mu.Lock() // before s.out is released: until s.ending is set, Deliver would add to s.missed, which is not read again
 	s.out.Unlock()
 	defer s.mu.Unlock()
 	if s.ending != nil {
 		return
 	}
+	undelivered = s.withoutTransferred(undelivered)
 	s.ending, s.ended = &Ending{Clean: clean, Undelivered: undelivered}, time.Now()
 	s.unblock()
 	switch s.state {
@@ -83,6 +85,7 @@ func (s *Session) finish() {
 func (s *Session) Terminate(cond stanza.StreamCondition, text string) {
 	s.out.Lock()
 	defer s.out.Unlock()
+	s.overtake()
 	if !s.closed {
 		s.closed = true
 		if p := s.finalStanza(); p != nil {
@@ -142,8 +145,14 @@ func (s *Session) Disconnect() {
 	}
 }
 
-// Expire drops ended sessions whose home node has not confirmed the end within ClosingTimeout.
+// Expire drops ended sessions whose home node has not confirmed the end within ClosingTimeout, and what this node
+// keeps for other nodes' sessions that have ended.
 func (t *Table) Expire() {
+	if t.Recorder != nil {
+		t.expireCopies()
+		t.expireDeposits()
+	}
+
 	for _, s := range t.All() {
 		s.mu.Lock()
 		ending := s.ending

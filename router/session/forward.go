@@ -22,14 +22,13 @@ type forwarding struct {
 	recorded  uint64        // how many of them are committed, or have timed out
 	waiting   uint64        // sequence number of the last message that waited for the record
 	needed    uint64        // the value of changes that it needs
-	suspended bool          // the client will resend its remaining stanzas at another node
 }
 
 // forward gives the home node the stanzas that it lacks. It returns true if the user's actor must be started. The caller
 // must hold the s.mu mutex.
 func (s *Session) forward() (idle bool) {
 	f := &s.forwarding
-	if s.state != attached || f.suspended && s.ending == nil {
+	if s.state != attached || s.custody() == suspended && s.ending == nil { // the results could no longer be recorded
 		return false
 	}
 	unsent := min(s.seq-f.last, uint64(len(s.inflight)))
@@ -88,11 +87,4 @@ func (s *Session) stateRecorded(changes uint64) {
 	if s.t.ctx.Err() == nil {
 		s.forwardAndStart()
 	}
-}
-
-// suspendForwarding keeps further stanzas from the home node, because their results could no longer be recorded.
-func (s *Session) suspendForwarding() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.forwarding.suspended = true
 }

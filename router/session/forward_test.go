@@ -94,7 +94,7 @@ func TestSuspendedSessionForwardsNothing(t *testing.T) {
 		if err := s.Receive(t.Context(), message(stanza.TypeChat, "ann", "m")); err != nil {
 			t.Fatal(err)
 		}
-		s.suspendForwarding()
+		s.advanceCustody(suspended)
 		log.commit()
 		g.wantInput()
 		s.End(false, nil) // it cannot be resumed after all

@@ -21,6 +21,8 @@ type Home interface {
 	End(e *Ending)
 	// More requests the next batch of offline messages.
 	More()
+	// Pause asks the user's actor to hold back its output, and to answer with frame.OpPaused.
+	Pause()
 	// Confirmed tells the user's actor that the client has acknowledged an error reply to one of its messages.
 	Confirmed(bounce *stanza.Packet)
 	// Bounced reports that the session has the error reply for which the actor waits (frame.OpBounce).
@@ -60,6 +62,9 @@ func (h *remoteHome) End(e *Ending) {
 
 // More implements Home.
 func (h *remoteHome) More() { h.send(frame.Input{Kind: frame.KindMore}) }
+
+// Pause implements Home.
+func (h *remoteHome) Pause() { h.send(frame.Input{Kind: frame.KindPause}) }
 
 // Confirmed implements Home.
 func (h *remoteHome) Confirmed(bounce *stanza.Packet) {

@@ -48,6 +48,12 @@ func (s *Session) publish(n uint64, p *stanza.Packet) (at presencestore.Position
 	return at
 }
 
+// hasRow reports whether contacts see the session, through a row of any node.
+func (s *Session) hasRow() bool {
+	row, ok := s.t.presenceStore.Row(s.user, s.full.Resource)
+	return ok && row.Session == s.id
+}
+
 func (s *Session) putRow(p *stanza.Packet) (at presencestore.Position) {
 	if tag := s.Attr(TagAttr); tag != "" {
 		p = p.With(presencestore.Tag(tag).XML())

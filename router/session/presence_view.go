@@ -29,19 +29,12 @@ func ParseView(attr string) *frame.Digest {
 	return nil
 }
 
-// Candidate is a resource that a client might show as available.
-type Candidate struct {
-	Resource jid.JID
-	Version  uint32 // of its present presence; 0 if it has gone offline
-}
-
 // Presence looks up contacts in this node's presence store, outside any actor.
 type Presence interface {
 	// Visible reports whether a contact's resource is available and the given client (a full JID) is allowed to see it.
 	Visible(client, resource jid.JID) bool
-	// Candidates returns the contact resources that the user's client might currently show as online. They include
-	// resources that have just gone offline, because the client may have missed that change.
-	Candidates(user jid.JID) []Candidate
+	// Version returns the version of a resource's presence; 0 if it is offline.
+	Version(resource jid.JID) uint32
 }
 
 // resourceKey is an interned full JID: the sessions that see a resource share one copy.
@@ -64,10 +57,10 @@ func (t *Table) keyOf(it *frame.Item) resourceKey {
 
 // view is the set of resources that a client sees as available. It is guarded by Session.out.
 type view struct {
-	seen     map[resourceKey]seen
-	sums     [frame.DigestBuckets]atomic.Uint32 // the digest of seen, which attach requests read without the lock
-	reported uint32                             // the count in the last report to the other nodes
-	partial  atomic.Bool                        // the client has just resumed here, so the set is a guess until the home node sends its presence snapshot
+	seen    map[resourceKey]seen
+	sums    [frame.DigestBuckets]atomic.Uint32 // the digest of seen, which attach requests read without the lock
+	others  map[resourceKey]other              // see view_others.go
+	partial atomic.Bool                        // the session came from a node of an earlier release, so seen is incomplete until the first snapshot
 }
 
 type seen struct {
@@ -80,19 +73,31 @@ func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
 	p, key := it.Packet, s.t.keyOf(it)
 	s.out.Lock()
 	defer s.out.Unlock()
+	if s.closed {
+		return
+	}
+
 	old, known := s.view.seen[key]
 	if known && old.generation == 0 {
 		s.t.watched.remove(key, s)
 	}
+	outside, listed := s.view.others[key]
 	if p.Type == stanza.TypeUnavailable {
 		s.view.remove(key)
-		if known || it.Op == frame.OpSnapshot || p.From == s.full { // a client gets its own presence back (RFC 6121 section 4.5.2)
+		shown := known || outside.origin == fromSender
+		if shown || listed && it.Op == frame.OpSnapshot {
+			s.noteWithdrawal(key, p)
+		}
+		if shown || it.Op == frame.OpSnapshot || p.From == s.full { // a client gets its own presence back (RFC 6121 section 4.5.2)
 			s.write(p, batch)
 		}
 		return
 	}
-	if s.closed {
-		return
+
+	if listed {
+		delete(s.view.others, key)
+	} else if !known && p.From != s.full {
+		s.copyAhead(viewEntry{key: key})
 	}
 	e := seen{uint32(it.N), generation}
 	if p.From == s.full { // snapshots omit the session's own presence, so the digest must too
@@ -148,6 +153,8 @@ func (v *view) doubt(affected func(resource jid.JID) bool) {
 	}
 }
 
+func (v *view) doubtAll() { v.doubt(func(jid.JID) bool { return true }) }
+
 // bypassedBy accounts for a presence stanza that the client gets outside the view, such as directed presence.
 func (v *view) bypassedBy(p *stanza.Packet) {
 	if !p.From.IsBare() {
@@ -166,8 +173,7 @@ func (s *Session) RepeatPresence() {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	s.out.Lock()
-	s.view.doubt(func(jid.JID) bool { return true })
-	s.view.partial.Store(true)
+	s.view.doubtAll()
 	s.out.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,46 +217,10 @@ func (s *Session) hideIfGone(resource jid.JID, batch Batch) {
 	key := unique.Make(resource)
 	s.out.Lock()
 	defer s.out.Unlock()
-	if e, known := s.view.seen[key]; known && e.generation == 0 {
+	if e, known := s.view.seen[key]; known && e.generation == 0 && !s.closed {
 		s.view.remove(key)
 		s.t.watched.remove(key, s)
-		s.write(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", resource, s.user, nil), batch)
-	}
-}
-
-// restoreView rebuilds the view of a resuming client from this node's presence store. The buckets that match the
-// previous node's report for the client's count are exact. The rest is a guess, which is later compared with the home
-// node's snapshot. The home node itself needs no guess: both would come from the same store. rec may be nil.
-func (s *Session) restoreView(rec *Recorded, handled uint32) {
-	var reported *frame.Digest
-	if rec != nil {
-		reported = s.t.reports.find(s.id, rec.Claims, handled)
-	}
-	home, _, _ := s.t.node.Locate(s.user)
-	guess := home.Node != s.t.self
-	if s.t.Presence == nil || reported == nil && !guess {
-		return
-	}
-	candidates := s.t.Presence.Candidates(s.user)
-	var exact frame.Buckets
-	if reported != nil {
-		candidates = slices.DeleteFunc(candidates, func(c Candidate) bool { return c.Resource == s.user.WithResource(rec.Resource) })
-		var present frame.Digest
-		for _, c := range candidates {
-			present.Add(c.Version)
-		}
-		exact = present.Match(reported)
-	}
-	generation := s.t.newGeneration() // unused by any attach request, so sweepView checks each resource that the home node does not confirm
-	s.out.Lock()
-	defer s.out.Unlock()
-	s.view.seen = make(map[resourceKey]seen, len(candidates))
-	for _, c := range candidates {
-		if exact.Has(c.Version) {
-			s.view.set(unique.Make(c.Resource), seen{c.Version, generation})
-		} else if guess {
-			s.view.set(unique.Make(c.Resource), seen{generation: generation})
-		}
+		s.withdraw(key, batch)
 	}
 }
 
@@ -266,6 +236,7 @@ func (s *Session) clearView() {
 		s.view.subtract(e)
 	}
 	s.view.seen = nil
+	s.copyAgain()
 	s.view.partial.Store(false)
 }
 

@@ -55,22 +55,6 @@ func TestHomeLacksARow(t *testing.T) {
 	})
 }
 
-// TestViewAfterResumption checks that, until the first snapshot is complete, both the session's node and the home
-// account for resources that the client may still see as available.
-func TestViewAfterResumption(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t)
-		c, first := g.resume(7, presence("bob/b", ""))
-		s := g.table.Get(7)
-		second := g.accept(g.move(s, 3))
-		g.update(second, shown(frame.OpSnapshot, "cy/x", 0), synced)
-		c.want(t, "presence unavailable cy", "presence unavailable ann")
-		if third := g.move(s, 2); first.TracksView || second.TracksView || !third.TracksView {
-			t.Errorf("the requests say %v, %v, %v", first.TracksView, second.TracksView, third.TracksView)
-		}
-	})
-}
-
 // BenchmarkView reports the cost of one presence, and the memory of a session that sees 50 resources.
 func BenchmarkView(b *testing.B) {
 	g := newRig(b)

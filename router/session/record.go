@@ -2,7 +2,7 @@ package session
 
 import (
 	"context"
-	"strings"
+	"maps"
 	"time"
 
 	"muster/internal/jid"
@@ -63,15 +63,6 @@ type Progress struct {
 	Bounces         []*stanza.Packet // error replies that the client has not acknowledged
 }
 
-// maxRecordBytes limits the total size of the attributes in a persisted session record. If a session's attributes
-// exceed it, the record omits:
-//   - attributes whose key contains a "/", which are list entries such as the recipients of directed presence;
-//   - attributes of smallAttr bytes or more.
-const (
-	maxRecordBytes = 48 << 10
-	smallAttr      = 1 << 10
-)
-
 // Record makes the session resumable at other nodes. From then on, its state is persisted in a session record.
 func (s *Session) Record(rec Record) {
 	s.mu.Lock()
@@ -87,6 +78,7 @@ func (s *Session) Record(rec Record) {
 	s.mu.Unlock()
 	if s.lingers() {
 		s.t.presenceStore.Linger(s.user, s.full.Resource, s.id)
+		s.beginCopy()
 	}
 }
 
@@ -117,45 +109,19 @@ func (s *Session) writeRecord(before uint64) {
 	if s.record == nil || s.t.Recorder == nil || s.isOver() {
 		return
 	}
-	rec := Recorded{Record: *s.record, ID: s.id, User: s.user, Resource: s.full.Resource, Node: s.t.self, Incarnation: s.t.node.Incarnation(),
-		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: map[string]string{}, Offered: before, Began: s.began}
-	for k, v := range s.attrs.m {
-		if s.attrs.bytes <= maxRecordBytes || len(k)+len(v) < smallAttr && !strings.Contains(k, "/") {
-			rec.Attrs[k] = v
-		}
-	}
-	rec.setDeliveryState(s.positions, s.ledger)
 	s.unrecorded = false
-	s.t.Recorder.Record(rec)
+	s.t.Recorder.Record(s.recorded(before))
 }
 
-// setDeliveryState stores in the session record what the client has received. It sets two attributes:
-//   - PositionsAttr: the last acknowledged message of each MUC room;
-//   - ledgerAttr: the unacknowledged messages, unless that list is nil.
-//
-// Both are truncated to fit the record's size limit.
-func (rec *Recorded) setDeliveryState(ps positions, l *ledger) {
-	delete(rec.Attrs, PositionsAttr)
-	delete(rec.Attrs, ledgerAttr)
-	if len(ps) == 0 && l == nil {
-		return
+// recorded returns the session's whole state. The Recorder makes a record that is too large impossible to resume.
+func (s *Session) recorded(before uint64) Recorded {
+	rec := Recorded{Record: *s.record, ID: s.id, User: s.user, Resource: s.full.Resource, Node: s.t.self, Incarnation: s.t.node.Incarnation(),
+		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: map[string]string{}, Offered: before, Began: s.began}
+	maps.Copy(rec.Attrs, s.attrs.m)
+	if len(s.positions) > 0 {
+		rec.Attrs[PositionsAttr] = s.positions.encode()
 	}
-	space := maxRecordBytes - len(PositionsAttr) - len(ledgerAttr)
-	if rec.Presence != nil {
-		space -= rec.Presence.Size()
-	}
-	for k, v := range rec.Attrs {
-		space -= len(k) + len(v)
-	}
-	if attr := ps.encode(space); attr != "" {
-		rec.Attrs[PositionsAttr], space = attr, space-len(attr)
-	}
-	if l == nil {
-		return
-	}
-	if attr := l.encode(min(space, maxLedgerBytes)); attr != "" {
-		rec.Attrs[ledgerAttr] = attr
-	}
+	return rec
 }
 
 // Confirm persists that the client's stanzas up to sequence number n are processed, so that they can be acknowledged to

@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"muster/fsm/cluster"
@@ -33,10 +35,11 @@ type ResumeRequest struct {
 
 // Resumed says how many stanzas the client sent before the resumption, so that their numbering can continue.
 type Resumed struct {
-	Base    uint64 // number of stanzas that the client sent before it enabled stream management (XEP-0198)
-	Handled uint64 // sequence number of the last client stanza that was processed
-	Claims  uint64 // the session's claim number from now on
-	Known   bool   // true if the Handled field is valid even though Resume returned an error
+	Base       uint64 // number of stanzas that the client sent before it enabled stream management (XEP-0198)
+	Handled    uint64 // sequence number of the last client stanza that was processed
+	Claims     uint64 // the session's claim number from now on
+	Continuous bool   // the client's count can include no stanza that the sink was not given
+	Known      bool   // true if the Handled field is valid even though Resume returned an error
 }
 
 // Lapsed is the error for a session that has a record but can no longer be resumed.
@@ -51,31 +54,81 @@ func (l Lapsed) Error() string { return l.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (l Lapsed) Unwrap() error { return l.Err }
 
-// Resume restores a session on this node from its persisted record, whichever node held it before.
+// Resume continues a recorded session on this node, whichever node held it before. If the client cannot be brought up
+// to date, Resume ends the session and returns a NotFound fault.
 func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
-	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
-	s.resuming, s.preparing = &q, true
-	s.view.partial.Store(true)
-	bound := s.bound
-	if existing := t.add(s); existing != nil {
-		if existing.hasEnded() && !existing.Moved() && !existing.isResuming() { // a cancelled resumption may have left the record untouched
-			return nil, Resumed{}, fault.New(fault.NotFound, "session.resume", q.User.String(), "the session is being ended and cannot be resumed; log in again")
-		}
-		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the session is being transferred between nodes")
+	t.resumptions.Add(1)
+	defer t.resumptions.Add(-1)
+	if existing := t.Get(q.ID); existing != nil {
+		return nil, Resumed{}, existing.whyNotResumable()
 	}
-	current, err := s.completeHandover(ctx, q)
-	if err != nil {
-		t.remove(s)
+
+	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
+	k := &takeover{ResumeRequest: q}
+	s.resuming = k
+	if err := s.prepare(ctx, k); err != nil {
 		return nil, Resumed{}, err
 	}
-	s.restoreView(current, q.Handled)
-	if err := s.attachFirst(ctx, bound, "session.resume"); err != nil {
+	if err := s.claim(ctx, k); err != nil {
 		l, known := errors.AsType[Lapsed](err)
 		return nil, Resumed{Handled: l.Handled, Known: known}, err
 	}
+
+	s.Acknowledged(k.received)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s, Resumed{Base: s.record.Base, Handled: s.settled, Claims: s.claims}, nil
+	at := Resumed{Base: s.record.Base, Handled: s.settled, Claims: s.claims, Continuous: k.continuous(s.claims)}
+	s.mu.Unlock()
+	t.count(k)
+
+	if k.refused() {
+		at.Known = len(s.bounces.List()) == 0 // otherwise the count would acknowledge messages whose errors the client lacks
+		s.End(false, slices.Clone(k.queued))
+		return nil, at, fault.New(fault.NotFound, "session.resume", q.User.String(), k.move.Obstacle)
+	}
+	s.probe(k.directed)
+	return s, at, nil
+}
+
+// whyNotResumable returns the error for a resumption of a session that this node still has.
+func (s *Session) whyNotResumable() error {
+	if s.hasEnded() && !s.Moved() && !s.isResuming() { // a cancelled resumption may have left the record untouched
+		return fault.New(fault.NotFound, "session.resume", s.user.String(), "the session is being ended and cannot be resumed; log in again")
+	}
+	return fault.New(fault.Unavailable, "session.resume", s.user.String(), "the session is being transferred between nodes")
+}
+
+// claim enters the session in the table, and has its home node claim the record.
+func (s *Session) claim(ctx context.Context, k *takeover) error {
+	bound := s.bound
+	if existing := s.t.add(s); existing != nil {
+		return existing.whyNotResumable()
+	}
+	if k.transfer == nil || k.Requested() == 0 {
+		return s.attachFirst(ctx, bound, "session.resume")
+	}
+
+	// A claim can commit although the request fails. The Transfer is then the only description of the session.
+	key := depositKey{session: s.id, requested: k.Requested()}
+	s.t.deposits.put(key, k.transfer)
+	err := s.attachFirst(ctx, bound, "session.resume")
+	if err == nil {
+		s.t.deposits.remove(key)
+	}
+	return err
+}
+
+// Outcomes counts the sessions that other nodes or processes had, by how they continued on this node.
+type Outcomes struct{ HandedOver, Reconciled, Refused atomic.Uint64 }
+
+func (t *Table) count(k *takeover) {
+	switch {
+	case k.complete:
+		t.Outcomes.HandedOver.Add(1)
+	case k.refused():
+		t.Outcomes.Refused.Add(1)
+	default:
+		t.Outcomes.Reconciled.Add(1)
+	}
 }
 
 func (s *Session) isResuming() bool {
@@ -89,25 +142,15 @@ func (s *Session) resumed(home Home, reply string, batch Batch) {
 	got, err := frame.ParseResumed(reply)
 	was := &got.State
 	s.mu.Lock()
-	if err != nil || s.state != attaching || s.bound == nil {
+	k := s.resuming
+	if err != nil || s.state != attaching || s.bound == nil || k == nil {
 		s.mu.Unlock()
 		return
 	}
-	s.state, s.home, s.resuming = attached, home, nil
-	s.resource, s.full = was.Resource, s.user.WithResource(was.Resource)
-	s.seq, s.settled, s.durable = was.Done, was.Done, was.Done
-	s.record, s.claims = &Record{Key: got.Key, Base: got.Base, Timeout: got.Timeout}, was.Claims
-	s.presence, s.published = was.Presence, was.Published
-	s.positions.merge(was.Attrs[PositionsAttr])
-	for k, v := range was.Attrs {
-		if k == PositionsAttr || k == CopiesAttr || k == ledgerAttr {
-			continue
-		}
-		_ = s.attrs.Set(k, v) // the previous node enforced the limits
-		s.t.byService.update(s, k, v)
-	}
-	s.offered.Store(was.Offered)
-	s.copies.Since, s.copies.Missing = time.Time{}, 0 // clear the starting point for resending lost carbon copies: the home node has received it and does the resending
+
+	s.state, s.home = attached, home
+	s.restore(&got)
+	k.complete = k.move.HasQueue && QueueClaim(was.Attrs[QueueAttr], s.claims) != s.claims
 	ended := s.ending != nil
 	if ended {
 		s.home.End(s.ending)
@@ -115,19 +158,63 @@ func (s *Session) resumed(home Home, reply string, batch Batch) {
 		s.recordChange(0)
 	}
 	s.mu.Unlock()
-	if was.Presence != nil && !ended {
+
+	// A refused session replaces the previous node's row, so that its end removes that row.
+	if was.Presence != nil && !ended && (!k.refused() || s.hasRow()) {
 		s.publish(was.Published, was.Presence)
-	} else {
-		s.clearView()
+	}
+	if !ended && !k.refused() {
+		s.reconcile(k, was.Presence != nil)
 	}
 	for _, p := range was.Bounces {
-		s.Deliver(p, batch)
+		if !k.hasBounce(p) {
+			s.Deliver(p, batch)
+		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.resuming = nil
 	if s.bound != nil {
 		s.bound <- nil
 		s.bound = nil
+	}
+}
+
+// restore takes the session's state from its record. The caller must hold the s.mu mutex.
+func (s *Session) restore(got *frame.Resumed) {
+	was := &got.State
+	s.resource, s.full = was.Resource, s.user.WithResource(was.Resource)
+	s.seq, s.settled, s.durable = was.Done, was.Done, was.Done
+	s.record, s.claims = &Record{Key: got.Key, Base: got.Base, Timeout: got.Timeout}, was.Claims
+	s.presence, s.published = was.Presence, was.Published
+	s.offered.Store(was.Offered)
+	s.copies.Since, s.copies.Missing = time.Time{}, 0 // the home node resends the lost carbon copies now
+
+	for k, v := range was.Attrs {
+		if k == PositionsAttr || k == CopiesAttr || k == MoveAttr || k == ledgerAttr {
+			continue
+		}
+		_ = s.attrs.Set(k, v) // the previous node enforced the limits
+		s.t.byService.update(s, k, v)
+	}
+}
+
+// reconcile withdraws the presence that may have ended unseen, unless the home node's snapshot will cover it. Only an
+// available session gets a snapshot.
+func (s *Session) reconcile(k *takeover, available bool) {
+	s.beginCopy()
+	s.out.Lock()
+	defer s.out.Unlock()
+	if !available {
+		s.view.partial.Store(false)
+		for key := range s.view.seen {
+			s.view.remove(key)
+			s.withdraw(key, nil)
+		}
+	}
+	if !k.complete {
+		k.directed = s.withdrawOthers()
 	}
 }
 
@@ -143,14 +230,6 @@ func (q *ResumeRequest) Requested() int64 {
 		return 0
 	}
 	return q.Received.UnixNano()
-}
-
-// addTo makes an attach request ask for this resumption.
-func (q *ResumeRequest) addTo(req *frame.Attach) {
-	req.ResumeKey, req.Requested, req.After = q.Key, q.Requested(), q.After
-	if q.Abandoned != nil && q.Abandoned() {
-		req.After = RepeatOnly
-	}
 }
 
 const resumedElsewhere = "the session was resumed elsewhere"
@@ -170,12 +249,12 @@ func (s *Session) Supersede() {
 }
 
 func (s *Session) markSuperseded(rowGrace time.Duration) {
-	s.moved.Store(true)
+	s.advanceCustody(superseded)
 	s.rowGrace.Store(int64(rowGrace))
 }
 
 // Moved reports whether the session continues at another node, or on another connection to this one.
-func (s *Session) Moved() bool { return s.moved.Load() }
+func (s *Session) Moved() bool { return s.custody() == superseded }
 
 // Location returns the host:port at which the client should resume if this node fails (XEP-0198 section 5). It picks
 // the user's home node. If this node is the home node, it picks the user's backup node. Pass true for the direct TLS

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -25,10 +26,11 @@ type rig struct {
 	home   atomic.Uint32
 	stored atomic.Uint64
 
-	mu       sync.Mutex
-	sent     []link.Frame
-	visible  map[jid.JID]bool
-	returned int
+	mu           sync.Mutex
+	sent         []link.Frame
+	visible      map[jid.JID]bool
+	returned     int
+	acknowledged []uint64
 }
 
 func newRig(t testing.TB) *rig {
@@ -60,10 +62,17 @@ func (g *rig) Attach(*Session, frame.Attach) error     { panic("no home is on th
 func (g *rig) Promote(jid.JID)                         {}
 func (g *rig) Return(jid.JID, *stanza.Packet)          { g.returned++ }
 func (g *rig) Bounce(*stanza.Packet, stanza.Condition) {}
-func (g *rig) Acknowledged(Acknowledged)               {}
+func (g *rig) Acknowledged(a Acknowledged)             { g.acknowledged = append(g.acknowledged, a.Numbers...) }
 func (g *rig) Background(fn func())                    { go fn() }
 func (g *rig) Guard(_ string, fn func())               { fn() }
-func (g *rig) Candidates(jid.JID) []Candidate          { return []Candidate{{Resource: addr("ann/x")}} }
+func (g *rig) Version(jid.JID) uint32                  { return 0 }
+func (g *rig) Members() map[uint32]cluster.Node        { return nil }
+func (g *rig) IsService(jid.JID) bool                  { return false }
+func (g *rig) RoutePacket(*stanza.Packet)              {}
+
+func (g *rig) CallNode(context.Context, uint32, string, []byte) ([]byte, error) {
+	panic("there is no other member")
+}
 
 func (g *rig) Visible(_, resource jid.JID) bool {
 	g.mu.Lock()

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -229,34 +228,5 @@ func (t *Table) flushRoomAcks() {
 func (t *Table) notifyServiceAck(service jid.JID, last map[jid.JID]uint64) {
 	for _, fn := range t.OnServiceAck {
 		t.node.Guard("heard", func() { fn(service, last) })
-	}
-}
-
-// reportRoomAcks immediately reports the client's acknowledgements to its rooms, so that the messages are not resent
-// when it resumes at another node. It returns when all rooms have been notified or ctx ends.
-func (s *Session) reportRoomAcks(ctx context.Context) {
-	s.out.Lock()
-	all := make(map[jid.JID]uint64, len(s.cursors))
-	for service, h := range s.cursors {
-		if h.confirmed != 0 {
-			all[service] = h.confirmed
-		}
-	}
-	s.out.Unlock()
-	if len(all) == 0 {
-		return
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		var wg sync.WaitGroup
-		for service, n := range all {
-			wg.Go(func() { s.t.notifyServiceAck(service, map[jid.JID]uint64{s.full: n}) })
-		}
-		wg.Wait()
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
 	}
 }

@@ -51,15 +51,12 @@ func (ps *positions) merge(attr string) {
 	}
 }
 
-// encode serializes the last acknowledged message number of each MUC room, for PositionsAttr. It omits the rooms that
-// do not fit the size limit, which is in bytes.
-func (ps positions) encode(limit int) string {
+// encode serializes the last acknowledged message number of each MUC room, for PositionsAttr.
+func (ps positions) encode() string {
 	var b []byte
 	for _, room := range slices.Sorted(maps.Keys(ps)) {
-		line := "\n" + room + " " + strconv.FormatUint(ps[room], 36)
-		if len(b)+len(line) <= limit {
-			b = append(b, line...)
-		}
+		b = append(b, "\n"+room+" "...)
+		b = strconv.AppendUint(b, ps[room], 36)
 	}
 	return string(b)
 }
@@ -98,7 +95,7 @@ func (s *Session) recordLater() {
 // recordPositions rewrites the session record if it lacks the client's latest acknowledgements of MUC messages. The
 // caller must hold the s.mu mutex.
 func (s *Session) recordPositions() {
-	if s.unrecorded && !s.frozen && !s.Moved() {
+	if s.unrecorded && s.custody() < suspended {
 		s.writeRecord(0)
 	}
 }

@@ -40,29 +40,28 @@ func (s *Session) followStep(p *stanza.Packet) *stanza.Packet {
 	return p
 }
 
-// lastPresences returns a ledger entry for each room's last presence that has a position.
-func lastPresences(ps []*stanza.Packet) (entries []ledgerEntry) {
-	var rooms []jid.JID
-	for i, p := range slices.Backward(ps) {
-		if n := p.PresencePosition(); n != 0 && !slices.Contains(rooms, p.From.Bare()) {
-			rooms = append(rooms, p.From.Bare())
-			entries = append(entries, ledgerEntry{index: uint32(i), kind: entryRoom, number: n, room: PresenceKey(p.From.Bare().String())})
-		}
-	}
-	return entries
-}
-
 // confirmPresence raises the presence positions over acknowledged stanzas. Only a room's first position causes a write
 // of the session record; later ones are included in the next write.
 func (s *Session) confirmPresence(ps []*stanza.Packet) {
-	for _, e := range lastPresences(ps) {
-		s.mu.Lock()
-		first := s.positions[e.room] == 0
-		if s.attrs.m[ServiceAttr+ps[e.index].From.Bare().String()] != "" && s.positions.raise(e.room, e.number) {
-			if s.unrecorded = true; first {
-				s.recordLater()
-			}
+	var rooms []jid.JID
+	for _, p := range slices.Backward(ps) {
+		if n := p.PresencePosition(); n != 0 && !slices.Contains(rooms, p.From.Bare()) {
+			rooms = append(rooms, p.From.Bare())
+			s.advancePresence(p.From.Bare().String(), n)
 		}
-		s.mu.Unlock()
+	}
+}
+
+func (s *Session) advancePresence(room string, n uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := s.positions[PresenceKey(room)] == 0
+	if s.attrs.m[ServiceAttr+room] == "" || !s.positions.raise(PresenceKey(room), n) {
+		return
+	}
+
+	s.unrecorded = true
+	if first {
+		s.recordLater()
 	}
 }

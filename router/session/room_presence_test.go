@@ -38,11 +38,9 @@ func TestPresencePosition(t *testing.T) {
 			if len(sent) != tt.delivered || len(s.positions) != 0 {
 				t.Errorf("%s: %d delivered, positions %v before any acknowledgement", name, len(sent), s.positions)
 			}
-			l := ledger{count: uint32(len(sent)), entries: s.ledgerEntries(sent)}
-			settled, _ := l.settle(l.count)
 			s.confirmPresence(sent)
-			if key := PresenceKey(room); s.positions[key] != tt.want || settled.rooms[key] != tt.want {
-				t.Errorf("%s: acknowledged %v, settled %v, want %d", name, s.positions, settled.rooms, tt.want)
+			if key := PresenceKey(room); s.positions[key] != tt.want {
+				t.Errorf("%s: acknowledged %v, want %d", name, s.positions, tt.want)
 			}
 		})
 	}

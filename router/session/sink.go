@@ -29,20 +29,17 @@ type Suspender interface {
 	Suspend()
 }
 
-// Freezer is a Suspender that can stop its traffic and list the stanzas that its client has not acknowledged.
-type Freezer interface {
+// Mover is a Suspender whose outbound queue can move to another node. No method blocks.
+type Mover interface {
 	Suspender
-	// Freeze stops the session's traffic in both directions and returns the unacknowledged stanzas. The connection
-	// stays open until Suspend is called. Before Freeze returns, the sink must have passed all of the client's
-	// acknowledgements to Session.Acknowledged. Freeze returns false if the session is ending or already frozen.
-	Freeze() (Unacked, bool)
-}
-
-// Unacked lists the stanzas sent to a client that the client has not acknowledged (XEP-0198 section 4).
-type Unacked struct {
-	Acked     uint32           // number of stanzas that the client has acknowledged, modulo 2^32
-	Stanzas   []*stanza.Packet // the unacknowledged stanzas, in order, whether written to the connection or not
-	Ambiguous bool             // the list may not match the client's count: the client has acknowledged nothing since resuming here, and may have moved on to another node
+	// Detach stops reading from the connection and writing to it. The session then awaits resumption, and the sink goes
+	// on queueing stanzas. Detach returns false if the session has not begun or is ending.
+	Detach() bool
+	// Received passes the stanzas up to the count of a client that resumes elsewhere to Session.Acknowledged. It ignores
+	// a count that may refer to another connection.
+	Received(handled uint32)
+	// Queue returns a copy of the outbound queue; nil if the session has ended.
+	Queue() *Queue
 }
 
 // Numberer is a Sink whose client counts the stanzas that it receives (XEP-0198) and can resume.
@@ -62,14 +59,6 @@ type Disconnecter interface {
 type Sleeper interface {
 	// Asleep reports whether the connection is lost or the client is inactive.
 	Asleep() bool
-}
-
-// Returner is a Sink that can work out which stanzas its client received, when the client resumes at another node.
-type Returner interface {
-	// Returned tells the sink that its client is resuming at another node. The argument is the number of stanzas that
-	// the client says it has received (XEP-0198, modulo 2^32). The sink passes those stanzas to Session.Acknowledged
-	// and returns the rest. It returns false if the number is impossible for this connection. It never blocks.
-	Returned(handled uint32) (Unacked, bool)
 }
 
 // Batch groups the delivery of several stanzas, and decides when to flush them to the clients' connections.

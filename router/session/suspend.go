@@ -3,31 +3,53 @@ package session
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
+	"muster/internal/process/pause"
 	"muster/router/stanza"
 )
 
-// A stopping node hands its resumable sessions over to the other nodes. For each one, it stops the traffic, saves the
-// list of unacknowledged messages (the ledger) in the session record, and only then breaks the connection. The node at
-// which the client resumes uses the ledger to tell which messages arrived (handover.go).
+// A stopping node turns its resumable sessions into Transfers and passes them to running nodes (adopt.go). Only then
+// does it break their connections. The router saves the Transfers that no node has claimed.
 
 const (
-	suspendBatch   = 1024            // sessions are suspended in batches of this size, so that each client's traffic is paused for only one log commit
-	suspendTimeout = 2 * time.Second // maximum wait for one batch to commit; longer than a Raft election
+	suspendBatch = 1024            // sessions that share one log commit
+	batchTimeout = 2 * time.Second // for that commit; longer than a Raft election
+	adoptFor     = 4 * time.Second // afterwards, other nodes only store the Transfers, which is much cheaper
+	suspendFor   = 8 * time.Second // afterwards, they are only saved; musterd allows 15 seconds for the whole stop
 )
 
 // Depart marks this node as about to stop. SuspendAll and Session.Suspend do nothing until Depart is called.
 func (t *Table) Depart() { t.departing.Store(true) }
 
-// SuspendAll persists the state of all resumable sessions and disconnects their clients, which can then resume at other
-// nodes. It does nothing unless Depart has announced the node's shutdown. The message log must still be running.
-//
-// SuspendAll works in batches and waits for each batch's writes to commit. After one wait times out or ctx ends, it
-// suspends the remaining sessions without waiting.
+// Departing reports whether Depart was called.
+func (t *Table) Departing() bool { return t.departing.Load() }
+
+// SuspendAll moves all resumable sessions to other nodes and disconnects their clients. It does nothing unless Depart
+// has announced the node's shutdown. The message log and the node links must still be running.
 func (t *Table) SuspendAll(ctx context.Context) {
-	if t.departing.Load() {
-		t.suspendAll(ctx, (*Session).release)
+	if !t.departing.Load() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, suspendFor)
+	defer cancel()
+	t.awaitResumptions(ctx)
+
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	inherited := t.Deposited()
+	wg.Go(func() { inParallel(inherited, takesAtOnce, func(tr *Transfer) { t.passOn(ctx, tr, t.peers(), false) }) })
+	t.suspendAll(ctx, (*Session).release)
+}
+
+// awaitResumptions lets the resumptions in progress finish, so that their sessions move on too.
+func (t *Table) awaitResumptions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
+	defer cancel()
+	for t.resumptions.Load() > 0 && ctx.Err() == nil {
+		_ = pause.For(ctx, pausePoll)
 	}
 }
 
@@ -49,7 +71,7 @@ func (t *Table) Evacuate(ctx context.Context, record bool, detach func(*Session)
 			s.End(false, nil)
 			return
 		}
-		s.moved.Store(true)
+		s.advanceCustody(superseded)
 		s.mu.Lock()
 		s.formerHome = 0
 		s.mu.Unlock()
@@ -58,26 +80,82 @@ func (t *Table) Evacuate(ctx context.Context, record bool, detach func(*Session)
 	})
 }
 
+// suspendAll works in batches. After one commit has timed out, it no longer waits for the message log.
 func (t *Table) suspendAll(ctx context.Context, release func(*Session)) {
-	var err error
+	adoptUntil := time.Now().Add(adoptFor)
+	var failure error
+	adopting := func() bool { return failure == nil && time.Now().Before(adoptUntil) && len(t.peers()) > 0 }
+
 	for more := true; more; { // repeat, because more clients may have enabled resumption meanwhile
 		more = false
-		for batch := range slices.Chunk(t.All(), suspendBatch) {
-			batch = slices.DeleteFunc(batch, func(s *Session) bool { return !s.freeze(ctx) })
+		for batch := range slices.Chunk(t.neediestFirst(), suspendBatch) {
+			batch = slices.DeleteFunc(batch, func(s *Session) bool { return !s.detach() })
 			if len(batch) == 0 {
 				continue
 			}
-			if more = true; err == nil {
-				err = t.flush(ctx, suspendTimeout)
+			more = true
+
+			var transfers sync.Map
+			inParallel(batch, suspendBatch, func(s *Session) { transfers.Store(s, s.freeze(ctx, adopting())) })
+			if failure == nil {
+				failure = t.flush(ctx, batchTimeout)
 			}
-			for _, s := range batch {
-				release(s)
-			}
+
+			inParallel(batch, takesAtOnce, func(s *Session) {
+				stored, _ := transfers.Load(s)
+				tr := stored.(*Transfer)
+				if tr != nil {
+					t.passOn(ctx, tr, s.heirs(), tr.Pause != 0 && adopting())
+					release(s)
+				}
+			})
 		}
 	}
-	if err != nil && ctx.Err() == nil {
-		t.logger.Warn("session_handover_failed", "error", err, "effect", "clients that resume may receive messages twice")
+
+	if failure != nil && ctx.Err() != context.Canceled {
+		t.logger.Warn("session_handover_failed", "error", failure, "effect", "clients that resume may receive messages twice")
 	}
+}
+
+// neediestFirst orders the sessions by how much they lose without an adoption.
+func (t *Table) neediestFirst() []*Session {
+	var inRemoteRooms, asleep, awake []*Session
+	for _, s := range t.All() {
+		s.out.Lock()
+		remote := s.view.inRemoteRoom()
+		s.out.Unlock()
+
+		switch {
+		case remote:
+			inRemoteRooms = append(inRemoteRooms, s)
+		case s.Asleep():
+			asleep = append(asleep, s)
+		default:
+			awake = append(awake, s)
+		}
+	}
+	return slices.Concat(inRemoteRooms, asleep, awake)
+}
+
+// heirs returns the nodes to try for the session's Transfer. The keeper is first, because a resuming node takes the
+// first answer, and the keeper would otherwise answer with the view alone.
+func (s *Session) heirs() []keeper {
+	s.out.Lock()
+	defer s.out.Unlock()
+	return s.t.peers(s.copy.keeper.node)
+}
+
+func inParallel[T any](all []T, limit int, fn func(T)) {
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, limit)
+	for _, one := range all {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			fn(one)
+		})
+	}
+	wg.Wait()
 }
 
 // flush waits until the Recorder's pending writes are committed.
@@ -87,47 +165,63 @@ func (t *Table) flush(ctx context.Context, timeout time.Duration) error {
 	return t.Recorder.Flush(ctx)
 }
 
-// freeze stops a resumable session's traffic and saves the list of its unacknowledged messages in the session record.
-// It returns false if the session is not resumable or has ended.
-func (s *Session) freeze(ctx context.Context) bool {
-	sink, ok := s.sink.(Freezer)
-	if !ok || !s.lingers() || s.hasEnded() {
+// detach takes the session off its connection for good. It returns false if the session is not resumable or has ended.
+func (s *Session) detach() bool {
+	if _, ok := s.sink.(Suspender); !ok || !s.lingers() || s.hasEnded() || s.custody() > offered {
 		return false
 	}
-	u, ok := sink.Freeze()
-	if !ok {
+
+	s.advanceCustody(offered)
+	if sink, ok := s.sink.(Mover); ok && !sink.Detach() {
 		return false
 	}
-	s.suspendForwarding()
-	s.out.Lock() // waits for a delivery in progress
-	s.closed = true
-	s.out.Unlock()
-	if ctx.Err() != nil {
-		return true
-	}
-	entries := s.ledgerEntries(u.Stanzas)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !u.Ambiguous {
-		s.frozen = true
-		s.ledger = &ledger{claims: s.claims, acked: u.Acked, count: uint32(len(u.Stanzas)), copies: s.copies.interrupted(), entries: entries}
-	}
-	s.writeRecord(0)
-	if s.settled > s.durable || len(s.bounces.List()) > 0 { // persist which client stanzas were processed; otherwise the client would resend them after resuming
-		s.Confirm(s.settled)
-	}
-	return true
+	return s.advanceCustody(leaving)
 }
 
-// Suspend disconnects and drops a session while this node is stopping, so that the client can resume at another node.
-// Unlike SuspendAll, it does not save the list of unacknowledged messages. It returns false if the session cannot be
-// resumed elsewhere; the caller must then end it.
-func (s *Session) Suspend() bool { return s.t.departing.Load() && s.suspend() }
+// freeze stops a detached session's traffic and returns its last state; nil if it has ended meanwhile.
+// It writes to the log unless ctx is canceled.
+func (s *Session) freeze(ctx context.Context, pauseHome bool) *Transfer {
+	var paused uint64
+	if pauseHome {
+		paused = s.pauseHome(ctx)
+	}
 
-func (s *Session) suspend() bool {
-	if _, ok := s.sink.(Suspender); !ok || !s.lingers() || s.hasEnded() {
+	writes := ctx.Err() != context.Canceled
+	if writes && paused == 0 { // the Transfer may not reach the next node
+		s.mu.Lock()
+		s.recordPositions()
+		s.mu.Unlock()
+	}
+
+	s.advanceCustody(suspended)
+	if writes {
+		s.recordProgress()
+	}
+
+	s.out.Lock() // in one step, because a delivery to a closed session still advances its room cursors
+	defer s.out.Unlock()
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	tr := s.transfer(paused)
+	tr.Final = true
+	return tr
+}
+
+// Suspend disconnects and drops a session that SuspendAll has missed. Its Transfer stays on this node. Suspend returns
+// false if the session cannot be resumed; the caller must then end it.
+func (s *Session) Suspend() bool {
+	if !s.t.departing.Load() || !s.detach() {
 		return false
 	}
+
+	tr := s.freeze(s.t.ctx, false)
+	if tr == nil {
+		return false
+	}
+
+	s.t.Deposit(tr)
 	s.release()
 	return true
 }
@@ -146,17 +240,27 @@ func (s *Session) abandonResumption() bool {
 // release removes the session from this node and closes its connection without ending the stream, so that the client
 // can resume elsewhere. The session's sink must implement Suspender.
 func (s *Session) release() {
-	s.suspendForwarding()
 	s.t.suspended.Store(s.id, true)
 	s.t.remove(s)
 	s.sink.(Suspender).Suspend()
+
+	s.out.Lock()
+	late := s.missed
+	s.missed = nil
+	s.out.Unlock()
+	for _, p := range late {
+		transient := p.Number == 0 && p.Type != stanza.TypeGroupchat && p.From != s.user
+		if transient && p.To == s.full { // no other session has it, and no log
+			s.t.node.Bounce(p, stanza.RecipientUnavailable)
+		}
+	}
 }
 
 // Shutdown suspends the resumable sessions and ends the others with system-shutdown.
 func (t *Table) Shutdown(ctx context.Context) {
 	t.suspendAll(ctx, (*Session).release)
 	for _, s := range t.All() {
-		if !s.suspend() && !s.abandonResumption() {
+		if !s.abandonResumption() {
 			s.Terminate(stanza.StreamSystemShutdown, "")
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"muster/router/stanza"
 )
 
-// Node is the interface through which sessions use their router. No method blocks.
+// Node is the interface through which sessions use their router. Only CallNode blocks.
 type Node interface {
 	// Locate returns a user's current home node, whether any of the user's nodes is up, and whether the user exists.
 	Locate(user jid.JID) (home cluster.Home, up, exists bool)
@@ -32,10 +32,14 @@ type Node interface {
 	WhyGone(user jid.JID) string
 	// Member returns a node's membership record from the control log.
 	Member(node uint32) (cluster.Node, bool)
+	// Members returns the membership records of all nodes. The caller must not change the map.
+	Members() map[uint32]cluster.Node
 	Incarnation() uint64
 	ClusterVersion() log.ClusterVersion
 	IsIsolated() bool
 	IsLocal(j jid.JID) bool
+	// IsService reports whether a JID belongs to a service of this cluster, such as a MUC room.
+	IsService(j jid.JID) bool
 	// LastStored returns the message number up to which this node has applied the message log. Messages that this node
 	// already has are at or below that number. Future messages will be above it. The result is 0 if there is no message
 	// log.
@@ -44,6 +48,10 @@ type Node interface {
 	// Send queues a frame for another node. A queue overflow resets the link, and the sessions that use it then
 	// reattach.
 	Send(node uint32, kind byte, payload []byte) error
+	// CallNode sends an RPC to another node, which passes it to Table.Call.
+	CallNode(ctx context.Context, node uint32, method string, body []byte) ([]byte, error)
+	// RoutePacket sends a stanza that the server has generated.
+	RoutePacket(p *stanza.Packet)
 	// Attach asks the user's actor on this node to accept the session. The actor answers by calling Session.Apply.
 	Attach(s *Session, req frame.Attach) error
 	// Promote prioritizes the user's attach requests that are queued on this node. It is called when a client has sent
@@ -74,6 +82,8 @@ type Table struct {
 	OnNotMember func(service jid.JID, m Member)
 	OnRemoval   func(service, client jid.JID)
 
+	Outcomes Outcomes
+
 	ctx           context.Context
 	self          uint32
 	node          Node
@@ -83,6 +93,7 @@ type Table struct {
 	lastID         atomic.Uint64
 	lastGeneration atomic.Uint32
 	departing      atomic.Bool
+	resumptions    atomic.Int32 // in progress
 	overflows      atomic.Uint64
 	stale          atomic.Uint64
 
@@ -92,10 +103,13 @@ type Table struct {
 
 	byService   serviceIndex
 	roomAcks    roomAcks
-	handovers   handovers
+	ledgerWaits sync.Map // see requestLedger
 	checkpoints checkpoints
 	suspended   sync.Map // IDs of the sessions that this node suspended so that they can resume at other nodes
-	reports     viewReports
+	copiers     copiers
+	kept        keptViews
+	deposits    deposits
+	adopter     atomic.Pointer[Adopter]
 	watched     watched
 	lastKey     atomic.Pointer[resourceKey]
 }
@@ -103,6 +117,10 @@ type Table struct {
 // NewTable returns an empty table for the node with ID self. ctx ends when the router stops.
 func NewTable(ctx context.Context, self uint32, node Node, rows *presencestore.Store, logger *slog.Logger) *Table {
 	t := &Table{ctx: ctx, self: self, node: node, presenceStore: rows, logger: logger, byID: map[uint64]*Session{}, byUser: map[jid.JID][]*Session{}}
+	t.copiers.queues = map[keeper][]*Session{}
+	t.kept.byID = map[uint64]*keptView{}
+	t.deposits.all = map[depositKey]deposit{}
+
 	var seed [12]byte
 	_, _ = rand.Read(seed[:]) // never fails
 	t.lastID.Store(binary.BigEndian.Uint64(seed[:]))
@@ -134,6 +152,7 @@ func (t *Table) add(s *Session) (existing *Session) {
 
 func (t *Table) remove(s *Session) {
 	t.byService.remove(s)
+	s.endCopy()
 	s.clearView()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -188,17 +207,8 @@ func (t *Table) StaleUpdates() uint64 { return t.stale.Load() }
 // Frame handles a frame that another node sent to one of this node's sessions. It returns false if sessions do not
 // handle that kind of frame.
 func (t *Table) Frame(peer uint32, kind byte, payload []byte) (ok bool, err error) {
-	switch {
-	case kind == frame.KindUpdate:
+	if kind == frame.KindUpdate {
 		return true, t.handleUpdate(payload)
-	case frame.IsLegacyUpdate(kind):
-		return true, t.handleLegacyUpdate(peer, kind, payload)
-	case kind == frame.KindViews:
-		return true, t.reports.receive(payload)
-	case kind == frame.KindHandover:
-		return true, t.handleHandover(peer, payload)
-	case kind == frame.KindHandedOff:
-		return true, t.handleHandedOff(payload)
 	}
-	return false, nil
+	return t.legacyFrame(peer, kind, payload)
 }

@@ -171,6 +171,10 @@ func (s *Session) applyToAttachment(from Home, it *frame.Item) {
 	case it.Op == frame.OpCredit:
 		s.settle(it.N, it.M)
 		s.forwardAndStart()
+	case it.Op == frame.OpQueueLeft:
+		s.offer.stanzas = nil
+	case it.Op == frame.OpPaused:
+		s.offer.pause = it.N
 	case it.Op == frame.OpAttached && s.state == attaching:
 		s.attachedTo(from, it.Value, it.N)
 	case it.Op == frame.OpRefused && s.state == attaching:

@@ -46,15 +46,16 @@ type world struct {
 	net   *simnet.Net
 	nodes map[uint32]*node
 
-	real     bool         // time is: there is nothing to settle, and tests wait for what they want
-	commit   atomic.Int64 // nanoseconds that an entry takes to be committed
-	noProbes atomic.Bool  // for a jump, or while a test counts log records
-	mu       sync.Mutex   // of the log
-	records  [][]byte
-	kept     [][]byte // of the message log
-	clients  map[string]*client
-	tags     map[string]string // of phones' publications
-	company  company
+	real       bool         // time is: there is nothing to settle, and tests wait for what they want
+	commit     atomic.Int64 // nanoseconds that an entry takes to be committed
+	failClaims atomic.Bool  // a claim commits, but its proposer gets an error
+	noProbes   atomic.Bool  // for a jump, or while a test counts log records
+	mu         sync.Mutex   // of the log
+	records    [][]byte
+	kept       [][]byte // of the message log
+	clients    map[string]*client
+	tags       map[string]string // of phones' publications
+	company    company
 
 	calendars calendars
 	filter    wordFilter
@@ -305,6 +306,9 @@ func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 		if !n.dead && !n.logLags {
 			results = n.messages.Apply(uint64(len(w.kept)), record)
 		}
+	}
+	if w.failClaims.Load() && entries[0].Kind == log.SessionClaim {
+		results[0].Err = context.DeadlineExceeded
 	}
 	return results, nil
 }

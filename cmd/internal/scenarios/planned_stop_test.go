@@ -12,7 +12,6 @@ import (
 
 	"muster/feature/messaging/message/state"
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -33,7 +32,6 @@ type managedConn struct {
 	s         *router.Session
 	acked     uint32
 	unacked   []*stanza.Packet
-	frozen    bool
 	ambiguous bool
 	ended     stanza.StreamCondition
 }
@@ -41,9 +39,6 @@ type managedConn struct {
 func (c *managedConn) Deliver(p *stanza.Packet) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.frozen {
-		return fault.New(fault.Gone, "test.deliver", "", "the session has ended")
-	}
 	c.unacked = append(c.unacked, p)
 	return nil
 }
@@ -56,11 +51,24 @@ func (c *managedConn) End(cond stanza.StreamCondition, _ string) {
 
 func (*managedConn) Suspend() {}
 
-func (c *managedConn) Freeze() (router.Unacked, bool) {
+func (*managedConn) Detach() bool { return true }
+
+func (c *managedConn) Queue() *router.Queue {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.frozen = true
-	return router.Unacked{Acked: c.acked, Stanzas: slices.Clone(c.unacked), Ambiguous: c.ambiguous}, true
+	return &router.Queue{Acked: c.acked, Stanzas: slices.Clone(c.unacked), Ambiguous: c.ambiguous}
+}
+
+func (c *managedConn) Received(handled uint32) {
+	c.mu.Lock()
+	if c.ambiguous {
+		c.mu.Unlock()
+		return
+	}
+	taken := c.unacked[:handled-c.acked]
+	c.acked, c.unacked = handled, c.unacked[len(taken):]
+	c.mu.Unlock()
+	c.s.Acknowledged(taken)
 }
 
 func (w *world) managedAt(node uint32, name, resource string) *managedClient {
@@ -165,6 +173,7 @@ func TestSessionOfAWithdrawnNodeResumes(t *testing.T) {
 			}
 			chat("before")
 			bob.receive(0)
+			bob.acknowledge() // no link reaches a withdrawn node, so its queue cannot move
 			w.down(3)
 			chat("during")
 			withdrawn := w.nodes[3].router
@@ -358,21 +367,6 @@ func TestOfflineLimitDuringTakeover(t *testing.T) {
 			t.Errorf("%d offline messages, want 2", len(queued))
 		}
 	})
-}
-
-// Returned implements router.Returner.
-func (c *managedConn) Returned(handled uint32) (router.Unacked, bool) {
-	c.mu.Lock()
-	if c.frozen || c.ambiguous {
-		c.mu.Unlock()
-		return router.Unacked{}, false
-	}
-	taken := c.unacked[:handled-c.acked]
-	c.acked, c.unacked = handled, c.unacked[len(taken):]
-	rest := router.Unacked{Acked: handled, Stanzas: slices.Clone(c.unacked)}
-	c.mu.Unlock()
-	c.s.Acknowledged(taken)
-	return rest, true
 }
 
 // TestResumingAwayFromARunningNode: as in a drain, the client gets the carbon copies that it missed, and no node sees it go offline.

@@ -15,7 +15,7 @@ import (
 func (c *managedConn) Numbered() (uint32, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.acked + uint32(len(c.unacked)), !c.frozen && !c.ambiguous
+	return c.acked + uint32(len(c.unacked)), !c.ambiguous
 }
 
 // watchingClient is a managedClient that applies the presence of its contacts.
@@ -73,7 +73,7 @@ func withWatcher(t *testing.T, home int, test func(t *testing.T, bob *watchingCl
 		}
 		bob.managedClient = w.managedAt(3, "bob", "desk")
 		bob.apply(0)
-		time.Sleep(2 * session.ReportEvery)
+		time.Sleep(2 * session.CopyEvery)
 		test(t, bob)
 		if !maps.Equal(bob.view, bob.want) {
 			t.Errorf("bob sees %v, want %v", bob.view, bob.want)
@@ -97,7 +97,7 @@ func TestResumptionSendsWhatChanged(t *testing.T) {
 		}, watchedContacts / 3},
 		"reported change not received": {func(bob *watchingClient) {
 			bob.setStatus(0, "out")
-			time.Sleep(2 * session.ReportEvery)
+			time.Sleep(2 * session.CopyEvery)
 		}, nothing, watchedContacts},
 		"received change undone": {func(bob *watchingClient) {
 			bob.setStatus(0, "out")
@@ -133,7 +133,7 @@ func TestResumptionSendsWhatChanged(t *testing.T) {
 func TestReportOfAnEarlierClaimIsIgnored(t *testing.T) {
 	withWatcher(t, 1, func(_ *testing.T, bob *watchingClient) {
 		bob.setStatus(0, "out")
-		time.Sleep(2 * session.ReportEvery)
+		time.Sleep(2 * session.CopyEvery)
 		reported := bob.h + 1
 		bob.w.step("kill 3")
 		bob.setStatus(0, "lunch")
@@ -141,7 +141,6 @@ func TestReportOfAnEarlierClaimIsIgnored(t *testing.T) {
 		bob.w.settle()
 		sent, _ := bob.conn.Numbered()
 		bob.apply(int(sent - reported))
-		bob.conn.Freeze()
 		bob.setStatus(0, "out")
 		bob.resume(1)
 		bob.apply(0)

@@ -11,6 +11,7 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -86,7 +87,12 @@ func withRoomAtFailedNode(t *testing.T, test func(t *testing.T, w *world, room j
 
 // claim moves a device's session record to a node, which is the first step of a resumption.
 func (w *world) claim(d *device, node uint32) {
-	w.mustMessage(message.ClaimEntry(&message.Claim{Session: d.session.ID(), User: d.session.JID().Bare().String(), Key: []byte("key"), Node: node, Incarnation: w.nodes[node].incarnation}))
+	w.failClaims.Store(true)
+	defer w.failClaims.Store(false)
+	q := router.ResumeRequest{User: d.session.User(), ID: d.session.ID(), Key: []byte("key"), Handled: d.count, Received: time.Now(), Sink: &wire{}}
+	if _, _, err := w.nodes[node].router.Resume(w.t.Context(), q); err == nil || message.Claims(w.messages, q.ID) != 1 {
+		w.t.Fatalf("the session is not claimed, or is attached: %v", err)
+	}
 }
 
 // leavesSeen counts the unavailable presences of bob that alice got from a room.

@@ -58,16 +58,24 @@ func (c *wire) End(stanza.StreamCondition, string) {
 // Suspend implements router.Suspender.
 func (c *wire) Suspend() {}
 
-// Returned implements router.Returner.
-func (c *wire) Returned(handled uint32) (router.Unacked, bool) {
+// Detach implements router.Mover.
+func (c *wire) Detach() bool { return true }
+
+// Received implements router.Mover.
+func (c *wire) Received(handled uint32) {
 	c.mu.Lock()
 	n := int(handled - c.base)
 	taken := slices.Clone(c.sent[c.acked:n])
 	c.acked = n
-	rest := router.Unacked{Acked: handled, Stanzas: slices.Clone(c.sent[n:])}
 	c.mu.Unlock()
 	c.s.Acknowledged(taken)
-	return rest, true
+}
+
+// Queue implements router.Mover.
+func (c *wire) Queue() *router.Queue {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return &router.Queue{Acked: c.base + uint32(c.acked), Stanzas: slices.Clone(c.sent[c.acked:])}
 }
 
 // deviceAt logs a client in whose session outlives its node.
@@ -107,7 +115,7 @@ func (d *device) hear(unread int, confirm bool) {
 	}
 	c.mu.Unlock()
 	if confirm {
-		c.Returned(d.count)
+		c.Received(d.count)
 	}
 }
 

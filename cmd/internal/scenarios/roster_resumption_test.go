@@ -20,7 +20,7 @@ func (c *managedClient) rosterPushes() (ids []string) {
 	return ids
 }
 
-// TestRosterAfterResumption: only unanswered pushes are repeated, and only an unanswered group change ends the session.
+// TestRosterAfterResumption: after a crash, only unanswered pushes are repeated, and only an unanswered group change ends the session.
 func TestRosterAfterResumption(t *testing.T) {
 	contacts := func(c *managedClient) {
 		for _, name := range []string{"x", "y"} {
@@ -52,6 +52,7 @@ func TestRosterAfterResumption(t *testing.T) {
 		change               func(*managedClient)
 		unanswered, repeated int
 		homeMoves            bool // instead of a resumption
+		handover             bool // instead of a crash
 		ended                stanza.StreamCondition
 	}{
 		{name: "answered", change: contacts},
@@ -63,6 +64,8 @@ func TestRosterAfterResumption(t *testing.T) {
 		{name: "several groups in one log record", change: batch},
 		{name: "group unanswered", change: group, unanswered: 1, ended: stanza.StreamReset},
 		{name: "group still queued", change: group, unanswered: 1, homeMoves: true},
+		{name: "partly answered, handed over", change: contacts, unanswered: 1, handover: true},
+		{name: "group unanswered, handed over", change: group, unanswered: 1, handover: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -83,9 +86,13 @@ func TestRosterAfterResumption(t *testing.T) {
 				bob.receive(0)
 				bob.acknowledge()
 				time.Sleep(time.Second)
-				if tc.homeMoves {
+				switch {
+				case tc.homeMoves:
 					w.step("home bob 2")
-				} else {
+				case tc.handover:
+					bob.resume(2)
+				default:
+					w.step("kill 3")
 					bob.resume(2)
 				}
 				time.Sleep(5 * time.Second)

@@ -9,7 +9,6 @@
 package blocking
 
 import (
-	"crypto/rand"
 	"sync/atomic"
 
 	"muster/feature/contacts/blocking/reach"
@@ -22,9 +21,6 @@ import (
 	"muster/router"
 	"muster/router/stanza"
 )
-
-// blocklistAttr is set on a session whose client fetched the list and wants pushes.
-const blocklistAttr = "blocklist"
 
 // Feature serves blocking lists.
 type Feature struct {
@@ -61,6 +57,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, nsPrivacy)
 	}
 	reg.OnBind(bound)
+	reg.OnBind(catchUp)
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.Watch(state.Lists, f.changed)
 	return nil
@@ -78,11 +75,13 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(refusal))
 		return
 	}
-	if err := c.SetAttr(c.Session, blocklistAttr, "on"); err != nil {
+
+	list := state.List(c.State(), c.User())
+	if err := c.SetAttr(c.Session, blocklistAttr, checksum(list)); err != nil {
 		c.Reply(iq.ErrorReply(stanza.FromFault(err)))
 		return
 	}
-	c.Reply(iq.Result(render("blocklist", state.List(c.State(), c.User()))))
+	c.Reply(iq.Result(render("blocklist", list)))
 }
 
 func admit(c *router.Ctx, iq *stanza.Packet, typ string) *stanza.Error {
@@ -166,11 +165,9 @@ func (f *Feature) changed(ch fsm.Change) {
 		}
 		pushBlocklist(c)
 		for _, at := range c.Sessions() {
-			if at.Attr(blocklistAttr) == "" {
-				continue
+			if at.Attr(blocklistAttr) != "" {
+				push(c, at, local, []jid.JID{blocked})
 			}
-			inner := render(local, []jid.JID{blocked})
-			c.Deliver(at, stanza.WithInner(stanza.KindIQ, stanza.TypeSet, "push-"+rand.Text(), c.User(), at.JID, inner))
 		}
 	})
 }

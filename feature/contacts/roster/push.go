@@ -21,7 +21,7 @@ const pushPrefix = "push-"
 // unanswered describes the pushes that a client may not have received.
 type unanswered struct {
 	since  string // the version before the first of them
-	claims string // the session's claim when they were sent; a later claim has lost that outbound queue
+	claims string // the session's QueueClaim when they were sent
 	lastID string
 }
 
@@ -35,7 +35,7 @@ func unansweredOf(at *router.Attached) (u unanswered, ok bool) {
 
 func (u unanswered) attr() string { return u.since + " " + u.claims + " " + u.lastID }
 
-func claimsOf(at *router.Attached) string { return strconv.FormatUint(at.Claims(), 10) }
+func claimsOf(at *router.Attached) string { return strconv.FormatUint(at.QueueClaim(), 10) }
 
 func clearUnanswered(c *router.Ctx) {
 	_ = c.SetAttr(c.Session, unansweredAttr, "") // a removal cannot fail
@@ -71,7 +71,7 @@ func observeReply(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 // recovery, because no session outlives a restore.
 const historyMark = "roster.history"
 
-// catchUp pushes what a session missed while it was not attached, and what it may have lost by resuming at another node.
+// catchUp pushes what a session missed while it was not attached, and what it may have lost with a node that crashed.
 func catchUp(c *router.Ctx) {
 	at := c.Session
 	if !at.Reattached() || at.Attr(mark) == "" {
@@ -96,22 +96,8 @@ func catchUp(c *router.Ctx) {
 		return
 	}
 	since = pushDeltas(c, deltas, since)
-	hideFormerContacts(c, deltas)
 	if lost { // not on every takeover: it reads the account of each contact
 		pushNames(c, since)
-	}
-}
-
-// hideFormerContacts repeats the unavailable presence that a resumed client has missed with the end of a subscription.
-// The presence snapshot follows, and covers only the present contacts.
-func hideFormerContacts(c *router.Ctx, deltas []state.Delta) {
-	if c.Session.TracksView() || !c.Session.Available() {
-		return
-	}
-	for _, d := range deltas {
-		if now, _ := state.Get(c.State(), c.User(), d.Item.Contact); !now.Sub.HasTo() {
-			c.ShowPresence(c.Session, stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", d.Item.Contact, c.User(), nil), 0)
-		}
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 // A session attribute records up to which publication time the session has the service's items, so that its next home
 // node sends only later ones. One time covers all nodes: notifications follow the order of the log.
 
-// progressAttr holds the session's claims and that time. After a resumption at another node it is void, because
-// notifications may have been lost with the connection.
+// progressAttr holds the session's QueueClaim and that time. It is void once the outbound queue is lost.
 const progressAttr = "pubsub-notified"
 
 // Each change of an attribute rewrites the record of a resumable session, so changes are delayed and spaced out.
@@ -35,7 +34,7 @@ type progressKey struct{}
 func notifiedUntil(at *router.Attached) time.Time {
 	var claims uint64
 	var nanos int64
-	if _, err := fmt.Sscan(at.Attr(progressAttr), &claims, &nanos); err != nil || claims != at.Claims() {
+	if _, err := fmt.Sscan(at.Attr(progressAttr), &claims, &nanos); err != nil || claims != at.QueueClaim() {
 		return time.Time{}
 	}
 	return time.Unix(0, nanos)
@@ -60,7 +59,7 @@ func advance(c *router.Ctx, at *router.Attached, until time.Time) {
 	p.pending = true
 	c.After(max(progressDelay, time.Until(p.saved.Add(progressInterval))), func(c *router.Ctx) {
 		if p.pending, p.saved = false, time.Now(); !at.Gone() {
-			_ = c.SetAttr(at, progressAttr, fmt.Sprint(at.Claims(), p.until.UnixNano())) // without it, items are sent twice
+			_ = c.SetAttr(at, progressAttr, fmt.Sprint(at.QueueClaim(), p.until.UnixNano())) // without it, items are sent twice
 		}
 	})
 }

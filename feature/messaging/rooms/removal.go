@@ -40,12 +40,12 @@ func keepNotice(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *stanza.
 		}
 		p = stanza.WithInner(p.Kind, p.Type, "", p.From, p.To, b.Bytes())
 	}
-	_ = c.SetAttr(at, removedKey(p.From), strconv.FormatUint(at.Claims(), 10)+" "+string(p.AppendTo(nil))) // a session without room for it gets the notice once
+	_ = c.SetAttr(at, removedKey(p.From), strconv.FormatUint(at.QueueClaim(), 10)+" "+string(p.AppendTo(nil))) // a session without room for it gets the notice once
 }
 
 // repeatNotices sends a resumed session the removal notices that its client has not confirmed.
 func repeatNotices(c *router.Ctx, at *router.Attached) {
-	now := strconv.FormatUint(at.Claims(), 10)
+	now := strconv.FormatUint(at.QueueClaim(), 10)
 	at.Attrs(removedAttr, func(key, value string) {
 		claims, xml, _ := strings.Cut(value, " ")
 		if p, err := stanza.ParsePacket([]byte(xml)); err == nil && claims != now {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	roster "muster/feature/contacts/roster/state"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
@@ -148,19 +147,6 @@ func (f *Feature) hide(c *router.Ctx, to jid.JID, keep []string) {
 				f.markLeft(c, to)
 			}
 			f.queue.Inject(c, farewell(c.User(), res.name, to, room))
-		}
-	}
-}
-
-// hideOffline tells a client that has resumed at another node which of its contacts on peers are offline. It may have
-// missed their unavailable presence, and the answer to a probe does not repeat that.
-func (f *Feature) hideOffline(c *router.Ctx) {
-	if !c.Session.Reattached() || !c.Session.Available() || c.Session.TracksView() || f.firstLink() == nil {
-		return
-	}
-	for _, item := range roster.Items(c.State(), c.User()) {
-		if item.Sub.HasTo() && f.r.IsPeer(item.Contact) && len(f.loadShown(item.Contact).to[c.User()]) == 0 {
-			c.ShowPresence(c.Session, farewell(item.Contact, "", c.User(), false), 0)
 		}
 	}
 }

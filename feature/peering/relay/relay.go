@@ -101,7 +101,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCall(askJoined, f.joined)
 	reg.OnCall(askLeft, f.left)
 	reg.OnCallNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
-	reg.OnBind(f.hideOffline)
 	reg.OnRehome(f.rehomed)
 	reg.Watch(state.UnconfirmedTable, f.unconfirmedChanged)
 	reg.OnStop(f.stopped)

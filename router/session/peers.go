@@ -1,0 +1,124 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"muster/log"
+)
+
+// The RPCs between the session tables of two nodes.
+const (
+	callCopy  = "session.copy"  // updates view copies
+	callFetch = "session.fetch" // fetchRequest; the response is a Transfer, or null
+	callTake  = "session.take"  // takeRequest
+)
+
+// callTimeout limits those RPCs. It exceeds pauseTimeout plus commitTimeout.
+const callTimeout = 5 * time.Second
+
+// fetchRequest asks a node what it has of a session. The caller has checked the client's key against the record.
+type fetchRequest struct {
+	Session   uint64 `json:"session"`
+	Claims    uint64 `json:"claims"`
+	Requested int64  `json:"requested"` // see Recorded.Requested; only for the owner
+	Owner     uint32 `json:"owner"`     // the node that the record names
+	Handled   uint32 `json:"handled"`   // the client's XEP-0198 count
+}
+
+// Call handles an RPC from another node's table, and returns false for any other method. It never blocks.
+func (t *Table) Call(peer uint32, method string, body []byte, reply func([]byte, error)) bool {
+	switch method {
+	case callCopy:
+		reply(t.storeCopies(body))
+	case callFetch:
+		serve(t, body, reply, t.fetch)
+	case callTake:
+		serve(t, body, reply, func(ctx context.Context, q takeRequest) (bool, error) { return t.take(ctx, peer, q) })
+	default:
+		return false
+	}
+	return true
+}
+
+func serve[Q, A any](t *Table, body []byte, reply func([]byte, error), handle func(context.Context, Q) (A, error)) {
+	go t.node.Guard("handover", func() {
+		var q Q
+		if err := json.Unmarshal(body, &q); err != nil {
+			reply(nil, err)
+			return
+		}
+
+		ctx, cancel := context.WithTimeout(t.ctx, callTimeout)
+		defer cancel()
+		answer, err := handle(ctx, q)
+		if err != nil {
+			reply(nil, err)
+			return
+		}
+		reply(json.Marshal(answer))
+	})
+}
+
+func (t *Table) call(ctx context.Context, node uint32, method string, request, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	body, _ := json.Marshal(request) // numbers only
+	body, err := t.node.CallNode(ctx, node, method, body)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, response)
+}
+
+// fetchFrom calls fetch on a node, which may be this one.
+func (t *Table) fetchFrom(ctx context.Context, node uint32, q fetchRequest) (tr *Transfer, err error) {
+	if node != q.Owner {
+		q.Requested = 0
+	}
+	if node == t.self {
+		return t.fetch(ctx, q)
+	}
+	err = t.call(ctx, node, callFetch, q, &tr)
+	return tr, err
+}
+
+// handsOver reports whether all nodes that serve users run a release with these RPCs.
+func (t *Table) handsOver() bool {
+	for _, n := range t.node.Members() {
+		if n.Up && !n.Witness && n.NewestVersion < log.SessionHandover {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *Table) isUp(k keeper) bool {
+	n, ok := t.node.Member(k.node)
+	return ok && n.Up && n.Incarnation == k.incarnation
+}
+
+// peers returns the other nodes that can take over sessions, the preferred ones first.
+func (t *Table) peers(preferred ...uint32) (all []keeper) {
+	if t.node.IsIsolated() || !t.handsOver() {
+		return nil
+	}
+	for id, n := range t.node.Members() {
+		if id != t.self && n.Up && !n.Witness {
+			all = append(all, keeper{id, n.Incarnation})
+		}
+	}
+
+	rank := func(k keeper) uint { return uint(slices.Index(preferred, k.node)) } // the others come last
+	slices.SortFunc(all, func(a, b keeper) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.node, b.node)) })
+	return all
+}
+
+// successors returns the peers, beginning with the one at which the client is told to resume (Location).
+func (s *Session) successors() []keeper {
+	home, _, _ := s.t.node.Locate(s.user)
+	return s.t.peers(home.Node, home.Backup)
+}

@@ -1,0 +1,80 @@
+package session
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"unique"
+
+	"muster/router/wire"
+)
+
+func sampleTransfer(contacts int) *Transfer {
+	tr := &Transfer{Session: 7, Claims: 2, Rooms: []roomState{{Room: "a@rooms", Sent: 5, Presence: 3}},
+		Queue: &Queue{Acked: math.MaxUint32, Stanzas: Stanzas{message("chat", "bob", "1"), message("chat", "bob", "2")}}}
+	for i := range contacts {
+		tr.View = append(tr.View, viewEntry{key: unique.Make(addr(fmt.Sprint("user", i, "/x"))), version: 1})
+	}
+	return tr
+}
+
+// loadTransfer returns what a client with that count gets first.
+func (g *rig) loadTransfer(encoded []byte, handled uint32) (*client, *takeover) {
+	c, k := &client{}, &takeover{ResumeRequest: ResumeRequest{Handled: handled}, transfer: new(Transfer)}
+	if json.Unmarshal(encoded, k.transfer) == nil {
+		g.table.newSession(7, addr("bob"), c, "", "").load(k, addr("bob/b"))
+	}
+	return c, k
+}
+
+func TestTransferredCountWrapsAround(t *testing.T) {
+	encoded, _ := json.Marshal(sampleTransfer(1))
+	both := []string{"message chat ann 1", "message chat ann 2"}
+	for handled, want := range map[uint32][]string{math.MaxUint32: both, 0: both[1:], 1: nil, 2: both} {
+		if c, _ := newRig(t).loadTransfer(encoded, handled); !slices.Equal(c.got, want) {
+			t.Errorf("after %d, the client gets %q, want %q", handled, c.got, want)
+		}
+	}
+}
+
+func FuzzTransfer(f *testing.F) {
+	encoded, _ := json.Marshal(sampleTransfer(2))
+	f.Add(encoded, uint32(0))
+	f.Fuzz(func(t *testing.T, encoded []byte, handled uint32) {
+		c, k := newRig(t).loadTransfer(encoded, handled)
+		if k.move.HasQueue && len(k.received)+len(c.got) != len(k.transfer.Queue.Stanzas) {
+			t.Errorf("%d received and %d sent of %d", len(k.received), len(c.got), len(k.transfer.Queue.Stanzas))
+		}
+	})
+}
+
+func FuzzCopyUpdate(f *testing.F) {
+	f.Add((&copyUpdate{session: 7, replaces: true, entries: sampleTransfer(2).View, report: &viewReport{Count: 1}}).appendTo(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r := &wire.Reader{B: b}
+		u := readCopyUpdate(r)
+		if r.Bad {
+			return
+		}
+
+		new(keptView).apply(&u)
+		if again := readCopyUpdate(&wire.Reader{B: u.appendTo(nil)}); !slices.Equal(again.entries, u.entries) {
+			t.Errorf("%v became %v", u.entries, again.entries)
+		}
+	})
+}
+
+// BenchmarkTransfer reports the cost of encoding and loading a session.
+func BenchmarkTransfer(b *testing.B) {
+	for _, contacts := range []int{50, 5000} {
+		b.Run(fmt.Sprint(contacts, " contacts"), func(b *testing.B) {
+			g, tr := newRig(b), sampleTransfer(contacts)
+			for b.Loop() {
+				encoded, _ := json.Marshal(tr)
+				g.loadTransfer(encoded, 0)
+			}
+		})
+	}
+}

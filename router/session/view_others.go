@@ -1,0 +1,215 @@
+package session
+
+import (
+	"slices"
+	"strings"
+	"unique"
+
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// This file tracks the part of a client's view that no snapshot covers: directed and remote presence, rooms of other
+// servers, and withdrawals that the client has not acknowledged. Local MUC rooms use presence positions instead.
+
+// maxOthers limits those senders, because a remote server can invent any number of them.
+const maxOthers = 20_000
+
+// untracked stands for the senders beyond maxOthers. Like a remote room, it prevents a resumption after a crash.
+var untracked = unique.Make(jid.JID{})
+
+// other is an entry of view.others.
+type other struct {
+	origin origin
+	end    *stanza.Packet // the unavailable presence, until the client acknowledges it
+}
+
+// senderOf returns the view's key for an available or unavailable presence. It returns false if the stanza changes nothing.
+func (s *Session) senderOf(p *stanza.Packet) (resourceKey, origin, bool) {
+	availability := p.Kind == stanza.KindPresence && (p.Type == "" || p.Type == stanza.TypeUnavailable)
+	if !availability || p.Stamp != nil || p.From.IsZero() {
+		return resourceKey{}, 0, false
+	}
+
+	x, occupant := p.Child(stanza.NSMUCUser, "x")
+	if !occupant || s.t.node.IsLocal(p.From) {
+		return unique.Make(p.From), fromSender, true
+	}
+	if s.t.node.IsService(p.From) || p.Type == stanza.TypeUnavailable && !endsMembership(p.Element(x)) {
+		return resourceKey{}, 0, false
+	}
+	return unique.Make(p.From.Bare()), fromRoom, true
+}
+
+// endsMembership reports whether an occupant's unavailable presence is the client's own, and not a change of nickname
+// (XEP-0045 sections 7.14 and 7.6).
+func endsMembership(x *stanza.Element) bool {
+	codes := x.All(stanza.NSMUCUser, "status")
+	has := func(code string) bool {
+		return slices.ContainsFunc(codes, func(status *stanza.Element) bool { return status.Attr("code") == code })
+	}
+	return has("110") && !has("303") || x.Find(stanza.NSMUCUser, "destroy") != nil
+}
+
+// noteOther enters a presence that the client gets outside a snapshot. The caller must hold the s.out mutex.
+func (s *Session) noteOther(p *stanza.Packet) {
+	if s.t.node.IsLocal(p.From) {
+		s.view.bypassedBy(p)
+	}
+	key, from, ok := s.senderOf(p)
+	if !ok {
+		return
+	}
+
+	old, known := s.view.others[key]
+	if from == fromSender && old.origin == fromRoom { // a room's own presence, which announces its avatar
+		return
+	}
+	if p.Type == stanza.TypeUnavailable {
+		if known {
+			s.noteWithdrawal(key, p)
+		}
+		return
+	}
+
+	if !known && len(s.view.others) >= maxOthers {
+		key, from = untracked, fromRoom
+		old = s.view.others[key]
+	}
+	s.view.setOther(key, other{origin: from})
+	if old.origin != from {
+		s.copyAhead(viewEntry{key: key, origin: from})
+	}
+}
+
+func (v *view) setOther(key resourceKey, e other) {
+	if v.others == nil {
+		v.others = map[resourceKey]other{}
+	}
+	v.others[key] = e
+}
+
+// noteWithdrawal keeps a sender in the view until the client acknowledges p. The caller must hold the s.out mutex.
+func (s *Session) noteWithdrawal(key resourceKey, p *stanza.Packet) {
+	if !s.copy.wanted {
+		delete(s.view.others, key)
+		return
+	}
+
+	e := other{withdrawing, p}
+	if s.view.others[key].origin == fromRoom { // only the room can say why the client has left
+		e.origin = fromRoom
+	}
+	s.view.setOther(key, e)
+}
+
+// restoreWithdrawal takes the stanzas of a transferred queue in order, and finds those that end an entry of the view.
+func (s *Session) restoreWithdrawal(p *stanza.Packet) {
+	key, from, ok := s.senderOf(p)
+	e := s.view.others[key]
+	ownRoom := e.origin == fromRoom && from == fromRoom
+	if !ok || e.origin != withdrawing && !ownRoom {
+		return
+	}
+
+	e.end = nil
+	if p.Type == stanza.TypeUnavailable {
+		e.end = p
+	}
+	s.view.setOther(key, e)
+}
+
+// withdraw tells the client that a sender is unavailable. The caller must hold the s.out mutex.
+func (s *Session) withdraw(key resourceKey, batch Batch) {
+	p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", key.Value(), s.user, nil)
+	s.noteWithdrawal(key, p)
+	s.write(p, batch)
+}
+
+// confirmWithdrawals removes the senders whose unavailable presence is among the acknowledged stanzas.
+func (s *Session) confirmWithdrawals(ps []*stanza.Packet) {
+	for _, p := range ps {
+		if p.Type != stanza.TypeUnavailable {
+			continue
+		}
+		key, _, ok := s.senderOf(p)
+		if !ok {
+			continue
+		}
+
+		s.out.Lock()
+		if s.view.others[key].end == p {
+			delete(s.view.others, key)
+			s.copyRemoval(key)
+		}
+		s.out.Unlock()
+	}
+}
+
+// withdrawOthers follows a loss of stanzas. It withdraws the presence that no snapshot covers, and returns the local
+// senders of directed presence. The caller must hold the s.out mutex.
+func (s *Session) withdrawOthers() (directed []jid.JID) {
+	var keys []resourceKey
+	for key, e := range s.view.others {
+		if _, inSnapshot := s.view.seen[key]; inSnapshot {
+			delete(s.view.others, key)
+		} else if e.end == nil && e.origin != fromRoom {
+			keys = append(keys, key)
+		}
+	}
+	slices.SortFunc(keys, func(a, b resourceKey) int { return strings.Compare(a.Value().String(), b.Value().String()) })
+
+	for _, key := range keys {
+		if s.view.others[key].origin == fromSender && s.t.node.IsLocal(key.Value()) {
+			directed = append(directed, key.Value())
+		}
+		s.withdraw(key, nil)
+	}
+	return directed
+}
+
+// Reconcile is called when this node has rejoined after it was declared down. The home nodes have meanwhile dropped its
+// sessions' stanzas, and have taken them out of remote rooms. It returns the probes to send once the sessions attach.
+func (t *Table) Reconcile() (probe func()) {
+	directed := map[*Session][]jid.JID{}
+	for _, s := range t.All() {
+		if _, bound := s.Info(); !bound {
+			continue
+		}
+
+		s.out.Lock()
+		lost := s.view.inRemoteRoom()
+		if !lost {
+			directed[s] = s.withdrawOthers()
+		}
+		s.out.Unlock()
+
+		if lost {
+			s.Terminate(stanza.StreamReset, obstacleRemoteRoom+"; log in again")
+		}
+	}
+
+	return func() {
+		for s, senders := range directed {
+			s.probe(senders)
+		}
+	}
+}
+
+// probe asks local users whether their directed presence still holds. Remote contacts are probed on every attach. Other
+// remote senders are not, because a probe would tell them that the user is online.
+func (s *Session) probe(senders []jid.JID) {
+	for _, sender := range senders {
+		s.t.node.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", s.full, sender, nil))
+	}
+}
+
+// inRemoteRoom reports whether the client would have a wrong occupant list or miss messages after a loss of stanzas.
+func (v *view) inRemoteRoom() bool {
+	for _, e := range v.others {
+		if e.origin == fromRoom {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,49 @@
+package router
+
+import (
+	"time"
+
+	"muster/router/frame"
+	"muster/router/session"
+)
+
+// refreshViewCopies keeps the copies of this node's sessions' views current: periodically, and when a node has started
+// or gone down.
+func (r *Router) refreshViewCopies() {
+	tick := time.NewTicker(session.CopyEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-r.membersChanged:
+		case <-r.ctx.Done():
+			return
+		}
+		r.sessions.RefreshCopies()
+	}
+}
+
+// snapshot is the state of the presence snapshot that the OnBind handlers send a reattached session.
+type snapshot struct {
+	view       *frame.Digest // the presence that the client had when the session attached; nil if unknown
+	kept       frame.Buckets // the part of it that the snapshot omits
+	handedOver bool
+	partial    bool // see ViewUnknown
+}
+
+// KeepPresence takes the digest of all presence that a session may see, and returns the buckets that its client already
+// has. The snapshot must omit those and contain all others. The result is empty outside an OnBind handler.
+func (at *Attached) KeepPresence(visible *frame.Digest) frame.Buckets {
+	s := at.snapshot
+	if s == nil || s.view == nil {
+		return 0
+	}
+
+	s.kept = s.view.Match(visible)
+	s.view = nil
+	return s.kept
+}
+
+// ViewUnknown reports, in an OnBind handler, that no node knows which contacts the client shows. That happens only
+// before cluster version 8.
+func (at *Attached) ViewUnknown() bool { return at.snapshot != nil && at.snapshot.partial }
