@@ -57,7 +57,6 @@ func play(t *testing.T, s Script) outcome {
 	dir := fmt.Sprintf("%s/muster-sim-%019d-%06d", scratch(), time.Now().UnixNano(), runs.Add(1)) // os.MkdirTemp needs random numbers
 	check(t, os.Mkdir(dir, 0o700))
 	defer os.RemoveAll(dir)
-	s.Expect = nil
 	request, err := json.Marshal(job{s.String(), string(unit)})
 	check(t, err)
 	self, err := os.Executable()

@@ -29,20 +29,7 @@ type Script struct {
 	Witness  bool // in addition to Nodes
 	NoBounce bool // session.bounce_without_quorum is off
 	Peer     bool // a peer cluster with one node
-	Expect   *KnownFault
 	Steps    []Step
-}
-
-// KnownFault marks a script as an expected failure: "expect CHECK[,CHECK...] after VERB[,VERB...]".
-type KnownFault struct {
-	Checks []string // the script must break the first; random seeds show the same fault by any of them
-	Verbs  []string // the fault does not occur without one of these
-}
-
-// Covers reports whether the fault can break a check.
-func (k *KnownFault) Covers(check string) bool {
-	invariant, _, _ := strings.Cut(check, ".")
-	return k != nil && (slices.Contains(k.Checks, check) || slices.Contains(k.Checks, invariant+".*"))
 }
 
 // String returns the text that Parse reads.
@@ -56,9 +43,6 @@ func (s Script) String() string {
 	}
 	if s.Peer {
 		text += "peer\n"
-	}
-	if s.Expect != nil {
-		text += fmt.Sprintf("expect %s after %s\n", strings.Join(s.Expect.Checks, ","), strings.Join(s.Expect.Verbs, ","))
 	}
 	for _, step := range s.Steps {
 		text += step.String() + "\n"
@@ -104,10 +88,8 @@ func (s *Script) parseLine(words []string) (err error) {
 		s.NoBounce = true
 	case words[0] == "peer" && len(words) == 1:
 		s.Peer = true
-	case words[0] == "expect" && len(words) == 4 && words[2] == "after":
-		s.Expect = &KnownFault{strings.Split(words[1], ","), strings.Split(words[3], ",")}
-	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer", "expect"}, words[0]):
-		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce, peer, or expect CHECK,… after VERB,…")
+	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer"}, words[0]):
+		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce or peer")
 	default:
 		s.Steps, err = append(s.Steps, words), Step(words).validate()
 	}

@@ -53,7 +53,7 @@ func TestParse(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	f.Add(Generate(1).String())
-	f.Add("expect loss.record after clock\nafter 1s kill n1,n2")
+	f.Add("no-bounce\nafter 1s kill n1,n2")
 	f.Fuzz(func(t *testing.T, text string) {
 		if s, err := Parse(text); err == nil {
 			if again, err := Parse(s.String()); err != nil || !reflect.DeepEqual(again, s) {

@@ -22,7 +22,6 @@ var (
 	scriptFlag = flag.String("script", "", "play this file instead of those in testdata")
 	shrinkFlag = flag.String("shrink", "first", "what to shrink: the first failure, none, or the first failure of a named check")
 	triesFlag  = flag.Int("tries", 1, "play each script with this many consecutive seeds")
-	strictFlag = flag.Bool("strict", false, "let seeds fail on known faults too")
 	outFlag    = flag.String("out", os.TempDir(), "the directory for scripts and traces")
 )
 
@@ -47,24 +46,7 @@ func scriptFiles() []string {
 
 func nameOf(path string) string { return strings.TrimSuffix(filepath.Base(path), ".sim") }
 
-// tries returns with how many seeds a script is played at most. Any change to the product changes the timing of a
-// run, so an expected failure that needs a race may need another seed.
-func tries(s Script) int {
-	if s.Expect != nil {
-		return max(*triesFlag, 40)
-	}
-	return *triesFlag
-}
-
-func unexpected(s Script, o outcome) bool {
-	return slices.ContainsFunc(o.Violations, func(v Violation) bool { return !s.Expect.Covers(v.Check) })
-}
-
-func decided(s Script, o outcome) bool {
-	return unexpected(s, o) || s.Expect != nil && o.Broke(s.Expect.Checks[0])
-}
-
-// TestScripts plays the regression tests and the expected failures.
+// TestScripts plays the regression tests.
 func TestScripts(t *testing.T) {
 	paths := scriptFiles()
 	if *scriptFlag != "" {
@@ -75,7 +57,7 @@ func TestScripts(t *testing.T) {
 			t.Parallel()
 			s := load(t, path)
 			o := play(t, s)
-			for try := 1; try < tries(s) && !decided(s, o); try++ {
+			for try := 1; try < *triesFlag && len(o.Violations) == 0; try++ {
 				s.Seed++
 				o = play(t, s)
 			}
@@ -83,12 +65,8 @@ func TestScripts(t *testing.T) {
 				fmt.Printf("%d steps in %v, skipped: %q; digest %s; trace in %s\n", len(s.Steps), o.Elapsed.Round(time.Second), o.Skipped, o.Digest, save(t, nameOf(path)+".trace", o.trace))
 			}
 			switch {
-			case unexpected(s, o):
+			case len(o.Violations) > 0:
 				fail(t, nameOf(path), s, o)
-			case s.Expect != nil && !o.Broke(s.Expect.Checks[0]):
-				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
-			case s.Expect != nil:
-				fmt.Printf("expected failure: %s (%s with seed %d)\n", nameOf(path), s.Expect.Checks[0], s.Seed)
 			case len(s.Steps) < unshrunkSteps:
 				checkApplied(t, path, o)
 			}
@@ -108,16 +86,10 @@ func checkApplied(t *testing.T, path string, o outcome) {
 	}
 }
 
-// TestSeeds plays random scripts. One that meets a known fault is played again without the verbs that cause it.
+// TestSeeds plays random scripts.
 func TestSeeds(t *testing.T) {
 	if *seedsFlag == 0 {
 		t.Fatal("the number of seeds must be at least 1")
-	}
-	known := map[string]*KnownFault{}
-	for _, path := range scriptFiles() {
-		if s := load(t, path); s.Expect != nil && !*strictFlag {
-			known[nameOf(path)] = s.Expect
-		}
 	}
 	total := tally{kinds: map[string]int{}, counts: map[string]int{}}
 	var next atomic.Uint64
@@ -125,7 +97,7 @@ func TestSeeds(t *testing.T) {
 		for range *seedsFlag {
 			t.Run("", func(t *testing.T) {
 				t.Parallel()
-				playSeed(t, *fromFlag+next.Add(1)-1, known, &total)
+				playSeed(t, *fromFlag+next.Add(1)-1, &total)
 			})
 		}
 	})
@@ -134,45 +106,16 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-func playSeed(t *testing.T, seed uint64, known map[string]*KnownFault, total *tally) {
-	for s := Generate(seed); ; {
-		o := play(t, s)
-		total.add(o)
-		if len(o.Violations) == 0 {
-			fmt.Printf("seed %d: passed (%d steps, %v, %.1f s of CPU)\n", seed, len(o.Played.Steps), o.Elapsed.Round(time.Second), o.cpu.Seconds())
-			return
-		}
-		name := explain(o.Result, known)
-		if name == "" {
-			fail(t, fmt.Sprint("seed-", seed), s, o)
-			return
-		}
-		fmt.Printf("seed %d: %s resembles the known fault %s; repeating without %v\n", seed, o.checks(), name, known[name].Verbs)
-		save(t, fmt.Sprintf("seed-%d-%s.sim", seed, name), []byte(o.comments()+s.String()))
-		s = s.Without(known[name].Verbs...)
-	}
-}
+func playSeed(t *testing.T, seed uint64, total *tally) {
+	s := Generate(seed)
+	o := play(t, s)
+	total.add(o)
 
-// explain returns a known fault that can cause a violation, or "" unless each violation has one.
-func explain(r Result, known map[string]*KnownFault) (cause string) {
-	names := slices.Sorted(maps.Keys(known))
-	for _, v := range slices.Backward(r.Violations) {
-		i := slices.IndexFunc(names, func(name string) bool {
-			return known[name].Covers(v.Check) && len(r.Played.Without(known[name].Verbs...).Steps) < len(r.Played.Steps)
-		})
-		if i < 0 {
-			return ""
-		}
-		cause = names[i]
+	if len(o.Violations) > 0 {
+		fail(t, fmt.Sprint("seed-", seed), s, o)
+		return
 	}
-	return cause
-}
-
-func (r Result) checks() (names []string) {
-	for _, v := range r.Violations {
-		names = append(names, v.Check)
-	}
-	return names
+	fmt.Printf("seed %d: passed (%d steps, %v, %.1f s of CPU)\n", seed, len(o.Played.Steps), o.Elapsed.Round(time.Second), o.cpu.Seconds())
 }
 
 func (r Result) comments() (text string) {
@@ -220,7 +163,6 @@ func save(t *testing.T, name string, content []byte) string {
 
 type tally struct {
 	sync.Mutex
-	runs          int
 	cpu           time.Duration
 	kinds, counts map[string]int
 }
@@ -228,7 +170,6 @@ type tally struct {
 func (a *tally) add(o outcome) {
 	a.Lock()
 	defer a.Unlock()
-	a.runs++
 	a.cpu += o.cpu
 	for kind, n := range o.Kinds {
 		a.kinds[kind] += n
@@ -239,7 +180,7 @@ func (a *tally) add(o outcome) {
 }
 
 func (a *tally) print() {
-	fmt.Printf("%d seeds in %d runs, %.1f s of CPU per seed, %d entry kinds\n", *seedsFlag, a.runs, a.cpu.Seconds()/float64(*seedsFlag), len(a.kinds))
+	fmt.Printf("%d seeds, %.1f s of CPU per seed, %d entry kinds\n", *seedsFlag, a.cpu.Seconds()/float64(*seedsFlag), len(a.kinds))
 	for _, what := range slices.Sorted(maps.Keys(a.counts)) {
 		if !strings.HasPrefix(what, "step ") {
 			fmt.Printf("%8d %s\n", a.counts[what], what)
