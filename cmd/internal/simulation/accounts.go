@@ -61,7 +61,6 @@ func (w *world) erase(args []string) bool {
 
 func (w *world) deleteAccount(a *account, operation string, in input, lastVersion string) bool {
 	c := w.clusterOf(a)
-	w.released = append(w.released, w.jid(a))
 	return w.change(func() error { return tolerate(fault.NotFound, w.do(c, operation, in, nil)) }, func(f facts) {
 		f.drop(func(key fact) bool { return key.of == a.number })
 		f.put(fact{kind: deletedFact, to: a.number}, lastVersion)
@@ -73,7 +72,7 @@ func (w *world) rename(args []string) bool {
 	if a == nil || w.holder(args[1]) != nil {
 		return false
 	}
-	a.names, w.released = append(a.names, args[1]), append(w.released, userJID(args[0]))
+	a.names = append(a.names, args[1])
 	renamed := w.change(func() error {
 		return w.ensureUser(w.clusterOf(a), args[1], "user.rename", input{"user": userJID(args[0]), "to": userJID(args[1])})
 	}, func(f facts) { f[a.fact(nameFact)] = args[1] })

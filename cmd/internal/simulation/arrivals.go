@@ -2,16 +2,19 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 	"time"
 )
 
 // arrivals is what a session remembers of the sequence in which it received stanzas.
 type arrivals struct {
 	chats   []*token
-	bounces []*token
-	gone    []string // full JIDs whose last presence was unavailable
+	bounces []bounce
 	stays   []*stay
+}
+
+type bounce struct {
+	token *token
+	at    time.Time
 }
 
 // stay lists the new messages that a session received between joining a room and leaving it.
@@ -25,8 +28,6 @@ func (d *device) checkArrival(e *element) {
 	t := d.w.tokenOf(e)
 	_, repeated := d.session.received[t]
 	switch {
-	case e.Name == "presence":
-		d.checkUnavailable(e.Attr("from"), e.Attr("type"))
 	case t == nil:
 	case e.Attr("type") == "error":
 		d.checkBounce(t)
@@ -38,40 +39,24 @@ func (d *device) checkArrival(e *element) {
 	}
 }
 
-// checkUnavailable checks that a contact's resource goes offline once. It does not cover resumed sessions: their new node
-// cannot know which presence the client has, and sends it again.
-func (d *device) checkUnavailable(from, kind string) {
-	s := d.session
-	switch {
-	case s.resumed || from == bare(from) || strings.HasSuffix(bare(from), roomDomain):
-	case kind == "":
-		s.gone = filter(s.gone, func(jid string) bool { return jid != from })
-	case kind != "unavailable":
-	case d.w.peer != nil && slices.Contains(d.w.released, bare(from)): // peering.md: both clusters may withdraw it
-	case slices.Contains(s.gone, from) && d.mayCrossClusters(from) && !d.w.calmFor(time.Minute):
-		// peering.md: a cluster that returns, or the successor of a failed node, may withdraw the presence again.
-	case slices.Contains(s.gone, from):
-		d.w.violate("cache.unavailable", "%v received unavailable presence from %s twice in a row", d, from)
-	default:
-		s.gone = append(s.gone, from)
-	}
-}
-
-// mayCrossClusters reports whether the session is at the peer, or a holder of the sender's JID has been there.
-func (d *device) mayCrossClusters(from string) bool {
-	return d.w.peer != nil && slices.Contains(d.w.peer.machines, d.session.nodes[0]) || slices.ContainsFunc(d.w.accounts, func(a *account) bool {
-		return a.moved && slices.ContainsFunc(a.names, func(name string) bool { return userJID(name) == bare(from) })
-	})
-}
-
-// checkBounce checks that a message bounces once. The error is transient, so a failover or fallback may repeat it (availability.md).
+// checkBounce checks that a message bounces once. The error is repeated like a message, and also if it is in flight
+// while the user's home moves (availability.md).
 func (d *device) checkBounce(t *token) {
-	if w := d.w; slices.Contains(d.session.bounces, t) {
-		if w.observe(); !w.interrupted(t, d.session) && w.changed.Before(t.sent) && w.rehomed.Before(t.sent) {
-			w.violate("loss.repeat", "%v received two errors for %v", d, t)
-		}
+	w, s := d.w, d.session
+	earlier := filter(s.bounces, func(b bounce) bool { return b.token == t })
+	s.bounces = append(s.bounces, bounce{t, time.Now()})
+	if len(earlier) == 0 {
+		return
 	}
-	d.session.bounces = append(d.session.bounces, t)
+
+	w.observe()
+	last := earlier[len(earlier)-1].at
+	moved := time.Since(last) < commitWindow && (w.rehomed.After(t.sent) || w.troubles.since(last))
+	if moved || s.outageSince(last) {
+		w.count("excused: error repeated after a failover")
+		return
+	}
+	w.violate("loss.repeat", "%v received two errors for %v", d, t)
 }
 
 // checkChatOrder checks that the messages of one session arrive in the order in which it sent them (RFC 6120 section 10.1).

@@ -11,28 +11,26 @@ type reporter func(check, format string, args ...any)
 // convergenceTime is how long a settled world may take to pass an audit: session.resume_grace and some seconds.
 const convergenceTime = 40 * time.Second
 
-// audit ends all faults, brings all devices online, and compares everything that can be read with the model.
+// audit begins with compare. It then brings all phones and desks online, and compares everything that can be read with the model.
 func (w *world) audit([]string) bool {
-	if !w.settle() {
+	w.compare(nil)
+	if w.failed() {
 		return true
 	}
-	if !await(recoveryTime, func() bool { return len(w.inForce()) == 1 }) {
-		w.violate("health.recovery", "the nodes do not stay ready")
-		return true
-	}
+
 	w.eventually(w.checkReachability)
 	w.closeTokens()
-	w.eventually(w.checkClients, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkBackups, w.checkHolders, w.checkReplicas)
+	w.eventually(w.checkViews, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkBackups, w.checkHolders, w.checkReplicas)
 	w.tryRevoked()
 	w.judgeSightings()
 	return true
 }
 
-// eventually repeats the checks that fail, and reports what they find after convergenceTime.
+// eventually repeats the checks that fail, and reports what they find after convergenceTime, or once another check has failed.
 func (w *world) eventually(checks ...func(reporter)) {
 	end := time.Now().Add(convergenceTime)
 	for pause := 500 * time.Millisecond; ; pause *= 4 {
-		last := !time.Now().Before(end)
+		last := w.failed() || !time.Now().Before(end)
 		checks = filter(checks, func(check func(reporter)) (failed bool) {
 			check(func(name, format string, args ...any) {
 				if last {
@@ -67,15 +65,15 @@ func (w *world) everyone(report reporter, resources ...string) (online []*device
 
 // checkReachability has each account write to each other. Only a wall or a block may stop that.
 func (w *world) checkReachability(report reporter) {
-	online := w.everyone(report, aDevice.values...)
+	online := w.everyone(report, "phone", "desk")
 	for _, d := range online {
 		w.checkUserData(func(string, string, ...any) {}, d) // reads the block list
 	}
 	var sent []*token
-	phones := filter(online, func(d *device) bool { return d.resource == "phone" })
+	phones := filter(online, func(d *device) bool { return d.kind == "phone" })
 	for _, from := range phones {
 		for _, to := range phones {
-			if t := from.chat(to.name, ""); t != nil && !w.separated(from.account, to.account) && !w.mayInheritWall(from.account) && !w.mayInheritWall(to.account) {
+			if t := from.chat(to.name, ""); t != nil && !w.separated(from.account, to.account) && !w.mayInheritWall(from.account, to.account) {
 				sent = append(sent, t)
 			}
 		}
@@ -86,32 +84,6 @@ func (w *world) checkReachability(report reporter) {
 	})
 	for _, t := range filter(sent, func(t *token) bool { return !t.delivered }) {
 		report("health.chat", "all nodes are ready, but %v was not delivered (bounced: %v)", t, t.bounced)
-	}
-}
-
-// mayInheritWall reports whether an account has the JID of a deleted user of the peer, which stays in ethical walls (peering.md).
-func (w *world) mayInheritWall(a *account) bool {
-	f := w.facts()
-	return slices.ContainsFunc(w.accounts, func(b *account) bool { return b.moved && f.name(b) == "" && slices.Contains(b.names, f.name(a)) })
-}
-
-func (w *world) checkClients(report reporter) {
-	online := w.everyone(report, aDevice.values...)
-	for _, d := range online {
-		if d.session != nil && d.session.status == "" {
-			d.announce()
-		}
-		w.checkUserData(report, d)
-	}
-	if slices.ContainsFunc(online, func(d *device) bool { return d.stream == nil }) {
-		report("loss.login", "a client was disconnected during the audit")
-		return
-	}
-	for _, d := range online {
-		w.checkPresence(report, d, online)
-	}
-	for _, room := range aRoom.values {
-		w.checkOccupants(report, room, online)
 	}
 }
 

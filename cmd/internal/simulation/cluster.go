@@ -36,8 +36,7 @@ type machine struct {
 	cluster *cluster
 	ready   bool
 	joined  time.Time // when it was first ready
-	able    time.Time // when it was last ready, or not meant to be
-	unable  time.Time // when it had last been unable to write for longer than quorumLoss
+	outages periods   // when it crashed, was unreachable or could not commit
 	reason  string
 	leader  bool
 	applied [2]uint64
@@ -143,6 +142,9 @@ func (w *world) install(s Script) {
 			errs = append(errs, w.do(c, "settings.set", setting(s[0], s[1]), nil))
 		}
 		errs = append(errs, w.do(c, "settings.set", setting("session.bounce_without_quorum", strconv.FormatBool(!s.NoBounce)), nil))
+		if s.ResumeTimeout != 0 {
+			errs = append(errs, w.do(c, "settings.set", setting("c2s.resume_timeout", s.ResumeTimeout.String()), nil))
+		}
 		errs = append(errs, w.do(c, "user.create", input{"body": []input{{"jid": userJID(c.monitorName()), "password": monitorPassword}}}, nil))
 	}
 	for range s.Nodes - 1 {
@@ -167,7 +169,8 @@ func (w *world) pair() error {
 	return errors.Join(
 		w.do(w.peer, "peer.add", input{"address": invitation.Address, "token": invitation.Token, "local_name": w.peer.name}, nil),
 		w.do(w.main, "settings.set", setting("peering.accept_moves_from", w.peer.name), nil),
-		w.do(w.peer, "settings.set", setting("peering.accept_moves_from", w.main.name), nil))
+		w.do(w.peer, "settings.set", setting("peering.accept_moves_from", w.main.name), nil),
+		w.do(w.peer, "room.create", input{"room": peerRoom + roomDomain, "owner": userJID(w.peer.monitorName())}, nil))
 }
 
 // recoveryTime bounds the return to full service after the last fault. A slow disk alone counts for 30 seconds.

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -12,31 +11,38 @@ import (
 
 const smNamespace = " xmlns='urn:xmpp:sm:3'"
 
-// device is an XMPP client with stream management (XEP-0198), configured for one JID of an account.
+// The kinds of devices that differ from a phone or a desk, which have stream management (XEP-0198) and a fixed resource.
+const (
+	webClient   = "web"     // the server generates its resource
+	basicClient = "basic"   // it has no stream management
+	auditor     = "auditor" // both, and its negative priority keeps messages from it
+)
+
+// device is an XMPP client that is configured for one JID of an account.
 type device struct {
 	w       *world
 	account *account // nil for a health probe
 	credentials
-	resource string
+	kind string
 
-	stream     *stream  // nil while disconnected
-	session    *session // nil while logged out
+	stream     *stream     // nil while disconnected
+	session    *session    // nil while logged out
+	unfinished *unfinished // not nil: it has lost its session, and logs in again
 	connecting bool
-	asleep     bool     // it resumes only when it is next used
-	statuses   []string // all that it has announced
+	asleep     bool // it reconnects only when it is next used
 	roster     rosterCache
 	archive    archiveCache
 }
 
 // session is the state that a resumption keeps.
 type session struct {
-	id       string
+	device   *device
+	id, jid  string
 	cluster  *cluster
-	nodes    []*machine // all at which it has been
-	resumed  bool
-	diverted time.Time // when an abandoned resumption last went to another node
-	handled  int       // stanzas from the server
-	acked    int       // stanzas that the server has handled
+	first    int // the oldest version in force at its login
+	hosts    []*host
+	handled  int // stanzas from the server
+	acked    int // stanzas that the server has handled
 	unacked  []outgoing
 	heard    time.Time           // when the server last acknowledged, or owed nothing
 	replies  map[string]*element // by stanza ID
@@ -44,10 +50,13 @@ type session struct {
 	status   string
 	presence map[string]string // status by full JID
 	rooms    map[string]*occupancy
-	received map[*token]delivery
+	requests map[string]*roomRequest
+	received map[*token]*delivery
 	outdated map[string]time.Time // since when each status in presence has been outdated
 
 	arrivals
+	departure
+	visibility
 }
 
 type outgoing struct {
@@ -55,34 +64,38 @@ type outgoing struct {
 	token *token // may be nil
 }
 
-func (w *world) newDevice(a *account, c credentials, resource string) *device {
-	return &device{w: w, account: a, credentials: c, resource: resource}
+func (w *world) newDevice(a *account, c credentials, kind string) *device {
+	return &device{w: w, account: a, credentials: c, kind: kind}
 }
 
-func (d *device) jid() string { return userJID(d.name) + "/" + d.resource }
+func (d *device) managed() bool { return d.kind != basicClient && d.kind != auditor }
 
-func (d *device) String() string { return fmt.Sprintf("%s of %v", d.jid(), d.account) }
+func (d *device) generatesResource() bool { return d.kind == webClient || d.kind == auditor }
+
+func (d *device) label() string { return userJID(d.name) + "/" + d.kind }
+
+func (d *device) String() string { return fmt.Sprintf("%s of %v", d.label(), d.account) }
 
 // device returns the device of the enabled account that has a name now, or nil.
-func (w *world) device(name, resource string) *device {
+func (w *world) device(name, kind string) *device {
 	a := w.holder(name)
 	if a == nil || !w.facts().enabled(a) {
 		return nil
 	}
 	c := credentials{name, w.facts()[a.fact(passwordFact)]}
 	for _, d := range w.devices {
-		if d.account == a && d.credentials == c && d.resource == resource {
+		if d.account == a && d.credentials == c && d.kind == kind {
 			return d
 		}
 	}
-	d := w.newDevice(a, c, resource)
+	d := w.newDevice(a, c, kind)
 	w.devices = append(w.devices, d)
 	return d
 }
 
 // online is device for a connected one. It makes one attempt to resume or log in.
-func (w *world) online(name, resource string) *device {
-	d := w.device(name, resource)
+func (w *world) online(name, kind string) *device {
+	d := w.device(name, kind)
 	if d == nil {
 		return nil
 	}
@@ -105,7 +118,7 @@ func (d *device) reconnect() {
 	if d.stream != nil || d.connecting {
 		return
 	}
-	if m := d.w.balance(d.w.clusterOf(d.account), d.jid()); m != nil {
+	if m := d.w.balance(d.w.clusterOf(d.account), d.label()); m != nil {
 		if err := d.connect(m); err != nil {
 			d.w.notef("%v cannot connect to %s: %v", d, m.Name, err)
 		}
@@ -116,7 +129,7 @@ func (d *device) connect(m *machine) error {
 	d.connecting = true
 	defer func() { d.connecting = false }()
 	first := d.w.oldest
-	s, err := d.w.dial(m, d.credentials, d.resource)
+	s, err := d.w.dial(m, d.credentials, d.kind)
 	if err == errRefused {
 		d.forgetSession()
 	}
@@ -127,16 +140,16 @@ func (d *device) connect(m *machine) error {
 		d.w.violate("revoked.login", "%s accepted the revoked credentials of %v", m.Name, d)
 	}
 	if d.session != nil {
-		err = d.resume(s)
+		err = d.resume(s, m)
 	} else {
-		err = d.bind(s)
+		err = d.bind(s, first)
 	}
 	if err != nil {
 		s.close()
 		return err
 	}
 	_ = s.tcp.SetDeadline(time.Time{})
-	d.session.nodes = append(d.session.nodes, m)
+	d.session.movedTo(m)
 	go d.listen(s)
 	return nil
 }
@@ -147,59 +160,33 @@ func (d *device) authorized(f facts) bool {
 	})
 }
 
-func (d *device) bind(s *stream) error {
-	if _, err := s.negotiate("<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>"+d.resource+"</resource></bind></iq>", "iq"); err != nil {
-		return err
+func (d *device) bind(s *stream, first int) error {
+	resource := "<resource>" + d.kind + "</resource>"
+	if d.generatesResource() {
+		resource = ""
 	}
-	enabled, err := s.negotiate("<enable"+smNamespace+" resume='true'/>", "enabled")
+	bound, err := s.negotiate("<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>"+resource+"</bind></iq>", "iq")
+	var enabled *element
+	if err == nil && d.managed() {
+		enabled, err = s.negotiate("<enable"+smNamespace+" resume='true'/>", "enabled")
+	}
 	if err != nil {
 		return err
 	}
+
 	d.w.count("logins")
-	d.stream, d.session = s, &session{id: enabled.Attr("id"), cluster: s.cluster, replies: map[string]*element{}, results: map[string][]*element{},
-		presence: map[string]string{}, rooms: map[string]*occupancy{}, received: map[*token]delivery{}}
+	d.stream = s
+	d.session = &session{device: d, id: enabled.Attr("id"), jid: bound.Value("bind", "jid"), cluster: s.cluster, first: first,
+		replies: map[string]*element{}, results: map[string][]*element{}, presence: map[string]string{},
+		rooms: map[string]*occupancy{}, requests: map[string]*roomRequest{}, received: map[*token]*delivery{}}
+
 	if d.account != nil {
+		d.w.sessions = append(d.w.sessions, d.session)
 		d.send("<iq type='set' id='carbons'><enable xmlns='urn:xmpp:carbons:2'/></iq>", nil)
 		d.requestRoster()
 	}
 	d.announce()
-	return nil
-}
-
-func (s *session) resumeRequest() string {
-	return fmt.Sprintf("<resume%s previd='%s' h='%d'/>", smNamespace, s.id, s.handled)
-}
-
-func (d *device) resume(s *stream) error {
-	session := d.session
-	reply, err := s.negotiate(session.resumeRequest(), "resumed")
-	if reply != nil && reply.Name == "failed" {
-		d.forgetSession()
-	}
-	if err != nil || d.session != session {
-		return fmt.Errorf("not resumed: %v", err)
-	}
-	d.w.count("resumptions")
-	d.stream, session.resumed = s, true
-	pending := session.unacked
-	d.acknowledged(reply)
-	maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) (left bool) { // the reply to a leave can be lost with the connection (availability.md)
-		for _, o := range pending[:len(pending)-len(session.unacked)] {
-			left = o.xml == d.roomPresence(room, "no") || left && o.xml != d.roomPresence(room, "yes")
-		}
-		return left
-	})
-	for _, o := range session.unacked {
-		if s.write(o.xml); o.token != nil {
-			o.token.resent = true
-		}
-		// The server has not recorded this join, so it starts a new stay.
-		maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) bool { return o.xml == d.roomPresence(room, "yes") })
-	}
-	s.write("<r" + smNamespace + "/>")
-	if d.roster.pending { // the reply to an IQ can be lost with the connection (availability.md)
-		d.requestRoster()
-	}
+	d.catchUp()
 	return nil
 }
 
@@ -209,13 +196,16 @@ func (d *device) listen(s *stream) {
 		switch {
 		case d.stream != s:
 			return
+		case err == nil && e.Name == "error" && e.Child("reset") != nil && d.account != nil:
+			d.reset()
+			return
 		case err != nil || e.Name == "error":
 			d.disconnect()
 			return
 		case e.Name == "a":
 			d.acknowledged(e)
 		case e.Name == "r":
-			s.write(d.session.ack())
+			d.acknowledge()
 		default:
 			d.session.handled++
 			d.receive(e)
@@ -223,7 +213,12 @@ func (d *device) listen(s *stream) {
 	}
 }
 
-func (s *session) ack() string { return fmt.Sprintf("<a%s h='%d'/>", smNamespace, s.handled) }
+func (d *device) acknowledge() {
+	if d.managed() {
+		d.session.confirmDeliveries()
+		d.stream.write(fmt.Sprintf("<a%s h='%d'/>", smNamespace, d.session.handled))
+	}
+}
 
 func (d *device) acknowledged(e *element) {
 	s := d.session
@@ -265,6 +260,11 @@ func (d *device) send(xml string, t *token) {
 	if s == nil {
 		return
 	}
+	if !d.managed() {
+		d.stream.write(xml)
+		return
+	}
+
 	if s.unacked = append(s.unacked, outgoing{xml, t}); len(s.unacked) == 1 {
 		s.heard = time.Now()
 	}
@@ -307,25 +307,15 @@ func (d *device) ask(kind, to, payload string) (*element, error) {
 	return d.exchange(id, fmt.Sprintf("<iq type='%s' id='%s'%s>%s</iq>", kind, id, to, payload))
 }
 
-// supervise gives up a silent connection, and resumes a disconnected session.
+// supervise gives up a silent connection, resumes a disconnected session, and replaces a lost one.
 func (d *device) supervise() {
-	if d.session == nil || d.asleep {
+	if d.session == nil && d.unfinished == nil || d.asleep {
 		return
 	}
-	if len(d.session.unacked) > 0 && time.Since(d.session.heard) > clientTimeout {
+	if d.stream != nil && len(d.session.unacked) > 0 && time.Since(d.session.heard) > clientTimeout {
 		d.disconnect()
 	}
 	if d.stream == nil {
 		go d.reconnect()
 	}
-}
-
-func (d *device) disconnect() {
-	d.stream.close()
-	d.stream = nil
-}
-
-func (d *device) forgetSession() {
-	d.disconnect()
-	d.session = nil
 }

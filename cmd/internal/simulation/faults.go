@@ -13,11 +13,9 @@ import (
 type disruption struct {
 	impaired   bool          // a link, disk, clock or processor is faulty
 	changed    time.Time     // when a fault last began or ended
-	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
-	lastFault  time.Time     // when it was last impaired
+	troubles   periods       // when the world was impaired, or had a node that was neither off nor ready
 	diskFault  time.Time     // when a disk was last faulty
 	shortage   time.Time     // when a machine was last short of CPU time
-	crashed    time.Time     // when a node last crashed, was declared down or could not write
 	rehomed    time.Time     // when a user was last seen to have a new home node
 	wrongClock *machine      // the latest with a wrong clock
 	clockFault time.Time     // when heal last corrected that clock
@@ -25,16 +23,23 @@ type disruption struct {
 	rebuilding *machine      // it has lost its logs since all nodes were last ready
 }
 
-func (d *disruption) calmFor(period time.Duration) bool { return time.Since(d.unsteady) >= period }
+func (d *disruption) calmFor(span time.Duration) bool {
+	return !d.troubles.since(time.Now().Add(-span))
+}
 
-func (d *disruption) disturb() { d.changed, d.unsteady = time.Now(), time.Now() }
+// calmAround reports whether no fault can have met a stanza that was sent between two times.
+func (d *disruption) calmAround(from, until time.Time) bool {
+	return !d.troubles.between(from.Add(-peerLag), until.Add(transitTime))
+}
 
-// logged receives the nodes' log events.
-func (d *disruption) logged(event string) {
-	switch event {
-	case "process_exited", "log_begins_anew", "session_handover_failed", "node_silent", "isolated", "node_fenced":
-		d.crashed = time.Now()
-	}
+func (w *world) disturb() {
+	w.changed = time.Now()
+	w.noteTrouble()
+}
+
+func (w *world) noteTrouble() {
+	w.troubles.note()
+	w.postponeDeadlines()
 }
 
 // strike applies a momentary fault.
@@ -67,9 +72,7 @@ func (w *world) heal([]string) bool {
 }
 
 func (w *world) repair() {
-	if w.disturb(); w.impaired {
-		w.lastFault = time.Now()
-	}
+	w.disturb()
 	w.impaired = false
 	if w.wrongClock != nil && w.wrongClock.ClockIsWrong() {
 		w.clockFault = time.Now()
@@ -85,7 +88,26 @@ func (w *world) repair() {
 
 func (w *world) kill(args []string) bool { return w.strike(args[0], (*machine).Kill) }
 
-func (w *world) stop(args []string) bool { return w.strike(args[0], (*machine).Stop) }
+func (w *world) stop(args []string) bool { return w.strike(args[0], w.shutDown) }
+
+// restartTime is how long a rolling restart waits for each node. Another fault may keep it from becoming ready.
+const restartTime = 10 * time.Second
+
+// restart stops and starts nodes gracefully, one after the other.
+func (w *world) restart(args []string) bool {
+	return w.each(args[0], func(m *machine) {
+		w.shutDown(m)
+		if !slices.Contains(w.machines(), m) { // it was removed meanwhile
+			return
+		}
+
+		m.Start()
+		await(restartTime, func() bool {
+			w.observe()
+			return m.ready
+		})
+	})
+}
 
 func (w *world) start(args []string) bool {
 	return slices.ContainsFunc(w.nodes(args[0]), func(m *machine) bool { return !m.Enabled() }) && w.strike(args[0], (*machine).Start)
@@ -99,7 +121,7 @@ func (w *world) powerOff(args []string) bool {
 
 func (w *world) unplug(m *machine, keep int) {
 	w.disturb()
-	w.crashed = time.Now()
+	m.outages.note()
 	m.PowerOff(keep)
 }
 
@@ -139,6 +161,8 @@ func (w *world) delay(args []string) bool {
 func (w *world) busy(args []string) bool {
 	return w.impair(args[0], func(m *machine) { m.SetBusy(duration(args[1])) })
 }
+
+func (m *machine) diskIsFaulty() bool { return m.Disk != datacenter.Disk{} }
 
 func (w *world) stall(args []string) bool {
 	return w.impair(args[0], func(m *machine) { m.Disk.Stalled = true })
@@ -185,7 +209,8 @@ func (w *world) revert(args []string) bool {
 		return false
 	}
 	w.disturb()
-	w.rebuilding, w.crashed = m, time.Now()
+	m.outages.note()
+	w.rebuilding = m
 	time.Sleep(time.Second)
 	return true
 }

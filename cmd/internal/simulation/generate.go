@@ -9,14 +9,15 @@ import (
 // The size of a random script. Idle nodes cost CPU time too, so waits are limited.
 const (
 	rounds        = 2 // an audit ends each
-	stepsPerRound = 50
-	waitPerRound  = 80 * time.Second
+	stepsPerRound = 36
+	waitPerScript = 80 * time.Second
 )
 
 type generator struct {
 	*rand.Rand
 	script Script
-	mix    []verb // each as often as its weight
+	mix    []verb   // each as often as its weight
+	scenes []string // of the enabled families
 	taken  map[string]bool
 	waited time.Duration
 }
@@ -25,27 +26,53 @@ type generator struct {
 // frequent in some (swarm testing).
 func Generate(seed uint64) Script {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), script: Script{Seed: seed}, taken: map[string]bool{}}
-	g.script.Nodes = []int{1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 5}[g.IntN(12)]
+	g.script.Nodes = []int{1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 5}[g.IntN(12)]
 	g.script.Witness = g.script.Nodes == 2 && g.IntN(3) > 0
 	g.script.NoBounce = g.IntN(2) == 0
+	g.script.ResumeTimeout = []time.Duration{0, resumeGrace}[g.IntN(2)]
 	g.chooseVerbs()
+
 	for range 3 + g.IntN(2) {
 		g.add(*verbNamed("create"))
 	}
+	g.addOpening()
 	for _, v := range g.mix {
 		for n := 1 + g.IntN(3); n > 0 && v.traits&preparing != 0; n-- {
 			g.add(v)
 		}
 	}
+
+	faultRound := g.IntN(rounds)
 	for round := range rounds {
-		if g.waited = 0; round > 0 {
+		if round > 0 {
 			g.add(*verbNamed("audit"))
 		}
-		for range stepsPerRound {
-			g.addRandom()
-		}
+		g.addRound(round == faultRound)
+	}
+
+	if g.script.ResumeTimeout != 0 && g.IntN(4) == 0 {
+		g.cast()(expiryScene)
 	}
 	return g.script
+}
+
+// addRound adds random steps, and among them an absence and the next of the families' scenes.
+func (g *generator) addRound(withFault bool) {
+	absenceAt, sceneAt := g.IntN(stepsPerRound), g.IntN(stepsPerRound)
+	for i := range stepsPerRound {
+		if i == absenceAt {
+			g.addAbsence(withFault)
+		}
+		if i == sceneAt && len(g.scenes) > 0 {
+			g.cast()(g.scenes[0])
+			g.scenes = g.scenes[1:]
+		}
+		g.addRandom()
+	}
+}
+
+func (g *generator) users() []string {
+	return filter(aName.values, func(name string) bool { return g.taken[name] })
 }
 
 func (g *generator) chooseVerbs() {
@@ -54,6 +81,9 @@ func (g *generator) chooseVerbs() {
 			continue
 		}
 		g.script.Peer = g.script.Peer || f.name == "peer"
+		if scene := familyScenes[f.name]; scene != "" {
+			g.scenes = append(g.scenes, scene)
+		}
 		for _, v := range f.verbs {
 			if i == 0 || v.traits&preparing != 0 || g.IntN(4) > 0 {
 				g.mix = append(g.mix, slices.Repeat([]verb{v}, v.weight)...)
@@ -84,7 +114,7 @@ func (g *generator) add(v verb, prefix ...string) {
 			g.taken[step[1]], g.taken[step[2]] = false, true
 		}
 	case "wait":
-		if g.waited+duration(step[1]) > waitPerRound {
+		if g.waited+duration(step[1]) > waitPerScript {
 			return
 		}
 		g.waited += duration(step[1])
@@ -94,6 +124,9 @@ func (g *generator) add(v verb, prefix ...string) {
 
 func (g *generator) draw(arg *argument) string {
 	values := arg.values
+	if arg == anyRoom && !g.script.Peer {
+		values = aRoom.values
+	}
 	if arg == aUser || arg == aFreeName {
 		if fitting := filter(values, func(name string) bool { return g.taken[name] == (arg == aUser) }); len(fitting) > 0 {
 			values = fitting

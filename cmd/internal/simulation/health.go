@@ -69,7 +69,7 @@ func (p *probe) send(w *world, c *cluster, m *machine) error {
 		}
 	}
 	id := w.unique("probe")
-	_, err := d.exchange(id, fmt.Sprintf("<message type='chat' id='%s' to='%s'><body>probe</body></message>", id, d.jid()))
+	_, err := d.exchange(id, fmt.Sprintf("<message type='chat' id='%s' to='%s'><body>probe</body></message>", id, d.session.jid))
 	return err
 }
 

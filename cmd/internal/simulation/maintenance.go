@@ -109,8 +109,7 @@ func (w *world) refill(args []string) bool {
 		return false
 	}
 	w.awaitBackground()
-	w.disturb()
-	m.Stop()
+	w.shutDown(m)
 	err := m.Refill()
 	if w.notef("refill %s: %v", m.Name, err); err == nil {
 		w.rebuilding = m

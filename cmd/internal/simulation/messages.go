@@ -56,16 +56,16 @@ func (w *world) revise(name, element string) *token {
 	return nil
 }
 
-// delivery is a token's first arrival in a session.
+// delivery is a token's latest arrival in a session.
 type delivery struct {
-	at       time.Time
-	stanzaID string
-	node     *machine
+	at, confirmed time.Time // confirmed is zero until the client acknowledges it
+	stanzaID      string
 }
 
-// interrupted reports whether, since a token was sent, a node has crashed, or the cluster or a node of the session could not write.
-func (w *world) interrupted(t *token, s *session) bool {
-	return !w.crashed.Before(t.sent) || slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.unable.After(t.sent) })
+func (s *session) confirmDeliveries() {
+	for _, one := range s.received {
+		one.confirmed = cmp.Or(one.confirmed, time.Now())
+	}
 }
 
 func (d *device) receiveMessage(e *element) {
@@ -78,34 +78,38 @@ func (d *device) receiveMessage(e *element) {
 	switch {
 	case t == nil:
 	case e.Attr("type") == "error":
-		t.bounced = t.bounced || d.account == t.from
+		if d.account == t.from && !t.bounced {
+			t.bounced, t.bouncedAt = true, time.Now()
+		}
 	default:
 		d.w.checkAuthor(d.w.violate, d, t, e)
 		t.delivered, t.arrived = true, cmp.Or(t.arrived, len(d.w.versions))
-		d.checkDelivery(t, delivery{time.Now(), e.Child("stanza-id").Attr("id"), d.session.nodes[len(d.session.nodes)-1]})
+		d.checkDelivery(t, e.Child("stanza-id").Attr("id"))
 	}
 }
 
-// checkDelivery checks that a session receives a token once. It may be repeated, with the same ID, after a crash, a loss
-// of quorum, or a handover that a fault has delayed (xmpp.md).
-func (d *device) checkDelivery(t *token, now delivery) {
-	first, repeated := d.session.received[t]
-	switch {
-	case !repeated:
-		d.session.received[t] = now
-	case first.stanzaID == now.stanzaID && (first.node != now.node || !d.session.diverted.Before(first.at)) && (d.w.impaired || d.w.lastFault.After(first.at)):
-		d.w.count("excused: repeated after a resumption during a fault")
-	case first.stanzaID != now.stanzaID || !d.w.interrupted(t, d.session):
-		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
-	default:
-		d.w.count("excused: repeated after a crash")
+// checkDelivery checks that a session receives a token once. It is repeated, with the same ID, only if the session's node
+// fails before it has committed the client's acknowledgement (XEP-0198 section 4, xmpp.md).
+func (d *device) checkDelivery(t *token, stanzaID string) {
+	s := d.session
+	last := s.received[t]
+	s.received[t] = &delivery{at: time.Now(), stanzaID: stanzaID}
+	if last == nil {
+		return
 	}
+
+	committed := cmp.Or(last.confirmed, time.Now()).Add(commitWindow)
+	if last.stanzaID == stanzaID && s.outageBetween(last.at, committed) {
+		d.w.count("excused: repeated after a failure of the session's node")
+		return
+	}
+	d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(last.at), last.stanzaID, stanzaID)
 }
 
 // checkAuthor checks that a chat message is not attributed to a JID that only other accounts had.
 func (w *world) checkAuthor(report reporter, reader *device, t *token, message *element) {
 	for _, name := range aName.values {
-		had := func(a *account) bool { return a.is(t.from) && slices.Contains(a.names, name) }
+		had := func(a *account) bool { return a.is(t.from) && a.had(userJID(name)) }
 		if bare(message.Attr("from")) == userJID(name) && !slices.ContainsFunc(w.accounts, had) {
 			report("leak.author", "%v sees %v as a message from %s", reader, t, userJID(name))
 		}
@@ -155,7 +159,7 @@ func (w *world) checkDelivered(report reporter) {
 // checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be
 // recorded, so the client sends the message again when it resumes elsewhere (availability.md).
 func (w *world) checkBounced(report reporter, t *token, fate string) {
-	if t.resent && !w.result.Played.NoBounce && w.interrupted(t, t.session) {
+	if t.resent && !w.result.Played.NoBounce && t.session.outageBetween(t.bouncedAt, t.bouncedAt.Add(transitTime)) {
 		w.count("excused: bounced without a quorum, and sent again")
 		return
 	}

@@ -9,13 +9,12 @@ import (
 
 // account is one holder of JIDs. What can change about it is in facts.
 type account struct {
-	number      int
-	names       []string   // all that it ever had
-	origin      *account   // the account from whose export it was imported
-	imported    []*token   // the messages in that export
-	moved       bool       // to another cluster, at any time
-	blocked     []*account // its block list at the last audit
-	everBlocked []*account // whom it has asked to block
+	number   int
+	names    []string // all that it ever had
+	origin   *account // the account from whose export it was imported
+	imported []*token // the messages in that export
+	moved    bool     // to another cluster, at any time
+	blocked  []string // the JIDs on its block list at the last audit
 }
 
 func (a *account) String() string {
@@ -27,6 +26,11 @@ func (a *account) String() string {
 
 // is reports whether the account is other, or was imported from it.
 func (a *account) is(other *account) bool { return a != nil && (a == other || a.origin.is(other)) }
+
+// had reports whether the account ever had the bare part of a JID.
+func (a *account) had(jid string) bool {
+	return slices.ContainsFunc(a.names, func(name string) bool { return userJID(name) == bare(jid) })
+}
 
 // transferred reports whether the account's data was ever moved or imported.
 func (a *account) transferred() bool { return a.moved || a.origin != nil }

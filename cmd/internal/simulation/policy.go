@@ -62,6 +62,27 @@ func (w *world) wall(args []string) bool {
 	}, func(f facts) { f.put(fact{kind: wallFact, name: kind}, args[1]) })
 }
 
+// mayInheritWall reports whether a wall separates two accounts if each also counts as the deleted users of the peer
+// whose JID it has had. The main cluster keeps those JIDs in its walls (peering.md).
+func (w *world) mayInheritWall(a, b *account) bool {
+	f := maps.Clone(w.facts())
+	for _, deleted := range filter(w.accounts, func(one *account) bool { return one.moved && f.name(one) == "" }) {
+		alive := filter(w.versions, func(v *version) bool { return v.name(deleted) != "" })
+		last := alive[len(alive)-1].facts
+		heirs := filter([]*account{a, b}, func(heir *account) bool { return heir.had(userJID(last.name(deleted))) })
+
+		for key := range last {
+			if key.kind != groupFact || key.of != deleted.number || !last.has(deleted.fact(atPeerFact)) {
+				continue
+			}
+			for _, heir := range heirs {
+				f[heir.named(groupFact, key.name)] = "yes"
+			}
+		}
+	}
+	return f.walled(a, b)
+}
+
 // role grants or removes the compliance role.
 func (w *world) role(args []string) bool {
 	a := w.local(args[0])

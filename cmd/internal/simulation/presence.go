@@ -3,13 +3,37 @@ package simulation
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
+// newStatus returns a status text that identifies the device's session.
+func (d *device) newStatus() string {
+	status := d.w.unique("status")
+	d.w.senders[status] = d.session
+	return status
+}
+
+// announce sends a new status to the contacts and the rooms.
 func (d *device) announce() {
-	d.session.status = d.w.unique("status")
-	d.statuses = append(d.statuses, d.session.status)
-	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status></presence>", d.session.status), nil)
+	s, priority := d.session, ""
+	if d.kind == auditor {
+		priority = "<priority>-1</priority>"
+	}
+
+	s.status = d.newStatus()
+	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status>%s</presence>", s.status, priority), nil)
+	for _, room := range filter(s.wantedRooms(), d.in) {
+		d.sendStatus(room, "")
+	}
+}
+
+// repeatRefused repeats the changes of presence that the server has refused, or has not confirmed.
+func (d *device) repeatRefused() {
+	if d.session != nil && d.session.status == "" {
+		d.announce()
+	}
+	if d.session != nil && d.session.unconfirmed {
+		d.setInvisible(d.session.invisible)
+	}
 }
 
 func (w *world) status(args []string) bool {
@@ -31,7 +55,7 @@ func (w *world) subscribe(args []string) bool {
 
 func (d *device) receivePresence(e *element) {
 	from, s := e.Attr("from"), d.session
-	if room, ok := strings.CutSuffix(bare(from), roomDomain); ok {
+	if room, ok := roomOf(from); ok {
 		d.receiveOccupant(room, e)
 		return
 	}
@@ -53,41 +77,50 @@ func (d *device) receivePresence(e *element) {
 	}
 }
 
-// checkPresence checks that a device sees the status of exactly those devices to which it is subscribed.
+// checkPresence checks that a device sees the status of exactly those sessions that it is entitled to see.
 func (w *world) checkPresence(report reporter, d *device, online []*device) {
-	for _, other := range filter(online, func(other *device) bool { return other != d }) {
-		subscription := d.roster.items[userJID(other.name)].subscription
-		subscribed := subscription == "to" || subscription == "both"
-		status, seen := d.session.presence[other.jid()]
+	for _, other := range filter(online, func(other *device) bool { return other != d && !d.blocks(other.session.jid) }) {
+		w.checkPresenceOf(report, d, other)
+	}
+
+	for jid, status := range d.session.presence {
+		sender := w.senders[status]
 		switch {
-		case d.showsPredecessor(other.name, other.resource):
-			report("cache.presence-reused", "%v sees %v with the status %q of the JID's previous holder", d, other, status)
-		case !seen && w.importedSubscription(d, other):
-		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
-			w.count("presence views")
-			if !seen && (w.tradedName(d.account) || w.tradedName(other.account)) {
-				report("cache.presence-reused", "%v sees %v as offline", d, other)
-			} else if status != other.session.status {
-				report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, other.session.status)
-			}
-		case seen && w.facts().walled(d.account, other.account):
-			report("wall.presence", "%v sees %v as %q", d, other, status)
-		case seen && w.importedApproval(other, d):
-		case seen && !slices.Contains(d.account.blocked, other.account): // XEP-0191 leaves the blocking user's view to the client
-			check := "leak.presence"
-			if w.tradedName(d.account) || w.tradedName(other.account) {
-				check = "leak.presence-reused"
-			}
-			report(check, "%v sees %v as %q with the subscription %q", d, other, status, subscription)
+		case d.blocks(jid) || slices.ContainsFunc(online, func(other *device) bool { return other.session.jid == jid }):
+		case sender == nil || !sender.mayAppear():
+			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
+		case w.facts().walled(d.account, sender.device.account):
+			report("wall.presence", "%v sees %s as %q", d, jid, status)
 		}
 	}
-	for jid, status := range d.session.presence {
-		blocked := slices.ContainsFunc(d.account.everBlocked, func(b *account) bool { // the block stopped its unavailable presence
-			return slices.ContainsFunc(b.names, func(name string) bool { return userJID(name) == bare(jid) })
-		})
-		if !blocked && !slices.ContainsFunc(online, func(other *device) bool { return other.jid() == jid }) {
-			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
+}
+
+func (w *world) checkPresenceOf(report reporter, d, other *device) {
+	s := other.session
+	status, seen := d.session.presence[s.jid]
+	subscription := d.roster.items[userJID(other.name)].subscription
+	own := other.account == d.account
+	subscribed := own || subscription == "to" || subscription == "both"
+	hidden := !own && (s.invisible || w.separated(d.account, other.account))
+
+	w.count("presence views")
+	switch {
+	case !seen:
+		owed := subscribed && !w.importedSubscription(d, other) || s.owesDirected(d)
+		if owed && !hidden && !w.mayInheritWall(d.account, other.account) {
+			report("cache.presence", "%v sees %v as offline, with the subscription %q", d, other, subscription)
 		}
+	case w.facts().walled(d.account, other.account):
+		report("wall.presence", "%v sees %v as %q", d, other, status)
+	case w.senders[status] != s:
+		report("cache.presence", "%v sees %v as %q, which is the status of an earlier session", d, other, status)
+	case hidden:
+		report("leak.presence", "%v sees %v as %q, despite a block or invisibility", d, other, status)
+	case s.directedTo(d, status):
+	case !subscribed && !w.importedApproval(other, d):
+		report("leak.presence", "%v sees %v as %q with the subscription %q", d, other, status, subscription)
+	case status != s.status:
+		report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, s.status)
 	}
 }
 
@@ -105,11 +138,4 @@ func (w *world) importedSubscription(watcher, contact *device) bool {
 	subscription := contact.roster.items[userJID(watcher.name)].subscription
 	return watcher.account.origin != nil && w.clusterOf(contact.account) != w.clusterOf(watcher.account) &&
 		subscription != "from" && subscription != "both"
-}
-
-// tradedName reports whether an account and another one were both renamed, have held the same JID, and one of them has moved.
-func (w *world) tradedName(a *account) bool {
-	return len(a.names) > 1 && slices.ContainsFunc(w.accounts, func(b *account) bool {
-		return b != a && len(b.names) > 1 && (a.moved || b.moved) && slices.ContainsFunc(b.names, func(name string) bool { return slices.Contains(a.names, name) })
-	})
 }

@@ -35,9 +35,22 @@ func (w *world) expireTokens() {
 		for _, t := range w.tokens {
 			age := time.Since(t.sent) + time.Second + w.smallSkew
 			t.archiveExpired = t.archiveExpired || archive > 0 && age >= archive
-			t.recordExpired = t.recordExpired || record > 0 && age >= record && !v.holds(t.from) && !v.holds(t.recipient)
+			t.recordExpired = t.recordExpired || record > 0 && age >= record && !v.holds(t.from) && !v.holds(w.addressee(t))
 		}
 	}
+}
+
+// addressee returns the only account that can receive a chat message, or nil.
+func (w *world) addressee(t *token) *account {
+	if t.audited || t.to == "" {
+		return t.recipient
+	}
+	for _, a := range w.accounts {
+		if w.transitOf(t).all(func(f facts) bool { return f.name(a) == t.to }) {
+			return a
+		}
+	}
+	return nil
 }
 
 // overdue reports whether the retention job, which runs every minute, must have deleted a token from the archives.
@@ -86,7 +99,7 @@ func (w *world) searchRecord(report reporter, c *cluster, participant string) (a
 // checkRecord checks that the sender's cluster has recorded each message once, and finds it by either participant.
 func (w *world) checkRecord(report reporter, c *cluster) {
 	required := filter(w.tokens, func(t *token) bool {
-		return t.accepted() && t.session.cluster == c && !t.recordExpired && (t.recipient != nil || t.room != "")
+		return t.accepted() && t.session.cluster == c && !t.recordExpired && (t.recipient != nil || t.room != "" && w.hostOf(t.room) == c)
 	})
 	records := w.searchRecord(report, c, "")
 	for _, t := range required {

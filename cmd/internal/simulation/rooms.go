@@ -3,7 +3,6 @@ package simulation
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -16,11 +15,21 @@ import (
 
 const roomDomain = "@conference." + datacenter.Domain
 
+// peerRoom is an open room of the peer cluster. Users of the main cluster reach it at an alias.
+const peerRoom, peerRoomDomain = "p1", "@conference-peer." + datacenter.Domain
+
+// roomRequest is the last presence that a session has sent to a room.
+type roomRequest struct {
+	xml, status     string
+	sent            time.Time
+	leaves, refused bool
+}
+
 // occupancy is a session's view of a room.
 type occupancy struct {
 	joined    bool // by the room's last word
 	since     time.Time
-	occupants map[string]bool // by nickname
+	occupants map[string]string // status by nickname
 }
 
 // member changes an affiliation in a members-only room of the main cluster, which it creates if necessary.
@@ -47,45 +56,115 @@ func (w *world) threshold(args []string) bool {
 	return w.administer(w.main, "settings.set", setting("rooms.presence_threshold", args[0]), func(f facts) { f[fact{kind: thresholdFact}] = args[0] })
 }
 
-// visibleTo returns the occupants that a device must see. No device is a moderator.
-func (w *world) visibleTo(d *device, nicknames map[string]bool) map[string]bool {
-	if threshold, _ := strconv.Atoi(w.facts()[fact{kind: thresholdFact}]); threshold > 0 && len(nicknames) > threshold {
-		return map[string]bool{d.nickname(): true}
+func (w *world) thresholdOf(room string) int {
+	if room == peerRoom {
+		return 0
 	}
-	return nicknames
+	threshold, _ := strconv.Atoi(w.facts()[fact{kind: thresholdFact}])
+	return threshold
 }
 
-func (d *device) nickname() string { return fmt.Sprint(d.resource, d.account.number) }
+// hostOf returns a room's cluster, or nil.
+func (w *world) hostOf(room string) *cluster {
+	if room == peerRoom {
+		return w.peer
+	}
+	return w.main
+}
+
+func (w *world) admits(a *account, room string) bool {
+	return room == peerRoom && w.peer != nil || w.facts().has(a.named(memberFact, room))
+}
+
+func (s *session) roomJID(room string) string {
+	if room == peerRoom && s.cluster == s.device.w.main {
+		return room + peerRoomDomain
+	}
+	return room + roomDomain
+}
+
+func roomOf(jid string) (room string, ok bool) {
+	room, _, ok = strings.Cut(bare(jid), "@conference")
+	return room, ok
+}
+
+// nickname is shared by an account's desk, web and basic clients.
+func (d *device) nickname() string {
+	if d.kind == webClient || d.kind == basicClient {
+		return fmt.Sprint("desk", d.account.number)
+	}
+	return fmt.Sprint(d.kind, d.account.number)
+}
 
 func (d *device) in(room string) bool {
 	return d.session != nil && d.session.rooms[room] != nil && d.session.rooms[room].joined
 }
 
-func (d *device) join(room, answer string) { d.send(d.roomPresence(room, answer), nil) }
+const joinElement = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>"
 
-func (d *device) roomPresence(room, answer string) string {
-	return fmt.Sprintf("<presence to='%s/%s'", room+roomDomain, d.nickname()) +
-		either(answer, "><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>", " type='unavailable'/>")
+func (d *device) join(room string) { d.sendStatus(room, joinElement) }
+
+func (d *device) sendStatus(room, extra string) {
+	status := d.session.status
+	if status == "" {
+		status = d.newStatus()
+	}
+	d.request(room, &roomRequest{status: status}, "><status>"+status+"</status>"+extra+"</presence>")
+}
+
+func (d *device) leave(room string) {
+	d.request(room, &roomRequest{leaves: true}, " type='unavailable'/>")
+}
+
+func (d *device) request(room string, r *roomRequest, rest string) {
+	r.xml = fmt.Sprintf("<presence to='%s/%s'%s", d.session.roomJID(room), d.nickname(), rest)
+	r.sent = time.Now()
+	d.session.requests[room] = r
+	d.send(r.xml, nil)
+}
+
+// wantedRooms returns the rooms that the client has tried to join, and has not left.
+func (s *session) wantedRooms() []string {
+	return filter(anyRoom.values, func(room string) bool { return s.requests[room] != nil && !s.requests[room].leaves })
+}
+
+// assumeLeft stops waiting for the replies to the leaves that the server has acknowledged.
+func (s *session) assumeLeft() {
+	for room, r := range s.requests {
+		if r.leaves && !r.refused && !slices.Contains(s.unacked, outgoing{xml: r.xml}) {
+			delete(s.rooms, room)
+		}
+	}
+}
+
+// restartStay clears the view of a room if a stanza joins it. The room answers with all occupants, and no history.
+func (s *session) restartStay(xml string) {
+	for room := range s.rooms {
+		if strings.Contains(xml, joinElement) && strings.Contains(xml, s.roomJID(room)) {
+			delete(s.rooms, room)
+		}
+	}
 }
 
 func (w *world) join(args []string) bool {
-	d := w.online(args[0], args[1])
-	if d != nil {
-		d.join(args[2], args[3])
+	d, room := w.online(args[0], args[1]), args[2]
+	if d == nil || w.hostOf(room) == nil {
+		return false
 	}
-	return d != nil
+	either(args[3], d.join, d.leave)(room)
+	return true
 }
 
 // say joins a room if necessary, and writes there even if that fails.
 func (w *world) say(args []string) bool {
 	d, room := w.online(args[0], args[1]), args[2]
-	if d == nil || w.local(args[0]) == nil {
+	if d == nil || w.hostOf(room) == nil || room != peerRoom && w.local(args[0]) == nil {
 		return false
 	}
 	if !d.in(room) {
-		d.join(room, "yes")
+		d.join(room)
 	}
-	d.write("groupchat", room+roomDomain, "").room = room
+	d.write("groupchat", d.session.roomJID(room), "").room = room
 	return true
 }
 
@@ -93,56 +172,31 @@ func (w *world) say(args []string) bool {
 func (d *device) visit(room string) {
 	switch {
 	case !d.in(room):
-		d.join(room, "yes")
+		d.join(room)
 	case rand.IntN(3) == 0:
-		d.join(room, "no")
+		d.leave(room)
 	default:
-		d.write("groupchat", room+roomDomain, "").room = room
+		d.write("groupchat", d.session.roomJID(room), "").room = room
 	}
 }
 
 func (d *device) receiveOccupant(room string, e *element) {
-	o := cmp.Or(d.session.rooms[room], &occupancy{occupants: map[string]bool{}})
+	o := cmp.Or(d.session.rooms[room], &occupancy{occupants: map[string]string{}})
 	d.session.rooms[room] = o
 	_, nickname, _ := strings.Cut(e.Attr("from"), "/")
 	switch self := nickname == d.nickname(); e.Attr("type") {
 	case "":
-		if o.occupants[nickname] = true; self && !o.joined {
+		o.occupants[nickname] = e.Value("status")
+		if self && !o.joined {
 			o.joined, o.since = true, time.Now()
+		}
+	case "error":
+		if r := d.session.requests[room]; r != nil {
+			r.refused = true
 		}
 	case "unavailable":
 		if delete(o.occupants, nickname); self {
 			delete(d.session.rooms, room)
-		}
-	}
-}
-
-// checkOccupants checks that the occupants agree on who is in a room, and have received all that was said since they joined.
-func (w *world) checkOccupants(report reporter, room string, online []*device) {
-	inside, nicknames := filter(online, func(d *device) bool { return d.in(room) }), map[string]bool{}
-	for _, d := range inside {
-		nicknames[d.nickname()] = true
-	}
-	for _, o := range w.occupantsOf(room) {
-		if o.Away { // rooms.md: a failed node's clients stay while they can resume
-			nicknames[o.Nickname] = true
-		} else if !nicknames[o.Nickname] {
-			report("cache.occupants", "%s lists %s, who is not in it", room, o.Nickname)
-		}
-	}
-	for _, d := range inside {
-		w.count("occupant views")
-		o := d.session.rooms[room]
-		if !w.facts().has(d.account.named(memberFact, room)) {
-			report("revoked.room", "%v is still in %s", d, room)
-		}
-		if visible := w.visibleTo(d, nicknames); !maps.Equal(o.occupants, visible) {
-			report("cache.occupants", "%v sees %v in %s instead of %v", d, slices.Sorted(maps.Keys(o.occupants)), room, slices.Sorted(maps.Keys(visible)))
-		}
-		for _, t := range w.tokens {
-			if _, received := d.session.received[t]; !received && w.readable(d.account, t, room) && t.accepted() && !t.archiveExpired && t.sent.After(o.since) {
-				report("loss.room", "%v has been in %s since %s, but did not receive %v", d, room, clock(o.since), t)
-			}
 		}
 	}
 }
@@ -184,7 +238,7 @@ func (w *world) checkRoomArchive(report reporter, d *device, room string) {
 		}
 		return
 	}
-	if slices.ContainsFunc(w.devices, func(other *device) bool { return other.in(room) && f.walled(d.account, other.account) }) || w.walledByAway(d.account, room) {
+	if slices.ContainsFunc(slices.Concat(w.seats(room)), func(s *session) bool { return f.walled(d.account, s.device.account) }) {
 		return // only those who may join can read the archive (rooms.md)
 	}
 	for _, t := range w.readArchive(report, d, room+roomDomain, func(t *token) bool { return w.readable(d.account, t, room) }) {
@@ -192,24 +246,4 @@ func (w *world) checkRoomArchive(report reporter, d *device, room string) {
 			report("wall.history", "%v finds %v in the archive of %s", d, t, room)
 		}
 	}
-}
-
-// listedOccupant is a line of room.occupants.
-type listedOccupant struct {
-	Nickname string
-	Away     bool
-}
-
-func (w *world) occupantsOf(room string) []listedOccupant {
-	var list struct{ Occupants []listedOccupant }
-	_ = w.do(w.main, "room.occupants", input{"room": room + roomDomain}, &list) // the room may not exist
-	return list.Occupants
-}
-
-// walledByAway reports whether an ethical wall separates an account from an occupant whose node has failed, and who can still resume.
-func (w *world) walledByAway(a *account, room string) bool {
-	walled := filter(w.devices, func(d *device) bool { return w.facts().walled(a, d.account) })
-	return len(walled) > 0 && slices.ContainsFunc(w.occupantsOf(room), func(o listedOccupant) bool {
-		return o.Away && slices.ContainsFunc(walled, func(d *device) bool { return d.nickname() == o.Nickname })
-	})
 }

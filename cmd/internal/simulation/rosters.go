@@ -72,9 +72,6 @@ func (w *world) block(args []string) bool {
 	if a == nil || b == nil || a == b || !w.inForce().all(func(f facts) bool { return f.name(b) == args[1] }) {
 		return false
 	}
-	if args[2] == "yes" {
-		a.everBlocked = append(a.everBlocked, b)
-	}
 	payload := fmt.Sprintf("<%s xmlns='urn:xmpp:blocking'><item jid='%s'/></%[1]s>", either(args[2], "block", "unblock"), w.jid(b))
 	return w.store(args[0], "phone", payload, fact{kind: blockFact, of: a.number, to: b.number}, args[2])
 }
@@ -117,11 +114,10 @@ func (w *world) checkUserData(report reporter, d *device) {
 	reply, err = d.ask("get", "", "<blocklist xmlns='urn:xmpp:blocking'/>")
 	d.account.blocked = nil
 	for _, item := range reply.Child("blocklist").All("item") {
-		name, _, _ := strings.Cut(item.Attr("jid"), "@")
-		d.account.blocked = append(d.account.blocked, w.holder(name))
+		d.account.blocked = append(d.account.blocked, item.Attr("jid"))
 	}
 	for _, other := range filter(w.accounts, f.enabled) {
-		if f.blocks(d.account, other) && !slices.Contains(d.account.blocked, other) {
+		if f.blocks(d.account, other) && !slices.Contains(d.account.blocked, w.jid(other)) {
 			report("loss.block", "%v no longer blocks %v (%v)", d, other, err)
 		}
 	}
@@ -131,5 +127,13 @@ func (w *world) checkUserData(report reporter, d *device) {
 // user (revocation.md), so the lists of the last audit can cover more accounts than the facts say.
 func (w *world) separated(a, b *account) bool {
 	f := w.facts()
-	return f.walled(a, b) || f.blocks(a, b) || f.blocks(b, a) || slices.Contains(a.blocked, b) || slices.Contains(b.blocked, a)
+	return f.walled(a, b) || f.blocks(a, b) || f.blocks(b, a) || slices.Contains(a.blocked, w.jid(b)) || slices.Contains(b.blocked, w.jid(a))
+}
+
+// blocks reports whether the device's account blocks a JID now. That stops its unavailable presence too (XEP-0191
+// section 3.3), so the client may show its last status until the block ends.
+func (d *device) blocks(jid string) bool {
+	return slices.Contains(d.account.blocked, bare(jid)) || slices.ContainsFunc(d.w.accounts, func(b *account) bool {
+		return d.w.facts().blocks(d.account, b) && b.had(jid)
+	})
 }

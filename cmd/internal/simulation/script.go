@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Step is a verb with its arguments.
@@ -30,6 +31,8 @@ type Script struct {
 	NoBounce bool // session.bounce_without_quorum is off
 	Peer     bool // a peer cluster with one node
 	Steps    []Step
+
+	ResumeTimeout time.Duration // c2s.resume_timeout; 0: the default
 }
 
 // String returns the text that Parse reads.
@@ -43,6 +46,9 @@ func (s Script) String() string {
 	}
 	if s.Peer {
 		text += "peer\n"
+	}
+	if s.ResumeTimeout != 0 {
+		text += fmt.Sprintf("resume-timeout %v\n", s.ResumeTimeout)
 	}
 	for _, step := range s.Steps {
 		text += step.String() + "\n"
@@ -88,8 +94,10 @@ func (s *Script) parseLine(words []string) (err error) {
 		s.NoBounce = true
 	case words[0] == "peer" && len(words) == 1:
 		s.Peer = true
-	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer"}, words[0]):
-		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce or peer")
+	case words[0] == "resume-timeout" && len(words) == 2 && durations(time.Second, maxWait, "").accepts(words[1]):
+		s.ResumeTimeout = duration(words[1])
+	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer", "resume-timeout"}, words[0]):
+		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce, peer or resume-timeout DURATION")
 	default:
 		s.Steps, err = append(s.Steps, words), Step(words).validate()
 	}

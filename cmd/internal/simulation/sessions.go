@@ -25,8 +25,7 @@ func (w *world) connected(args []string) *device {
 func (w *world) logout(args []string) bool {
 	d := w.connected(args)
 	if d != nil {
-		d.stream.write(d.session.ack() + "</stream:stream>")
-		d.forgetSession()
+		d.logout()
 	}
 	return d != nil
 }
@@ -41,25 +40,32 @@ func (w *world) drop(args []string) bool {
 	return d != nil
 }
 
+// vanish breaks a device's connection, and the client never resumes the session.
+func (w *world) vanish(args []string) bool {
+	d := w.connected(args)
+	if d != nil {
+		d.disconnect()
+		d.session, d.unfinished = nil, nil
+	}
+	return d != nil
+}
+
 // abandonedFor is the longest time for which the connection of an abandoned resumption stays open.
 const abandonedFor = 20 * time.Millisecond
 
 // resume moves a session while the server still has its connection. An abandoned attempt may come first.
 func (w *world) resume(args []string) bool {
 	d := w.connected(args)
-	if d == nil {
+	if d == nil || !d.managed() {
 		return false
 	}
 	defer d.stream.close()
-	d.stream = nil
-	if m := w.balance(w.clusterOf(d.account), d.jid()); m != nil && args[2] == "abandoned" {
+	d.detach()
+	if m := w.balance(w.clusterOf(d.account), d.label()); m != nil && args[2] == "abandoned" {
 		session := d.session
 		d.connecting = true
-		if s, err := w.dial(m, d.credentials, d.resource); err == nil {
-			if m != session.nodes[len(session.nodes)-1] {
-				session.diverted = time.Now()
-			}
-			s.write(session.resumeRequest())
+		if s, err := w.dial(m, d.credentials, d.kind); err == nil {
+			s.write(session.requestResumption(m))
 			time.AfterFunc(rand.N(abandonedFor), s.close)
 		}
 		d.connecting = false
@@ -73,7 +79,7 @@ func (w *world) chatter(args []string) bool {
 	w.background(func() {
 		for end := time.Now().Add(duration(args[0])); time.Now().Before(end); time.Sleep(rand.N(200 * time.Millisecond)) {
 			d := pick(filter(w.devices, func(d *device) bool { return d.stream != nil }))
-			if room := pick(aRoom.values); d != nil && w.facts().has(d.account.named(memberFact, room)) {
+			if room := pick(anyRoom.values); d != nil && w.admits(d.account, room) {
 				d.visit(room)
 			} else if d != nil {
 				d.chat(pick(aName.values), "")

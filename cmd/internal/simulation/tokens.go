@@ -19,6 +19,7 @@ type token struct {
 	retract bool
 
 	sent, acked time.Time
+	bouncedAt   time.Time
 	first, end  int    // its window; end is 0 while the server may still handle it
 	crossing    bool   // it may pass between clusters
 	index       uint64 // the main cluster's message log had it by this index
@@ -118,7 +119,7 @@ func (m *model) objection(reader *account, t *token) string {
 		room := fact{kind: roomFact, name: t.room}
 		window = m.versions[t.first:]
 		entitled = func(f facts) bool {
-			return f.has(reader.named(memberFact, t.room)) && m.windowOf(t).any(func(then facts) bool { return then[room] == f[room] })
+			return t.room == peerRoom || f.has(reader.named(memberFact, t.room)) && m.windowOf(t).any(func(then facts) bool { return then[room] == f[room] })
 		}
 	}
 	switch {

@@ -49,7 +49,9 @@ func (t *trace) Handle(_ context.Context, r slog.Record) error {
 		if text := panics.Describe(r); text != "" {
 			t.w.violate("state.panic", "a node recovered from a panic: %s", text)
 		}
-		t.w.logged(r.Message)
+		if i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "node" }); i >= 0 {
+			t.w.logged(r.Message, attrs[i].Value.String())
+		}
 	})
 	return nil
 }

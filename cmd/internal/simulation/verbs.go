@@ -68,8 +68,9 @@ var (
 	aName     = oneOf("a b c d e")
 	aUser     = oneOf("a b c d e") // the generator prefers a name that is taken
 	aFreeName = oneOf("a b c d e") // the generator prefers a name that is free
-	aDevice   = oneOf("phone desk")
+	aDevice   = oneOf("phone phone desk desk web basic")
 	aRoom     = oneOf("r1 r2")
+	anyRoom   = oneOf("r1 r2 " + peerRoom)
 	aContact  = oneOf("x y z")
 	aGroup    = oneOf("g1 g2")
 	aKind     = oneOf("wall-group roster-group user-group")
@@ -93,12 +94,14 @@ func init() {
 			{"wait", 1, 0, takes(aDuration), (*world).wait},
 			{"heal", 2, 0, nil, (*world).heal},
 			{"audit", 0, 0, nil, (*world).audit},
+			{"compare", 0, 0, nil, (*world).compare},
 			{"after", 0, 0, takes(aDuration, oneOf("")), (*world).after},
 		}},
 		{"sessions", []verb{
 			{"login", 2, concurrent | preparing, takes(aUser, aDevice), (*world).login},
 			{"logout", 2, concurrent, takes(aUser, aDevice), (*world).logout},
 			{"drop", 2, concurrent, takes(aUser, aDevice), (*world).drop},
+			{"vanish", 1, concurrent, takes(aUser, aDevice), (*world).vanish},
 			{"resume", 3, concurrent, takes(aUser, aDevice, oneOf("overlapping abandoned")), (*world).resume},
 			{"chatter", 2, concurrent, takes(durations(0, maxWait, "1s 3s")), (*world).chatter},
 		}},
@@ -112,12 +115,14 @@ func init() {
 			{"contact", 8, 0, takes(aUser, aDevice, aContact, yesOrNo), (*world).contact},
 			{"subscribe", 2, preparing, takes(aUser, aUser), (*world).subscribe},
 			{"status", 2, concurrent, takes(aUser, aDevice), (*world).status},
+			{"invisible", 1, 0, takes(aUser, aDevice, oneOf("yes no")), (*world).invisible},
+			{"direct", 1, concurrent, takes(aUser, aDevice, aUser), (*world).direct},
 			{"block", 1, 0, takes(aUser, aUser, yesOrNo), (*world).block},
 		}},
 		{"rooms", []verb{
 			{"member", 3, preparing, takes(aRoom, aUser, yesOrNo), (*world).member},
-			{"join", 3, concurrent, takes(aUser, aDevice, aRoom, yesOrNo), (*world).join},
-			{"say", 6, concurrent, takes(aUser, aDevice, aRoom), (*world).say},
+			{"join", 3, concurrent, takes(aUser, aDevice, anyRoom, yesOrNo), (*world).join},
+			{"say", 6, concurrent, takes(aUser, aDevice, anyRoom), (*world).say},
 			{"destroy", 1, 0, takes(aRoom), (*world).destroy},
 			{"threshold", 1, preparing, takes(oneOf("0 1 2 3")), (*world).threshold},
 		}},
@@ -169,6 +174,7 @@ func init() {
 			{"poweroff", 2, disrupting, takes(someNodes, oneOf("0 50 100")), (*world).powerOff},
 			{"stop", 4, disrupting, takes(aNode), (*world).stop},
 			{"start", 4, disrupting, takes(someNodes), (*world).start},
+			{"restart", 1, concurrent, takes(someNodes), (*world).restart},
 			{"image", 1, preparing, nil, (*world).image},
 			{"revert", 1, lasting, takes(aNode), (*world).revert},
 			{"refill", 3, 0, takes(aNode), (*world).refill},

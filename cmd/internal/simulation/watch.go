@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/cmd/internal/node"
-	"muster/cmd/internal/simulation/datacenter"
 	"muster/fsm/fsmpb"
 	"muster/internal/jid"
 	"muster/log"
@@ -60,9 +59,6 @@ func (w *world) watch() {
 // observe updates the state of all machines, and what the model derives from it.
 func (w *world) observe() {
 	steady := !w.impaired
-	if w.impaired {
-		w.lastFault = time.Now()
-	}
 	for _, c := range w.clusters() {
 		for _, m := range c.machines {
 			if m.ready, m.reason = m.Ready(); m.ready && m.joined.IsZero() {
@@ -71,27 +67,18 @@ func (w *world) observe() {
 			m.leader = false
 			m.Inspect(func(n *node.Node) { w.observeNode(c, m, n) })
 			steady = steady && (m.ready || m.leaving || !m.Enabled() && !m.Running())
-			if m.Disk != (datacenter.Disk{}) {
+			if m.diskIsFaulty() {
 				w.diskFault = time.Now()
-			}
-			if m.ready || m.drained || m.leaving || m.Witness || !m.Running() {
-				m.able = time.Now()
-			} else if time.Since(m.able) > quorumLoss && !m.able.IsZero() {
-				m.unable = time.Now()
 			}
 			if m.Busy() {
 				w.shortage = time.Now()
 			}
 		}
 		steady = steady && len(c.serving()) > 0
-		if c.hasQuorum() {
-			c.quorate = time.Now()
-		} else if time.Since(c.quorate) > quorumLoss {
-			w.crashed = time.Now()
-		}
+		w.noteOutages(c)
 	}
 	if !steady {
-		w.unsteady = time.Now()
+		w.noteTrouble()
 	}
 	w.expireTokens()
 	lag := localLag

@@ -57,8 +57,9 @@ type world struct {
 
 	main, peer *cluster // peer may be nil
 	devices    []*device
-	released   []string // JIDs whose holder was deleted or renamed
-	scheduled  int      // steps of the verb "after" that have not ended
+	sessions   []*session          // all that accounts have had
+	senders    map[string]*session // by status
+	scheduled  int                 // steps of the verb "after" that have not ended
 
 	configFile *configFile
 	export     *export
@@ -72,7 +73,8 @@ type world struct {
 // requirements of datacenter.New apply.
 func Play(script Script, unit datacenter.Unit, traceTo io.Writer, done func(Result)) {
 	time.Sleep(time.Until(epoch))
-	w := &world{model: newModel(), choices: map[string]int{}, result: Result{Played: script, Kinds: map[string]int{}, Counts: map[string]int{}}}
+	w := &world{model: newModel(), choices: map[string]int{}, senders: map[string]*session{},
+		result: Result{Played: script, Kinds: map[string]int{}, Counts: map[string]int{}}}
 	w.result.Played.Steps = nil
 	w.trace = newTrace(w, traceTo)
 	slog.SetDefault(slog.New(w.trace))

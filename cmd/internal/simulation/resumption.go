@@ -1,0 +1,152 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// commitWindow is the time in which a node commits what its client has acknowledged (xmpp.md).
+const commitWindow = 6 * time.Second
+
+// requestResumption returns <resume/>, which the caller sends to a node.
+func (s *session) requestResumption(m *machine) string {
+	s.mayMoveTo(m)
+	return fmt.Sprintf("<resume%s previd='%s' h='%d'/>", smNamespace, s.id, s.handled)
+}
+
+func (d *device) resume(s *stream, m *machine) error {
+	session := d.session
+	reply, err := s.negotiate(session.requestResumption(m), "resumed")
+	if reply != nil && reply.Name == "failed" && d.session == session {
+		d.refused(reply)
+	}
+	if err != nil || d.session != session {
+		return fmt.Errorf("not resumed: %v", err)
+	}
+
+	d.w.count("resumptions")
+	d.stream, session.deadline = s, time.Time{}
+	session.confirmDeliveries()
+	d.acknowledged(reply)
+
+	// Replies in the memory of a failed node are lost (xmpp.md).
+	failed := session.outageSince(session.lost.Add(-clientTimeout))
+	if failed {
+		session.assumeLeft()
+	}
+
+	for _, o := range session.unacked {
+		s.write(o.xml)
+		if o.token != nil {
+			o.token.resent = true
+		}
+		session.restartStay(o.xml)
+	}
+	s.write("<r" + smNamespace + "/>")
+
+	if failed && d.roster.pending {
+		d.requestRoster()
+	}
+	return nil
+}
+
+// refused handles <failed/>, which needs a cause.
+func (d *device) refused(failed *element) {
+	w, s := d.w, d.session
+	w.observe()
+	switch {
+	case w.versions[s.first:].any(s.revokedBy):
+		w.count("resumptions refused: revoked")
+	case time.Since(s.lost) >= w.resumeTimeout()-w.smallSkew-transitTime:
+		w.count("resumptions refused: expired")
+	case s.outageSince(s.lost.Add(-commitWindow)):
+		w.count("resumptions refused: the session's node failed")
+	default:
+		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although its node has not failed", d, clock(s.lost))
+	}
+
+	counted := failed.Attr("h") != ""
+	if counted {
+		d.acknowledged(failed)
+	}
+	d.loseSession(counted)
+}
+
+// reset handles the stream error by which a node says that it cannot bring the client up to date (xmpp.md): a failure
+// has erased a room's numbering, or a roster group has changed while the session or its home was moving.
+func (d *device) reset() {
+	w, s := d.w, d.session
+	w.observe()
+	from := time.Now()
+	if time.Since(s.hosts[len(s.hosts)-1].from) < recoveryTime && !s.lost.IsZero() {
+		from = s.lost
+	}
+	from = from.Add(-recoveryTime)
+
+	failed := slices.ContainsFunc(s.cluster.machines, func(m *machine) bool { return m.outages.since(from) })
+	if failed || s.outageSince(from) || w.rosterGroupChangedSince(from) {
+		w.count("sessions reset")
+	} else {
+		w.violate("loss.session", "the session of %v was reset, although no node has failed", d)
+	}
+	d.loseSession(false)
+}
+
+func (w *world) rosterGroupChangedSince(from time.Time) bool {
+	members := func(f facts) facts {
+		names := facts{}
+		for key := range f {
+			if key.kind == groupFact && strings.HasPrefix(key.name, party("roster-group", "")) {
+				a := w.accounts[key.of-1]
+				names[key] = fmt.Sprint(f.name(a), f.enabled(a), f.has(a.fact(atPeerFact)))
+			}
+		}
+		return names
+	}
+
+	for i, v := range w.versions[1:] {
+		if (v.confirmed.IsZero() || v.confirmed.After(from)) && !maps.Equal(members(w.versions[i].facts), members(v.facts)) {
+			return true
+		}
+	}
+	return false
+}
+
+// unfinished is what a client carries from a session that it has lost to the next one.
+type unfinished struct {
+	cluster  *cluster
+	rooms    []string
+	messages []outgoing
+}
+
+// loseSession makes the client log in again. Without the server's count it resends only the messages that the server
+// can recognize (xmpp.md): others could arrive twice (XEP-0198 section 4).
+func (d *device) loseSession(counted bool) {
+	s := d.session
+	d.forgetSession()
+
+	messages := filter(s.unacked, func(o outgoing) bool {
+		return o.token != nil && !o.token.bounced && (counted || o.token.room == "" && !d.generatesResource())
+	})
+	d.unfinished = &unfinished{s.cluster, s.wantedRooms(), messages}
+}
+
+// catchUp rejoins the rooms of the lost session, and resends its messages.
+func (d *device) catchUp() {
+	u := d.unfinished
+	d.unfinished = nil
+	if u == nil || u.cluster != d.session.cluster {
+		return
+	}
+
+	for _, room := range u.rooms {
+		d.join(room)
+	}
+	for _, o := range u.messages {
+		d.w.count("messages sent again after a login")
+		d.send(o.xml, o.token)
+	}
+}
