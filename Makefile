@@ -74,6 +74,9 @@ race: ## Core, rooms, federation and edges under the race detector (needs a C co
 sim: ## Play random scripts of features and faults: SEEDS= number of seeds, FROM= first seed; or one SCRIPT=
 	GO=$(GO) .ci/sim $(if $(SCRIPT),-test.run TestScripts -script "$$(realpath -m -- '$(SCRIPT)')",-test.run TestSeeds -from $(FROM) -seeds $(SEEDS)) $(ARGS)
 
+sim-faults: ## Check that the simulation catches deliberate faults in the product: all, or FAULTS=
+	GO=$(GO) FROM=$(FROM) .ci/sim-faults $(FAULTS)
+
 fuzz: ## Run each fuzz target for ten seconds, or FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz
 
