@@ -110,9 +110,10 @@ func (d *device) compareWith(report reporter, devices []*device) {
 }
 
 // comparable returns the part of a view in which a new login must agree with d. Directed presence reaches only the
-// sessions that exist when it is sent (RFC 6121 section 4.6).
+// sessions that exist when it is sent (RFC 6121 section 4.6), and a client needs no echo to know its own presence.
 func (d *device) comparable(view map[string]string) map[string]string {
 	view = maps.Clone(view)
+	delete(view, d.session.jid)
 	maps.DeleteFunc(view, func(jid, status string) bool {
 		sender := d.w.senders[status]
 		return d.blocks(jid) || sender != nil && (sender.device.kind == auditor || sender.directedTo(d, d.session.presence[jid]))
