@@ -66,7 +66,7 @@ func play(t *testing.T, s Script) outcome {
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	child := exec.CommandContext(ctx, self, "-test.run=^TestChild$")
-	child.Dir, child.Env = dir, append([]string{"MUSTER_SIM_CHILD=1", "TMPDIR=."}, overlay.Environment...)
+	child.Dir, child.Env = dir, append([]string{"MUSTER_SIM_CHILD=1", "TMPDIR=.", "MUSTER_SIM_FAULT=" + os.Getenv("MUSTER_SIM_FAULT")}, overlay.Environment...)
 	child.Stdin, child.Stdout, child.Stderr = bytes.NewReader(request), &stdout, &stderr
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) }
 	check(t, child.Start())

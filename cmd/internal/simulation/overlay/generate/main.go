@@ -1,6 +1,6 @@
 // Command generate writes edited copies of Go's runtime files, and overlay.json for go test -overlay, to a directory.
 // A patch adds a deliberate fault to the module in the working directory.
-// Usage: generate GOROOT DIRECTORY [PATCH]
+// Usage: generate GOROOT DIRECTORY [PATCH...]
 package main
 
 import (
@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -112,8 +111,8 @@ var simDelays = &[1 << 10]int64{}
 `
 
 func main() {
-	if len(os.Args) < 3 || len(os.Args) > 4 {
-		fmt.Fprintln(os.Stderr, "usage: generate GOROOT DIRECTORY [PATCH]")
+	if len(os.Args) < 3 {
+		fmt.Fprintln(os.Stderr, "usage: generate GOROOT DIRECTORY [PATCH...]")
 		os.Exit(2)
 	}
 	if err := generate(filepath.Join(os.Args[1], "src", "runtime"), os.Args[2], os.Args[3:]); err != nil {
@@ -147,12 +146,14 @@ func generate(runtime, dir string, patches []string) error {
 		}
 	}
 
+	patched := map[string]string{}
 	for _, patch := range patches {
-		file, text, err := applyPatch(patch)
-		if err != nil {
+		if err := applyPatch(patched, patch); err != nil {
 			return err
 		}
-		replace[file] = filepath.Join(dir, "patch.overlay")
+	}
+	for file, text := range patched {
+		replace[file] = filepath.Join(dir, strings.ReplaceAll(file, "/", "-")+".overlay")
 		if err := os.WriteFile(replace[file], []byte(text), 0o644); err != nil {
 			return err
 		}
@@ -163,29 +164,4 @@ func generate(runtime, dir string, patches []string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, "overlay.json"), index, 0o644)
-}
-
-// A patch has four lines: a comment, a file, the text to remove and the text to insert.
-var patchFormat = regexp.MustCompile(`^# .+\n(.+)\n-(.+)\n\+(.*)\n$`)
-
-// applyPatch returns the file that a patch names, and its edited text.
-func applyPatch(path string) (file, text string, err error) {
-	patch, err := os.ReadFile(path)
-	if err != nil {
-		return "", "", err
-	}
-	lines := patchFormat.FindStringSubmatch(string(patch))
-	if lines == nil {
-		return "", "", fmt.Errorf("%s must have four lines: # COMMENT, FILE, -OLD and +NEW", path)
-	}
-
-	file, old, replacement := lines[1], lines[2], lines[3]
-	original, err := os.ReadFile(file)
-	if err != nil {
-		return "", "", fmt.Errorf("%s no longer applies: %w", path, err)
-	}
-	if n := strings.Count(string(original), old); n != 1 {
-		return "", "", fmt.Errorf("%s no longer applies: %s has %q %d times instead of once", path, file, old, n)
-	}
-	return file, strings.Replace(string(original), old, replacement, 1), nil
 }
