@@ -115,7 +115,7 @@ type Router struct {
 
 	pauses         atomic.Uint32 // numbers the pauses of handovers
 	savedSessions  bool          // savedSessionsFile exists; only Start and sweep use it
-	membersChanged chan struct{} // wakes refreshViewCopies
+	membersChanged chan struct{} // wakes refreshViews
 
 	incarnation  atomic.Uint64
 	applied      atomic.Uint64 // index of the last control log record that the router's cache of users' home nodes reflects
@@ -222,7 +222,7 @@ func (r *Router) Start() error {
 	r.wg.Go(r.dispatchMessages)
 	r.wg.Go(r.sweep)
 	r.wg.Go(r.expireSoft)
-	r.wg.Go(r.refreshViewCopies)
+	r.wg.Go(r.refreshViews)
 	r.feed.put(feedItem{call: func() { r.nodesChanged(r.homes.Nodes()) }})
 	return nil
 }

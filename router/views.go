@@ -7,9 +7,9 @@ import (
 	"muster/router/session"
 )
 
-// refreshViewCopies keeps the copies of this node's sessions' views current: periodically, and when a node has started
+// refreshViews keeps the copies of this node's sessions' views current: periodically, and when a node has started
 // or gone down.
-func (r *Router) refreshViewCopies() {
+func (r *Router) refreshViews() {
 	tick := time.NewTicker(session.CopyEvery)
 	defer tick.Stop()
 	for {
@@ -19,7 +19,7 @@ func (r *Router) refreshViewCopies() {
 		case <-r.ctx.Done():
 			return
 		}
-		r.sessions.RefreshCopies()
+		r.sessions.RefreshViews()
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // says which senders the client may still show (DESIGN.md, Reconciliation). This file sends it; view_keeper.go stores it.
 
 const (
-	// CopyEvery is the interval at which the router calls RefreshCopies.
+	// CopyEvery is the interval at which the router calls RefreshViews.
 	CopyEvery = 2 * time.Second
 
 	copyTimeout      = 10 * time.Second
@@ -105,10 +105,14 @@ func (s *Session) copyAgain() {
 	}
 }
 
-// RefreshCopies replaces the keepers that are down, and sends the changes for which no stanza waits.
-func (t *Table) RefreshCopies() {
+// RefreshViews withdraws orphaned presence, replaces the keepers that are down, and sends them the changes for which no
+// stanza waits.
+func (t *Table) RefreshViews() {
 	for _, s := range t.All() {
 		s.out.Lock()
+		if !s.closed {
+			s.withdrawOrphans()
+		}
 		if s.copy.wanted && !s.closed {
 			s.followKeeper()
 			if s.copyOutdated() {

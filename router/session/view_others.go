@@ -21,7 +21,15 @@ var untracked = unique.Make(jid.JID{})
 // other is an entry of view.others.
 type other struct {
 	origin origin
+	sender uint64         // for local directed presence: the sending session, if it has a row
 	end    *stanza.Packet // the unavailable presence, until the client acknowledges it
+}
+
+func (t *Table) newOther(key resourceKey, from origin) other {
+	if from != fromSender {
+		return other{origin: from}
+	}
+	return other{origin: from, sender: t.sessionOf(key)}
 }
 
 // senderOf returns the view's key for an available or unavailable presence. It returns false if the stanza changes nothing.
@@ -76,7 +84,7 @@ func (s *Session) noteOther(p *stanza.Packet) {
 		key, from = untracked, fromRoom
 		old = s.view.others[key]
 	}
-	s.view.setOther(key, other{origin: from})
+	s.view.setOther(key, s.t.newOther(key, from))
 	if old.origin != from {
 		s.copyAhead(viewEntry{key: key, origin: from})
 	}
@@ -96,7 +104,7 @@ func (s *Session) noteWithdrawal(key resourceKey, p *stanza.Packet) {
 		return
 	}
 
-	e := other{withdrawing, p}
+	e := other{origin: withdrawing, end: p}
 	if s.view.others[key].origin == fromRoom { // only the room can say why the client has left
 		e.origin = fromRoom
 	}
@@ -166,6 +174,26 @@ func (s *Session) withdrawOthers() (directed []jid.JID) {
 		s.withdraw(key, nil)
 	}
 	return directed
+}
+
+// sessionOf returns the local session that has a resource's presence row; 0 if there is none.
+func (t *Table) sessionOf(key resourceKey) uint64 {
+	resource := key.Value()
+	row, _ := t.presenceStore.Row(resource.Bare(), resource.Resource)
+	return row.Session
+}
+
+// withdrawOrphans withdraws the directed presence of sessions that have ended. Their home node normally does that, but
+// it may have failed together with them. The caller must hold the s.out mutex.
+func (s *Session) withdrawOrphans() {
+	for key, e := range s.view.others {
+		if e.sender == 0 || e.sender == s.t.sessionOf(key) {
+			continue
+		}
+		if _, contact := s.view.seen[key]; !contact {
+			s.withdraw(key, nil)
+		}
+	}
 }
 
 // Reconcile is called when this node has rejoined after it was declared down. The home nodes have meanwhile dropped its

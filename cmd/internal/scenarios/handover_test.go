@@ -209,3 +209,19 @@ func TestCrashRepeatsLostCopiesAndBlocks(t *testing.T) {
 		desk.wantOnce("acknowledged", "lost")
 	})
 }
+
+// TestDirectedPresenceEndsWithItsNode: the sender's home node fails too, and cannot withdraw it.
+func TestDirectedPresenceEndsWithItsNode(t *testing.T) {
+	withWatcher(t, 1, func(t *testing.T, bob *watchingClient) {
+		bob.w.step("users cat")
+		bob.w.step("home cat 2")
+		bob.w.managedAt(2, "cat", "desk").send("<presence to='bob@example.com'><status>directed</status></presence>")
+		if n := bob.apply(0); n != 1 {
+			t.Fatalf("bob got %d presences", n)
+		}
+
+		bob.w.step("kill 2")
+		time.Sleep(time.Minute)
+		bob.apply(0)
+	})
+}
