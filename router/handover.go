@@ -104,7 +104,7 @@ func (a *Actor) outdated(req *attachRequest, m session.Move) bool {
 // sendHeld gives the session's new node the stanzas of a pause. It has the other updates with the session's state.
 func (a *Actor) sendHeld(at *Attached, held []frame.Item) {
 	for _, it := range held {
-		if it.Op == frame.OpDeliver || it.Op == frame.OpPresence {
+		if it.Op == frame.OpDeliver || it.Op == frame.OpPresence || it.Op == frame.OpWithdraw {
 			a.update(at, it)
 		}
 	}

@@ -1,8 +1,10 @@
 package router
 
 import (
+	"strings"
 	"time"
 
+	"muster/internal/jid"
 	"muster/router/frame"
 	"muster/router/session"
 )
@@ -47,3 +49,9 @@ func (at *Attached) KeepPresence(visible *frame.Digest) frame.Buckets {
 // ViewUnknown reports, in an OnBind handler, that no node knows which contacts the client shows. That happens only
 // before cluster version 8.
 func (at *Attached) ViewUnknown() bool { return at.snapshot != nil && at.snapshot.partial }
+
+// WithdrawPresence sends a session unavailable presence for each resource that its client shows of a contact, except
+// the given ones. Only the session's node knows those that ended while their presence was filtered.
+func (a *Actor) WithdrawPresence(at *Attached, contact jid.JID, except []string) {
+	a.update(at, frame.Item{Op: frame.OpWithdraw, Key: contact.String(), Value: strings.Join(except, "\n")})
+}

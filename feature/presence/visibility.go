@@ -123,11 +123,24 @@ func (f *Feature) reviewContacts(c *router.Ctx, unblocked jid.JID) {
 		switch {
 		case !item.Sub.HasTo() || !matches(unblocked, item.Contact):
 		case c.Router().IsRemote(item.Contact): // its presence was dropped while it was blocked
+			f.withdrawEnded(c, item.Contact)
 			probeRemote(c, item)
 		default:
+			f.withdrawEnded(c, item.Contact)
 			f.review(c, item.Contact, true)
 		}
 	}
+}
+
+// withdrawEnded withdraws the resources of a contact that the user's clients show, but can no longer see.
+func (f *Feature) withdrawEnded(c *router.Ctx, contact jid.JID) {
+	forAvailable(c, func(at *router.Attached) {
+		var visible []string
+		for _, row := range f.visibleRows(contact, at.JID) {
+			visible = append(visible, row.Resource)
+		}
+		c.WithdrawPresence(at, contact, visible)
+	})
 }
 
 // userChanged forgets who watches a user that came, went or was given or denied presence.

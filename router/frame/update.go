@@ -38,6 +38,7 @@ const (
 	OpRelease                 // the home node has processed the session's end, so the session can be removed
 	OpPaused                  // answers KindPause: no update follows until the pause ends. N: the pause's number.
 	OpQueueLeft               // the session was resumed elsewhere without its queue, so this node must reroute that
+	OpWithdraw                // withdraws the resources that the client shows of the bare JID in Key, except those in the lines of Value
 )
 
 // Item is one part of an Update.

@@ -224,6 +224,34 @@ func (s *Session) hideIfGone(resource jid.JID, batch Batch) {
 	}
 }
 
+// withdrawContact applies frame.OpWithdraw.
+func (s *Session) withdrawContact(name, except string, batch Batch) {
+	contact, err := jid.Parse(name)
+	if err != nil {
+		return
+	}
+	kept := strings.FieldsFunc(except, func(r rune) bool { return r == '\n' })
+	affected := func(key resourceKey) bool {
+		sender := key.Value()
+		return sender.Bare() == contact && !slices.Contains(kept, sender.Resource)
+	}
+
+	s.out.Lock()
+	defer s.out.Unlock()
+	for key := range s.view.seen {
+		if affected(key) {
+			s.view.remove(key)
+			s.t.watched.remove(key, s)
+			s.withdraw(key, batch)
+		}
+	}
+	for key, e := range s.view.others {
+		if e.origin == fromSender && affected(key) {
+			s.withdraw(key, batch)
+		}
+	}
+}
+
 // clearView empties the set of resources that the client sees as available. It is called when the client stops
 // receiving presence.
 func (s *Session) clearView() {

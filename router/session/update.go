@@ -139,6 +139,8 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		s.bounced(from, has, it, batch)
 	case frame.OpPresence, frame.OpSnapshot:
 		s.show(it, generation, batch)
+	case frame.OpWithdraw:
+		s.withdrawContact(it.Key, it.Value, batch)
 	case frame.OpSynced:
 		s.sweepView(generation, frame.Buckets(it.N), batch)
 	case frame.OpAttr:
