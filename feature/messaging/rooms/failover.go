@@ -186,8 +186,21 @@ func (f *Feature) left(c *router.Ctx) {
 	}
 }
 
+// latestPerJID drops the lost sessions whose full JID has a newer session. Their records remain until they expire.
+func latestPerJID(found []guest) []guest {
+	latest := map[string]guest{}
+	for _, g := range found {
+		have, ok := latest[g.JID]
+		if !ok || have.Away && (!g.Away || g.recorded.After(have.recorded)) {
+			latest[g.JID] = g
+		}
+	}
+	return slices.DeleteFunc(found, func(g guest) bool { return g.Away && latest[g.JID].Session != g.Session })
+}
+
 // seat puts those into the room who were in it at its last home, and gives them what they missed.
 func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, changed map[string]time.Time, copies presenceCopies) {
+	found = latestPerJID(found)
 	slices.SortFunc(found, func(a, b guest) int { return cmp.Or(cmp.Compare(a.Mark, b.Mark), cmp.Compare(a.Session, b.Session)) })
 	stored, _ := state.Get(c.State(), r.jid)
 	for _, g := range found {
