@@ -1,6 +1,9 @@
 package presence
 
 import (
+	"cmp"
+	"strings"
+
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -22,19 +25,35 @@ func (f *Feature) direct(c *router.Ctx, p *stanza.Packet) {
 		c.Route(p)
 		return
 	}
-	if c.Session.Attr(key) == "" {
-		n := directed(c.Session)
-		if int64(*n) >= c.Router().Live().Int(MaxDirected) {
-			c.Reply(p.ErrorReply(stanza.NewError(stanza.PolicyViolation, "directed presence to too many JIDs")))
-			return
-		}
-		if err := c.SetAttr(c.Session, key, "on"); err != nil {
-			c.Reply(p.ErrorReply(stanza.FromFault(err)))
-			return
-		}
+
+	n, first := directed(c.Session), c.Session.Attr(key) == ""
+	if first && int64(*n) >= c.Router().Live().Int(MaxDirected) {
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.PolicyViolation, "directed presence to too many JIDs")))
+		return
+	}
+	if err := c.SetAttr(c.Session, key, directedValue(c, p, *n)); err != nil {
+		c.Reply(p.ErrorReply(stanza.FromFault(err)))
+		return
+	}
+
+	if first {
 		*n++
 	}
 	c.Route(p)
+}
+
+// The content of directed presence is kept within these limits, because it is part of the session record.
+const (
+	maxKeptDirected      = 32 // recipients
+	maxKeptDirectedBytes = 512
+)
+
+// directedValue returns the value of directedAttr: "on", or "=" and the content to repeat after a local recipient's failover.
+func directedValue(c *router.Ctx, p *stanza.Packet, recipients int) string {
+	if !c.Router().IsLocal(p.To) || recipients > maxKeptDirected || len(p.Inner) > maxKeptDirectedBytes {
+		return "on"
+	}
+	return "=" + string(p.Inner)
 }
 
 type directedKey struct{}
@@ -80,11 +99,27 @@ func (f *Feature) watches(c *router.Ctx, to jid.JID) bool {
 // sentTo returns the user's session that sent directed presence to j, or nil.
 func sentTo(c *router.Ctx, j jid.JID) *router.Attached {
 	for _, at := range c.Sessions() {
-		if at.Attr(directedAttr+j.String()) != "" || at.Attr(directedAttr+j.Bare().String()) != "" {
+		if directedTo(at, j) != "" {
 			return at
 		}
 	}
 	return nil
+}
+
+func directedTo(at *router.Attached, j jid.JID) string {
+	return cmp.Or(at.Attr(directedAttr+j.String()), at.Attr(directedAttr+j.Bare().String()))
+}
+
+// repeatDirected answers a session.ProbeID with what the addressed session has directed to the asker. It adds nothing of
+// the status that subscribers see.
+func repeatDirected(c *router.Ctx, probe *stanza.Packet) {
+	at := c.SessionByResource(probe.To.Resource)
+	if at == nil || directedTo(at, probe.From) == "" {
+		return
+	}
+
+	_, content, _ := strings.Cut(directedTo(at, probe.From), "=")
+	c.Route(stanza.WithInner(stanza.KindPresence, "", "", at.JID, probe.From, []byte(content)))
 }
 
 // LeftRoom forgets a session's directed presence to a room that it was removed from.

@@ -4,6 +4,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -72,6 +73,11 @@ func (f *Feature) in(c *router.Ctx, p *stanza.Packet) bool {
 // probed answers who asks for the user's presence (RFC 6121 section 4.3). Who
 // may not see it hears nothing: as if the user did not exist.
 func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
+	if p.ID == session.ProbeID {
+		repeatDirected(c, p)
+		return
+	}
+
 	asker := p.From
 	rules, shown := f.audience.shows(c.User(), asker.Bare())
 	if !shown && asker.Bare() != c.User() {

@@ -224,11 +224,18 @@ func (t *Table) Reconcile() (probe func()) {
 	}
 }
 
+// ProbeID is the stanza ID of a probe that asks only for directed presence.
+const ProbeID = "repeat-directed"
+
 // probe asks local users whether their directed presence still holds. Remote contacts are probed on every attach. Other
 // remote senders are not, because a probe would tell them that the user is online.
 func (s *Session) probe(senders []jid.JID) {
+	if len(senders) == 0 || !s.t.handsOver() { // an earlier release would answer with the status for subscribers
+		return
+	}
+
 	for _, sender := range senders {
-		s.t.node.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", s.full, sender, nil))
+		s.t.node.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, ProbeID, s.full, sender, nil))
 	}
 }
 
