@@ -5,7 +5,9 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -73,4 +75,30 @@ func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subsc
 		all = append(all, current(&rows[i], watcher))
 	}
 	return all, true
+}
+
+// nsResources marks the internal stanza of ShowOnly. It is a probe, which never reaches a client.
+const nsResources = "urn:muster:presence:resources"
+
+// ShowOnly withdraws all other resources of c's JID that a local watcher's clients show. The list travels as a stanza,
+// so that it keeps its place among the contact's presence.
+func (*Feature) ShowOnly(c *router.Ctx, watcher jid.JID, resources []string) {
+	if !cluster.AtLeast(c.State(), log.SessionHandover) {
+		return
+	}
+
+	list := stanza.NewBuilder("").Open("resources", nsResources)
+	for _, name := range resources {
+		list.Leaf("resource", "", "name", name)
+	}
+	c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", c.User(), watcher, list.Bytes()))
+}
+
+// takeResources applies that list in the watcher's actor.
+func takeResources(c *router.Ctx, contact jid.JID, list *stanza.Element) {
+	var resources []string
+	for _, e := range list.All(nsResources, "resource") {
+		resources = append(resources, e.Attr("name"))
+	}
+	forAvailable(c, func(at *router.Attached) { c.WithdrawPresence(at, contact, resources) })
 }

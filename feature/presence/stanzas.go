@@ -73,6 +73,10 @@ func (f *Feature) in(c *router.Ctx, p *stanza.Packet) bool {
 // probed answers who asks for the user's presence (RFC 6121 section 4.3). Who
 // may not see it hears nothing: as if the user did not exist.
 func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
+	if list, ok := p.Child(nsResources, "resources"); ok && c.Router().IsPeer(p.From) {
+		takeResources(c, p.From.Bare(), p.Element(list))
+		return
+	}
 	if p.ID == session.ProbeID {
 		repeatDirected(c, p)
 		return

@@ -67,15 +67,14 @@ func (f *Feature) answerProbe(c *router.Ctx, probe *stanza.Packet) bool {
 
 // takeSnapshot withdraws the resources that ended while their unavailable presence was lost.
 func (f *Feature) takeSnapshot(c *router.Ctx, p *stanza.Packet) {
-	if len(f.shownBy(c).to[p.To]) == 0 {
-		return
-	}
 	child, _ := p.Child(nsSnapshot, "snapshot")
 	var available []string
 	for _, e := range p.Element(child).All(nsSnapshot, "resource") {
 		available = append(available, e.Attr("name"))
 	}
+
 	f.hide(c, p.To, available)
+	f.presence.ShowOnly(c, p.To, available) // a session that was between home nodes may have missed an earlier withdrawal
 }
 
 // fromRoom follows which local clients are in a peer's room.

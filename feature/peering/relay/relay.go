@@ -42,6 +42,8 @@ type Rooms interface {
 type Presence interface {
 	// Current returns the available presence of a user that a watcher may see now; subscribed is false if it may see none.
 	Current(subject, watcher jid.JID) (all []*stanza.Packet, subscribed bool)
+	// ShowOnly withdraws all other resources of c's JID that a local watcher's clients show.
+	ShowOnly(c *router.Ctx, watcher jid.JID, resources []string)
 	// LeftRoom forgets a session's directed presence to a room.
 	LeftRoom(c *router.Ctx, at *router.Attached, room jid.JID)
 }
