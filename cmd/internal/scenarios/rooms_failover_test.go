@@ -9,6 +9,7 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"
@@ -87,6 +88,7 @@ func withRoomAtFailedNode(t *testing.T, test func(t *testing.T, w *world, room j
 
 // claim moves a device's session record to a node, which is the first step of a resumption.
 func (w *world) claim(d *device, node uint32) {
+	w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
 	w.failClaims.Store(true)
 	defer w.failClaims.Store(false)
 	q := router.ResumeRequest{User: d.session.User(), ID: d.session.ID(), Key: []byte("key"), Handled: d.count, Received: time.Now(), Sink: &wire{}}

@@ -24,10 +24,11 @@ func confirm(all ...*attendee) {
 func TestOccupantListAfterALongGap(t *testing.T) {
 	for _, acknowledged := range []bool{false, true} {
 		withAttendees(t, 4, nil, func(t *testing.T, w *world, all []*attendee) {
+			wantSeen(t, all, false, all...)
 			for i, home := range []int{2, 1, 1, 1} {
 				w.step(fmt.Sprintf("home u%d %d", i, home))
 			}
-			wantSeen(t, all, false, all...)
+			time.Sleep(time.Second)
 			if acknowledged {
 				confirm(all...)
 			}
@@ -96,6 +97,15 @@ func TestRoomThatLostItsNumberingResetsSessions(t *testing.T) {
 			sleeper := all[2]
 			backup, _ := w.router.ServiceBackup(sleeper.room)
 			survivor := 3 - backup
+			confirm(all...)
+
+			// A session that arrives at a node has its view copied to its home.
+			w.step(fmt.Sprint("home u2 ", survivor))
+			first := sleeper.conn.s
+			sleeper.resume(backup)
+			first.End(false, nil)
+			w.settle()
+			sleeper.resume(3)
 			confirm(all...)
 			all[0].leave()
 			all[1].leave()
