@@ -90,6 +90,7 @@ func (d *device) logout() {
 	if d.stream != nil {
 		d.acknowledge()
 		d.stream.write("</stream:stream>")
+		d.stream.closing = true
 	}
 	d.forgetSession()
 }

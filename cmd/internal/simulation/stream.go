@@ -26,6 +26,7 @@ type credentials struct{ name, password string }
 
 // stream is an XMPP connection with direct TLS. It does not use the server's XML parser.
 type stream struct {
+	closing bool // the client has sent its closing tag
 	w       *world
 	label   string
 	cluster *cluster
@@ -119,7 +120,11 @@ func (s *stream) read() (*element, error) {
 
 // close drops the connection without ending the XML stream. s may be nil.
 func (s *stream) close() {
-	if s != nil {
+	switch {
+	case s == nil:
+	case s.closing: // RFC 6120 section 4.4; a reset could discard the tag
+		time.AfterFunc(localLag, func() { _ = s.tcp.Close() })
+	default:
 		_ = s.tcp.Close()
 	}
 }
