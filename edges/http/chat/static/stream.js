@@ -317,6 +317,7 @@ export class Stream {
   #broken(el) {
     const condition = el.firstElementChild?.localName;
     if (!['not-authorized', 'conflict', 'policy-violation', 'reset'].includes(condition)) return; // the connection ends, and is made anew
+    if (condition === 'reset' && textOf(el, 'text')?.endsWith('; log in again')) return; // a failover, not an administrator
     this.#end();
     this.on.ended(new Refused(condition, textOf(el, 'text'), { ended: true }));
   }
