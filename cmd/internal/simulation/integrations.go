@@ -30,6 +30,13 @@ func (o operator) synchronizeCUCM() bool {
 		return false
 	}
 	defer server.Close()
+
+	// A cluster that is restored to this moment waits that long for the server, which is gone by then.
+	if !o.set("monitor.publisher_timeout", "30s") {
+		return false
+	}
+	defer o.reset("monitor.publisher_timeout")
+
 	if !o.run("sync.connect", input{"name": name, "servers": server.Address, "user": "muster", "certificate": string(server.Certificate)}) {
 		return false
 	}
