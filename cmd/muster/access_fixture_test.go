@@ -174,6 +174,9 @@ type xmppSession struct {
 	headlines atomic.Int64
 }
 
+// Asleep hides the embedded method, which asks the sink.
+func (*xmppSession) Asleep() bool { return false }
+
 func (r *accessRig) bind(user string) *xmppSession {
 	s := &xmppSession{answers: make(chan *stanza.Packet, 1)}
 	var err error
