@@ -79,11 +79,11 @@ func TestVersion6IgnoresNewFields(t *testing.T) {
 var setNew = config.Bool("upgrade.new_behavior", true, config.Cluster, "For a test.").OnUpgrade(false)
 
 func TestUpgradedClusterKeepsItsDefault(t *testing.T) {
-	for _, created := range []log.ClusterVersion{6, 7} {
+	for _, created := range []log.ClusterVersion{log.NewestVersion - 1, log.NewestVersion} {
 		r := clusterAt(t, created)
 		node := cluster.Member{Name: "n2", ClusterAddr: "n2:7300", NewestVersion: log.NewestVersion}
-		r.Must(cluster.InitEntry(cluster.Init{ID: "restored", Replaces: "c-1", Version: 7, Node: node}))
-		if want := created == 7; setNew.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setNew) != want {
+		r.Must(cluster.InitEntry(cluster.Init{ID: "restored", Replaces: "c-1", Version: log.NewestVersion, Node: node}))
+		if want := created == log.NewestVersion; setNew.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setNew) != want {
 			t.Errorf("created with version %d: want the default %v", created, want)
 		}
 	}
