@@ -111,15 +111,25 @@ func directedTo(at *router.Attached, j jid.JID) string {
 }
 
 // repeatDirected answers a session.ProbeID with what the addressed session has directed to the asker. It adds nothing of
-// the status that subscribers see.
-func repeatDirected(c *router.Ctx, probe *stanza.Packet) {
+// the status that subscribers see, and does not overwrite that for a subscriber.
+func (f *Feature) repeatDirected(c *router.Ctx, probe *stanza.Packet) {
 	at := c.SessionByResource(probe.To.Resource)
-	if at == nil || directedTo(at, probe.From) == "" {
+	if at == nil || directedTo(at, probe.From) == "" || at.Available() && f.watches(c, probe.From) {
 		return
 	}
 
 	_, content, _ := strings.Cut(directedTo(at, probe.From), "=")
 	c.Route(stanza.WithInner(stanza.KindPresence, "", "", at.JID, probe.From, []byte(content)))
+}
+
+// forgetDirected follows the end of a local watcher's subscription, whose unavailable presence also ends directed presence.
+func forgetDirected(c *router.Ctx, watcher jid.JID) {
+	key := directedAttr + watcher.String()
+	forAvailable(c, func(at *router.Attached) {
+		_ = c.SetAttr(at, key, "") // removing a mark cannot fail
+		at.Attrs(key+"/", func(full, _ string) { _ = c.SetAttr(at, full, "") })
+		at.SetData(directedKey{}, nil)
+	})
 }
 
 // LeftRoom forgets a session's directed presence to a room that it was removed from.

@@ -78,7 +78,7 @@ func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
 		return
 	}
 	if p.ID == session.ProbeID {
-		repeatDirected(c, p)
+		f.repeatDirected(c, p)
 		return
 	}
 

@@ -38,6 +38,9 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 		return
 	}
 	f.audience.forget(subject)
+	if had {
+		f.reg.Router().Active(subject, func(c *router.Ctx) { forgetDirected(c, watcher) })
+	}
 	f.reg.Router().Active(watcher, func(c *router.Ctx) {
 		if has && asked {
 			f.grant(c, subject, granted)

@@ -225,3 +225,29 @@ func TestDirectedPresenceEndsWithItsNode(t *testing.T) {
 		bob.apply(0)
 	})
 }
+
+// TestDirectedPresenceAfterACrash: it is repeated unless a subscription has replaced it.
+func TestDirectedPresenceAfterACrash(t *testing.T) {
+	withWatcher(t, 1, func(_ *testing.T, bob *watchingClient) {
+		senders := map[string]*client{}
+		for _, name := range []string{"stranger", "friend", "former"} {
+			bob.w.step("users " + name)
+			bob.w.step("home " + name + " 1")
+			senders[name] = bob.w.loginAt(1, name+"/desk")
+			senders[name].send("<presence><status>for subscribers</status></presence>")
+			senders[name].send("<presence to='bob@example.com'><status>directed</status></presence>")
+		}
+		bob.apply(0)
+		bob.w.step("befriend bob friend")
+		bob.w.step("befriend bob former")
+		bob.apply(0)
+		senders["former"].send("<presence to='bob@example.com' type='unsubscribed'/>")
+		time.Sleep(time.Second)
+
+		bob.w.step("kill 3")
+		bob.resume(2)
+		bob.want[senders["stranger"].session.JID()] = "directed"
+		bob.want[senders["friend"].session.JID()] = "for subscribers"
+		bob.apply(0)
+	})
+}
