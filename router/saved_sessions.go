@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
 	"io/fs"
 
 	"muster/internal/storage/smallfile"
@@ -13,8 +16,14 @@ import (
 // A stopping node saves the sessions that no other node has claimed, as on a cluster of one node. Their clients can
 // resume after the restart. A file that is read twice does no harm, because each Transfer names its claim.
 
-// savedSessionsFile holds one session.Transfer per line.
+// savedSessionsFile holds one savedSession per line.
 const savedSessionsFile = "sessions.jsonl"
+
+// savedSession has a checksum, because the client would acknowledge a damaged message in place of the right one.
+type savedSession struct {
+	CRC      uint32          `json:"crc"`
+	Transfer json.RawMessage `json:"transfer"`
+}
 
 // withSavedSessions calls fn with the file's path, if this node has a data directory.
 func (r *Router) withSavedSessions(fn func(path string) error) {
@@ -22,23 +31,31 @@ func (r *Router) withSavedSessions(fn func(path string) error) {
 		return
 	}
 	if err := fn(r.env.FS.PathJoin(r.env.DataDir, savedSessionsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.logger.Warn("sessions_not_kept", "error", err, "effect", "clients must log in again instead of resuming")
+		r.logger.Warn("sessions_not_kept", "file", savedSessionsFile, "error", err, "effect", "clients must log in again instead of resuming")
 	}
 }
 
 func (r *Router) saveSessions(path string) error {
+	text, err := encodeSessions(r.sessions.Deposited())
+	if err != nil || len(text) == 0 {
+		return err
+	}
+	return smallfile.WriteDurable(r.env.FS, path, text)
+}
+
+func encodeSessions(all []*session.Transfer) ([]byte, error) {
 	var b bytes.Buffer
 	lines := json.NewEncoder(&b)
-	for _, tr := range r.sessions.Deposited() {
-		if err := lines.Encode(tr); err != nil {
-			return err
+	for _, tr := range all {
+		encoded, err := json.Marshal(tr)
+		if err != nil {
+			return nil, err
+		}
+		if err := lines.Encode(savedSession{crc32.ChecksumIEEE(encoded), encoded}); err != nil {
+			return nil, err
 		}
 	}
-
-	if b.Len() == 0 {
-		return nil
-	}
-	return smallfile.WriteDurable(r.env.FS, path, b.Bytes())
+	return b.Bytes(), nil
 }
 
 func (r *Router) loadSessions(path string) error {
@@ -46,15 +63,32 @@ func (r *Router) loadSessions(path string) error {
 	if err != nil {
 		return err
 	}
-
+	defer file.Close()
 	r.savedSessions = true
-	for lines := json.NewDecoder(file); err == nil && lines.More(); {
+
+	text, err := io.ReadAll(file)
+	intact, damaged := decodeSessions(text)
+	for _, tr := range intact {
+		r.sessions.Deposit(tr)
+	}
+	if err == nil && damaged > 0 {
+		return fmt.Errorf("%d of %d sessions are damaged", damaged, damaged+len(intact))
+	}
+	return err
+}
+
+func decodeSessions(text []byte) (intact []*session.Transfer, damaged int) {
+	for line := range bytes.Lines(text) {
+		var saved savedSession
 		tr := new(session.Transfer)
-		if err = lines.Decode(tr); err == nil {
-			r.sessions.Deposit(tr)
+		whole := json.Unmarshal(line, &saved) == nil && saved.CRC == crc32.ChecksumIEEE(saved.Transfer)
+		if whole && json.Unmarshal(saved.Transfer, tr) == nil {
+			intact = append(intact, tr)
+		} else {
+			damaged++
 		}
 	}
-	return errors.Join(err, file.Close())
+	return intact, damaged
 }
 
 // dropSavedSessions deletes the file, which holds users' messages, once no session needs it.
