@@ -25,12 +25,16 @@ FROM    ?= 1
 
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
 help: ## List the targets
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 22
+	@awk -F ':.*## ' '/^##@ / { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-22s%s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@echo
 	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS= FROM= SCRIPT= ARGS='
 	@echo 'scale takes NODES= USERS= CONTACTS= ROSTERS=ring|scattered DATA= PORTS= ARGS='
 
+##@ Build and run
+
 run: build ## Run a three-node demo cluster until Ctrl-C; DEMO=1 adds simulated users
 	@bin/muster demo run --dir $(DIR) --nodes $(NODES) --domain $(DOMAIN) --users $(USERS) --ports $(PORTS) $(if $(DEMO),--people) $(if $(CLEAN),--clean)
+
 run-node: build ## Restart a node of the demo cluster: NODE=2
 	@bin/muster demo node --dir $(DIR) $(NODE)
 
@@ -44,6 +48,14 @@ install: build ## Programs, manual, completion and service below PREFIX= (DESTDI
 packages: build ## A deb, an rpm, an SBOM and checksums in dist/; SIGN_KEY= signs them with GnuPG, FIPS=1 builds for FIPS mode
 	$(GOGC_TOOLS) GO=$(GO) VERSION=$(PACKAGE) REVISION=$(REVISION)$(if $(FIPS_MODULE),.fips) SIGN_KEY='$(SIGN_KEY)' packaging/packages.sh
 
+postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C: PGDIR= PGPORT=
+	testdata/postgres.sh $(or $(PGDIR),/tmp/muster-postgres) $(or $(PGPORT),15432)
+
+smtp: ## Install Exim from Debian and run it on loopback as an archiving service until Ctrl-C
+	testdata/smtp.sh /tmp/muster-smtp 12587 12465
+
+##@ Check
+
 # These slow packages would otherwise start last and run alone.
 SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 
@@ -51,6 +63,17 @@ SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 # vet is left to make lint: it would analyze every dependency here.
 test: ## Run all Go tests
 	$(GOGC_TOOLS) $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_TESTS) ./...
+
+lint: ## gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
+	.ci/run lint staticcheck scripts
+
+check: ## Build, lint, all unit tests and a smoke cluster: what CI runs
+	.ci/run
+
+check-long: ## All other tests; SINCE=COMMIT runs only those that the changed paths need
+	.ci/run --long $(SINCE)
+
+##@ Test suites
 
 js-test: ## Unit tests of the web chat (needs Node.js; installs jsdom)
 	edges/http/chat/jstest/run.sh
@@ -80,8 +103,38 @@ sim-faults: ## Check that the simulation catches deliberate faults in the produc
 fuzz: ## Run each fuzz target for ten seconds, or FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz
 
-lint: ## gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
-	.ci/run lint staticcheck scripts
+interop: build ## Test third-party clients and servers, with node failures (installs them with pip, npm and apt)
+	testdata/interop/run.sh
+
+browser-test: build ## Test the console and web chat in headless Chromium (installs it with apt and npm)
+	testdata/browser/run.sh
+
+call-test: build ## Test web chat calls in Chromium and Firefox: direct, relayed and through kill -9
+	ONLY='chat-calls-firefox chat-calls' testdata/browser/run.sh
+
+softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
+	SOFTPHONE=only testdata/browser/run.sh
+
+security-test: build ## Test the security controls against real programs (installs them); ONLY=NAME for one of testdata/security
+	PORTS=$(filter-out 0,$(PORTS)) testdata/security/run.sh
+
+keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
+	SSO=keycloak testdata/browser/run.sh
+
+crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL and Exim)
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
+
+destinations: build ## Back up to and restore from MinIO and OpenSSH, with connections cut (installs both; needs micromamba or conda)
+	testdata/destinations.sh --install
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -short -count=1 -v -timeout 30m -run '^TestDestinations$$' ./cmd/musterd/crashtest
+
+chaos: build ## Inject process, disk and network faults under load; SHORT=1 for the short form, PEERS=1 to compare with ejabberd
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+
+soak: build ## Mixed load with node restarts; fails if memory, descriptors or disk keep growing: DURATION=1h
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 0 -run '^TestSoak$$' ./cmd/musterd/crashtest -soak $(or $(DURATION),1h)
+
+##@ Benchmarks
 
 bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
@@ -115,55 +168,15 @@ bench-softphone: ## CPU and memory per call of the softphone's media bridge, bes
 bench-peers: build ## Compare with ejabberd and Prosody, which are installed as packages
 	testdata/peers/run.sh
 
-interop: build ## Test third-party clients and servers, with node failures (installs them with pip, npm and apt)
-	testdata/interop/run.sh
-
-browser-test: build ## Test the console and web chat in headless Chromium (installs it with apt and npm)
-	testdata/browser/run.sh
-
-call-test: build ## Test web chat calls in Chromium and Firefox: direct, relayed and through kill -9
-	ONLY='chat-calls-firefox chat-calls' testdata/browser/run.sh
-
-softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
-	SOFTPHONE=only testdata/browser/run.sh
-
-security-test: build ## Test the security controls against real programs (installs them); ONLY=NAME for one of testdata/security
-	PORTS=$(filter-out 0,$(PORTS)) testdata/security/run.sh
-
-keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
-	SSO=keycloak testdata/browser/run.sh
-
-pictures: build ## Regenerate the operator guide's screenshots from a demo cluster
-	testdata/browser/run.sh docs/operator/console
-
-crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL and Exim)
-	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
-
-destinations: build ## Back up to and restore from MinIO and OpenSSH, with connections cut (installs both; needs micromamba or conda)
-	testdata/destinations.sh --install
-	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -short -count=1 -v -timeout 30m -run '^TestDestinations$$' ./cmd/musterd/crashtest
-
-postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C: PGDIR= PGPORT=
-	testdata/postgres.sh $(or $(PGDIR),/tmp/muster-postgres) $(or $(PGPORT),15432)
-
-smtp: ## Install Exim from Debian and run it on loopback as an archiving service until Ctrl-C
-	testdata/smtp.sh /tmp/muster-smtp 12587 12465
-
 bench-postgres: ## Text searches and the recovery after a restore in PostgreSQL (installs it)
 	$(GO) test -vet=off -tags crash -run '^$$' -bench 'Search|Recovery' -benchtime 1x -timeout 30m ./feature/compliance/postgres
-
-chaos: build ## Inject process, disk and network faults under load; SHORT=1 for the short form, PEERS=1 to compare with ejabberd
-	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
-
-wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
-	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
-
-soak: build ## Mixed load with node restarts; fails if memory, descriptors or disk keep growing: DURATION=1h
-	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 0 -run '^TestSoak$$' ./cmd/musterd/crashtest -soak $(or $(DURATION),1h)
 
 bench-growth: build ## Restart, node replacement, backup and restore with a large archive: SIZES='2 20' in GB, BODY= in bytes, BYTES=1 for backup sizes only
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -short -count=1 -v -timeout 0 -run '^TestGrowth$$' ./cmd/musterd/crashtest \
 		-growth '$(or $(SIZES),2 20)' $(if $(BODY),-growth-body $(BODY)) $(if $(BYTES),-growth-bytes)
+
+wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
+	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
 
 scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)
@@ -179,11 +192,7 @@ scale: build ## Logins, an all-hands room, failover and rolling restart at the r
 		--login $(LOGIN) --rooms $(ROOMS) --group-size $(GROUP) --all-hands $(ALL_HANDS) $(if $(findstring --phases,$(ARGS)),,--phases $(PHASES)) \
 		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
 
-check: ## Build, lint, all unit tests and a smoke cluster: what CI runs
-	.ci/run
-
-check-long: ## All other tests; SINCE=COMMIT runs only those that the changed paths need
-	.ci/run --long $(SINCE)
+##@ Generation
 
 reference: ## Regenerate docs/reference, sort the translations and list the missing ones
 	$(GO) test -vet=off ./cmd/muster -run '^TestReference$$' -args -update-reference
@@ -194,3 +203,6 @@ chat-bundle: ## Regenerate the web chat's scripts in edges/http/chat/dist
 
 generate: ## Regenerate the protobuf code (needs protoc)
 	protoc --plugin=protoc-gen-go=$$($(GO) tool -n protoc-gen-go) --go_out=. --go_opt=paths=source_relative $$(git ls-files '*.proto')
+
+pictures: build ## Regenerate the operator guide's screenshots from a demo cluster
+	testdata/browser/run.sh docs/operator/console
