@@ -124,20 +124,21 @@ func (f *Feature) repeatDirected(c *router.Ctx, probe *stanza.Packet) {
 
 // forgetDirected follows the end of a local watcher's subscription, whose unavailable presence also ends directed presence.
 func forgetDirected(c *router.Ctx, watcher jid.JID) {
-	key := directedAttr + watcher.String()
 	forAvailable(c, func(at *router.Attached) {
-		_ = c.SetAttr(at, key, "") // removing a mark cannot fail
-		at.Attrs(key+"/", func(full, _ string) { _ = c.SetAttr(at, full, "") })
-		at.SetData(directedKey{}, nil)
+		_ = c.SetAttr(at, directedAttr+watcher.String(), "") // a removal cannot fail
+		forgetResources(c, at, watcher)
 	})
 }
 
 // LeftRoom forgets a session's directed presence to a room that it was removed from.
 func (*Feature) LeftRoom(c *router.Ctx, at *router.Attached, room jid.JID) {
-	var all []string
-	at.Attrs(directedAttr+room.String()+"/", func(key, _ string) { all = append(all, key) })
-	for _, key := range all {
-		_ = c.SetAttr(at, key, "") // removing a mark cannot fail
-	}
+	forgetResources(c, at, room)
+}
+
+// forgetResources deletes a session's attributes for directed presence to the resources of a bare JID.
+func forgetResources(c *router.Ctx, at *router.Attached, bare jid.JID) {
+	at.Attrs(directedAttr+bare.String()+"/", func(key, _ string) {
+		_ = c.SetAttr(at, key, "") // a removal cannot fail
+	})
 	at.SetData(directedKey{}, nil)
 }

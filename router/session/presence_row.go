@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/presencestore"
 	"muster/router/stanza"
 )
@@ -59,7 +60,7 @@ func (s *Session) putRow(p *stanza.Packet) (at presencestore.Position) {
 		p = p.With(presencestore.Tag(tag).XML())
 	}
 	var claims uint64
-	if s.claims > 0 && s.t.node.ClusterVersion() >= SinceClaimFence {
+	if s.claims > 0 && s.t.node.ClusterVersion() >= log.ClaimFence {
 		claims = s.claims
 	}
 	s.rowLock.Lock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -71,7 +72,7 @@ func (s *Session) Record(rec Record) {
 	}
 	s.record = &rec
 	last := s.t.node.LastStored()
-	if s.t.node.ClusterVersion() >= SinceClaimFence {
+	if s.t.node.ClusterVersion() >= log.ClaimFence {
 		s.began = last
 	}
 	s.recordChange(last)

@@ -10,7 +10,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/stanza"
 )
@@ -217,9 +216,6 @@ func (s *Session) reconcile(k *takeover, available bool) {
 		k.directed = s.withdrawOthers()
 	}
 }
-
-// SinceClaimFence is the cluster version from which records and presence rows are fenced by the claim number.
-const SinceClaimFence = log.ClusterVersion(7)
 
 // RepeatOnly replaces After in an abandoned request. It then completes its own claim, but makes none.
 const RepeatOnly = -1

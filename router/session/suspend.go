@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"muster/internal/process/pause"
 	"muster/router/stanza"
 )
@@ -40,7 +42,9 @@ func (t *Table) SuspendAll(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	inherited := t.Deposited()
-	wg.Go(func() { inParallel(inherited, takesAtOnce, func(tr *Transfer) { t.passOn(ctx, tr, t.peers(), false) }) })
+	wg.Go(func() {
+		inParallel(len(inherited), takesAtOnce, func(i int) { t.passOn(ctx, inherited[i], t.otherNodes(), false) })
+	})
 	t.suspendAll(ctx, (*Session).release)
 }
 
@@ -84,7 +88,7 @@ func (t *Table) Evacuate(ctx context.Context, record bool, detach func(*Session)
 func (t *Table) suspendAll(ctx context.Context, release func(*Session)) {
 	adoptUntil := time.Now().Add(adoptFor)
 	var failure error
-	adopting := func() bool { return failure == nil && time.Now().Before(adoptUntil) && len(t.peers()) > 0 }
+	adopting := func() bool { return failure == nil && time.Now().Before(adoptUntil) && len(t.otherNodes()) > 0 }
 
 	for more := true; more; { // repeat, because more clients may have enabled resumption meanwhile
 		more = false
@@ -95,15 +99,14 @@ func (t *Table) suspendAll(ctx context.Context, release func(*Session)) {
 			}
 			more = true
 
-			var transfers sync.Map
-			inParallel(batch, suspendBatch, func(s *Session) { transfers.Store(s, s.freeze(ctx, adopting())) })
+			transfers := make([]*Transfer, len(batch))
+			inParallel(len(batch), suspendBatch, func(i int) { transfers[i] = batch[i].freeze(ctx, adopting()) })
 			if failure == nil {
 				failure = t.flush(ctx, batchTimeout)
 			}
 
-			inParallel(batch, takesAtOnce, func(s *Session) {
-				stored, _ := transfers.Load(s)
-				tr := stored.(*Transfer)
+			inParallel(len(batch), takesAtOnce, func(i int) {
+				s, tr := batch[i], transfers[i]
 				if tr != nil {
 					t.passOn(ctx, tr, s.heirs(), tr.Pause != 0 && adopting())
 					release(s)
@@ -142,20 +145,20 @@ func (t *Table) neediestFirst() []*Session {
 func (s *Session) heirs() []keeper {
 	s.out.Lock()
 	defer s.out.Unlock()
-	return s.t.peers(s.copy.keeper.node)
+	return s.t.otherNodes(s.copy.keeper.node)
 }
 
-func inParallel[T any](all []T, limit int, fn func(T)) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, limit)
-	for _, one := range all {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			fn(one)
+// inParallel calls fn with each index below n, with a limit on concurrent calls.
+func inParallel(n, limit int, fn func(i int)) {
+	var calls errgroup.Group
+	calls.SetLimit(limit)
+	for i := range n {
+		calls.Go(func() error {
+			fn(i)
+			return nil
 		})
 	}
-	wg.Wait()
+	_ = calls.Wait() // no call returns an error
 }
 
 // flush waits until the Recorder's pending writes are committed.

@@ -132,7 +132,7 @@ func (s *Session) findTransfer(ctx context.Context, rec *Recorded, handled uint3
 			unanswered = err
 		}
 	}
-	if t.node.IsIsolated() { // it has asked no peer
+	if t.node.IsIsolated() { // it has asked no other node
 		return nil, errMoving()
 	}
 	return nil, unanswered

@@ -108,12 +108,14 @@ func (s *Session) copyAgain() {
 // RefreshViews withdraws orphaned presence, replaces the keepers that are down, and sends them the changes for which no
 // stanza waits.
 func (t *Table) RefreshViews() {
+	alone := len(t.otherNodes()) == 0
 	for _, s := range t.All() {
 		s.out.Lock()
 		if !s.closed {
 			s.withdrawOrphans()
 		}
-		if s.copy.wanted && !s.closed {
+		noKeeper := alone && s.copy.keeper == keeper{}
+		if s.copy.wanted && !s.closed && !noKeeper {
 			s.followKeeper()
 			if s.copyOutdated() {
 				s.queueCopy()

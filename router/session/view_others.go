@@ -26,7 +26,7 @@ type other struct {
 }
 
 func (t *Table) newOther(key resourceKey, from origin) other {
-	if from != fromSender {
+	if from != fromSender || !t.node.IsLocal(key.Value()) {
 		return other{origin: from}
 	}
 	return other{origin: from, sender: t.sessionOf(key)}
@@ -52,11 +52,8 @@ func (s *Session) senderOf(p *stanza.Packet) (resourceKey, origin, bool) {
 // endsMembership reports whether an occupant's unavailable presence is the client's own, and not a change of nickname
 // (XEP-0045 sections 7.14 and 7.6).
 func endsMembership(x *stanza.Element) bool {
-	codes := x.All(stanza.NSMUCUser, "status")
-	has := func(code string) bool {
-		return slices.ContainsFunc(codes, func(status *stanza.Element) bool { return status.Attr("code") == code })
-	}
-	return has("110") && !has("303") || x.Find(stanza.NSMUCUser, "destroy") != nil
+	left := x.HasMUCStatus("110") && !x.HasMUCStatus("303")
+	return left || x.Find(stanza.NSMUCUser, "destroy") != nil
 }
 
 // noteOther enters a presence that the client gets outside a snapshot. The caller must hold the s.out mutex.
@@ -176,7 +173,7 @@ func (s *Session) withdrawOthers() (directed []jid.JID) {
 	return directed
 }
 
-// sessionOf returns the local session that has a resource's presence row; 0 if there is none.
+// sessionOf returns the session ID in a resource's presence row, or 0 if the resource is offline.
 func (t *Table) sessionOf(key resourceKey) uint64 {
 	resource := key.Value()
 	row, _ := t.presenceStore.Row(resource.Bare(), resource.Resource)
@@ -213,7 +210,7 @@ func (t *Table) Reconcile() (probe func()) {
 		s.out.Unlock()
 
 		if lost {
-			s.Terminate(stanza.StreamReset, obstacleRemoteRoom+"; log in again")
+			s.Terminate(stanza.StreamReset, stanza.ReloginText(obstacleRemoteRoom))
 		}
 	}
 

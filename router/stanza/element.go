@@ -173,3 +173,13 @@ func (e *Element) appendIn(dst []byte, scope string) []byte {
 	}
 	return append(append(append(dst, '<', '/'), e.Local...), '>')
 }
+
+// HasMUCStatus reports whether a muc#user element has a status code (XEP-0045 section 15.6).
+func (e *Element) HasMUCStatus(code string) bool {
+	for _, status := range e.All(NSMUCUser, "status") {
+		if status.Attr("code") == code {
+			return true
+		}
+	}
+	return false
+}

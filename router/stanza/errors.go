@@ -141,3 +141,7 @@ func FromFault(err error) *Error {
 	}
 	return e
 }
+
+// ReloginText returns the text of a <reset/> stream error that a new login repairs. The web chat recognizes its ending
+// and logs in automatically, which it does not do when an administrator ends the session.
+func ReloginText(cause string) string { return cause + "; log in again" }

@@ -124,7 +124,8 @@ type resetting struct{}
 // reset ends a session whose roster cannot be repaired by pushes, so that its client logs in and fetches it.
 func reset(c *router.Ctx, at *router.Attached) {
 	at.SetData(resetting{}, true)
-	c.Router().EndSessions(c.User(), at.JID.Resource, stanza.StreamReset, "the session missed roster changes that cannot be resent; log in again")
+	c.Router().EndSessions(c.User(), at.JID.Resource, stanza.StreamReset,
+		stanza.ReloginText("the session missed roster changes that cannot be resent"))
 }
 
 // setOrReset sets a session attribute. It returns false if the session is being reset, as it is if it has too many attributes.

@@ -110,7 +110,7 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 func (r *room) reset(s *seat) {
 	r.f.r.Logger().Info("room_occupant_reset", "room", r.jid, "session", s.jid)
 	r.f.r.EndSessions(s.jid, s.jid.Resource, stanza.StreamReset,
-		"the session missed changes of a MUC room's occupants that cannot be resent; log in again")
+		stanza.ReloginText("the session missed changes of a MUC room's occupants that cannot be resent"))
 }
 
 // flightWindow is how long before a room's failover its presence may still have been queued on a failing link.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -347,10 +346,6 @@ func (f *Feature) giveMissed(c *router.Ctx, at *router.Attached, room jid.JID, s
 
 var selfStatus = []byte(`code="110"`)
 
-func hasStatus(x *stanza.Element, code string) bool {
-	return slices.ContainsFunc(x.All(stanza.NSMUCUser, "status"), func(s *stanza.Element) bool { return s.Attr("code") == code })
-}
-
 // presenceIn notes in which rooms a session is: the room tells its client.
 func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 	if p.Type == stanza.TypeError && f.isRoom(p.From) {
@@ -366,7 +361,7 @@ func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 	}
 	ch, _ := p.Child(stanza.NSMUCUser, "x")
 	x := p.Element(ch)
-	if !hasStatus(x, "110") { // another occupant's presence contains the same text
+	if !x.HasMUCStatus("110") { // another occupant's presence contains the same text
 		return false
 	}
 	at := c.SessionByResource(p.To.Resource)
@@ -417,7 +412,7 @@ func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *s
 		if err := c.SetAttr(at, key, m.String()); err != nil {
 			c.Router().Logger().Warn("room_not_marked", "session", at.JID, "room", p.From.Bare(), "error", err)
 		}
-	case hasStatus(x, "303"): // under another nickname it goes on
+	case x.HasMUCStatus("303"): // under another nickname it goes on
 		return true
 	case in:
 		_ = c.SetAttr(at, key, "") // removing a mark cannot fail

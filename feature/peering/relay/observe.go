@@ -2,7 +2,6 @@ package relay
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 
 	"muster/internal/jid"
@@ -99,8 +98,7 @@ func (f *Feature) fromRoom(c *router.Ctx, p *stanza.Packet) bool {
 
 func isSelfPresence(p *stanza.Packet) bool {
 	x, ok := p.Child(stanza.NSMUCUser, "x")
-	return ok && bytes.Contains(p.ChildBytes(x), []byte(`"110"`)) &&
-		slices.ContainsFunc(p.Element(x).All(stanza.NSMUCUser, "status"), func(s *stanza.Element) bool { return s.Attr("code") == "110" })
+	return ok && bytes.Contains(p.ChildBytes(x), []byte(`"110"`)) && p.Element(x).HasMUCStatus("110")
 }
 
 // repeated reports whether an occupant has a room's message already: a room repeats what it is unsure of after a failover.

@@ -101,8 +101,8 @@ func (t *Table) isUp(k keeper) bool {
 	return ok && n.Up && n.Incarnation == k.incarnation
 }
 
-// peers returns the other nodes that can take over sessions, the preferred ones first.
-func (t *Table) peers(preferred ...uint32) (all []keeper) {
+// otherNodes returns the nodes that can take over sessions, the preferred ones first.
+func (t *Table) otherNodes(preferred ...uint32) (all []keeper) {
 	if t.node.IsIsolated() || !t.handsOver() {
 		return nil
 	}
@@ -117,8 +117,8 @@ func (t *Table) peers(preferred ...uint32) (all []keeper) {
 	return all
 }
 
-// successors returns the peers, beginning with the one at which the client is told to resume (Location).
+// successors returns the other nodes in order of preference: first the session's XEP-0198 resumption location.
 func (s *Session) successors() []keeper {
 	home, _, _ := s.t.node.Locate(s.user)
-	return s.t.peers(home.Node, home.Backup)
+	return s.t.otherNodes(home.Node, home.Backup)
 }
