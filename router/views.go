@@ -25,6 +25,9 @@ func (r *Router) refreshViews() {
 	}
 }
 
+// CopyFailures lists the nodes to which this node cannot copy its sessions' views.
+func (r *Router) CopyFailures() []session.CopyFailure { return r.sessions.CopyFailures() }
+
 // snapshot is the state of the presence snapshot that the OnBind handlers send a reattached session.
 type snapshot struct {
 	view       *frame.Digest // the presence that the client had when the session attached; nil if unknown

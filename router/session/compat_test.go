@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/internal/fault"
 )
 
 // sampleLedger is in the encoding of release 1.7.0. Under claim 2, it lists seven stanzas after the count 2^32-1: stored
@@ -44,6 +46,19 @@ func TestLedgerIsFenced(t *testing.T) {
 		if g, s := settleLedger(t, sampleLedger, tc.claims, tc.handled); len(g.acknowledged)+len(s.positions) > 0 {
 			t.Errorf("%s: confirmed %v and %v", name, g.acknowledged, s.positions)
 		}
+	}
+}
+
+func TestLedgerNeedsTheKey(t *testing.T) {
+	g := newRig(t)
+	rec := Recorded{ID: 7, User: addr("bob"), Claims: 2, Attrs: map[string]string{ledgerAttr: sampleLedger}}
+	rec.Key = []byte("key")
+	stored := &records{m: map[uint64]Recorded{7: rec}}
+	g.table.Recorder = stored
+
+	_, _, err := g.table.Resume(t.Context(), ResumeRequest{User: rec.User, ID: 7, Key: []byte("other"), Handled: 4, Sink: &client{}})
+	if !fault.Is(err, fault.NotFound) || len(g.acknowledged) > 0 || stored.writes > 0 {
+		t.Errorf("got %v, with the messages %v confirmed and %d writes", err, g.acknowledged, stored.writes)
 	}
 }
 

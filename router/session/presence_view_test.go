@@ -109,3 +109,20 @@ func TestAttachPresentsTheDigest(t *testing.T) {
 		c.want(t, "presence walled", "presence unavailable gone")
 	})
 }
+
+// BenchmarkWithdrawContact measures the scan of a view that each peer contact's snapshot causes.
+func BenchmarkWithdrawContact(b *testing.B) {
+	for _, size := range []int{100, 1000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			s := newRig(b).table.newSession(1, addr("bob"), &client{}, "", "")
+			for i := range size {
+				item := shown(frame.OpSnapshot, fmt.Sprint("user", i, "/x"), 1)
+				s.show(&item, 1, nil)
+			}
+
+			for b.Loop() {
+				s.withdrawContact("erik@example.net", "desk", nil)
+			}
+		})
+	}
+}

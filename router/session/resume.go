@@ -80,6 +80,7 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 	t.count(k)
 
 	if k.refused() {
+		t.logger.Info("resumption_refused", "user", q.User, "reason", k.move.Obstacle)
 		at.Known = len(s.bounces.List()) == 0 // otherwise the count would acknowledge messages whose errors the client lacks
 		s.End(false, slices.Clone(k.queued))
 		return nil, at, fault.New(fault.NotFound, "session.resume", q.User.String(), k.move.Obstacle)

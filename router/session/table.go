@@ -118,6 +118,7 @@ type Table struct {
 func NewTable(ctx context.Context, self uint32, node Node, rows *presencestore.Store, logger *slog.Logger) *Table {
 	t := &Table{ctx: ctx, self: self, node: node, presenceStore: rows, logger: logger, byID: map[uint64]*Session{}, byUser: map[jid.JID][]*Session{}}
 	t.copiers.queues = map[keeper][]*Session{}
+	t.copiers.failures = map[keeper]CopyFailure{}
 	t.kept.byID = map[uint64]*keptView{}
 	t.deposits.all = map[depositKey]deposit{}
 

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -149,8 +150,9 @@ func (s *Session) numbered() (count uint32, ok bool) {
 
 // copiers lists the sessions with unsent changes. A goroutine runs for each keeper that has an entry.
 type copiers struct {
-	mu     sync.Mutex
-	queues map[keeper][]*Session
+	mu       sync.Mutex
+	queues   map[keeper][]*Session
+	failures map[keeper]CopyFailure
 }
 
 func (s *Session) queueCopy() {
@@ -175,6 +177,7 @@ func (c *copiers) next(to keeper) []*Session {
 	queue := c.queues[to]
 	if len(queue) == 0 {
 		delete(c.queues, to)
+		delete(c.failures, to)
 		return nil
 	}
 
@@ -198,6 +201,9 @@ func (t *Table) copyTo(to keeper) {
 		}
 
 		unknown, err := t.sendUpdates(to, updates)
+		if len(updates) > 0 {
+			t.copiers.noteResult(to, err)
+		}
 		for i, s := range sessions {
 			s.copyAnswered(to, added[i], err == nil && !slices.Contains(unknown, s.id))
 		}
@@ -270,4 +276,34 @@ func (s *Session) copyAnswered(from keeper, added uint64, stored bool) {
 		s.followKeeper()
 		s.copyAgain()
 	}
+}
+
+// CopyFailure describes a keeper that does not accept updates.
+type CopyFailure struct {
+	Node  uint32
+	Since time.Time // the first of the consecutive failures
+	Err   error     // the latest
+}
+
+func (c *copiers) noteResult(to keeper, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		delete(c.failures, to)
+		return
+	}
+
+	failure, known := c.failures[to]
+	if !known {
+		failure = CopyFailure{Node: to.node, Since: time.Now()}
+	}
+	failure.Err = err
+	c.failures[to] = failure
+}
+
+// CopyFailures lists the keepers whose latest update failed and is being retried.
+func (t *Table) CopyFailures() []CopyFailure {
+	t.copiers.mu.Lock()
+	defer t.copiers.mu.Unlock()
+	return slices.Collect(maps.Values(t.copiers.failures))
 }

@@ -76,6 +76,9 @@ var (
 	alarmTransfer = monitor.DeclareAlarm("replication-transfer/LOG", monitor.Warning,
 		"This node cannot catch up with the cluster: it cannot store the database snapshot that another node is sending, or the transfer has stalled for 5 minutes.",
 		"Free disk space or repair the network link, depending on the cause in the alarm. The transfer resumes automatically.")
+	alarmSessionCopies = monitor.DeclareAlarm("session-replication/NODE", monitor.Warning,
+		"For at least 15 seconds, this node could not replicate session state to the named node. Some of its clients do not see contacts come online, and may have to log in again if this node fails.",
+		"Check the network between the two nodes and the load on the named node. Recovery is automatic.")
 	alarmDraining = monitor.DeclareAlarm("node-draining/NODE", monitor.Warning,
 		"The node accepts no new XMPP clients and moves its clients to other nodes, after `muster node drain` or SIGTERM.",
 		"Restart the node, or run `muster node drain --cancel NODE`.")

@@ -174,6 +174,7 @@ func (n *Node) pollHealth() {
 		n.faultAlarms()
 		n.drainAlarms()
 		n.haAlarms()
+		n.keepAlarms(alarmSessionCopies, sessionCopyAlarms(n.router.CopyFailures(), cluster.Nodes(n.machine)))
 		n.majorityAlarms()
 		n.noticeAlarms(logs[0])
 		n.spaceAlarm()

@@ -13,6 +13,7 @@ var (
 	textSnapshotDamaged           = phrase.New("alarm.node-differs.snapshot", "the message archive that this node received in a snapshot is damaged")
 	textBehindIndex               = phrase.New("behind.index", "the %s log is catching up (index %d of %d)")
 	textNodeWithdrawn             = phrase.New("alarm.node-down.withdrawn", "node %s is running but withdrawn from service: %s")
+	textSessionCopies             = phrase.New("alarm.session-replication", "session state cannot be replicated to node %s (%s), so some clients do not see contacts come online: check that node and the network")
 	textDraining                  = phrase.New("alarm.node-draining", "node %s is draining and accepts no new clients: restart it, or run muster node drain --cancel %s")
 	textOutageChecking            = phrase.New("outage.checking", "the other nodes declared it down, and it is checking that its replicated data is current")
 	textOutageStarting            = phrase.New("outage.starting", "it has restarted and its services are waiting to start")

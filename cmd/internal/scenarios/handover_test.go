@@ -11,6 +11,7 @@ import (
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -248,6 +249,49 @@ func TestDirectedPresenceAfterACrash(t *testing.T) {
 		bob.resume(2)
 		bob.want[senders["stranger"].session.JID()] = "directed"
 		bob.want[senders["friend"].session.JID()] = "for subscribers"
+		bob.apply(0)
+	})
+}
+
+func TestUnreachableKeeperIsReported(t *testing.T) {
+	withWatcher(t, 3, func(t *testing.T, bob *watchingClient) {
+		failures := bob.w.nodes[3].router.CopyFailures
+		bob.w.net.Cut(host(3), host(1))
+		bob.w.net.Cut(host(3), host(2))
+		phone := bob.w.loginAt(3, "bob/phone")
+		phone.send("<presence><status>new</status></presence>")
+
+		time.Sleep(30 * time.Second)
+		if got := failures(); len(got) != 1 || time.Since(got[0].Since) < 15*time.Second {
+			t.Errorf("during the partition, node 3 reports %v", got)
+		}
+
+		bob.w.net.HealAll()
+		time.Sleep(30 * time.Second)
+		if got := failures(); len(got) > 0 {
+			t.Errorf("after the partition, node 3 reports %v", got)
+		}
+		bob.want[phone.session.JID()] = "new"
+		bob.apply(0)
+	})
+}
+
+// TestRemovedContactWithoutAView: before cluster version 8, a session resumes although no node knows its view.
+func TestRemovedContactWithoutAView(t *testing.T) {
+	withWatcherAt(t, log.SessionHandover-1, 2, func(_ *testing.T, bob *watchingClient) {
+		bob.send("<iq type='get' id='g'><query xmlns='jabber:iq:roster'/></iq>")
+		bob.apply(0)
+		time.Sleep(time.Second)
+		bob.w.die(3)
+		bob.w.step("kill 2")
+		bob.w.down(3)
+
+		phone := bob.w.loginAt(1, "bob/phone")
+		phone.send("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='contact0@example.com' subscription='remove'/></query></iq>")
+		time.Sleep(time.Second)
+		delete(bob.want, bob.contacts[0].session.JID())
+
+		bob.resume(1)
 		bob.apply(0)
 	})
 }

@@ -206,7 +206,7 @@ func follows(t, cause task, self string) bool {
 		return running && cause.Kind != kindWithdrawn && cause.names(t.Subject)
 	case monitor.FaultLink, monitor.FaultBehind:
 		return cause.Kind == monitor.FaultCPU && t.names(cause.Subject)
-	case "node-failed-over", "critical-service-down":
+	case "node-failed-over", "critical-service-down", "session-replication":
 		return running && cause.names(t.Subject)
 	}
 	return false
