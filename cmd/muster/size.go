@@ -172,7 +172,7 @@ func (c *sizeCmd) warnings(s size, inGroup int) (all []string) {
 	limit := func(what string, have, most int) {
 		switch {
 		case have > most:
-			all = append(all, fmt.Sprintf("%s: %s exceed the maximum of %s per cluster; deploy several federated clusters (docs/operator/federation.md)", what, thousands(have), thousands(most)))
+			all = append(all, fmt.Sprintf("%s: %s exceed the maximum of %s per cluster; deploy several peer clusters (docs/operator/peering.md)", what, thousands(have), thousands(most)))
 		case float64(have) > warnShare*float64(most):
 			all = append(all, fmt.Sprintf("%s: %s are %d %% of the limit of %s", what, thousands(have), 100*have/most, thousands(most)))
 		}
