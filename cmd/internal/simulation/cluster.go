@@ -33,16 +33,17 @@ type cluster struct {
 // machine is a member of a cluster, with its state at the last observation.
 type machine struct {
 	*datacenter.Machine
-	cluster *cluster
-	ready   bool
-	joined  time.Time // when it was first ready
-	outages periods   // when it crashed, was unreachable or could not commit
-	reason  string
-	leader  bool
-	applied [2]uint64
-	drained bool
-	leaving bool // its removal is in progress
-	probe   probe
+	cluster  *cluster
+	ready    bool
+	joined   time.Time // when it was first ready
+	absences periods   // when it was not ready, as during a restart
+	outages  periods   // when it crashed, was unreachable or could not commit
+	reason   string
+	leader   bool
+	applied  [2]uint64
+	drained  bool
+	leaving  bool // its removal is in progress
+	probe    probe
 }
 
 // serving returns the nodes to which a load balancer would send clients.

@@ -39,6 +39,12 @@ func (w *world) noteOutages(c *cluster) {
 			m.outages.note()
 		}
 	}
+
+	for _, m := range c.machines {
+		if !m.ready {
+			m.absences.note()
+		}
+	}
 }
 
 func (m *machine) slow() bool { return m.Busy() || m.diskIsFaulty() }

@@ -62,10 +62,14 @@ func (d *device) refused(failed *element) {
 		w.count("resumptions refused: revoked")
 	case time.Since(s.lost) >= w.resumeTimeout()-w.smallSkew-transitTime:
 		w.count("resumptions refused: expired")
-	case s.outageSince(s.lost.Add(-commitWindow)):
-		w.count("resumptions refused: the session's node failed")
-	default:
+	case !s.outageSince(s.lost.Add(-commitWindow)):
 		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although its node has not failed", d, clock(s.lost))
+	case s.cluster == w.main && s.requests[peerRoom] != nil:
+		w.count("resumptions refused: in a peer's room")
+	case s.mayLackCopy():
+		w.count("resumptions refused: no copy of the view")
+	default:
+		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although only one node has failed", d, clock(s.lost))
 	}
 
 	counted := failed.Attr("h") != ""
@@ -73,6 +77,18 @@ func (d *device) refused(failed *element) {
 		d.acknowledged(failed)
 	}
 	d.loseSession(counted)
+}
+
+// mayLackCopy reports whether the outage of a session's node may have left no node with its view (availability.md): there
+// is no second node, that one was lost too, or the session had only just arrived.
+func (s *session) mayLackCopy() bool {
+	from := s.lost.Add(-clientTimeout - commitWindow)
+	nodes := filter(s.cluster.machines, func(m *machine) bool { return !m.Witness })
+	lost := filter(nodes, func(m *machine) bool { return m.outages.since(from) || m.absences.since(from) })
+	justArrived := slices.ContainsFunc(s.hosts, func(h *host) bool {
+		return h.outages.since(from) && h.outages.between(h.from.Add(-watchInterval), h.from.Add(commitWindow))
+	})
+	return len(nodes) == 1 || len(lost) > 1 || justArrived
 }
 
 // reset handles the stream error by which a node says that it cannot bring the client up to date (xmpp.md): a failure
@@ -87,7 +103,8 @@ func (d *device) reset() {
 	from = from.Add(-recoveryTime)
 
 	failed := slices.ContainsFunc(s.cluster.machines, func(m *machine) bool { return m.outages.since(from) })
-	if failed || s.outageSince(from) || w.rosterGroupChangedSince(from) {
+	usedRooms := len(s.requests) > 0
+	if failed && usedRooms || s.outageSince(from) || w.rosterGroupChangedSince(from) {
 		w.count("sessions reset")
 	} else {
 		w.violate("loss.session", "the session of %v was reset, although no node has failed", d)
