@@ -59,6 +59,5 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 	}
 
 	c.leave(until)
-	adopted.recheckGrant()
 	return nil
 }

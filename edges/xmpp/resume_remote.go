@@ -160,5 +160,7 @@ func (c *comeback) leave(until time.Time) {
 
 	if !kept || s.run.handedOver.Load() && !c.bound.Suspend() {
 		s.end(false)
+		return
 	}
+	s.recheckGrant()
 }

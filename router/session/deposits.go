@@ -88,8 +88,24 @@ func (t *Table) stillNeeded(key depositKey, tr *Transfer) *Transfer {
 
 func (t *Table) expireDeposits() {
 	for key, d := range t.deposits.list() {
-		if time.Since(d.made) > recordLag && t.stillNeeded(key, d.Transfer) == nil {
-			t.deposits.remove(key)
+		age := time.Since(d.made)
+		if age <= recordLag {
+			continue
 		}
+
+		switch tr := t.stillNeeded(key, d.Transfer); {
+		case tr == nil:
+			t.deposits.remove(key)
+		case key.requested != 0:
+			t.expireClaim(tr, age)
+		}
+	}
+}
+
+// expireClaim ends a session that this node has claimed but never served. No other node does, while this one is up.
+func (t *Table) expireClaim(tr *Transfer, age time.Duration) {
+	rec, ok := t.Recorder.Lookup(tr.Session)
+	if ok && age > rec.Timeout && t.Get(tr.Session) == nil {
+		t.Recorder.Forget(tr.Session, tr.Claims)
 	}
 }

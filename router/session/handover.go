@@ -133,8 +133,8 @@ func (s *Session) recordProgress() {
 
 // transfer describes the session. Its sink must be detached, and the caller must hold the s.out mutex.
 func (s *Session) transfer(paused uint64) *Transfer {
-	tr := &Transfer{Session: s.id, View: s.view.entries(), Rooms: s.roomStates(), Offered: s.offered.Load(),
-		Age: time.Since(s.since), Transport: s.transport, Remote: s.remote, Pause: paused}
+	tr := &Transfer{Session: s.id, View: s.view.entries(), Senders: s.view.senders(), Rooms: s.roomStates(),
+		Offered: s.offered.Load(), Age: time.Since(s.since), Transport: s.transport, Remote: s.remote, Pause: paused}
 	if sink, ok := s.sink.(Mover); ok {
 		tr.Queue = sink.Queue()
 	}

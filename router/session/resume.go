@@ -109,7 +109,10 @@ func (s *Session) claim(ctx context.Context, k *takeover) error {
 
 	// A claim can commit although the request fails. The Transfer is then the only description of the session.
 	key := depositKey{session: s.id, requested: k.Requested()}
-	s.t.deposits.put(key, k.transfer)
+	kept := *k.transfer
+	kept.Pause = 0 // the old node has then lost the session, and cannot renew a pause that has ended
+	s.t.deposits.put(key, &kept)
+
 	err := s.attachFirst(ctx, bound, "session.resume")
 	if err == nil {
 		s.t.deposits.remove(key)

@@ -21,6 +21,7 @@ import (
 
 // rig is a fake Node with ID 1 and one Table. The test simulates the homes on other nodes.
 type rig struct {
+	up     map[uint32]bool
 	t      testing.TB
 	table  *Table
 	home   atomic.Uint32
@@ -52,7 +53,7 @@ func (*rig) WhyGone(jid.JID) string { return "" }
 func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 	return cluster.Home{Node: g.home.Load()}, true, true
 }
-func (g *rig) Member(uint32) (cluster.Node, bool)      { return cluster.Node{}, false }
+func (g *rig) Member(id uint32) (cluster.Node, bool)   { return cluster.Node{Up: g.up[id]}, g.up[id] }
 func (g *rig) Incarnation() uint64                     { return 1 }
 func (g *rig) ClusterVersion() log.ClusterVersion      { return log.NewestVersion }
 func (g *rig) IsIsolated() bool                        { return false }

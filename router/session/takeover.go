@@ -150,7 +150,7 @@ func (s *Session) load(k *takeover, full jid.JID) {
 		if e.origin == fromSnapshot {
 			s.view.set(e.key, seen{e.version, generation})
 		} else if s.view.others[e.key].origin != fromRoom {
-			s.view.setOther(e.key, s.t.newOther(e.key, e.origin))
+			s.view.setOther(e.key, other{origin: e.origin, sender: tr.Senders[e.key.Value().String()]})
 		}
 	}
 

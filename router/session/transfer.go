@@ -23,16 +23,17 @@ type Transfer struct {
 	Report *viewReport `json:"report,omitempty"`
 
 	// The other fields come from the session itself. It is then described for a client that has read the queue.
-	Queue     *Queue        `json:"queue,omitempty"`
-	Copies    Copies        `json:"copies,omitzero"`
-	Rooms     []roomState   `json:"rooms,omitempty"`
-	Positions string        `json:"positions,omitempty"`
-	Offered   uint64        `json:"offered,omitempty"`
-	Age       time.Duration `json:"age,omitempty"`
-	Transport string        `json:"transport,omitempty"`
-	Remote    string        `json:"remote,omitempty"`
-	Pause     uint64        `json:"pause,omitempty"` // the home node holds all later stanzas under this number; 0: it does not
-	Final     bool          `json:"final,omitempty"` // the old node never serves the client again
+	Queue     *Queue            `json:"queue,omitempty"`
+	Copies    Copies            `json:"copies,omitzero"`
+	Rooms     []roomState       `json:"rooms,omitempty"`
+	Senders   map[string]uint64 `json:"senders,omitempty"` // see view.senders
+	Positions string            `json:"positions,omitempty"`
+	Offered   uint64            `json:"offered,omitempty"`
+	Age       time.Duration     `json:"age,omitempty"`
+	Transport string            `json:"transport,omitempty"`
+	Remote    string            `json:"remote,omitempty"`
+	Pause     uint64            `json:"pause,omitempty"` // the home node holds all later stanzas under this number; 0: it does not
+	Final     bool              `json:"final,omitempty"` // the old node never serves the client again
 }
 
 // Queue is a session's outbound queue (XEP-0198 section 4).

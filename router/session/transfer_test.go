@@ -78,3 +78,16 @@ func BenchmarkTransfer(b *testing.B) {
 		})
 	}
 }
+
+func TestCopyOfAnEarlierClaimIsIgnored(t *testing.T) {
+	g := newRig(t)
+	table := g.table
+	g.up = map[uint32]bool{table.self: true}
+	table.kept.byID[7] = &keptView{claims: 1}
+
+	for claims, want := range map[uint64]bool{1: true, 2: false} {
+		if tr, err := table.viewCopy(7, claims); err != nil || (tr != nil) != want {
+			t.Errorf("claim %d: got %v, %v", claims, tr, err)
+		}
+	}
+}

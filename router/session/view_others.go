@@ -180,6 +180,18 @@ func (t *Table) sessionOf(key resourceKey) uint64 {
 	return row.Session
 }
 
+// senders returns the sessions whose directed presence the client shows, by full JID. The next node cannot look them
+// up, because their rows may be gone by then.
+func (v *view) senders() map[string]uint64 {
+	all := map[string]uint64{}
+	for key, e := range v.others {
+		if e.sender != 0 {
+			all[key.Value().String()] = e.sender
+		}
+	}
+	return all
+}
+
 // withdrawOrphans withdraws the directed presence of sessions that have ended. Their home node normally does that, but
 // it may have failed together with them. The caller must hold the s.out mutex.
 func (s *Session) withdrawOrphans() {

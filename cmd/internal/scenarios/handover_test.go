@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -292,6 +293,45 @@ func TestRemovedContactWithoutAView(t *testing.T) {
 		delete(bob.want, bob.contacts[0].session.JID())
 
 		bob.resume(1)
+		bob.apply(0)
+	})
+}
+
+// TestResumptionAfterAFailedClaim: the claim has committed, and the pause ends before the client tries again.
+func TestResumptionAfterAFailedClaim(t *testing.T) {
+	withWatcher(t, 1, func(t *testing.T, bob *watchingClient) {
+		w, old := bob.w, bob.conn.s
+		w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
+		q := router.ResumeRequest{User: old.User(), ID: old.ID(), Key: []byte("key"), Handled: bob.h, Received: time.Now(), Sink: &managedConn{}}
+		w.failClaims.Store(true)
+		if _, _, err := w.nodes[2].router.Resume(t.Context(), q); err == nil || state.Claims(w.messages, q.ID) != 1 {
+			t.Fatalf("the session is not claimed, or is attached: %v", err)
+		}
+		w.failClaims.Store(false)
+
+		bob.setStatus(0, "out")
+		time.Sleep(20 * time.Second)
+		bob.resume(2)
+		bob.apply(0)
+	})
+}
+
+// TestHandoverJustAfterASenderIsLost: the old node has not yet withdrawn the sender's directed presence.
+func TestHandoverJustAfterASenderIsLost(t *testing.T) {
+	withWatcher(t, 1, func(_ *testing.T, bob *watchingClient) {
+		bob.w.step("users cat")
+		bob.w.step("home cat 2")
+		cat := bob.w.managedAt(2, "cat", "desk")
+		cat.send("<presence to='bob@example.com'><status>directed</status></presence>")
+		bob.apply(0)
+
+		time.Sleep(300 * time.Millisecond) // so that the row expires between two refreshes
+		bob.w.step("kill 2")
+		for bob.w.router.PresenceStore().Online(cat.conn.s.User()) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		bob.resume(1)
+		time.Sleep(2 * session.CopyEvery)
 		bob.apply(0)
 	})
 }

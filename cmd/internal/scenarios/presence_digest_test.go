@@ -134,8 +134,8 @@ func TestResumptionSendsWhatChanged(t *testing.T) {
 	}
 }
 
-// TestReportOfAnEarlierClaimIsIgnored: the client reaches the reported count at another node, with other presence.
-func TestReportOfAnEarlierClaimIsIgnored(t *testing.T) {
+// TestHandoverAfterReconciliation: the client reaches the reported count at another node, with other presence.
+func TestHandoverAfterReconciliation(t *testing.T) {
 	withWatcher(t, 1, func(_ *testing.T, bob *watchingClient) {
 		bob.setStatus(0, "out")
 		time.Sleep(2 * session.CopyEvery)

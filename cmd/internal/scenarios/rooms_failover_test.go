@@ -55,9 +55,7 @@ func TestRoomFailoverDropsUnresumedClaim(t *testing.T) {
 	withRoomAtFailedNode(t, func(t *testing.T, w *world, room jid.JID, bob *device) {
 		w.claim(bob, 2)
 		w.down(3)
-		time.Sleep(time.Second)
-		w.mustMessage(message.ForgetEntry(message.Ended{Session: bob.session.ID(), Claims: message.AnyClaim}))
-		time.Sleep(time.Minute)
+		time.Sleep(7 * time.Minute) // its timeout is five
 		if n := leavesSeen(w, room); n != 1 || bobIsIn(t, w, room) {
 			t.Errorf("alice got %d unavailable presences of bob; he is in the room: %v", n, bobIsIn(t, w, room))
 		}
