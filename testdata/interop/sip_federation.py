@@ -46,6 +46,12 @@ class Site:
     def set(self, name: str, value: str) -> None:
         self.muster("settings", "set", f"sipfederation.{name}", "--", value)
 
+    def purge_deleted(self) -> None:
+        """Basic routing is refused while users that earlier tests deleted can be restored."""
+        while deleted := json.loads(self.muster("user", "deleted", "--json"))["users"]:
+            for user in deleted:
+                self.muster("user", "purge", user["alias"])
+
     def status(self) -> list[dict[str, Any]]:
         return list(json.loads(self.muster("sipfederation", "status", "--json"))["domains"])
 
@@ -189,10 +195,6 @@ class Microsoft(Process):
         site.set("routes", f"{domain}=tcp://127.0.0.1:{self.port}")
         site.set("peer_networks", f"{domain}=127.0.0.1")
         site.set("domains", f"{domain}=microsoft" if routing == "interdomain" else "")
-        if routing == "basic":  # it is refused while users that earlier tests deleted can be restored
-            while deleted := json.loads(site.muster("user", "deleted", "--json"))["users"]:
-                for user_line in deleted:
-                    site.muster("user", "purge", user_line["alias"])
         site.set("intradomain", "" if routing == "interdomain" else f"{domain}={routing}")
         await site.listed(domain, routing)
         if routing == "advanced":
@@ -252,6 +254,7 @@ async def main(cluster: Cluster) -> int:
                     print(partner.proxy.log()[-3000:], partner.phone.log()[-5000:] if partner.phone.process else "", sep="\n")
                     break
             await site.user.forget(PAT)
+            await asyncio.to_thread(site.purge_deleted)
             await microsoft.start()
             for routing in ("interdomain", "basic", "advanced"):
                 if not await checks.attempt(f"SIPp as a Microsoft server, {routing} routing: sessions, presence, no loop", microsoft.federate(routing), 3 * LIMIT):
