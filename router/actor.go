@@ -41,7 +41,7 @@ type Actor struct {
 	last            bool    // true while the actor handles the last of the events that it took from its mailbox in one batch
 	follow          *Actor  // another actor that this one has just woken; it runs next on the same goroutine
 	fanout          *Fanout // the worker that is running this actor and buffering its output to clients; nil if output is not buffered
-	epoch           uint64
+	epoch           uint64  // of its home when it began
 	moved           bool
 	sessions        []*Attached
 	closing         []*Attached // local sessions that the actor has told to close and that have not reported their end yet
@@ -346,7 +346,9 @@ func (a *Actor) recheckHome() {
 	}
 	home, where := a.r.locate(a.user)
 	if host, _ := a.r.serviceOf(a.user); where == here && host == a.service { // the service must match too: a JID that changed from local to remote, or back, needs a different kind of actor
-		a.epoch = home.Epoch
+		if a.epoch == 0 {
+			a.epoch = home.Epoch
+		}
 		if a.ReadOnly() {
 			a.dropRemote()
 		}

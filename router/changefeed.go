@@ -81,6 +81,7 @@ func (r *Router) Reload() {
 			r.guard("reload", fn)
 		}
 		r.nodesChanged(before)
+		r.restartServicesAfterSnapshot()
 		r.revoke(func(e *Revocation) { e.All, e.Trust = true, true })
 	}})
 }

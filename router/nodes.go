@@ -48,6 +48,7 @@ func (r *Router) applyTopologyChanges(changes []fsm.Change) {
 		before := r.homes.Nodes()
 		r.homes.ReloadNodes()
 		r.nodesChanged(before)
+		r.restartMovedServices(changes)
 		return // nodesChanged has already checked every user's home node, so the loop below is not needed
 	}
 	for _, u := range users {

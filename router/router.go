@@ -16,6 +16,7 @@ package router
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"runtime"
 	"sync"
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -98,7 +100,8 @@ type Router struct {
 	sessions    *session.Table
 	attached    attachments
 	feed        *feed
-	messageFeed *feed // changes of the message log
+	feedNodes   map[uint32]cluster.Node // the members as of the record that is being dispatched
+	messageFeed *feed                   // changes of the message log
 	parked      parkedActors
 	nodeStarts  nodeStartTimes
 	greeted     greetings
@@ -204,6 +207,7 @@ func (r *Router) Start() error {
 	r.homes.InvalidateAll()
 	r.homes.ReloadDomains()
 	r.homes.ReloadNodes()
+	r.feedNodes = maps.Clone(r.homes.Nodes())
 	for _, fn := range r.reg.onReload { // Watch handlers have missed all changes since Feature.Setup, so features must reload their caches
 		r.guard("reload", fn)
 	}

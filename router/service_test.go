@@ -183,3 +183,52 @@ func TestServiceActorsAreSpread(t *testing.T) {
 		t.Errorf("a node of an earlier release holds places: %+v", home)
 	}
 }
+
+// TestServiceActorRestartsAfterAMissedMove: its node learns of a failover and the fallback at the same time.
+func TestServiceActorRestartsAfterAMissedMove(t *testing.T) {
+	inOneBatch := func(n *testNode) {
+		applied := make(chan struct{})
+		n.r.feed.put(feedItem{call: func() { <-applied }})
+		n.lagging.Store(false)
+		n.catchUp()
+		close(applied)
+	}
+	for name, tc := range map[string]struct {
+		failed   uint32
+		catchUp  func(*testNode)
+		restarts int32
+	}{
+		"from the log":            {3, inOneBatch, 1},
+		"from a snapshot":         {3, (*testNode).catchUpBySnapshot, 1},
+		"another node's failover": {2, inOneBatch, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var jobs, began, left atomic.Int32
+				g := newRig(t, 3, &countingService{jobs: &jobs, began: &began, left: &left})
+				defer g.close()
+				g.users(1, "alice")
+				time.Sleep(time.Second)
+
+				var serviceJID jid.JID
+				for i, node := 0, uint32(0); node != 3; i++ {
+					serviceJID = jid.JID{Local: fmt.Sprint("p", i), Domain: "count." + testDomain}
+					node, _ = g.nodes[1].r.ServiceHome(serviceJID)
+				}
+				g.login(1, "alice/a").send(stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "pin", jid.JID{}, serviceJID, nil))
+				time.Sleep(time.Second)
+
+				g.nodes[3].lagging.Store(true)
+				g.must(cluster.FailoverEntry(tc.failed))
+				g.must(cluster.FallbackEntry(tc.failed))
+				g.must(cluster.FallbackStepEntry(tc.failed, 0, 0))
+				tc.catchUp(g.nodes[3])
+				time.Sleep(time.Second)
+
+				if left.Load() != tc.restarts || began.Load() != 1+tc.restarts {
+					t.Errorf("the actor began %d times and left %d times, want %d restarts", began.Load(), left.Load(), tc.restarts)
+				}
+			})
+		})
+	}
+}

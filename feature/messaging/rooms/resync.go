@@ -37,6 +37,11 @@ func (r *room) resync(c *router.Ctx, q *question) (s *seat, interrupted bool) {
 		s = r.readmit(c, q)
 	case s.session != q.session && r.void(q.session, m):
 		s = nil
+	case s.session != q.session: // the seat has the status of another session with this JID
+		r.reseat(c, s, q)
+		if r.setStatus(s, r.sanitize(q.packet).Inner) {
+			r.show(c, s.who, event{}, s)
+		}
 	default:
 		r.reseat(c, s, q)
 	}
