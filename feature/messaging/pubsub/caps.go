@@ -123,7 +123,7 @@ func (f *Feature) look(c *router.Ctx, at *router.Attached, since time.Time) {
 		return
 	}
 	if i == nil {
-		i = &interest{since: since}
+		i = &interest{since: missedSince(c, at, since)}
 		at.SetData(interestKey{}, i)
 		if since.IsZero() {
 			showRequests(c, at)

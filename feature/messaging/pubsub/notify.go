@@ -55,8 +55,8 @@ func notificationWith(e state.Event, late bool, text string) *stanza.Packet {
 
 // changed tells the watchers whose home is this node of a change of a node. Every node of the cluster does the same.
 func (f *Feature) changed(ch fsm.Change) {
-	f.lastItems.changed(ch)
 	r := f.reg.Router()
+	f.lastItems.changed(r.State(), ch)
 	e, ok := state.DecodeChange(r.State(), ch)
 	if !ok {
 		return
@@ -73,7 +73,6 @@ func (f *Feature) changed(ch fsm.Change) {
 		f.notifyDeparted(a)
 	}
 	f.tellViews(e)
-	f.late.note(e)
 }
 
 // notify sends an event to those of the watchers whose home is this node.
@@ -108,8 +107,9 @@ func (f *Feature) tellViews(e state.Event) {
 		if _, source := v.Names(); source != e.Node.Name {
 			continue
 		}
-		r := f.reg.Router()
-		r.Active(e.User, func(c *router.Ctx) {
+
+		f.viewChanges.note(e.User)
+		f.reg.Router().Active(e.User, func(c *router.Ctx) {
 			if all, ok := viewed(c.State(), v, c.User()); ok {
 				tell(c, watcher{jid: c.User(), contact: true}, newsOf(all))
 			}
@@ -224,6 +224,15 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 }
 
+// missedSince moves the start of a reattached session's gap back if it has lost its outbound queue. Its client can
+// have been disconnected for one resumption timeout before its node crashed, and for another afterwards.
+func missedSince(c *router.Ctx, at *router.Attached, since time.Time) time.Time {
+	if since.IsZero() || at.Claims() == 0 || at.QueueClaim() != at.Claims() {
+		return since
+	}
+	return since.Add(-2 * c.Router().Live().Duration(router.ResumeTimeout))
+}
+
 // rosterChanged sends a contact who may see the owner's presence from now on the last items.
 func (f *Feature) rosterChanged(ch fsm.Change) {
 	owner, before, after, _ := rosterstate.DecodeChange(ch)
@@ -272,77 +281,28 @@ const (
 	contactsPause  = 100 * time.Millisecond
 )
 
-// recent remembers which nodes changed a short while ago: clients whose home
-// moves here may not have heard of those, and there may be thousands of such clients at once.
-type recent struct {
-	mu    sync.Mutex
-	began time.Time // what was before is not known
-	list  []change
-}
-
-type change struct {
-	owner jid.JID
-	node  string
-	at    time.Time
-}
-
-// maxRecent bounds what is remembered; when more changed, what is left goes back less far.
-const maxRecent = 10_000
-
-func (l *recent) note(e state.Event) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.list) >= maxRecent {
-		half := maxRecent / 2
-		l.began = l.list[half-1].at
-		l.list = slices.Delete(l.list, 0, half)
-	}
-	l.list = append(l.list, change{e.User, e.Node.Name, time.Now()})
-}
-
-// after returns the nodes that changed since, each once; ok is false if that is not known.
-func (l *recent) after(since time.Time) (all []change, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.began.After(since) {
-		return nil, false
-	}
-	seen := map[change]bool{}
-	for i := len(l.list) - 1; i >= 0 && l.list[i].at.After(since); i-- {
-		c := change{owner: l.list[i].owner, node: l.list[i].node}
-		if !seen[c] {
-			seen[c] = true
-			all = append(all, c)
-		}
-	}
-	return all, true
-}
-
 // greet sends a client the last items of the nodes that it wants: of its user's
 // own and of those of contacts (XEP-0163 section 4.3.4). since: only later ones.
 func (f *Feature) greet(c *router.Ctx, at *router.Attached, nodes []string, since time.Time) {
 	if len(nodes) == 0 {
 		return
 	}
-	if changes, ok := f.late.after(since); ok && !since.IsZero() {
-		for _, ch := range changes {
-			if slices.Contains(nodes, ch.node) {
-				sendLast(c, at, ch.owner, []string{ch.node}, since)
-			}
-		}
-		return
+
+	publishes := func(owner jid.JID) bool { return f.lastItems.hasAny(c.State(), owner, nodes, since) }
+	if publishes(c.User()) {
+		sendLast(c, at, c.User(), nodes, since)
 	}
-	sendLast(c, at, c.User(), nodes, since)
+
 	for _, v := range f.views {
-		if name, _ := v.Names(); !slices.Contains(nodes, name) {
+		if name, _ := v.Names(); !slices.Contains(nodes, name) || !f.viewChanges.after(c.User(), since) {
 			continue
 		}
 		if all, ok := viewed(c.State(), v, c.User()); ok {
 			deliver(c, at, notification(all, false))
 		}
 	}
+
 	var contacts []jid.JID
-	publishes := func(contact jid.JID) bool { return f.lastItems.hasAny(c.State(), contact, nodes) }
 	for _, item := range rosterstate.ItemsWith(c.State(), c.User(), publishes) {
 		if item.Sub.HasTo() && publishes(item.Contact) {
 			contacts = append(contacts, item.Contact)

@@ -15,8 +15,6 @@
 package pubsub
 
 import (
-	"time"
-
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
 	"muster/feature/messaging/pubsub/state"
@@ -30,12 +28,12 @@ import (
 
 // Feature is publish-subscribe on accounts.
 type Feature struct {
-	reg       *router.Registry
-	caps      capabilities
-	views     []View
-	told      state.Event // the last change whose view was told of
-	lastItems lastItemNodes
-	late      recent
+	reg         *router.Registry
+	caps        capabilities
+	views       []View
+	told        state.Event // the last change whose view was told of
+	lastItems   lastItemNodes
+	viewChanges viewChanges
 
 	completer Completer // nil: nobody
 	recorder  *capture.Recorder
@@ -71,7 +69,8 @@ var laterAbilities = []string{"leased-subscription", "publisher-affiliation", "s
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.reg, f.late.began = reg, time.Now()
+	f.reg = reg
+	f.viewChanges.reset()
 	reg.HandleIQ(router.Account, stanza.NSPubSub, "pubsub", f.handle(actions))
 	reg.HandleIQ(router.Account, stanza.NSPubSubOwner, "pubsub", f.handle(ownerActions))
 	reg.HandleUnknownUserIQ(stanza.NSPubSub, "pubsub", func(iq *stanza.Packet) *stanza.Packet { return iq.ErrorReply(unknown()) })
@@ -92,6 +91,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterOut(f.directedAnswered)
 	reg.OnMessageSend(f.decided)
 	reg.OnReload(f.lastItems.clear)
+	reg.OnReload(f.viewChanges.reset)
 	reg.OnBind(f.bound)
 	reg.OnRow(f.rowChanged)
 	reg.OnRow(f.gone)
