@@ -108,6 +108,30 @@ func TestWelcomeLostWithTheHome(t *testing.T) {
 	})
 }
 
+// TestJoinDuringHomeMove: the join passes one home node, and the room sends the occupant list to the other.
+func TestJoinDuringHomeMove(t *testing.T) {
+	for _, lagging := range [][]uint32{{2, 4}, {2, 3}} {
+		for _, presence := range []string{"<presence/>", "<presence type='unavailable'/>"} {
+			for _, x := range []string{"<x xmlns='" + stanza.NSMUC + "'/>", ""} {
+				withLateNews(t, func(t *testing.T, w *world, room jid.JID, bob *client) {
+					bob.send(presence)
+					catchUp := w.lagControlLog(lagging...)
+					moveBob(w, 1)
+					bob.send(fmt.Sprintf("<presence to='%s/bob'>%s</presence>", room, x))
+					catchUp()
+					time.Sleep(20 * time.Second)
+					say(w, "alice/x", room, "hello")
+
+					occupants, bodies := roomView(room, "bob", bob.take())
+					if got := fmt.Sprint(occupants, bodies); got != "[alice:moderator bob:participant] [hello]" {
+						t.Errorf("nodes %v lag, %s, join with %q: bob has %s", lagging, presence, x, got)
+					}
+				})
+			}
+		}
+	}
+}
+
 func TestLateMark(t *testing.T) {
 	withLateNews(t, func(t *testing.T, w *world, room jid.JID, bob *client) {
 		w.net.Cut(host(2), host(4))

@@ -271,7 +271,8 @@ func (r *room) takePresence(c *router.Ctx, q *question) {
 // update handles available presence from a client that has a seat.
 func (r *room) update(c *router.Ctx, s *seat, q *question) {
 	p, replaces := q.packet, q.session != 0 && q.session != s.session
-	rejoins := replaces || p.Has(stanza.NSMUC, "x") && p.To.Resource == s.who.nick // it does not know that it is in
+	joins := p.Has(stanza.NSMUC, "x") || q.repeated && q.mark == ""
+	rejoins := replaces || joins && p.To.Resource == s.who.nick // it does not know that it is in
 	switch {
 	case q.session == 0:
 	case rejoins || q.claims != s.version.claims:

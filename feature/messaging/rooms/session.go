@@ -243,8 +243,39 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joi
 			if _, in := nowCertain(c, c.Session, p.To, answer); !in && len(answer) > 0 {
 				f.resyncAfterJoin(c, c.Session, p.To.Bare(), time.Now().Add(againFor))
 			}
+			if joins {
+				awaitJoin(c, q, time.Now().Add(joinAnswerTimeout))
+			}
 		}
 	})
+}
+
+const (
+	joinAnswerTimeout = 3 * time.Second // longer than a new home node delays stanzas
+	joinAnswerPoll    = 20 * time.Millisecond
+)
+
+// awaitJoin keeps a join unfinished until the room's answer has passed this actor, which it normally does before the RPC
+// returns. During a move, the room can send it to the user's other home node, where it is dropped. An unfinished join
+// is replayed at the next home. If the session stays here, the join is repeated once.
+func awaitJoin(c *router.Ctx, q *question, until time.Time) {
+	at, room := c.Session, q.packet.To.Bare()
+	switch {
+	case at.Gone() || at.Attr(wishKey(room)) == "":
+	case time.Now().Before(until):
+		c.Async(func(ctx context.Context) error { return pause.For(ctx, joinAnswerPoll) }, func(c *router.Ctx, err error) {
+			if err == nil {
+				awaitJoin(c, q, until)
+			}
+		})
+	default:
+		q.repeated = true
+		c.Call(room, askPresence, q.encode(), func(c *router.Ctx, _ []byte, err error) {
+			if err != nil && at.Attr(wishKey(room)) != "" {
+				turnAway(c, q.packet, err)
+			}
+		})
+	}
 }
 
 // resyncAfterJoin handles a join whose self-presence is delayed behind the room's answer, as in an actor that has just
