@@ -83,11 +83,11 @@ func SessionByID(r fsm.Reader, id uint64) (Session, Progress, bool) {
 	return session(&row), Progress{Handled: max(p.input, p.confirmed, row.Base), Cursor: p.cursor, Refusals: refusalsOf(r, id)}, true
 }
 
-// EachRecorded calls fn for every session on record.
-func EachRecorded(r fsm.Reader, fn func(Session)) {
-	for _, row := range fsm.Rows[messagepb.Session](r, Sessions, nil) {
-		fn(session(row))
-	}
+// DecodeSession decodes a row of Sessions.
+func DecodeSession(value []byte) Session {
+	var row messagepb.Session
+	fsm.Decode(Sessions, value, &row)
+	return session(&row)
 }
 
 // Recorded reports whether a session is on record.
