@@ -27,6 +27,11 @@ const (
 // the caller.
 type RPC func(ctx context.Context, from uint32, request []byte) ([]byte, error)
 
+type rpcHandler struct {
+	fn      RPC
+	timeout time.Duration
+}
+
 // rpcPeers is the client and server for RPCs between nodes: a connection pool and a handler table. A request is a
 // length (4 bytes), a name (with a one-byte length prefix) and a body. A response is a length, a fault code (0: none)
 // and the body or error text.
@@ -38,7 +43,7 @@ type rpcPeers struct {
 	mu       sync.Mutex
 	idle     map[uint32][]net.Conn
 	serving  map[net.Conn]struct{}
-	handlers map[string]RPC
+	handlers map[string]rpcHandler
 	closed   bool
 	done     sync.WaitGroup
 }
@@ -47,14 +52,16 @@ func rpcStream(log string) string { return "rpc/" + log }
 
 func newRPCPeers(m *mesh.Mesh, stream string) *rpcPeers {
 	return &rpcPeers{mesh: m, stream: stream, ln: m.Listen(stream), idle: map[uint32][]net.Conn{},
-		serving: map[net.Conn]struct{}{}, handlers: map[string]RPC{}}
+		serving: map[net.Conn]struct{}{}, handlers: map[string]rpcHandler{}}
 }
 
 // handle registers the handler for an RPC name.
-func (r *rpcPeers) handle(name string, fn RPC) {
+func (r *rpcPeers) handle(name string, fn RPC) { r.handleWithin(name, rpcTimeout, fn) }
+
+func (r *rpcPeers) handleWithin(name string, timeout time.Duration, fn RPC) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.handlers[name] = fn
+	r.handlers[name] = rpcHandler{fn, timeout}
 }
 
 func (r *rpcPeers) close() {
@@ -242,18 +249,23 @@ func (r *rpcPeers) serveOne(ctx context.Context, conn net.Conn, from uint32) err
 
 func (r *rpcPeers) dispatch(ctx context.Context, from uint32, name string, body []byte) ([]byte, error) {
 	r.mu.Lock()
-	fn := r.handlers[name]
+	h := r.handlers[name]
 	r.mu.Unlock()
-	if fn == nil {
+	if h.fn == nil {
 		return nil, fault.New(fault.NotSupported, "replication.serve", name, "this node's release does not support the request "+name)
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
-	return fn(ctx, from, body)
+	return h.fn(ctx, from, body)
 }
 
 // Handle registers the handler for an RPC name (at most 255 bytes).
 func (g *Group) Handle(name string, fn RPC) { g.rpc.handle(name, fn) }
+
+// HandleWithin is Handle for a handler that needs more than the usual ten seconds.
+func (g *Group) HandleWithin(name string, timeout time.Duration, fn RPC) {
+	g.rpc.handleWithin(name, timeout, fn)
+}
 
 // Call sends an RPC to a member. A call to this node itself bypasses the network.
 func (g *Group) Call(ctx context.Context, node uint32, name string, request []byte) ([]byte, error) {

@@ -129,6 +129,23 @@ func TestCallsBetweenNodes(t *testing.T) {
 	})
 }
 
+func TestCallWithItsOwnTimeout(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 2, Timing{})
+		c.nodes[2].HandleWithin("slow", time.Minute, func(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+			began := time.Now()
+			<-ctx.Done()
+			return []byte(time.Since(began).String()), nil
+		})
+
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		if got, err := c.nodes[1].Call(ctx, 2, "slow", nil); string(got) != "1m0s" {
+			t.Errorf("the handler had %q: %v", got, err)
+		}
+	})
+}
+
 func TestHealthReportsUnreachableNodes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, Timing{})

@@ -70,6 +70,9 @@ func (c *diagnoseCmd) ask(a *app, f *diagnosis.File) error {
 		return fault.Wrap(err, fault.Unavailable, "diagnose", "")
 	}
 	f.Include("", archive)
+	for _, gap := range diagnosis.Gaps(archive) {
+		fmt.Fprintln(a.errs, "muster:", gap)
+	}
 	return nil
 }
 

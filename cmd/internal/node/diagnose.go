@@ -25,7 +25,10 @@ import (
 const (
 	askDiagnosis  = "diagnosis"      // the name of the request between nodes
 	diagnosisTime = 20 * time.Second // for a node's answer, besides its profile
-	maxProfile    = time.Minute
+	describeTime  = 10 * time.Second // of that, for what the node asks of the others
+	maxSlowdown   = 6                // of diagnosisTime during a CPU shortage
+
+	longestDiagnosis = maxSlowdown*diagnosisTime + diagnosis.MaxProfile
 )
 
 // diagnosisQuery is what nodes are asked.
@@ -41,7 +44,8 @@ func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, request []byte) ([]
 	}
 	var b bytes.Buffer
 	f := diagnosis.New(&b, n.secrets()...)
-	n.describe(ctx, f, min(q.Profile, maxProfile))
+	f.ProfileCPU(ctx, q.Profile) // first, because the rest can take longer than the problem lasts
+	n.describe(ctx, f)
 	err := f.Close()
 	return b.Bytes(), err
 }
@@ -60,7 +64,10 @@ func (n *Node) secrets() [][]byte {
 	return all
 }
 
-func (n *Node) describe(ctx context.Context, f *diagnosis.File, profile time.Duration) {
+func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
+	ctx, cancel := context.WithTimeout(ctx, describeTime)
+	defer cancel()
+
 	build := fmt.Sprintf("musterd %s\n%s %s/%s, %d processors\nprocess %d, since %s\ncluster version %d\n", n.o.Release, runtime.Version(), runtime.GOOS, runtime.GOARCH,
 		runtime.NumCPU(), os.Getpid(), n.began.UTC().Format(time.RFC3339), n.machine.Version())
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -100,11 +107,11 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File, profile time.Dur
 	if n.o.Recent != nil {
 		f.Text("log.txt", n.o.Recent.Bytes())
 	}
-	n.profile(ctx, f, profile)
+	describeProcess(f)
 }
 
-// profile adds what the process is doing: go tool pprof reads all but the first.
-func (n *Node) profile(ctx context.Context, f *diagnosis.File, d time.Duration) {
+// describeProcess adds the goroutines and a heap profile.
+func describeProcess(f *diagnosis.File) {
 	var b bytes.Buffer
 	write := func(name string, detail int) {
 		b.Reset()
@@ -114,26 +121,12 @@ func (n *Node) profile(ctx context.Context, f *diagnosis.File, d time.Duration) 
 	f.Text("goroutines.txt", b.Bytes())
 	write("heap", 0)
 	f.Raw("heap.pprof", b.Bytes())
-	if d <= 0 {
-		return
-	}
-	b.Reset()
-	if err := pprof.StartCPUProfile(&b); err != nil {
-		f.Text("cpu.error.txt", []byte(err.Error()+"\n")) // another one is being made
-		return
-	}
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	pprof.StopCPUProfile()
-	f.Raw("cpu.pprof", b.Bytes())
 }
 
 // answerDiagnosis sends one archive with a folder for each node.
 func (n *Node) answerDiagnosis(w nethttp.ResponseWriter, r *nethttp.Request) {
-	profile, _ := time.ParseDuration(r.URL.Query().Get("profile"))                                      // none: 0
-	_ = nethttp.NewResponseController(w).SetWriteDeadline(time.Now().Add(2*diagnosisTime + maxProfile)) // a profile takes its time
+	profile, _ := time.ParseDuration(r.URL.Query().Get("profile"))                                          // none: 0
+	_ = nethttp.NewResponseController(w).SetWriteDeadline(time.Now().Add(longestDiagnosis + diagnosisTime)) // a profile takes its time
 	w.Header().Set("Content-Type", "application/zip")
 	if _, err := n.router.Executor().Do(r.Context(), n.diagnoseOperation(), &adminapi.Diagnose{Profile: profile, To: w}); err != nil {
 		n.logger.Warn("diagnosis_broken_off", "error", err)
@@ -149,7 +142,8 @@ func (n *Node) diagnoseOperation() operation.Operation {
 }
 
 func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*struct{}, error) {
-	ctx, cancel := context.WithTimeout(ctx, diagnosisTime+min(in.Profile, maxProfile))
+	slowdown := time.Duration(min(n.shortage.factor(), maxSlowdown))
+	ctx, cancel := context.WithTimeout(ctx, slowdown*diagnosisTime+min(in.Profile, diagnosis.MaxProfile))
 	defer cancel()
 	request, _ := json.Marshal(diagnosisQuery{in.Profile}) // a number always can be
 	var (
@@ -176,7 +170,7 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*st
 		f.Include(name+"/", archive)
 	}
 	for name, why := range fails {
-		f.Text(name+"/no-answer.txt", []byte(why+"\n"))
+		f.Text(name+"/"+diagnosis.NoAnswer, []byte(why+"\n"))
 	}
 	return &struct{}{}, f.Close()
 }

@@ -288,7 +288,7 @@ func (n *Node) start() (err error) {
 	n.group.Handle(askFigures, n.serveFigures)
 	n.group.Handle(askHardening, n.serveHardening)
 	n.group.Handle(askAlarms, n.serveAlarms)
-	n.group.Handle(askDiagnosis, n.serveDiagnosis)
+	n.group.HandleWithin(askDiagnosis, longestDiagnosis, n.serveDiagnosis)
 	n.keeper = &replication.Gatekeeper{Group: n.group, Machine: n.machine, Mesh: n.mesh, Dir: n.o.Config.Data, Logger: n.logger, Audited: true}
 	n.keeper.Start(n.ctx)
 	n.recoverer = replication.NewRecoverer(n.keeper, n.messages)

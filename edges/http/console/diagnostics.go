@@ -12,7 +12,7 @@ import (
 
 const (
 	profileTime   = 10 * time.Second // of the optional CPU profile
-	diagnosisTime = 2 * time.Minute  // to collect the bundle
+	diagnosisTime = 3 * time.Minute  // to collect the bundle
 )
 
 var clusterDiagnose = operation.Refer[adminapi.Diagnose, struct{}]("cluster.diagnose")
