@@ -100,6 +100,7 @@ func (r *Router) callOnce(ctx context.Context, to jid.JID, method string, body [
 	case nowhere:
 		return callResponse{lost: true}
 	case here:
+		r.count.calls.Add(1)
 		r.callLocal(to, 0, method, body, func(a callResponse) { ch <- a }).runHere(nil) // run the target actor on this goroutine, which would otherwise only wait for the response
 	case elsewhere:
 		return r.callPeer(ctx, home, to, method, body)
@@ -114,6 +115,7 @@ func (r *Router) callPeer(ctx context.Context, home cluster.Home, to jid.JID, me
 		return callResponse{err: err}
 	}
 	ch := make(chan callResponse, 1)
+	r.count.calls.Add(1)
 	id := r.calls.add(home.Node, ch)
 	defer r.calls.drop(id)
 	if err := r.sendFrame(home.Node, frame.KindCall, frame.Call{Epoch: home.Epoch, ID: id, To: to, Method: method, Body: body}.Encode(), false); err != nil {

@@ -13,7 +13,7 @@ type counters struct {
 	routed, delivered                                 [4]atomic.Uint64
 	bounced, ignored, filtered, overloaded, forwarded atomic.Uint64
 	stale, overruns, async, badFrames, resets         atomic.Uint64
-	rowChanges                                        atomic.Uint64
+	rowChanges, calls                                 atomic.Uint64
 }
 
 // Stats is a snapshot of the router's counters and sizes.
@@ -32,6 +32,7 @@ type Stats struct {
 	Stale              uint64 // number of frames from other nodes that arrived after the user had changed home node or the session had attached again
 	Overruns           uint64 // number of times an actor's mailbox overflowed, which ends its sessions
 	Async              uint64 // number of log proposals and other asynchronous operations that actors have started
+	Calls              uint64 // RPCs that this node has sent to other nodes or to its own actors
 	BadFrames          uint64 // invalid frames from other nodes
 	LinkResets         uint64
 	LinkFramesSent     uint64
@@ -60,8 +61,8 @@ func (r *Router) Stats() Stats {
 		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesReceived: taken, RowChanges: c.rowChanges.Load(),
 		SessionsHandedOver: moved.HandedOver.Load(), SessionsReconciled: moved.Reconciled.Load(), SessionsRefused: moved.Refused.Load(),
-		BackgroundTasks: r.background.len(),
-		Sessions:        r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.presenceStore.Count(), RowBytes: r.presenceStore.ResidentBytes(),
+		BackgroundTasks: r.background.len(), Calls: c.calls.Load(),
+		Sessions: r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.presenceStore.Count(), RowBytes: r.presenceStore.ResidentBytes(),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"muster/fsm"
 )
@@ -16,6 +17,8 @@ type Store struct {
 	mu   sync.RWMutex
 	keys []string // keys of the rows map, in sorted order
 	rows map[string][]byte
+
+	scans atomic.Uint64
 }
 
 var _ fsm.Store = (*Store)(nil)
@@ -52,6 +55,9 @@ func (s *Store) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) e
 	return nil
 }
 
+// Scans returns the number of Scan and ScanBack calls so far.
+func (s *Store) Scans() uint64 { return s.scans.Load() }
+
 type pair struct {
 	k string
 	v []byte
@@ -59,6 +65,7 @@ type pair struct {
 
 // between returns the rows of [lower, upper) in order.
 func (s *Store) between(lower, upper []byte) (found []pair) {
+	s.scans.Add(1)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i := sort.SearchStrings(s.keys, string(lower)); i < len(s.keys); i++ {

@@ -69,6 +69,7 @@ type node struct {
 	router      *router.Router
 	machine     *fsm.Machine
 	messages    *fsm.Machine
+	stores      [2]*fsmtest.Store // of those two
 	hot         *presencestore.Store
 	db          *pebble.DB
 	listener    net.Listener
@@ -77,6 +78,7 @@ type node struct {
 	stopJobs    func()
 	dead        bool
 	logLags     bool // it does not apply the message log; under the world's mu
+	controlLags bool // the same for the control log
 }
 
 // newWorld builds a cluster of one node.
@@ -151,7 +153,9 @@ func withPart(part any) equipment {
 func (w *world) newNode(id uint32, options []any) *node {
 	t := w.t
 	t.Helper()
-	n := &node{w: w, id: id, machine: fsmtest.New(t, modules.Control()...).M, messages: messageMachine(t), features: modules.Features("1.2.3")}
+	control, kept := fsmtest.New(t, modules.Control()...), fsmtest.NewStore()
+	n := &node{w: w, id: id, machine: control.M, messages: messageMachine(t, kept), features: modules.Features("1.2.3")}
+	n.stores = [2]*fsmtest.Store{control.Store, kept}
 	env := router.Env{Parts: []any{&w.company}}
 	for _, option := range options {
 		if equip, ok := option.(equipment); ok {
@@ -263,11 +267,32 @@ func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	w.records = append(w.records, record)
 	var results []fsm.Result
 	for n := range w.applyOrder {
-		if !n.dead {
+		if !n.dead && !n.controlLags {
 			results = n.machine.Apply(uint64(len(w.records)), record)
 		}
 	}
 	return results, nil
+}
+
+// lagControlLog keeps nodes from applying the control log until the returned function is called.
+func (w *world) lagControlLog(ids ...uint32) (catchUp func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	applied := len(w.records)
+	for _, id := range ids {
+		w.nodes[id].controlLags = true
+	}
+
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, id := range ids {
+			w.nodes[id].controlLags = false
+			for i, record := range w.records[applied:] {
+				w.nodes[id].machine.Apply(uint64(applied+i+1), record)
+			}
+		}
+	}
 }
 
 func encodeDated(entries []*log.Entry) ([]byte, error) {
@@ -279,8 +304,8 @@ func encodeDated(entries []*log.Entry) ([]byte, error) {
 	return log.Encode(entries)
 }
 
-func messageMachine(t testing.TB) *fsm.Machine {
-	m, err := fsm.New(fsmtest.NewStore(), log.Message, modules.Message()...)
+func messageMachine(t testing.TB, store *fsmtest.Store) *fsm.Machine {
+	m, err := fsm.New(store, log.Message, modules.Message()...)
 	if err != nil {
 		t.Fatal(err)
 	}

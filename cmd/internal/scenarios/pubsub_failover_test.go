@@ -1,0 +1,62 @@
+package scenarios_test
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	pubsub "muster/feature/messaging/pubsub/state"
+)
+
+// TestResumptionSendsMissedPEPData: after a crash, a client gets the last items and views that have changed, and no others.
+func TestResumptionSendsMissedPEPData(t *testing.T) {
+	const view, room = "storage:bookmarks", "a@conference.example.com"
+	nodes := []string{view, "urn:contact", "urn:own"}
+	features := []string{view + "+notify", "urn:contact+notify", "urn:own+notify"}
+	item := pubsub.Item{ID: room, XML: []byte(`<conference xmlns="urn:xmpp:bookmarks:1"/>`)}
+
+	for _, changed := range [][]string{nil, nodes} {
+		for _, absence := range []time.Duration{time.Second, 4 * time.Minute} {
+			withTakeover(t, func(t *testing.T, w *world, alice *client) {
+				w.befriend("alice", "bob")
+				bob := w.managedAt(2, "bob", "desk")
+				owner := bob.conn.s.User()
+				publish := func() {
+					w.must(pubsub.PublishEntry(alice.session.User(), "urn:contact", nil, item))
+					w.must(pubsub.PublishEntry(owner, "urn:own", nil, item))
+				}
+				publish()
+				for _, e := range pubsub.PublishEntries(w.machine, owner, pubsub.BookmarksNode, nil, item) {
+					w.must(e)
+				}
+
+				bob.send(capsPresence(features))
+				bob.readAll(features)
+				time.Sleep(15 * time.Minute)
+				bob.readAll(features)
+
+				w.step("kill 2")
+				if changed != nil {
+					publish()
+					w.must(pubsub.RetractEntry(owner, pubsub.BookmarksNode, true, room))
+				}
+				time.Sleep(absence)
+				bob.resume(3)
+				w.settle()
+
+				var got []string
+				for _, node := range nodes {
+					for _, p := range bob.conn.Queue().Stanzas {
+						if bytes.Contains(p.Inner, []byte(`node="`+node+`"`)) {
+							got = append(got, node)
+						}
+					}
+				}
+				if !slices.Equal(got, changed) {
+					t.Errorf("after %v, bob got %v, want %v", absence, got, changed)
+				}
+			})
+		}
+	}
+}
