@@ -42,13 +42,14 @@ type Machine struct {
 
 // process is one run of musterd or of a command.
 type process struct {
-	machine *Machine
-	clock   overlay.Clock
-	dir     string
-	volume  *volume
-	node    *node.Node // nil until it has started
-	dead    bool
-	ended   chan struct{}
+	machine  *Machine
+	clock    overlay.Clock
+	dir      string
+	volume   *volume
+	node     *node.Node // nil until it has started
+	stopping bool
+	dead     bool
+	ended    chan struct{}
 }
 
 // NewMachine returns a machine with an empty disk.
@@ -175,6 +176,15 @@ func (m *Machine) Stop() {
 	const drainTime, stopTime = 5 * time.Second, 15 * time.Second // as in cmd/musterd
 	m.enabled = false
 	p := m.process
+	if p == nil {
+		return
+	}
+	if p.stopping { // systemd lets the second command wait for the first one's job
+		<-p.ended
+		return
+	}
+
+	p.stopping = true
 	_ = m.Call(drainTime, func(ctx context.Context, n *node.Node) error { n.Drain(ctx); return nil })
 	_ = m.Call(stopTime, func(ctx context.Context, n *node.Node) error { p.node = nil; return n.Stop(ctx) })
 	p.end(100)
