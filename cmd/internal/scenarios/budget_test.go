@@ -37,7 +37,7 @@ type costs map[string]float64
 // share of the failover: the failed node's rooms, and the sessions that only lose their home node.
 func TestResumptionBudget(t *testing.T) {
 	login := costs{"log entries": 7, "session records": 4.5, "RPCs": 20, "scans": 48, "stanzas": 54}
-	resumption := costs{"log entries": 3.9, "session records": 1.6, "RPCs": 13, "scans": 36, "stanzas": 9}
+	resumption := costs{"log entries": 3.9, "session records": 1.6, "RPCs": 13, "scans": 39, "stanzas": 11.5}
 
 	for _, readers := range []int{0, 1000} {
 		t.Run(fmt.Sprint(readers, " readers"), func(t *testing.T) {

@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -59,4 +60,51 @@ func TestResumptionSendsMissedPEPData(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestResumptionRepairsBookmarks: their node never sends its last item, and a resumed client does not fetch them.
+func TestResumptionRepairsBookmarks(t *testing.T) {
+	features := []string{pubsub.BookmarksNode + "+notify"}
+	change := regexp.MustCompile(`<(item|retract) id="(\w+)@`)
+
+	withTakeover(t, func(t *testing.T, w *world, _ *client) {
+		bob := w.managedAt(2, "bob", "desk")
+		owner := bob.conn.s.User()
+		add := func(rooms ...string) {
+			for _, room := range rooms {
+				item := pubsub.Item{ID: room + "@conference.example.com", XML: []byte(`<conference xmlns="urn:xmpp:bookmarks:1"/>`)}
+				for _, e := range pubsub.PublishEntries(w.machine, owner, pubsub.BookmarksNode, nil, item) {
+					w.must(e)
+				}
+			}
+		}
+		remove := func(room string) {
+			w.must(pubsub.RetractEntry(owner, pubsub.BookmarksNode, true, room+"@conference.example.com"))
+		}
+
+		add("kept", "removed", "returned", "old")
+		remove("old")
+		bob.send(capsPresence(features))
+		bob.readAll(features)
+		time.Sleep(15 * time.Minute)
+		bob.readAll(features)
+
+		w.step("kill 2")
+		remove("removed")
+		remove("returned")
+		add("new", "returned")
+		time.Sleep(4 * time.Minute)
+		bob.resume(3)
+		w.settle()
+
+		var got []string
+		for _, p := range bob.conn.Queue().Stanzas {
+			if m := change.FindStringSubmatch(string(p.Inner)); m != nil {
+				got = append(got, m[1]+" "+m[2])
+			}
+		}
+		if want := []string{"retract removed", "item new", "item returned"}; !slices.Equal(got, want) {
+			t.Errorf("bob got %q, want %q", got, want)
+		}
+	})
 }

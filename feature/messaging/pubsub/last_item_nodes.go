@@ -11,7 +11,7 @@ import (
 	"muster/internal/jid"
 )
 
-// maxCachedOwners bounds lastItemNodes and viewChanges. It is above the number of users in a full cluster.
+// maxCachedOwners bounds lastItemNodes and ownChanges. It is above the number of users in a full cluster.
 const maxCachedOwners = 100_000
 
 // lastItemNodes caches which of a user's PEP nodes send their last item to a client that logs in. Without it, each

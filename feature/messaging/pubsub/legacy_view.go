@@ -1,8 +1,7 @@
 package pubsub
 
 import (
-	"sync"
-	"time"
+	"slices"
 
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
@@ -71,33 +70,10 @@ func viewed(r fsm.Reader, v View, owner jid.JID) (e state.Event, ok bool) {
 	return state.Event{User: owner, Node: state.Node{Name: name}, Item: state.Item{ID: viewItem, XML: xml}}, ok
 }
 
-// viewChanges holds when each user's views last changed. The state cannot tell, because a retraction leaves no date.
-type viewChanges struct {
-	mu      sync.Mutex
-	began   time.Time // earlier changes are unknown
-	byOwner map[jid.JID]time.Time
-}
-
-func (v *viewChanges) reset() {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.began = time.Now()
-	v.byOwner = map[jid.JID]time.Time{}
-}
-
-func (v *viewChanges) note(owner jid.JID) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if len(v.byOwner) >= maxCachedOwners {
-		v.began = time.Now()
-		clear(v.byOwner)
-	}
-	v.byOwner[owner] = time.Now()
-}
-
-// after reports whether a user's views may have changed after a time.
-func (v *viewChanges) after(owner jid.JID, since time.Time) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.began.After(since) || v.byOwner[owner].After(since)
+// hasView reports whether a node is the source of a view.
+func (f *Feature) hasView(node string) bool {
+	return slices.ContainsFunc(f.views, func(v View) bool {
+		_, source := v.Names()
+		return source == node
+	})
 }

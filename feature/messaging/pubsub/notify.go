@@ -65,6 +65,8 @@ func (f *Feature) changed(ch fsm.Change) {
 		f.serviceChanged(e)
 		return
 	}
+
+	f.ownChanges.note(e, f.hasView(e.Node.Name), presencestore.RecentFor+longestAbsence(r))
 	all := watchers(r.State(), e.User, e.Node)
 	f.notify(e, all)
 	if e.What == state.IsDeleted {
@@ -108,7 +110,6 @@ func (f *Feature) tellViews(e state.Event) {
 			continue
 		}
 
-		f.viewChanges.note(e.User)
 		f.reg.Router().Active(e.User, func(c *router.Ctx) {
 			if all, ok := viewed(c.State(), v, c.User()); ok {
 				tell(c, watcher{jid: c.User(), contact: true}, newsOf(all))
@@ -224,13 +225,19 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 }
 
-// missedSince moves the start of a reattached session's gap back if it has lost its outbound queue. Its client can
-// have been disconnected for one resumption timeout before its node crashed, and for another afterwards.
+// missedSince moves the start of a reattached session's gap back if it has lost its outbound queue. A later home
+// node does so too, because it cannot know whether the previous one finished.
 func missedSince(c *router.Ctx, at *router.Attached, since time.Time) time.Time {
-	if since.IsZero() || at.Claims() == 0 || at.QueueClaim() != at.Claims() {
+	lostQueue := at.Claims() != 0 && at.QueueClaim() == at.Claims()
+	if since.IsZero() || !lostQueue {
 		return since
 	}
-	return since.Add(-2 * c.Router().Live().Duration(router.ResumeTimeout))
+	return since.Add(-longestAbsence(c.Router()))
+}
+
+// longestAbsence is one resumption timeout before a node's crash, and another after it.
+func longestAbsence(r *router.Router) time.Duration {
+	return 2 * r.Live().Duration(router.ResumeTimeout)
 }
 
 // rosterChanged sends a contact who may see the owner's presence from now on the last items.
@@ -288,20 +295,9 @@ func (f *Feature) greet(c *router.Ctx, at *router.Attached, nodes []string, sinc
 		return
 	}
 
+	f.greetOwner(c, at, nodes, since)
+
 	publishes := func(owner jid.JID) bool { return f.lastItems.hasAny(c.State(), owner, nodes, since) }
-	if publishes(c.User()) {
-		sendLast(c, at, c.User(), nodes, since)
-	}
-
-	for _, v := range f.views {
-		if name, _ := v.Names(); !slices.Contains(nodes, name) || !f.viewChanges.after(c.User(), since) {
-			continue
-		}
-		if all, ok := viewed(c.State(), v, c.User()); ok {
-			deliver(c, at, notification(all, false))
-		}
-	}
-
 	var contacts []jid.JID
 	for _, item := range rosterstate.ItemsWith(c.State(), c.User(), publishes) {
 		if item.Sub.HasTo() && publishes(item.Contact) {

@@ -28,12 +28,12 @@ import (
 
 // Feature is publish-subscribe on accounts.
 type Feature struct {
-	reg         *router.Registry
-	caps        capabilities
-	views       []View
-	told        state.Event // the last change whose view was told of
-	lastItems   lastItemNodes
-	viewChanges viewChanges
+	reg        *router.Registry
+	caps       capabilities
+	views      []View
+	told       state.Event // the last change whose view was told of
+	lastItems  lastItemNodes
+	ownChanges ownChanges
 
 	completer Completer // nil: nobody
 	recorder  *capture.Recorder
@@ -70,7 +70,7 @@ var laterAbilities = []string{"leased-subscription", "publisher-affiliation", "s
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.reg = reg
-	f.viewChanges.reset()
+	f.ownChanges.reset()
 	reg.HandleIQ(router.Account, stanza.NSPubSub, "pubsub", f.handle(actions))
 	reg.HandleIQ(router.Account, stanza.NSPubSubOwner, "pubsub", f.handle(ownerActions))
 	reg.HandleUnknownUserIQ(stanza.NSPubSub, "pubsub", func(iq *stanza.Packet) *stanza.Packet { return iq.ErrorReply(unknown()) })
@@ -91,7 +91,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterOut(f.directedAnswered)
 	reg.OnMessageSend(f.decided)
 	reg.OnReload(f.lastItems.clear)
-	reg.OnReload(f.viewChanges.reset)
+	reg.OnReload(f.ownChanges.reset)
 	reg.OnBind(f.bound)
 	reg.OnRow(f.rowChanged)
 	reg.OnRow(f.gone)
