@@ -241,7 +241,7 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joi
 			fail(c, err)
 		default:
 			if _, in := nowCertain(c, c.Session, p.To, answer); !in && len(answer) > 0 {
-				f.resyncAfterJoin(c, c.Session, p.To.Bare(), time.Now().Add(againFor))
+				c.Session.SetData(lateJoin{p.To.Bare()}, true)
 			}
 			if joins {
 				awaitJoin(c, q, time.Now().Add(joinAnswerTimeout))
@@ -278,16 +278,9 @@ func awaitJoin(c *router.Ctx, q *question, until time.Time) {
 	}
 }
 
-// resyncAfterJoin handles a join whose self-presence is delayed behind the room's answer, as in an actor that has just
-// moved. A room that moves before the self-presence has set the session's mark does not find the session.
-func (f *Feature) resyncAfterJoin(c *router.Ctx, at *router.Attached, room jid.JID, until time.Time) {
-	switch {
-	case at.Attr(attrKey(room)) != "":
-		f.resync(c, at, room)
-	case at.Attr(wishKey(room)) != "" && !at.Gone() && time.Now().Before(until):
-		c.After(comeBackAgain, func(c *router.Ctx) { f.resyncAfterJoin(c, at, room, until) })
-	}
-}
+// lateJoin marks a join whose self-presence is delayed behind the room's answer, as in an actor that has just moved. A
+// room that moves meanwhile does not find the session, so the self-presence starts a resynchronization.
+type lateJoin struct{ room jid.JID }
 
 // eachRoom calls fn for the rooms that a session is in.
 func eachRoom(at *router.Attached, fn func(room jid.JID, value string, m sessionAttr)) {
@@ -408,7 +401,13 @@ func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 		}
 		return true
 	}
-	return !takeSelfPresence(c, at, p, x)
+
+	current := takeSelfPresence(c, at, p, x)
+	if late := (lateJoin{p.From.Bare()}); at.Data(late) != nil && at.Attr(attrKey(p.From)) != "" {
+		at.SetData(late, nil)
+		f.resync(c, at, late.room)
+	}
+	return !current
 }
 
 // expected reports whether a self-presence is for this session, and does not confirm a join that it has given up. at may be nil.
