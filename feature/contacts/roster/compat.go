@@ -14,7 +14,7 @@ func hideRemovedContacts(c *router.Ctx, missed []state.Delta) {
 	}
 
 	for _, d := range missed {
-		if item, _ := state.Get(c.State(), c.User(), d.Item.Contact); !item.Sub.HasTo() {
+		if item, listed := state.Get(c.State(), c.User(), d.Item.Contact); !listed || item.Hidden {
 			p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", d.Item.Contact, c.User(), nil)
 			c.ShowPresence(c.Session, p, 0)
 		}
