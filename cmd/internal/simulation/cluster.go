@@ -37,6 +37,7 @@ type machine struct {
 	ready    bool
 	joined   time.Time // when it was first ready
 	absences periods   // when it was not ready, as during a restart
+	stops    periods   // when a graceful shutdown ended
 	outages  periods   // when it crashed, was unreachable or could not commit
 	reason   string
 	leader   bool

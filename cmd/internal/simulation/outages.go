@@ -131,5 +131,6 @@ func (w *world) shutDown(m *machine) {
 
 	w.disturb()
 	m.Stop()
+	m.stops.note()
 	w.disturb()
 }

@@ -57,14 +57,17 @@ func (d *device) resume(s *stream, m *machine) error {
 func (d *device) refused(failed *element) {
 	w, s := d.w, d.session
 	w.observe()
+	inPeerRoom := s.cluster == w.main && s.requests[peerRoom] != nil
 	switch {
 	case w.versions[s.first:].any(s.revokedBy):
 		w.count("resumptions refused: revoked")
 	case time.Since(s.lost) >= w.resumeTimeout()-w.smallSkew-transitTime:
 		w.count("resumptions refused: expired")
+	case inPeerRoom && len(s.cluster.machines) == 1 && s.cluster.machines[0].stops.since(s.lost):
+		w.count("resumptions refused: in a peer's room, and the only node stopped")
 	case !s.outageSince(s.lost.Add(-commitWindow)):
 		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although its node has not failed", d, clock(s.lost))
-	case s.cluster == w.main && s.requests[peerRoom] != nil:
+	case inPeerRoom:
 		w.count("resumptions refused: in a peer's room")
 	case s.mayLackCopy():
 		w.count("resumptions refused: no copy of the view")
@@ -104,7 +107,7 @@ func (d *device) reset() {
 
 	failed := slices.ContainsFunc(s.cluster.machines, func(m *machine) bool { return m.outages.since(from) })
 	usedRooms := len(s.requests) > 0
-	if failed && usedRooms || s.outageSince(from) || w.rosterGroupChangedSince(from) {
+	if failed && usedRooms || s.outageSince(from) || w.rosterGroupChangedSince(d.account, from) {
 		w.count("sessions reset")
 	} else {
 		w.violate("loss.session", "the session of %v was reset, although no node has failed", d)
@@ -112,11 +115,14 @@ func (d *device) reset() {
 	d.loseSession(false)
 }
 
-func (w *world) rosterGroupChangedSince(from time.Time) bool {
+// rosterGroupChangedSince reports whether one of an account's roster groups has changed.
+func (w *world) rosterGroupChangedSince(member *account, from time.Time) bool {
 	members := func(f facts) facts {
 		names := facts{}
 		for key := range f {
-			if key.kind == groupFact && strings.HasPrefix(key.name, party("roster-group", "")) {
+			own := key
+			own.of = member.number
+			if key.kind == groupFact && strings.HasPrefix(key.name, party("roster-group", "")) && f.has(own) {
 				a := w.accounts[key.of-1]
 				names[key] = fmt.Sprint(f.name(a), f.enabled(a), f.has(a.fact(atPeerFact)))
 			}

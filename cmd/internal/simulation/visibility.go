@@ -77,7 +77,7 @@ func (s *session) owesDirected(d *device) bool {
 		arrived := p.to == userJID(d.name) && p.sent.Sub(d.session.hosts[0].from) > localLag && w.calmAround(p.sent, p.sent)
 		known := !w.versions[p.first:].any(s.revokedBy) && !w.versions[p.first:].any(d.session.revokedBy)
 		lost := s.outageSince(p.sent) || d.session.outageSince(p.sent) || s.cluster != d.session.cluster && w.troubles.since(p.sent)
-		withdrawn := s.toggled.After(p.sent) || w.rosterGroupChangedSince(p.sent) ||
+		withdrawn := s.toggled.After(p.sent) || w.rosterGroupChangedSince(a, p.sent) ||
 			w.versions[p.first:].any(func(f facts) bool { return f.walled(a, b) || f.blocks(a, b) || f.blocks(b, a) })
 		return arrived && known && !lost && !withdrawn
 	})
