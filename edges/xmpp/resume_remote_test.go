@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -248,5 +249,34 @@ func TestOvertakenResumptionIsNotRepeated(t *testing.T) {
 	back.send(resumeElement(id, 0))
 	if back.expect("resource-constraint"); asked != 1 {
 		t.Errorf("asked %d times", asked)
+	}
+}
+
+// TestRevokedDuringAnAbandonedResumption: the revocation finds no session yet, and nobody waits for the one that arrives.
+func TestRevokedDuringAnAbandonedResumption(t *testing.T) {
+	site := newTokenSite(t, 1)
+	f := site.nodes[0]
+	f.srv.resumeWait = 10 * time.Millisecond
+	proceed, late := make(chan struct{}), make(chan *fakeSession, 1)
+	f.router.resume = func(_ context.Context, q router.ResumeRequest) (Session, router.Resumed, error) {
+		<-proceed
+		s, at, err := takeOver(f, q)
+		late <- s.(*fakeSession)
+		return s, at, err
+	}
+
+	c := f.returning("alice")
+	c.send(resumeElement(newResumeID(testKey, 77, jid.MustParse("alice@"+testDomain)), 0))
+	c.expect(`^<stream:error><resource-constraint `)
+
+	sha256, sha1 := verifiers(t, "another password", 2)
+	site.must(user.PasswordEntry("alice@"+testDomain, sha256, sha1))
+	f.srv.revoked(router.Revocation{All: true})
+	close(proceed)
+
+	select {
+	case <-(<-late).ended:
+	case <-time.After(testPatience):
+		t.Error("the session has outlived its password")
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/feature/messaging/message/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -300,14 +299,7 @@ func TestRemovedContactWithoutAView(t *testing.T) {
 // TestResumptionAfterAFailedClaim: the claim has committed, and the pause ends before the client tries again.
 func TestResumptionAfterAFailedClaim(t *testing.T) {
 	withWatcher(t, 1, func(t *testing.T, bob *watchingClient) {
-		w, old := bob.w, bob.conn.s
-		w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
-		q := router.ResumeRequest{User: old.User(), ID: old.ID(), Key: []byte("key"), Handled: bob.h, Received: time.Now(), Sink: &managedConn{}}
-		w.failClaims.Store(true)
-		if _, _, err := w.nodes[2].router.Resume(t.Context(), q); err == nil || state.Claims(w.messages, q.ID) != 1 {
-			t.Fatalf("the session is not claimed, or is attached: %v", err)
-		}
-		w.failClaims.Store(false)
+		bob.w.claim(bob.conn.s, bob.h, 2)
 
 		bob.setStatus(0, "out")
 		time.Sleep(20 * time.Second)

@@ -21,7 +21,7 @@ import (
 func TestRoomFailoverAnnouncesNoLeave(t *testing.T) {
 	cases := map[string]func(t *testing.T, w *world, room jid.JID, bob *device){
 		"the session is claimed but not attached": func(t *testing.T, w *world, _ jid.JID, bob *device) {
-			w.claim(bob, 2)
+			w.claim(bob.session, bob.count, 2)
 			w.down(3)
 			time.Sleep(time.Second)
 		},
@@ -53,7 +53,7 @@ func TestRoomFailoverAnnouncesNoLeave(t *testing.T) {
 // TestRoomFailoverDropsUnresumedClaim: a session that was claimed, but never attached, leaves the room when its record ends.
 func TestRoomFailoverDropsUnresumedClaim(t *testing.T) {
 	withRoomAtFailedNode(t, func(t *testing.T, w *world, room jid.JID, bob *device) {
-		w.claim(bob, 2)
+		w.claim(bob.session, bob.count, 2)
 		w.down(3)
 		time.Sleep(7 * time.Minute) // its timeout is five
 		if n := leavesSeen(w, room); n != 1 || bobIsIn(t, w, room) {
@@ -84,12 +84,12 @@ func withRoomAtFailedNode(t *testing.T, test func(t *testing.T, w *world, room j
 	})
 }
 
-// claim moves a device's session record to a node, which is the first step of a resumption.
-func (w *world) claim(d *device, node uint32) {
+// claim moves a session's record to a node, which is the first step of a resumption.
+func (w *world) claim(s *router.Session, handled uint32, node uint32) {
 	w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
 	w.failClaims.Store(true)
 	defer w.failClaims.Store(false)
-	q := router.ResumeRequest{User: d.session.User(), ID: d.session.ID(), Key: []byte("key"), Handled: d.count, Received: time.Now(), Sink: &wire{}}
+	q := router.ResumeRequest{User: s.User(), ID: s.ID(), Key: []byte("key"), Handled: handled, Received: time.Now(), Sink: &wire{}}
 	if _, _, err := w.nodes[node].router.Resume(w.t.Context(), q); err == nil || message.Claims(w.messages, q.ID) != 1 {
 		w.t.Fatalf("the session is not claimed, or is attached: %v", err)
 	}
