@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pubsub "muster/feature/messaging/pubsub/state"
+	"muster/log"
 )
 
 // TestResumptionSendsMissedPEPData: after a crash, a client gets the last items and views that have changed, and no others.
@@ -105,6 +106,43 @@ func TestResumptionRepairsBookmarks(t *testing.T) {
 		}
 		if want := []string{"retract removed", "item new", "item returned"}; !slices.Equal(got, want) {
 			t.Errorf("bob got %q, want %q", got, want)
+		}
+	})
+}
+
+// TestRepeatedPurgeKeepsLaterItems: the home node applies both long after their commit, as when it has lagged.
+func TestRepeatedPurgeKeepsLaterItems(t *testing.T) {
+	features := []string{"urn:own+notify"}
+	withTakeover(t, func(t *testing.T, w *world, _ *client) {
+		w.noProbes.Store(true)
+		bob := w.managedAt(2, "bob", "desk")
+		owner, item := bob.conn.s.User(), pubsub.Item{ID: "kept", XML: []byte(`<x xmlns="urn:x"/>`)}
+		w.must(pubsub.PublishEntry(owner, "urn:own", nil, item))
+		for _, c := range []*managedClient{bob, w.managedAt(3, "alice", "phone")} { // both homes learn the capabilities
+			c.send(capsPresence(features))
+			c.readAll(features)
+		}
+
+		purge, publish := pubsub.PurgeEntry(owner, "urn:own"), pubsub.PublishEntry(owner, "urn:own", nil, item)
+		purge.Time, publish.Time = time.Now(), time.Now()
+		time.Sleep(5 * time.Minute)
+		for _, e := range []*log.Entry{purge, publish} {
+			if _, err := w.Propose(t.Context(), e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.settle()
+		bob.readAll(features)
+
+		w.step("home bob 3")
+		time.Sleep(5 * time.Second)
+
+		shown := true
+		for _, p := range bob.conn.Queue().Stanzas {
+			shown = shown && !bytes.Contains(p.Inner, []byte("<purge")) || bytes.Contains(p.Inner, []byte(`id="kept"`))
+		}
+		if !shown {
+			t.Error("bob has lost the item")
 		}
 	})
 }

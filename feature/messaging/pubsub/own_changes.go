@@ -104,11 +104,18 @@ func (f *Feature) greetOwner(c *router.Ctx, at *router.Attached, nodes []string,
 	}
 }
 
-// missedChanges lists the removals after since, and then the items, oldest first.
+// missedChanges lists the purges and deletions after since, then the retractions, and then the items, oldest first.
+// All items follow a purge, because a node that has lagged dates it later than them.
 func missedChanges(c *router.Ctx, removals []datedRemoval, nodes []string, since time.Time) (missed []state.Event) {
+	emptied := map[string]bool{}
 	for _, r := range removals {
-		if r.at.After(since) && slices.Contains(nodes, r.Node.Name) {
+		switch {
+		case !r.at.After(since) || !slices.Contains(nodes, r.Node.Name):
+		case r.What == state.IsRetracted:
 			missed = append(missed, r.Event)
+		case !emptied[r.Node.Name]:
+			emptied[r.Node.Name] = true
+			missed = slices.Insert(missed, 0, r.Event)
 		}
 	}
 
@@ -119,7 +126,7 @@ func missedChanges(c *router.Ctx, removals []datedRemoval, nodes []string, since
 		}
 
 		state.Newest(c.State(), c.User(), n.Name, 0, func(it state.Item) bool {
-			later := it.Time.After(since)
+			later := emptied[n.Name] || it.Time.After(since)
 			if later {
 				missed = append(missed, state.Event{User: c.User(), Node: n, Item: it})
 			}
