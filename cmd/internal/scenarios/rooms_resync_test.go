@@ -162,3 +162,24 @@ func wantReset(t *testing.T, a *attendee) {
 		t.Fatalf("%s has the stream error %q, want reset", a.nick, got)
 	}
 }
+
+// TestRejoinGetsOneOccupantList: the room's answer to a leave is not that of a late join.
+func TestRejoinGetsOneOccupantList(t *testing.T) {
+	withAttendees(t, 2, nil, func(t *testing.T, _ *world, all []*attendee) {
+		a := all[0]
+		a.leave()
+		confirm(all...)
+		a.enter()
+		time.Sleep(5 * time.Second)
+
+		lists := 0
+		for _, p := range a.conn.Queue().Stanzas {
+			if p.Kind == stanza.KindPresence && p.From.Resource == "u1" {
+				lists++
+			}
+		}
+		if lists != 1 {
+			t.Errorf("got %d occupant lists", lists)
+		}
+	})
+}

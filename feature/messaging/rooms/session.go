@@ -240,7 +240,8 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, joi
 		case err != nil:
 			fail(c, err)
 		default:
-			if _, in := nowCertain(c, c.Session, p.To, answer); !in && len(answer) > 0 {
+			_, in := nowCertain(c, c.Session, p.To, answer)
+			if !in && len(answer) > 0 && c.Session.Attr(wishKey(p.To)) != "" {
 				c.Session.SetData(lateJoin{p.To.Bare()}, true)
 			}
 			if joins {
