@@ -223,10 +223,13 @@ export class Session {
     return publish(ns.avatarMeta, id, xml`<metadata xmlns='${ns.avatarMeta}'><info id='${id}' type='${blob.type}' bytes='${bytes.length}' width='${portraitSide}' height='${portraitSide}'/></metadata>`);
   }
 
-  #mark(item) {
+  #mark(item, delayed = false) {
     const jid = item.getAttribute('id'), marker = child(child(item, 'displayed', ns.displayed), 'stanza-id');
     const dismissal = marker?.getAttribute('by') === this.me && !jid.includes('/') && this.rooms.has(jid); // of an invitation
-    if (marker) this.talks.marked(jid, dismissal ? '' : marker.getAttribute('id'));
+    if (!marker) return;
+
+    const sid = dismissal ? '' : marker.getAttribute('id');
+    if (!delayed || this.talks.markers.stored.get(jid) !== sid) this.talks.marked(jid, sid);
   }
 
   /** Keeps something for all devices, which nobody else may read. */
@@ -244,7 +247,7 @@ export class Session {
     const own = !from || bare(from) === this.me;
     const event = child(el, 'event', ns.event);
     this.people.temporary.take(from, child(event, 'items'));
-    if (event) { if (own) this.#event(child(event, 'items')); else takePinEvent(this, el); return; }
+    if (event) { if (own) this.#event(child(event, 'items'), !!child(el, 'delay', ns.delay)); else takePinEvent(this, el); return; }
     for (const kind of ['sent', 'received']) {
       const copy = child(el, kind, ns.carbons);
       if (!copy) continue;
@@ -261,14 +264,22 @@ export class Session {
     this.changed();
   }
 
-  #event(items) {
+  #event(items, delayed) {
     const node = items?.getAttribute('node');
-    if (node === ns.displayed) for (const i of children(items, 'item')) this.#mark(i);
-    if (node === ns.displayed) for (const i of children(items, 'item')) this.rooms.invitations.delete(i.getAttribute('id')); // answered on some device
+    if (node === ns.displayed) for (const item of children(items, 'item')) this.#markerEvent(item, delayed);
     if (node === preferencesNode) this.preferences.take(children(items));
     if (node === statusNode) this.status.take(child(items, 'item'));
     if (node === ns.bookmarks) this.rooms.bookmarked(children(items));
     this.changed();
+  }
+
+  /** After a failover, the server repeats recent markers as delayed events. The page may have seen them. */
+  #markerEvent(item, delayed) {
+    const { talks, rooms: { invitations } } = this, jid = item.getAttribute('id');
+    this.#mark(item, delayed);
+
+    if (!delayed) invitations.delete(jid); // answered on some device
+    else if (invitations.has(jid)) talks.sync.schedule(); // the invitation may be newer than the marker
   }
 
   /** Answers requests of the server and of other people's clients. */
