@@ -91,3 +91,15 @@ test('the last owner hands a group chat over before giving up the membership', a
   assert.match(requests.join(), /<retract .*affiliation='owner' jid='ben@example.test'.*<remove\/>/);
   assert.equal(s.rooms.at(group), undefined);
 });
+
+test('a refused message stays in view if the bookmark is removed before the room says why', () => {
+  const s = inRoom(desk);
+  s.talks.outbox.refused.push({ id: '1', to: desk, text: 'not sent' });
+
+  s.rooms.bookmarked([parse(`<retract id='${desk}'/>`)]);
+  assert(s.talks.all.has(desk));
+  assert.match(s.stream.sent.join(), /type='unavailable'/);
+
+  s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><destroy/></x></presence>`));
+  assert.match(s.rooms.at(desk).problem, /deleted/);
+});

@@ -76,7 +76,15 @@ export class Rooms {
   /** A room that has removed the user stays in view with its reason, although the server removes the bookmark. */
   #retracted(room) {
     if (room?.problem) room.saved = false;
+    else if (room?.saved && this.session.talks.refused(room.jid)) this.#leaveButList(room);
     else if (room?.saved) this.leave(room.jid, true);
+  }
+
+  /** Keeps a refused message in view. The room's own reason can follow the bookmark's removal. */
+  #leaveButList(room) {
+    this.session.stream.send(xml`<presence type='unavailable' to='${room.jid}/${room.nick}'/>`);
+    Object.assign(room, { saved: false, here: false, problem: tr`You are not in this room.` });
+    room.people.clear();
   }
 
   /**
