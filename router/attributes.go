@@ -46,13 +46,23 @@ func (at *Attached) Attrs(prefix string, fn func(key, value string)) {
 
 // SetAttr sets a session attribute, or removes it if value is "". It returns TooLarge beyond MaxAttrs or MaxAttrBytes.
 func (a *Actor) SetAttr(at *Attached, key, value string) error {
-	if at.Attr(key) == value {
+	return a.setAttr(at, frame.Item{Op: frame.OpAttr, Key: key, Value: value})
+}
+
+// RefreshAttr is SetAttr for a change that every resumption derives again from the earlier value. It causes no write of
+// the session record, and is included in the next one.
+func (a *Actor) RefreshAttr(at *Attached, key, value string) error {
+	return a.setAttr(at, frame.Item{Op: frame.OpAttr, N: frame.KeepRecord, Key: key, Value: value})
+}
+
+func (a *Actor) setAttr(at *Attached, it frame.Item) error {
+	if at.Attr(it.Key) == it.Value {
 		return nil
 	}
-	if err := at.attrs.Set(key, value); err != nil {
+	if err := at.attrs.Set(it.Key, it.Value); err != nil {
 		return err
 	}
-	a.update(at, frame.Item{Op: frame.OpAttr, Key: key, Value: value})
+	a.update(at, it)
 	return nil
 }
 

@@ -93,6 +93,7 @@ func (a *Actor) attachClaimed(req *attachRequest, move session.Move, got *Record
 		return a.errResumedElsewhere()
 	}
 
+	recorded := *got
 	var held []frame.Item
 	complete := old.pausedFor(move)
 	if complete {
@@ -123,7 +124,12 @@ func (a *Actor) attachClaimed(req *attachRequest, move session.Move, got *Record
 	at := a.add(req, got.Resource)
 	at.durable = got.Handled
 	response := frame.Resumed{Key: got.Key, Base: got.Base, Timeout: got.Timeout, State: req.Attach}
-	a.update(at, response.Item())
+	item := response.Item()
+	if recorded.Holds(&req.Attach) {
+		item.N = frame.KeepRecord
+	}
+	a.update(at, item)
+
 	switch {
 	case complete:
 		at.snapshot.handedOver = true

@@ -136,6 +136,8 @@ type Router struct {
 	graceMu       sync.Mutex
 	grace         *time.Timer
 	isolatedSince time.Time
+
+	clientsRefused atomic.Pointer[time.Time] // see NoteClientsRefused
 }
 
 var _ link.Handler = (*Router)(nil)
@@ -179,7 +181,7 @@ func New(o Options) (*Router, error) {
 		}
 	}
 	o.PresenceStore.DeferWith(r.Background)
-	o.PresenceStore.ExtendRecent(func() time.Duration { return r.live.Duration(ResumeTimeout) })
+	o.PresenceStore.ExtendRecent(func() time.Duration { return maxResumeTimeout * r.live.Duration(ResumeTimeout) })
 	o.PresenceStore.OnChange(func(c presencestore.Change) {
 		r.count.rowChanges.Add(1)
 		for _, fn := range r.reg.onRow {

@@ -23,7 +23,7 @@ type Op byte
 // The item types, with the fields that each one uses.
 const (
 	OpAttached  Op = iota + 1 // the home node accepted the session. N: sequence number of the last processed client stanza. Value: the bound resource.
-	OpResumed                 // the session was resumed; Value is an encoded Resumed
+	OpResumed                 // the session was resumed; Value is an encoded Resumed. N: 0 or KeepRecord.
 	OpRefused                 // the home node refused the session. N: fault code. Value: error text. M: processed client stanzas (XEP-0198) plus 1, or 0 if unknown.
 	OpDetached                // the home node dropped the session, which must attach again
 	OpDeliver                 // Packet is a stanza to deliver to the client
@@ -33,13 +33,16 @@ const (
 	OpSynced                  // ends the presence snapshot. N: the Buckets that it omitted because the session's digest matched.
 	OpCredit                  // reports progress with the client's stanzas, as sequence numbers. N: last stanza processed. M: last message persisted.
 	OpPublish                 // tells the session to store Packet as its presence (nil: unavailable); N numbers the presence change
-	OpAttr                    // sets the session attribute Key to Value; an empty Value deletes it
+	OpAttr                    // sets the session attribute Key to Value; an empty Value deletes it. N: 0 or KeepRecord.
 	OpEnd                     // closes the client's stream. Key: stream error condition, or empty if the client resumed elsewhere. Value: error text.
 	OpRelease                 // the home node has processed the session's end, so the session can be removed
 	OpPaused                  // answers KindPause: no update follows until the pause ends. N: the pause's number.
 	OpQueueLeft               // the session was resumed elsewhere without its queue, so this node must reroute that
 	OpWithdraw                // withdraws the resources that the client shows of the bare JID in Key, except those in the lines of Value
 )
+
+// KeepRecord in Item.N says that the item requires no write of the session record. Releases up to 1.7.0 ignore it.
+const KeepRecord = 1
 
 // Item is one part of an Update.
 type Item struct {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/internal/fault"
+	"muster/router/frame"
 )
 
 // Limits of one session's attributes.
@@ -85,7 +86,9 @@ func (s *Session) Attr(key string) string {
 	return s.attrs.Get(key)
 }
 
-func (s *Session) setAttr(key, value string) {
+// setAttr applies a frame.OpAttr.
+func (s *Session) setAttr(it *frame.Item) {
+	key, value := it.Key, it.Value
 	if name, ok := strings.CutPrefix(key, ServiceAttr); ok && value == "" {
 		s.deleteCursor(name)
 	}
@@ -97,5 +100,7 @@ func (s *Session) setAttr(key, value string) {
 		delete(s.positions, name)
 		delete(s.positions, PresenceKey(name))
 	}
-	s.recordChange(0)
+	if it.N != frame.KeepRecord {
+		s.recordChange(0)
+	}
 }

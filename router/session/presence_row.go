@@ -26,16 +26,21 @@ func Priority(p *stanza.Packet) int8 {
 
 // publish applies the session's nth presence change: it writes or removes the session's row in the presence store. It
 // returns the position of that write in this node's presence replication stream.
-func (s *Session) publish(n uint64, p *stanza.Packet) (at presencestore.Position) {
-	available := p != nil && p.Type == ""
+func (s *Session) publish(n uint64, p *stanza.Packet) presencestore.Position {
 	s.mu.Lock()
 	s.published, s.presence = n, nil
-	if available {
+	if p != nil && p.Type == "" {
 		s.presence = p
 	}
 	s.recordChange(0)
 	s.mu.Unlock()
-	if available {
+
+	return s.writeRow(p)
+}
+
+// writeRow is publish for a presence that the session already has.
+func (s *Session) writeRow(p *stanza.Packet) (at presencestore.Position) {
+	if p != nil && p.Type == "" {
 		at = s.putRow(p)
 	} else {
 		s.clearView()

@@ -1,18 +1,20 @@
 package session
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"time"
 
 	"muster/internal/jid"
 	"muster/log"
+	"muster/router/frame"
 	"muster/router/stanza"
 )
 
 // Recorder persists the state that other nodes need to resume this node's sessions.
 type Recorder interface {
-	// Record persists a session's state, replacing its earlier record. It never blocks.
+	// Record persists a session's state, replacing its earlier record. It keeps s.Attrs, and never blocks.
 	Record(s Recorded)
 	// Confirm persists how many of a client's stanzas have been processed, and then calls the done callback on
 	// another goroutine. It never blocks.
@@ -55,6 +57,21 @@ type Recorded struct {
 	Began       uint64           // for writing: the message number at which the session became resumable; 0: unknown
 	FirstQueued uint64           // number of the first message in the user's offline queue; 0: the queue is empty
 	Bounces     []*stanza.Packet // error replies to processed stanzas that the client has not acknowledged
+}
+
+// Holds reports whether the record has the presence and the attributes with which a session continues.
+func (r *Recorded) Holds(state *frame.Attach) bool {
+	for _, attrs := range []map[string]string{r.Attrs, state.Attrs} {
+		for key := range attrs {
+			if !describesClient(key) && r.Attrs[key] != state.Attrs[key] {
+				return false
+			}
+		}
+	}
+
+	was, now := r.Presence, state.Presence
+	same := was == now || was != nil && now != nil && bytes.Equal(was.AppendTo(nil), now.AppendTo(nil))
+	return same && r.Published == state.Published
 }
 
 // Progress reports how many stanzas from a resumable session's client have been processed.
@@ -117,7 +134,7 @@ func (s *Session) writeRecord(before uint64) {
 // recorded returns the session's whole state. The Recorder makes a record that is too large impossible to resume.
 func (s *Session) recorded(before uint64) Recorded {
 	rec := Recorded{Record: *s.record, ID: s.id, User: s.user, Resource: s.full.Resource, Node: s.t.self, Incarnation: s.t.node.Incarnation(),
-		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: map[string]string{}, Offered: before, Began: s.began}
+		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: make(map[string]string, len(s.attrs.m)+1), Offered: before, Began: s.began}
 	maps.Copy(rec.Attrs, s.attrs.m)
 	if len(s.positions) > 0 {
 		rec.Attrs[PositionsAttr] = s.positions.encode()

@@ -140,9 +140,9 @@ func (s *Session) isResuming() bool {
 	return s.resuming != nil
 }
 
-// resumed restores the session from its home node's reply, an encoded frame.Resumed.
-func (s *Session) resumed(home Home, reply string, batch Batch) {
-	got, err := frame.ParseResumed(reply)
+// resumed restores the session from its home node's reply, a frame.OpResumed.
+func (s *Session) resumed(home Home, reply *frame.Item, batch Batch) {
+	got, err := frame.ParseResumed(reply.Value)
 	was := &got.State
 	s.mu.Lock()
 	k := s.resuming
@@ -157,14 +157,14 @@ func (s *Session) resumed(home Home, reply string, batch Batch) {
 	ended := s.ending != nil
 	if ended {
 		s.home.End(s.ending)
-	} else if was.Presence == nil { // the home node may have newer attributes than the record; publish records them too
+	} else if reply.N != frame.KeepRecord || k.transfer == nil || k.move.HasQueue { // a ledger or queue has newer room positions
 		s.recordChange(0)
 	}
 	s.mu.Unlock()
 
 	// A refused session replaces the previous node's row, so that its end removes that row.
 	if was.Presence != nil && !ended && (!k.refused() || s.hasRow()) {
-		s.publish(was.Published, was.Presence)
+		s.writeRow(was.Presence)
 	}
 	if !ended && !k.refused() {
 		s.reconcile(k, was.Presence != nil)
@@ -195,12 +195,17 @@ func (s *Session) restore(got *frame.Resumed) {
 	s.copies.Since, s.copies.Missing = time.Time{}, 0 // the home node resends the lost carbon copies now
 
 	for k, v := range was.Attrs {
-		if k == PositionsAttr || k == CopiesAttr || k == MoveAttr || k == ledgerAttr {
+		if describesClient(k) {
 			continue
 		}
 		_ = s.attrs.Set(k, v) // the previous node enforced the limits
 		s.t.byService.update(s, k, v)
 	}
+}
+
+// describesClient reports whether an attribute of a record or an attach request is not one of the session's own.
+func describesClient(key string) bool {
+	return key == PositionsAttr || key == CopiesAttr || key == MoveAttr || key == ledgerAttr
 }
 
 // reconcile withdraws the presence that may have ended unseen, unless the home node's snapshot will cover it. Only an

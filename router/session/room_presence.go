@@ -2,8 +2,10 @@ package session
 
 import (
 	"slices"
+	"strings"
 
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -40,8 +42,8 @@ func (s *Session) followStep(p *stanza.Packet) *stanza.Packet {
 	return p
 }
 
-// confirmPresence raises the presence positions over acknowledged stanzas. Only a room's first position causes a write
-// of the session record; later ones are included in the next write.
+// confirmPresence raises the presence positions over acknowledged stanzas. The keeper gets them with its next update,
+// and the session record with its next write.
 func (s *Session) confirmPresence(ps []*stanza.Packet) {
 	var rooms []jid.JID
 	for _, p := range slices.Backward(ps) {
@@ -61,7 +63,33 @@ func (s *Session) advancePresence(room string, n uint64) {
 	}
 
 	s.unrecorded = true
-	if first {
+	s.presenceUnreported = true
+	if first && s.t.node.ClusterVersion() < log.SessionHandover { // the session can still resume from its record alone
 		s.recordLater()
 	}
+}
+
+// maxReportBytes keeps an update within a frame. A session with more positions has no resumable record either.
+const maxReportBytes = 64 << 10
+
+// reportPresence returns the presence positions for the session's keeper. If it has them, and its copy is not being
+// replaced as a whole, the result is empty.
+func (s *Session) reportPresence(whole bool) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !whole && !s.presenceUnreported {
+		return ""
+	}
+	s.presenceUnreported = false
+
+	var report positions
+	for key, n := range s.positions {
+		if strings.HasSuffix(key, PresenceKey("")) {
+			report.raise(key, n)
+		}
+	}
+	if encoded := report.encode(); len(encoded) <= maxReportBytes {
+		return encoded
+	}
+	return ""
 }

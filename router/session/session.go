@@ -89,13 +89,14 @@ type resumable struct {
 
 // receipts says which messages the client has, so that they are neither lost nor repeated when a node fails.
 type receipts struct {
-	positions        positions // last acknowledged message of each joined room
-	unrecorded       bool      // the session record lacks the latest acknowledgements of room messages, or this node's new incarnation
-	checkpointQueued bool
-	copiesUnreported bool   // the keeper lacks the latest copiesAcked
-	copies           Copies // as queued
-	copiesAcked      Copies
-	overlap          overlap
+	positions          positions // last acknowledged message of each joined room
+	unrecorded         bool      // the session record lacks the latest acknowledgements of room messages, or this node's new incarnation
+	checkpointQueued   bool
+	presenceUnreported bool   // the keeper lacks the latest presence positions
+	copiesUnreported   bool   // the keeper lacks the latest copiesAcked
+	copies             Copies // as queued
+	copiesAcked        Copies
+	overlap            overlap
 }
 
 // outbound is the state of the stanzas to the client.

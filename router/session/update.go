@@ -144,14 +144,14 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 	case frame.OpSynced:
 		s.sweepView(generation, frame.Buckets(it.N), batch)
 	case frame.OpAttr:
-		s.setAttr(it.Key, it.Value)
+		s.setAttr(it)
 	case frame.OpPublish:
 		row := s.publish(it.N, it.Packet)
 		s.mu.Lock()
 		from.Published(it.N, row)
 		s.mu.Unlock()
 	case frame.OpResumed:
-		s.resumed(from, it.Value, batch)
+		s.resumed(from, it, batch)
 	case frame.OpEnd:
 		if it.Key == "" {
 			s.markSuperseded(successorTimeout)

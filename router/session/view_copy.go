@@ -136,7 +136,7 @@ func (s *Session) copyOutdated() bool {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.copiesUnreported
+	return s.copiesUnreported || s.presenceUnreported
 }
 
 // numbered returns the count at which the client has exactly the view. The caller must hold the s.out mutex.
@@ -236,6 +236,7 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 	}
 
 	u.entries, u.partial = entries, false
+	u.positions = s.reportPresence(whole)
 	if count, ok := s.numbered(); ok {
 		c.reported = count
 		u.report = &viewReport{count, s.view.digest()}

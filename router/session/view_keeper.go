@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -19,6 +20,7 @@ type copyUpdate struct {
 	partial         bool // the rest of that copy follows
 	entries         viewEntries
 	copies          Copies      // the carbon copies that the client has acknowledged
+	positions       string      // the presence positions in MUC rooms; empty: unchanged
 	report          *viewReport // nil if the client's count is not settled
 }
 
@@ -45,6 +47,7 @@ func (u *copyUpdate) appendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, u.claims)
 	b = u.entries.appendTo(b)
 	b = u.copies.appendTo(b)
+	b = wire.AppendText(b, u.positions)
 	if u.report != nil {
 		b = binary.AppendUvarint(b, uint64(u.report.Count))
 		b = u.report.Digest.AppendTo(b)
@@ -55,7 +58,7 @@ func (u *copyUpdate) appendTo(b []byte) []byte {
 func readCopyUpdate(r *wire.Reader) copyUpdate {
 	flags := r.Byte()
 	u := copyUpdate{session: r.Uint64(), claims: r.Uvarint(), entries: readViewEntries(r), copies: readCopies(r),
-		replaces: flags&flagReplaces != 0, partial: flags&flagPartial != 0}
+		positions: r.Text(), replaces: flags&flagReplaces != 0, partial: flags&flagPartial != 0}
 	if flags&flagReport != 0 {
 		u.report = &viewReport{uint32(r.Uvarint()), frame.ReadDigest(r)}
 	}
@@ -75,6 +78,7 @@ type keptView struct {
 	partial     bool
 	entries     viewEntries // a slice, because a map takes twice the memory
 	copies      Copies
+	positions   string
 	report      *viewReport
 }
 
@@ -110,6 +114,7 @@ func (t *Table) storeCopies(body []byte) (unknown []byte, err error) {
 func (v *keptView) apply(u *copyUpdate) {
 	v.partial = u.partial
 	v.copies = u.copies
+	v.positions = cmp.Or(u.positions, v.positions)
 	if u.report != nil {
 		v.report = u.report
 	}
@@ -136,7 +141,8 @@ func (t *Table) viewCopy(session, claims uint64) (*Transfer, error) {
 	if t.node.IsIsolated() { // it may have been declared down, and replaced as the keeper
 		return nil, fault.New(fault.NoQuorum, "session.resume", "", "this node is isolated")
 	}
-	return &Transfer{Session: session, Claims: claims, View: slices.Clone(v.entries), CopiesAcked: v.copies, Report: v.report}, nil
+	return &Transfer{Session: session, Claims: claims, View: slices.Clone(v.entries), CopiesAcked: v.copies, Report: v.report,
+		Positions: v.positions}, nil
 }
 
 // recordLag is how long this node's replica may lack a session's record or claim.

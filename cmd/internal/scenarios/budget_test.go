@@ -36,8 +36,8 @@ type costs map[string]float64
 // TestResumptionBudget counts the work of a web chat login, and of a resumption after a crash. The latter includes its
 // share of the failover: the failed node's rooms, and the sessions that only lose their home node.
 func TestResumptionBudget(t *testing.T) {
-	login := costs{"log entries": 7, "session records": 4.5, "RPCs": 20, "scans": 48, "stanzas": 54}
-	resumption := costs{"log entries": 3.9, "session records": 1.6, "RPCs": 13, "scans": 39, "stanzas": 11.5}
+	login := costs{"log entries": 6, "session records": 3.5, "RPCs": 20, "scans": 48, "stanzas": 54}
+	resumption := costs{"log entries": 3.2, "session records": 1, "RPCs": 13, "scans": 39, "stanzas": 7}
 
 	for _, readers := range []int{0, 1000} {
 		t.Run(fmt.Sprint(readers, " readers"), func(t *testing.T) {
@@ -176,7 +176,7 @@ func (c *managedClient) readAll(features []string) {
 }
 
 func (w *webCluster) failOver() {
-	w.step("kill 3")
+	w.crash(3)
 	for i, c := range w.pages {
 		if c.node == 3 {
 			c.resume(uint32(1 + i%2))

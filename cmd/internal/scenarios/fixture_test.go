@@ -49,6 +49,7 @@ type world struct {
 	real       bool         // time is: there is nothing to settle, and tests wait for what they want
 	commit     atomic.Int64 // nanoseconds that an entry takes to be committed
 	failClaims atomic.Bool  // a claim commits, but its proposer gets an error
+	failWrites atomic.Bool  // the message log accepts nothing
 	noProbes   atomic.Bool  // for a jump, or while a test counts log records
 	mu         sync.Mutex   // of the log
 	records    [][]byte
@@ -227,6 +228,15 @@ func (w *world) die(id uint32) {
 	n.close()
 }
 
+// crash is die and down, but the session records that the node writes as it stops are not committed by then.
+func (w *world) crash(id uint32) {
+	w.failWrites.Store(true)
+	w.die(id)
+	w.failWrites.Store(false)
+	w.down(id)
+	w.settle()
+}
+
 // down tells the others that a node that died is down.
 func (w *world) down(id uint32) { w.must(cluster.DownEntry(id, w.nodes[id].incarnation)) }
 
@@ -318,6 +328,10 @@ type keeper struct{ w *world }
 // Propose implements router.Proposer as the world does for the control log.
 func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	w := k.w
+	if w.failWrites.Load() {
+		return nil, context.DeadlineExceeded
+	}
+
 	record, err := encodeDated(entries)
 	if err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func TestResumptionSendsMissedPEPData(t *testing.T) {
 
 				bob.send(capsPresence(features))
 				bob.readAll(features)
-				time.Sleep(15 * time.Minute)
+				time.Sleep(w.router.LongestAbsence() + 5*time.Minute)
 				bob.readAll(features)
 
 				w.step("kill 2")
@@ -87,7 +87,7 @@ func TestResumptionRepairsBookmarks(t *testing.T) {
 		remove("old")
 		bob.send(capsPresence(features))
 		bob.readAll(features)
-		time.Sleep(15 * time.Minute)
+		time.Sleep(w.router.LongestAbsence() + 5*time.Minute)
 		bob.readAll(features)
 
 		w.step("kill 2")

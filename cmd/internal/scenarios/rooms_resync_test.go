@@ -44,6 +44,63 @@ func TestOccupantListAfterALongGap(t *testing.T) {
 	}
 }
 
+// TestSubjectLostInACrashIsSent: the client has confirmed its occupant list, but not the subject that completes the join.
+func TestSubjectLostInACrashIsSent(t *testing.T) {
+	withAttendees(t, 2, nil, func(t *testing.T, w *world, all []*attendee) {
+		confirm(all...)
+		a := all[1]
+		a.enter()
+		time.Sleep(time.Second)
+		a.look(1)
+		a.acknowledge()
+		time.Sleep(10 * time.Second)
+
+		a.last = nil
+		w.crash(2)
+		a.resume(1)
+		confirm(a)
+		if a.last == nil || !a.last.Has(stanza.NSClient, "subject") {
+			t.Error("the client has no subject")
+		}
+	})
+}
+
+// TestTwoCrashesWithOneRecord: the first resumption finds the room unchanged, and leaves the session record as it is.
+func TestTwoCrashesWithOneRecord(t *testing.T) {
+	for roomNode := uint32(1); roomNode <= 3; roomNode++ {
+		synctest.Test(t, func(t *testing.T) {
+			w := newCluster(t, 4)
+			defer w.close()
+			w.settle()
+			all := w.attendees(roomAt(t, w, roomNode), 2)
+			for _, a := range all {
+				a.enter()
+			}
+			confirm(all...)
+			other, a := all[0], all[1]
+			other.status("before")
+			confirm(all...)
+
+			w.crash(2)
+			had := a.h
+			a.resume(3)
+			confirm(all...)
+			if a.h != had+1 { // its self-presence
+				t.Errorf("room at node %d: %d stanzas from an unchanged room", roomNode, a.h-had)
+			}
+
+			w.crash(3)
+			other.status("after")
+			other.send("<message type='groupchat' to='" + a.room.String() + "'><body>missed</body></message>")
+			a.resume(4)
+			wantStatuses(t, map[string]string{"u0": "after", "u1": ""}, all...)
+			if !a.last.Has(stanza.NSClient, "body") {
+				t.Errorf("room at node %d: the missed message was not sent", roomNode)
+			}
+		})
+	}
+}
+
 // TestOccupantWhoJoinsJustBeforeACrashLeaves: only the backup's copy can name an occupant without a session record.
 func TestOccupantWhoJoinsJustBeforeACrashLeaves(t *testing.T) {
 	withAttendees(t, 3, nil, func(t *testing.T, w *world, all []*attendee) {

@@ -66,8 +66,8 @@ func (f *Feature) holder(owner string) (since time.Time, ok bool) {
 	return u.ExistsSince(), ok
 }
 
-// nodeGone is RetentionConfig.Gone.
+// nodeGone is RetentionConfig.Gone. While the cluster turns clients away, their time to resume begins later.
 func (f *Feature) nodeGone(node uint32, incarnation uint64) (since time.Time, gone bool) {
 	peer, ok := cluster.NodeByID(f.r.State(), node)
-	return peer.Since, !ok || !peer.Up || peer.Incarnation != incarnation
+	return peer.Since.Add(f.r.ResumeExtension()), !ok || !peer.Up || peer.Incarnation != incarnation
 }

@@ -44,7 +44,7 @@ type gathered struct {
 	numbers  int
 	steps    map[uint64]state.Step
 	told     map[uint64][]func() // by session: to be called when its step is written
-	sessions map[uint64]*log.Entry
+	sessions map[uint64]*router.Recorded
 	order    []uint64 // of sessions
 	ended    []state.Ended
 	barrier  bool // write a record even if there is nothing else
@@ -58,7 +58,7 @@ type queue struct {
 }
 
 func newGathered() gathered {
-	return gathered{queues: map[queue][]uint64{}, steps: map[uint64]state.Step{}, told: map[uint64][]func(){}, sessions: map[uint64]*log.Entry{}}
+	return gathered{queues: map[queue][]uint64{}, steps: map[uint64]state.Step{}, told: map[uint64][]func(){}, sessions: map[uint64]*router.Recorded{}}
 }
 
 func (g *gathered) empty() bool {
@@ -122,15 +122,16 @@ func (t *collector) confirm(s state.Step, done func()) {
 	})
 }
 
-// record has a session's state written in place of its earlier one, and where it begins if s has a cursor.
-func (t *collector) record(e *log.Entry, s state.Step) {
+// record has a session's state written in place of its earlier one, and where it begins if s has a cursor. Only the
+// state that is written gets encoded.
+func (t *collector) record(s *router.Recorded) {
 	t.gather(collectSoon, func(g *gathered) {
-		if g.sessions[s.Session] == nil {
-			g.order = append(g.order, s.Session)
+		if g.sessions[s.ID] == nil {
+			g.order = append(g.order, s.ID)
 		}
-		g.sessions[s.Session] = e
-		if s.Cursor != 0 {
-			g.steps[s.Session] = sum(g.steps[s.Session], s)
+		g.sessions[s.ID] = s
+		if s.Offered != 0 {
+			g.steps[s.ID] = sum(g.steps[s.ID], state.Step{Session: s.ID, Claims: s.Claims, Cursor: s.Offered})
 		}
 	})
 }
@@ -244,7 +245,7 @@ func (g *gathered) part() gathered {
 // recordsThatFit returns how many of the session records go into the next log record.
 func (g *gathered) recordsThatFit() (n int) {
 	for size := 0; n < min(len(g.order), recordsMost) && size < recordBytes; n++ {
-		size += len(g.sessions[g.order[n]].Body)
+		size += entrySize(g.sessions[g.order[n]])
 	}
 	return n
 }
@@ -252,7 +253,7 @@ func (g *gathered) recordsThatFit() (n int) {
 // entries is what is gathered as a record: states of sessions first, since steps are only of sessions on record.
 func (g *gathered) entries() (out []*log.Entry) {
 	for _, id := range g.order {
-		out = append(out, g.sessions[id])
+		out = append(out, sessionEntry(g.sessions[id]))
 	}
 	if len(g.arrivals) > 0 || len(g.steps) > 0 || g.barrier {
 		taken := make([]state.Taken, 0, len(g.arrivals))

@@ -12,6 +12,7 @@ import (
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
 	"muster/log"
+	"muster/router"
 )
 
 // TestPutBack: what could not be written is written later, of the same session, and what came since is newer.
@@ -83,7 +84,7 @@ func TestBacklogKeepsSessionOrder(t *testing.T) {
 			return nil, nil
 		})
 		for id := range uint64(ended + 1) {
-			c.record(state.SessionEntry(state.Session{ID: id}, nil), state.Step{Session: id})
+			c.record(&router.Recorded{ID: id})
 		}
 		atAck := make(chan uint64, 1)
 		c.confirm(state.Step{Session: confirmed, Confirmed: 2, Told: true}, func() { atAck <- handled })

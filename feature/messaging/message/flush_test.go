@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/log"
+	"muster/router"
 )
 
 // TestFlush: a flush waits for all earlier session records, over several log records and a failed write, and for one
@@ -32,7 +32,7 @@ func TestFlush(t *testing.T) {
 		})
 		const recorded = 2*recordsMost + 1
 		for id := range uint64(recorded) {
-			c.record(state.SessionEntry(state.Session{ID: id}, nil), state.Step{Session: id})
+			c.record(&router.Recorded{ID: id})
 		}
 		for _, want := range []int64{4, 5} {
 			if err := c.flush(t.Context()); err != nil || sessions.Load() != recorded || proposals.Load() != want {

@@ -9,6 +9,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -25,7 +26,9 @@ var _ router.Recorder = recorder{}
 var unmatchedKey = []byte{0}
 
 // Record implements router.Recorder.
-func (r recorder) Record(s router.Recorded) {
+func (r recorder) Record(s router.Recorded) { r.c.record(&s) }
+
+func sessionEntry(s *router.Recorded) *log.Entry {
 	row := state.Session{ID: s.ID, User: s.User.String(), Resource: s.Resource, Key: s.Key, Base: s.Base, Node: s.Node,
 		Incarnation: s.Incarnation, Timeout: s.Timeout, Claims: s.Claims, Published: s.Published, Marks: s.Attrs, Began: s.Began}
 	if s.Presence != nil {
@@ -34,7 +37,17 @@ func (r recorder) Record(s router.Recorded) {
 	if row.Size() > state.MaxSessionBytes { // the log would keep the earlier state, and another node would resume that
 		row.Presence, row.Marks, row.Key = nil, nil, unmatchedKey
 	}
-	r.c.record(state.SessionEntry(row, slices.Sorted(maps.Keys(row.Marks))), state.Step{Session: s.ID, Claims: s.Claims, Cursor: s.Offered})
+	return state.SessionEntry(row, slices.Sorted(maps.Keys(row.Marks)))
+}
+
+// entrySize estimates the size of a sessionEntry without encoding it.
+func entrySize(s *router.Recorded) int {
+	const attrOverhead = 8
+	size := state.Session{Marks: s.Attrs}.Size() + attrOverhead*len(s.Attrs)
+	if s.Presence != nil {
+		size += s.Presence.Size()
+	}
+	return size + len(s.User.Local) + len(s.User.Domain) + len(s.Resource) + len(s.Key)
 }
 
 // Confirm implements router.Recorder.

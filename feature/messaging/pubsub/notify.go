@@ -66,7 +66,7 @@ func (f *Feature) changed(ch fsm.Change) {
 		return
 	}
 
-	f.ownChanges.note(e, f.hasView(e.Node.Name), presencestore.RecentFor+longestAbsence(r))
+	f.ownChanges.note(e, f.hasView(e.Node.Name), presencestore.RecentFor+r.LongestAbsence())
 	all := watchers(r.State(), e.User, e.Node)
 	f.notify(e, all)
 	if e.What == state.IsDeleted {
@@ -232,12 +232,7 @@ func missedSince(c *router.Ctx, at *router.Attached, since time.Time) time.Time 
 	if since.IsZero() || !lostQueue {
 		return since
 	}
-	return since.Add(-longestAbsence(c.Router()))
-}
-
-// longestAbsence is one resumption timeout before a node's crash, and another after it.
-func longestAbsence(r *router.Router) time.Duration {
-	return 2 * r.Live().Duration(router.ResumeTimeout)
+	return since.Add(-c.Router().LongestAbsence())
 }
 
 // rosterChanged sends a contact who may see the owner's presence from now on the last items.

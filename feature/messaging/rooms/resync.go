@@ -99,13 +99,16 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 	}
 
 	all := r.chain(s, span, changes, self)
-	if interrupted && s.heard <= s.joined { // it has confirmed no message since the occupant list
-		all = append(all, r.subjectMessage())
-	}
-	if !interrupted {
+	switch {
+	case !interrupted:
 		if last := r.lastMessage(c); last != nil {
 			all = append(all, last)
 		}
+	case s.heard > s.joined, exact && position > s.listed: // it has confirmed a stanza that followed the subject
+	case exact: // first, so that a higher position covers it
+		all = slices.Insert(all, 0, r.subjectMessage())
+	default:
+		all = append(all, r.subjectMessage())
 	}
 	r.sendBatch(c, s, all)
 }

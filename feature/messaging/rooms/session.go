@@ -137,8 +137,13 @@ func nowCertain(c *router.Ctx, at *router.Attached, room jid.JID, answer []byte)
 	if m.how == certain && m.since >= since {
 		return since, true
 	}
+
+	set := c.SetAttr
+	if m.how == returning && since == max(m.since, at.Confirmed(room)) { // the record yields the same number
+		set = c.RefreshAttr
+	}
 	m.how, m.since = certain, since
-	return since, c.SetAttr(at, key, m.String()) == nil
+	return since, set(at, key, m.String()) == nil
 }
 
 // presenceOut takes a client's presence for a room, and has it leave its rooms when it becomes unavailable.
@@ -344,7 +349,7 @@ func (f *Feature) resync(c *router.Ctx, at *router.Attached, room jid.JID) {
 	}
 	if m.predates(at.Claims()) {
 		m.how = returning
-		_ = c.SetAttr(at, attrKey(room), m.String()) // as long as the old one
+		_ = c.RefreshAttr(at, attrKey(room), m.String()) // as long as the old one
 	}
 	q := membership(memberOf(at), at.Node, room.WithResource(m.nick), m.String(), at.Presence)
 	q.position = at.PresencePosition(room)
@@ -432,6 +437,7 @@ func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *s
 	}
 	switch {
 	case p.Type == "":
+		restamped := m
 		item := x.Find(stanza.NSMUCUser, "item")
 		m.role, _ = parseRole(item.Attr("role"))
 		m.owner, m.nick = item.Attr("affiliation") == "owner", p.From.Resource
@@ -440,7 +446,12 @@ func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *s
 			m.how, m.since = entering, message.Last(c.Messages())
 		}
 		_ = c.SetAttr(at, removedKey(p.From), "") // removing a mark cannot fail
-		if err := c.SetAttr(at, key, m.String()); err != nil {
+
+		set := c.SetAttr
+		if m == restamped && m.how == returning && m.version.input == 0 { // it only answers the resynchronization
+			set = c.RefreshAttr
+		}
+		if err := set(at, key, m.String()); err != nil {
 			c.Router().Logger().Warn("room_not_marked", "session", at.JID, "room", p.From.Bare(), "error", err)
 		}
 	case x.HasMUCStatus("303"): // under another nickname it goes on
