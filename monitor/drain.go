@@ -33,6 +33,16 @@ func (t Topology) Backlog() (longest int) {
 	return longest
 }
 
+// RefusesClients reports whether some node turns clients away, or none is ready for them.
+func (t Topology) RefusesClients() bool {
+	for _, r := range t.Reports {
+		if r.State.Refusing {
+			return true
+		}
+	}
+	return !t.Reports[t.Self].State.Ready && !t.CanTakeClientsOf(t.Self)
+}
+
 // CanTakeClientsOf reports whether another node can accept the clients of the given node. Nodes of earlier releases do
 // not report readiness, so they qualify if they are running.
 func (t Topology) CanTakeClientsOf(id uint32) bool {

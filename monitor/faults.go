@@ -64,7 +64,7 @@ func (t Topology) Faults() (out []Fault) {
 			out = append(out, Fault{FaultClock, name, s.Clock.Text(n.Name)})
 		}
 		if s.CPUDelay > 0 {
-			out = append(out, Fault{FaultCPU, name, textFaultCPU.Text(n.Name, s.CPUDelay.Round(100*time.Millisecond).String())})
+			out = append(out, shortageFault(n.Name, s.CPUDelay))
 		}
 		if s.SlowDisk > 0 {
 			out = append(out, Fault{FaultDisk, name, SlowDiskText(n.Name, s.SlowDisk)})

@@ -21,11 +21,21 @@ const (
 	withdrawalMemory = 10 * time.Minute
 )
 
+// Logins yield to Raft and to connected users well before a delay could cost an election.
+const (
+	congestedScheduling = 50 * time.Millisecond
+	congestedCommit     = 500 * time.Millisecond
+	longestSample       = time.Second // a longer delay is a pause
+	sampleWeight        = 4
+)
+
 // ShortageMeter detects a CPU shortage from this process's scheduling delays. It is not safe for concurrent use.
 type ShortageMeter struct {
+	average     time.Duration // moving average of all samples
 	late        []lateSample
 	confirmed   time.Time
 	delay       time.Duration // the average of the late samples at that time
+	continued   time.Time     // the last sign, however weak, of that shortage
 	withdrawals []time.Time
 }
 
@@ -36,6 +46,7 @@ type lateSample struct {
 
 // Observe adds a sample: a goroutine that was due at now ran so much later.
 func (m *ShortageMeter) Observe(now time.Time, delay time.Duration) {
+	m.average += (min(delay, longestSample) - m.average) / sampleWeight
 	if delay < lateDelay {
 		return
 	}
@@ -47,7 +58,19 @@ func (m *ShortageMeter) Observe(now time.Time, delay time.Duration) {
 	}
 	if len(m.late) >= lateSamples && total >= lateTotal {
 		m.confirmed, m.delay = now.Add(delay), total/time.Duration(len(m.late))
+		m.continued = m.confirmed
+	} else if m.Reported(now) > 0 && (len(m.late) > 1 || total >= lateTotal) {
+		m.continued = now.Add(delay)
 	}
+}
+
+// Reported is Delay for the alarm. Weaker signs sustain it than begin it, so that a shortage that hovers around the
+// threshold is reported once. They extend no timeouts.
+func (m *ShortageMeter) Reported(now time.Time) time.Duration {
+	if now.Sub(m.continued) >= ShortageHold {
+		return 0
+	}
+	return m.delay
 }
 
 // Delay returns a typical delay during a shortage, and otherwise 0.
@@ -56,6 +79,11 @@ func (m *ShortageMeter) Delay(now time.Time) time.Duration {
 		return 0
 	}
 	return m.delay
+}
+
+// Congestion returns the factor by which the node admits fewer logins, given the present commit time; at least 1.
+func (m *ShortageMeter) Congestion(commit time.Duration) float64 {
+	return max(1, float64(m.average)/float64(congestedScheduling), float64(commit)/float64(congestedCommit))
 }
 
 // Withdrawn notes that this node was declared down while it ran.
@@ -93,6 +121,34 @@ func (t Topology) Patience() int {
 		factor = max(factor, r.Patience)
 	}
 	return factor
+}
+
+// shortageSilence is how long a node's shortage is assumed to last while its heartbeats are missing.
+const shortageSilence = time.Minute
+
+// ShortageMemory bridges the gaps that a shortage causes in a node's heartbeats. It is not safe for concurrent use.
+type ShortageMemory struct {
+	last map[uint32]lateSample
+}
+
+// Silent returns the faults of the nodes that send no report now, and whose last one showed a shortage.
+func (m *ShortageMemory) Silent(now time.Time, t Topology) (out []Fault) {
+	before := m.last
+	m.last = map[uint32]lateSample{}
+
+	for _, n := range t.Nodes {
+		if r, reports := t.Reports[n.ID]; reports {
+			m.last[n.ID] = lateSample{now, r.State.CPUDelay}
+		} else if s := before[n.ID]; s.delay > 0 && now.Sub(s.at) < shortageSilence {
+			m.last[n.ID] = s
+			out = append(out, shortageFault(n.Name, s.delay))
+		}
+	}
+	return out
+}
+
+func shortageFault(node string, delay time.Duration) Fault {
+	return Fault{FaultCPU, []string{node}, textFaultCPU.Text(node, delay.Round(100*time.Millisecond).String())}
 }
 
 // SuspendAfter is ClientGrace without a shortage.

@@ -96,3 +96,25 @@ func TestSlowLeaderIsNotLedElsewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestCongestionPrecedesAShortage(t *testing.T) {
+	var m ShortageMeter
+	now := time.Now()
+	observe := func(delay time.Duration) {
+		for range 15 {
+			now = now.Add(200 * time.Millisecond)
+			m.Observe(now, delay)
+		}
+	}
+
+	observe(90 * time.Millisecond)
+	if got := m.Congestion(0); got < 1.5 || m.Delay(now) != 0 {
+		t.Errorf("congestion %v, shortage %v", got, m.Delay(now))
+	}
+
+	m.Observe(now, time.Hour)
+	observe(time.Millisecond)
+	if idle, slow := m.Congestion(0), m.Congestion(2*time.Second); idle != 1 || slow != 4 {
+		t.Errorf("congestion %v after a pause, and %v with slow commits", idle, slow)
+	}
+}

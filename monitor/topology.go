@@ -33,7 +33,7 @@ type NodeState struct {
 	Lag      time.Duration `json:"lag,omitempty"`       // time since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why the node is too far behind in replication to serve clients; empty if it is not
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
-	CPUDelay time.Duration `json:"cpu_delay,omitempty"` // ShortageMeter.Delay
+	CPUDelay time.Duration `json:"cpu_delay,omitempty"` // ShortageMeter.Reported
 	Stalled  bool          `json:"stalled,omitempty"`   // a write does not end, so the node has left a log's replication
 	Clock    ClockVerdict  `json:"clock,omitzero"`
 	Write    time.Duration `json:"write,omitempty"`    // duration of the node's latest log write; 0 if there was no recent write
@@ -43,9 +43,10 @@ type NodeState struct {
 	Closed   bool          `json:"closed,omitempty"` // the node accepts no clients for a local reason: it is drained, or its disk or client service has failed
 	Outage   string        `json:"outage,omitempty"` // why the node remains out of service after it was declared down
 	Draining bool          `json:"draining,omitempty"`
-	Clients  int           `json:"clients,omitempty"` // number of clients that are connected or are being moved to another node
-	Calls    int           `json:"calls,omitempty"`   // number of softphone calls, which end with the node
-	Backlog  int           `json:"backlog,omitempty"` // number of connections waiting in the login queue
+	Clients  int           `json:"clients,omitempty"`  // number of clients that are connected or are being moved to another node
+	Calls    int           `json:"calls,omitempty"`    // number of softphone calls, which end with the node
+	Backlog  int           `json:"backlog,omitempty"`  // number of connections waiting in the login queue
+	Refusing bool          `json:"refusing,omitempty"` // clients were turned away or kept waiting in the last seconds
 }
 
 // LogState is a node's position in one log.

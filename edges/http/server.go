@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"muster/edges"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
@@ -55,6 +56,7 @@ func Serve(ln net.Listener, h nethttp.Handler, tlsConfig *tls.Config, logger *sl
 		HTTP2:    &nethttp.HTTP2Config{MaxConcurrentStreams: maxStreams},
 		ErrorLog: slog.NewLogLogger(logger.With("part", "http").Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			ctx = edges.WithConn(ctx, c)
 			ctx = context.WithValue(ctx, closingKey{}, (<-chan struct{})(closing))
 			if tlsConfig != nil { // no rights until a handler has authenticated the caller
 				return operation.As(ctx, operation.Caller{Surface: "https"})

@@ -18,18 +18,18 @@ import (
 
 // people come to a turnstile and note in which order they got through, and who did not.
 type people struct {
-	t     turns
-	l     turnLimits
+	t     turnstile
+	l     waitLimits
 	mu    sync.Mutex
 	story []string
 }
 
 func (p *people) come(name string, first bool) {
 	go func() {
-		outcome := p.t.enter(first, p.l)
+		outcome := p.t.enter(!first, p.l)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.story = append(p.story, fmt.Sprint(name, []string{"", " refused", " expired", " stopped"}[outcome]))
+		p.story = append(p.story, strings.TrimSpace(name+" "+string(outcome)))
 	}()
 	time.Sleep(time.Millisecond) // so that no two come at one time
 	synctest.Wait()
@@ -46,56 +46,77 @@ func (p *people) want(t *testing.T, what ...string) {
 	p.story = nil
 }
 
-func TestTurns(t *testing.T) {
+func TestTurnstile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &people{l: turnLimits{turns: 2, queue: 3, wait: 10 * time.Second}}
+		size, cancel := 2, make(chan struct{})
+		p := &people{l: waitLimits{3, 10 * time.Second, cancel}}
+		p.t.size = func() int { return size }
 		p.come("a", true)
 		p.come("b", true)
 		p.want(t, "a", "b")
 		for _, name := range []string{"c", "d", "e", "f"} {
 			p.come(name, true)
 		}
-		p.want(t, "f refused")
+		p.want(t, "f login_queue")
 		p.come("b again", false)
-		p.t.leave(2)
+		p.t.leave()
 		p.want(t, "b again") // before all whose handshake has not begun
-		p.t.leave(2)
+		p.t.leave()
 		p.want(t, "c")
 		time.Sleep(9 * time.Second)
 		p.come("g", true)
 		time.Sleep(2 * time.Second)
-		p.want(t, "d expired", "e expired")
-		p.t.leave(2)
+		p.want(t, "d login_wait", "e login_wait")
+		p.t.leave()
 		p.want(t, "g")
-		if n := p.t.waitingNow(); n != 0 {
+		if n := p.t.waiting(); n != 0 {
 			t.Errorf("%d wait", n)
 		}
 		p.come("h", true)
 		p.come("i", false)
-		p.t.leave(1) // the setting was lowered: one turn less
+		size = 1
+		p.t.leave()
 		p.want(t)
-		p.t.leave(1)
+		p.t.leave()
 		p.want(t, "i")
-		p.t.stop()
-		p.want(t, "h stopped")
-		p.come("k", true)
-		p.want(t, "k stopped")
+
+		for _, name := range []string{"k", "l", "m", "n"} {
+			p.come(name, false)
+		}
+		time.Sleep(10 * time.Second)
+		p.want(t, "h login_wait")
+		for _, name := range []string{"k", "l", "m", "n"} {
+			p.t.leave()
+			p.want(t, name)
+		}
+
+		p.come("o", true)
+		close(cancel)
+		p.want(t, "o gone")
 	})
 }
 
-// busy takes all turns of the fixture's server.
-func (f *fixture) busy() (free func()) {
-	r := f.srv.running()
-	n := r.srv.turnLimits().turns
+func (t *turnstile) busyNow() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.busy
+}
+
+// occupy takes all units.
+func (t *turnstile) occupy() (free func()) {
+	n := t.size()
 	for range n {
-		r.turns.enter(true, turnLimits{turns: n})
+		t.enter(true, waitLimits{})
 	}
 	return func() {
 		for range n {
-			r.turns.leave(n)
+			t.leave()
 		}
 	}
 }
+
+// busy takes all login slots of the fixture's server.
+func (f *fixture) busy() (free func()) { return f.srv.admission.slots.occupy() }
 
 // TestLoginsWaitTheirTurn: while the node is busy with logins, clients wait before their handshake, and the bounded queue keeps the rest out.
 func TestLoginsWaitTheirTurn(t *testing.T) {
@@ -178,7 +199,7 @@ func TestSlowClientsHoldNoTurn(t *testing.T) {
 	}
 	all.Wait()
 	// A client gets its bind result before the server counts the session and releases the turn.
-	f.until("ten sessions hold no turn", func() bool { return f.srv.Figures().Sessions == 10 && f.srv.running().turns.busyNow() == 0 })
+	f.until("ten sessions hold no turn", func() bool { return f.srv.Figures().Sessions == 10 && f.srv.admission.turns.busyNow() == 0 })
 }
 
 // TestBindingHoldsNoTurn: a login that waits for the cluster keeps nobody out, whatever it waits for.
@@ -260,11 +281,11 @@ func TestStopSendsWaitingClientsAway(t *testing.T) {
 	free()
 }
 
-// TestHTTPSHandshakesWaitTheirTurn: they have a bounded queue of their own, and no connection keeps its turn.
+// TestHTTPSHandshakesWaitTheirTurn: those that are no logins have a bounded reserve, and no connection keeps its turn.
 func TestHTTPSHandshakesWaitTheirTurn(t *testing.T) {
 	loopback.Simulate(t, func(t *testing.T) {
 		f := start(t, "c2s.login_queue", "1", "c2s.login_wait", "5m")
-		address, gate, limits := f.web(), &f.srv.httpsTurns, f.srv.turnLimits()
+		address, gate := f.web(), &f.srv.admission.reserve
 		get := func() error {
 			browser := f.browser(nil)
 			defer browser.CloseIdleConnections()
@@ -280,9 +301,7 @@ func TestHTTPSHandshakesWaitTheirTurn(t *testing.T) {
 		}
 		free()
 
-		for range limits.turns {
-			gate.enter(true, limits)
-		}
+		free = gate.occupy()
 		queued := make(chan error)
 		go func() { queued <- get() }()
 		f.until("the handshake waits", func() bool { return f.srv.Figures().LoginsWaiting == 1 })
@@ -290,9 +309,7 @@ func TestHTTPSHandshakesWaitTheirTurn(t *testing.T) {
 			t.Errorf("a handshake beyond the queue: %v, %v", err, f.srv.Figures().Refused)
 		}
 		time.Sleep(webHeadTime + time.Second)
-		for range limits.turns {
-			gate.leave(limits.turns)
-		}
+		free()
 		if err := <-queued; err != nil {
 			t.Errorf("the queued request: %v", err)
 		}

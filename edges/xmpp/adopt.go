@@ -13,6 +13,7 @@ import (
 type adoption struct {
 	ID      string        `json:"id"`
 	Expires time.Duration `json:"expires"` // the rest of the client's time to resume
+	Silent  bool          `json:"silent,omitempty"`
 	Direct  bool          `json:"direct,omitempty"`
 	Web     bool          `json:"web,omitempty"`
 	Client  *string       `json:"client,omitempty"`
@@ -26,7 +27,8 @@ type adoption struct {
 
 // adoption describes a session that awaits resumption. s.mu is held.
 func (s *session) adoption() adoption {
-	a := adoption{ID: s.sm.id, Expires: time.Until(s.sm.until), Direct: s.direct, Web: s.web, Client: s.client.Load()}
+	a := adoption{ID: s.sm.id, Expires: time.Until(s.sm.until), Silent: s.sm.silent,
+		Direct: s.direct, Web: s.web, Client: s.client.Load()}
 	if g := s.grant.Load(); g != nil {
 		a.Account, a.Epoch, a.Password, a.SSO = g.incarnation, g.epoch, g.password, g.sso
 	}
@@ -58,6 +60,6 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 		return c.err
 	}
 
-	c.leave(until)
+	c.leave(until, a.Silent)
 	return nil
 }

@@ -71,7 +71,11 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 		resource = full.Resource
 	}
 	st.neg.client = resource
-	defer st.acquireBindSlot(false)()
+	if !st.mayBind() {
+		st.tooManyLogins()
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(st.run.ctx, bindTimeout)
 	defer cancel()
 	s := newSession(st)

@@ -2,6 +2,7 @@ package xmpp
 
 import (
 	"context"
+	"time"
 
 	"muster/internal/jid"
 	"muster/router"
@@ -52,6 +53,8 @@ func (b routerBinder) LastResumption(session uint64) int64 { return b.r.LastResu
 func (b routerBinder) Retain(ctx context.Context, q router.ResumeRequest, claims uint64) (router.Ownership, error) {
 	return b.r.Retain(ctx, q, claims)
 }
+
+func (b routerBinder) ResumeExtension() time.Duration { return b.r.ResumeExtension() }
 
 func (b routerBinder) SuspendSessions(ctx context.Context) { b.r.SuspendSessions(ctx) }
 

@@ -100,12 +100,13 @@ func (r *run) serveBosh(l net.Listener) {
 	if wrap := r.srv.o.WrapHTTP; wrap != nil {
 		handler = wrap(mux)
 	}
-	w := &http.Server{Handler: r.containBosh(handler), MaxHeaderBytes: boshMaxHead, ReadHeaderTimeout: boshHeadTime, ReadTimeout: boshReadTime, IdleTimeout: boshReadTime,
+	w := &http.Server{Handler: r.srv.WebHandler(r.containBosh(handler)), ConnContext: edges.WithConn,
+		MaxHeaderBytes: boshMaxHead, ReadHeaderTimeout: boshHeadTime, ReadTimeout: boshReadTime, IdleTimeout: boshReadTime,
 		TLSConfig: r.srv.o.Live.TLS().HTTPS("bosh", &tls.Config{GetCertificate: r.srv.o.Certs.GetCertificate}),
 		ErrorLog:  slog.NewLogLogger(r.srv.o.Logger.Handler(), slog.LevelDebug)}
 	r.web = append(r.web, w)
 	r.done.Go(func() {
-		if err := w.ServeTLS(l, "", ""); r.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+		if err := w.ServeTLS(r.srv.ForWeb(l), "", ""); r.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			r.srv.o.Logger.Error("bosh_ended", "address", l.Addr().String(), "error", err)
 		}
 	})
@@ -233,15 +234,18 @@ func (r *run) beginBosh(q *http.Request, head bosh.Head, body []byte) (bosh.Answ
 	}
 	st := boundStream(r, head)
 	st.addr, st.bosh.Remote = requestAddress(q)
-	if err := r.letIn(st); fault.Is(err, fault.Unavailable) {
-		return bosh.Terminate(bosh.Shutdown), true
-	} else if err != nil {
+	t := r.srv.admission.ticketFor(q)
+	if err := r.letIn(st, t); err != nil {
+		t.end()
+		if fault.Is(err, fault.Unavailable) {
+			return bosh.Terminate(bosh.Shutdown), true
+		}
 		return bosh.Terminate(bosh.Policy), true
 	}
 	r.srv.counters.bosh.Add(1)
 	r.bound.add(st)
 	st.begin()
-	st.wire.turn = &turn{st: st}
+	st.present(t)
 	return st.bosh.Serve(q.Context(), head, body)
 }
 
@@ -278,7 +282,7 @@ func (st *stream) workBound() {
 			st.over(net.ErrClosed)
 			return
 		case q == nil:
-			st.wire.turn.drop()
+			st.yield()
 			st.input.Store(inputParked)
 			if !st.closed.Load() && st.bosh.Idle() || !st.input.CompareAndSwap(inputParked, inputRunning) {
 				return
@@ -286,7 +290,7 @@ func (st *stream) workBound() {
 			continue
 		}
 		st.wire.in.Add(uint64(len(q.Body)))
-		if t := st.wire.turn; t != nil && !t.acquire() {
+		if t := st.wire.ticket.Load(); t != nil && !t.received(st.wire, q.Body) {
 			st.over(errNoTurn)
 			return
 		}

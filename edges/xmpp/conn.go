@@ -17,12 +17,12 @@ import (
 // wait inside it (a test holds that).
 type wire struct {
 	net.Conn
-	domain   string                    // that the client wants, if it has said so before the handshake
-	leaf     *x509.Certificate         // that the server showed in the handshake
-	raw      syscall.RawConn           // nil: not a TCP connection
-	stall    func() time.Duration      // that a write may take; nil: for ever
-	turn     *turn                     // while the stream works towards a session; nil: before and after
-	hello    atomic.Pointer[helloTurn] // on the HTTPS port, until the first write
+	domain   string                 // that the client wants, if it has said so before the handshake
+	leaf     *x509.Certificate      // that the server showed in the handshake
+	raw      syscall.RawConn        // nil: not a TCP connection
+	stall    func() time.Duration   // that a write may take; nil: for ever
+	ticket   atomic.Pointer[ticket] // while its input is subject to admission control
+	https    *httpsConn             // nil: not accepted by an HTTP server
 	parkable bool
 	dry      bool        // the last read took all that there was: the next one need not ask
 	quick    atomic.Bool // writes do not wait as long as the connection takes them
@@ -61,9 +61,8 @@ func newWire(c net.Conn) *wire { return &wire{Conn: c} }
 func (w *wire) Read(b []byte) (int, error) {
 	var n int
 	var err error
-	hello := w.hello.Load()
-	hello.drop()
-	w.turn.drop()
+	t := w.ticket.Load()
+	t.pause()
 	if w.parkable {
 		n, err = w.readNow(b)
 	} else {
@@ -71,7 +70,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	}
 	if n > 0 {
 		w.in.Add(uint64(n))
-		if hello != nil && !hello.acquire(w) || w.turn != nil && !w.turn.acquire() {
+		if t != nil && !t.received(w, b[:n]) {
 			return 0, errNoTurn
 		}
 	}
@@ -85,15 +84,18 @@ func (w *wire) Write(b []byte) (int, error) {
 	if w.quick.Load() {
 		return w.writeNow(b)
 	}
-	if w.hello.Load() != nil { // this is the answer to the ClientHello
-		w.hello.Swap(nil).drop()
+	if w.https != nil && !w.https.answered.Swap(true) {
+		w.helloAnswered()
 	}
 	return w.writeAll(b)
 }
 
 // Close implements net.Conn.
 func (w *wire) Close() error {
-	w.hello.Load().drop()
+	w.ticket.Load().end()
+	if w.https != nil {
+		w.https.admitted.Swap(nil).end()
+	}
 	return w.Conn.Close()
 }
 

@@ -16,9 +16,10 @@ const moveLease = 2 * time.Second
 
 // Load is what a node's clients cost it now.
 type Load struct {
-	Connected int // sessions with a connection
-	Moving    int // clients that Move has just disconnected and that have not resumed
-	Backlog   int // connections that wait for this node to log them in
+	Connected int  // sessions with a connection
+	Moving    int  // clients that Move has just disconnected and that have not resumed
+	Backlog   int  // connections that wait for this node to log them in
+	Refusing  bool // clients were turned away or kept waiting in the last seconds
 }
 
 // moves are the clients that are moving.
@@ -51,7 +52,12 @@ func (s *Server) Load() Load {
 	r.moves.mu.Lock()
 	defer r.moves.mu.Unlock()
 	r.moves.list = slices.DeleteFunc(r.moves.list, func(m move) bool { return !m.pending(now) })
-	return Load{Connected: int(s.counters.sessions.Load() - s.counters.hibernated.Load()), Moving: len(r.moves.list), Backlog: r.turns.backlog()}
+	return Load{
+		Connected: int(s.counters.sessions.Load() - s.counters.hibernated.Load()),
+		Moving:    len(r.moves.list),
+		Backlog:   s.admission.slots.waiting() + s.admission.turns.waiting(),
+		Refusing:  s.admission.refusedLately(),
+	}
 }
 
 // Move disconnects at most limit clients so that they connect to another node, and returns their number.

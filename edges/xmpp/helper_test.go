@@ -134,6 +134,8 @@ func (r *fakeRouter) SuspendSessions(context.Context) {
 	}
 }
 
+func (r *fakeRouter) ResumeExtension() time.Duration { return 0 }
+
 func (r *fakeRouter) SetAdopter(router.Adopter) {}
 
 func (r *fakeRouter) BindFeatures() []string { return []string{stanza.NSCarbons} }
@@ -301,6 +303,8 @@ type fixture struct {
 	live   *config.Live
 	logs   *logBuffer
 	ca     *certs.CA
+
+	protocols []string // that its browsers offer with ALPN
 }
 
 type logBuffer struct {

@@ -66,12 +66,12 @@ func (r *run) admit(c net.Conn, direct bool, shard int) {
 	addr := clientAddress(c.RemoteAddr())
 	free := addr.IsValid() && r.srv.o.Auth.Unlimited(addr) || !addr.IsValid()
 	if takesReserve(c, descriptorLimit()) {
-		r.srv.counters.refuse(refusedFiles)
+		r.srv.countRefusal(refusedFiles)
 		c.Close()
 		return
 	}
 	if why := r.refuse(addr, free, now); why != "" {
-		r.srv.counters.refuse(why)
+		r.srv.countRefusal(why)
 		c.Close()
 		return
 	}
@@ -126,7 +126,7 @@ func (r *run) waitTurn(free bool) error {
 func (r *run) shutdown(ctx context.Context) {
 	r.stopping.Store(true)
 	r.closeListeners()
-	r.turns.stop()
+	r.streams.each(func(st *stream) { st.wire.ticket.Load().end() })
 	r.srv.o.Router.SuspendSessions(ctx)
 	r.handedOver.Store(true)
 	for _, s := range r.resumable.all() {

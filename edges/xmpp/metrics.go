@@ -94,7 +94,7 @@ func (s *Server) Figures() Figures {
 	m.BytesIn, m.BytesOut = s.carried()
 	if r := s.running(); r != nil {
 		m.Connections, m.Unauthenticated = int64(r.streams.count()), int64(r.gate.unauthenticated())
-		m.LoginsWaiting = int64(r.turns.waitingNow() + s.httpsTurns.waitingNow())
+		m.LoginsWaiting = int64(s.admission.slots.waiting() + s.admission.reserve.waiting())
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +109,7 @@ func (s *Server) Metrics() []metric.Sample {
 		metric.Gauge("muster_client_connections", "Client connections.", float64(m.Connections)),
 		metric.Gauge("muster_client_websockets", "Client connections over WebSocket.", float64(m.WebSockets)),
 		metric.Gauge("muster_client_bosh", "Client connections over BOSH.", float64(m.Bosh)),
-		metric.Gauge("muster_client_logins_waiting", "Client connections queued for a TLS handshake.", float64(m.LoginsWaiting)),
+		metric.Gauge("muster_client_logins_waiting", "Client connections queued for a TLS handshake or a session.", float64(m.LoginsWaiting)),
 		metric.Gauge("muster_client_unauthenticated", "Unauthenticated client connections.", float64(m.Unauthenticated)),
 		metric.Gauge("muster_client_hibernated", "Disconnected sessions awaiting resumption.", float64(m.Hibernated)),
 		metric.Counter("muster_client_accepted_total", "Client connections accepted.", float64(m.Accepted)),

@@ -223,9 +223,9 @@ func (st *stream) handlePlain(item *xmltok.Item) verdict {
 		st.end(stanza.StreamPolicyViolation, "TLS is required first", nil)
 		return goOn
 	}
-	if st.run.turns.full(st.run.srv.turnLimits()) {
-		st.run.srv.counters.refuse(refusedQueue)
-		st.end(stanza.StreamResourceConstraint, "too many concurrent logins; try again in a moment", nil)
+	if st.run.srv.admission.full() {
+		st.run.srv.countRefusal(refusedQueue)
+		st.tooManyLogins()
 		return goOn
 	}
 	st.out.Lock()
@@ -246,7 +246,8 @@ func (st *stream) handshake() bool {
 	if st.direct {
 		conf = st.run.srv.directTLS
 	}
-	st.wire.turn, st.wire.domain = &turn{st: st}, st.domain
+	st.wire.domain = st.domain
+	st.present(st.run.srv.admission.ticketBeforeTLS())
 	t := tls.Server(st.wire, conf)
 	if err := t.Handshake(); err != nil {
 		st.run.srv.counters.tlsFailed.Add(1)

@@ -98,8 +98,15 @@ func (s *session) isOver() bool {
 }
 
 // expired reports whether the session waited long enough for its client.
-func (s *session) expired(now time.Time) bool {
+func (s *session) expired(now time.Time, extension time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.st == nil && s.sm != nil && !s.sm.until.IsZero() && now.After(s.sm.until)
+	if s.st != nil || s.sm == nil || s.sm.until.IsZero() {
+		return false
+	}
+
+	if s.sm.silent {
+		extension = 0
+	}
+	return now.After(s.sm.until.Add(extension))
 }

@@ -2,7 +2,6 @@ package xmpp
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,8 +38,6 @@ type comeback struct {
 // cannot be had now, for want of a majority, may be there all the same: a client that was told that there is none would
 // give up what it keeps for it, so the stream is ended instead, and the client tries again, here or at another node.
 func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func(*session, []byte) []byte) (handled *uint32, answered bool) {
-	releaseSlot := sync.OnceFunc(st.acquireBindSlot(true))
-	defer releaseSlot()
 	c := &comeback{st: st, q: q, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{})}
 	go c.run(previd)
 	wait := time.NewTimer(time.Until(c.until))
@@ -56,10 +53,9 @@ func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func
 	}
 	switch {
 	case c.local:
-		releaseSlot()
 		return st.resumeSession(previd, q, say)
 	case c.err == nil && st.run.stopping.Load(): // the end of this stream would be the session's
-		c.leave(time.Time{})
+		c.leave(time.Time{}, false)
 		st.notNow()
 	case c.err == nil:
 		c.begin(say)
@@ -79,6 +75,7 @@ func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func
 // notNow ends the stream of a client whose session cannot be had now.
 func (st *stream) notNow() {
 	st.run.srv.counters.resumePut.Add(1)
+	st.run.srv.admission.noteRefusal()
 	st.end(stanza.StreamResourceConstraint, "the session cannot be resumed now; try again", nil)
 }
 
@@ -115,7 +112,7 @@ func (c *comeback) run(previd string) {
 	case c.left.CompareAndSwap(false, true):
 		close(c.done)
 	case c.err == nil:
-		c.leave(time.Time{})
+		c.leave(time.Time{}, false)
 	}
 }
 
@@ -148,13 +145,14 @@ func (c *comeback) begin(say func(*session, []byte) []byte) {
 }
 
 // leave keeps the session for its client, which has gone and will try again. A nonzero time replaces the timeout.
-func (c *comeback) leave(until time.Time) {
+func (c *comeback) leave(until time.Time, silent bool) {
 	s := c.s
 	s.mu.Lock()
 	c.settle()
 	kept := !s.over && s.hibernate()
 	if kept && !until.IsZero() {
 		s.sm.until = until
+		s.sm.silent = silent
 	}
 	s.mu.Unlock()
 

@@ -177,7 +177,11 @@ func (st *stream) settleTokens(q *loginRequest, step sasl.Step) (given []byte, o
 // bindAtLogin makes the session that the client asked for with its login (XEP-0386 section 3.2). False if it gets
 // none: the client may then ask for one as RFC 6120 says, and learns what is wrong.
 func (st *stream) bindAtLogin(q *loginRequest, w welcome) bool {
-	defer st.acquireBindSlot(false)()
+	if !st.mayBind() {
+		st.tooManyLogins()
+		return true // the stream error is the answer
+	}
+
 	ctx, cancel := context.WithTimeout(st.run.ctx, bindTimeout)
 	defer cancel()
 	s := newSession(st)

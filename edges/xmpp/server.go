@@ -75,6 +75,8 @@ type Binder interface {
 	LastResumption(session uint64) int64
 	// Retain checks a request for a session that this node has, or had, under a claim number.
 	Retain(ctx context.Context, q router.ResumeRequest, claims uint64) (router.Ownership, error)
+	// ResumeExtension returns for how long past its timeout a disconnected session is kept at present.
+	ResumeExtension() time.Duration
 	// SuspendSessions hands the resumable sessions over to the other nodes, if this node stops as a whole.
 	SuspendSessions(ctx context.Context)
 	// SetAdopter registers the function that takes over a stopping node's sessions.
@@ -89,24 +91,24 @@ type Binder interface {
 
 // Options are what a Server needs.
 type Options struct {
-	Node        uint32                                     // this node's id; resumption ids carry it
-	StartTLS    []string                                   // addresses for STARTTLS, usually ":5222"
-	DirectTLS   []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
-	BOSH        []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
-	Redirect    func(location string) bool                 // whether Move may name another node's address in <see-other-host/>; nil: never
-	Certs       Certificates                               //
-	Router      Binder                                     //
-	State       fsm.Reader                                 // served domains
-	Live        *config.Live                               // settings
-	Auth        *auth.Service                              // password checks, lockout and login history
-	Registrar   Registrar                                  // makes accounts for clients that have none; nil: nobody does
-	Key         []byte                                     // the cluster's secret: resumption ids, resources and tokens derive from it
-	VoidTokens  VoidTokens                                 // nil: no client gets a token (XEP-0484)
-	Closed      func() string                              // why clients are refused while the service is stopped; nil: nobody knows
-	CommitDelay func() time.Duration                       // how long commits take at present; logins are paced by it; nil: they are not
-	Listen      func(address string) (net.Listener, error) // nil: TCP
-	WrapHTTP    func(http.Handler) http.Handler            // middleware for the BOSH port; nil: none
-	Logger      *slog.Logger                               // nil: slog.Default
+	Node       uint32                                     // this node's id; resumption ids carry it
+	StartTLS   []string                                   // addresses for STARTTLS, usually ":5222"
+	DirectTLS  []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
+	BOSH       []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
+	Redirect   func(location string) bool                 // whether Move may name another node's address in <see-other-host/>; nil: never
+	Certs      Certificates                               //
+	Router     Binder                                     //
+	State      fsm.Reader                                 // served domains
+	Live       *config.Live                               // settings
+	Auth       *auth.Service                              // password checks, lockout and login history
+	Registrar  Registrar                                  // makes accounts for clients that have none; nil: nobody does
+	Key        []byte                                     // the cluster's secret: resumption ids, resources and tokens derive from it
+	VoidTokens VoidTokens                                 // nil: no client gets a token (XEP-0484)
+	Closed     func() string                              // why clients are refused while the service is stopped; nil: nobody knows
+	Congestion func() float64                             // above 1, it divides the number of concurrent logins; nil: 1
+	Listen     func(address string) (net.Listener, error) // nil: TCP
+	WrapHTTP   func(http.Handler) http.Handler            // middleware for the BOSH port; nil: none
+	Logger     *slog.Logger                               // nil: slog.Default
 }
 
 // Server serves XMPP clients on one node. It can be started again after Stop.
@@ -116,7 +118,7 @@ type Server struct {
 	tokens     *tokens
 	counters   counters
 	workers    *workers
-	httpsTurns turns // of TLS handshakes on the HTTPS port, which also serves between runs
+	admission  *admission
 	startTLS   *tls.Config
 	directTLS  *tls.Config
 	before     *xmltok.Options // limits before login
@@ -148,7 +150,6 @@ type run struct {
 	boshPorts  []net.Listener
 	moves      moves
 	gate       *gate
-	turns      turns
 	streams    *streamSet
 	resumable  *resumables
 	bound      bindings
@@ -169,6 +170,7 @@ func New(o Options) (*Server, error) {
 	}
 	o.complete()
 	s := &Server{o: o, workers: newWorkers(), resumeWait: resumeWait, partingTime: partingTime}
+	s.admission = newAdmission(s)
 	s.tokens = newTokens(s)
 	s.auth = o.Auth.SASL(s.tokens)
 	s.startTLS = s.tlsConfig()
@@ -204,7 +206,6 @@ func (s *Server) Start(context.Context) error {
 		return fault.New(fault.Conflict, "xmpp.start", "", "internal error: the XMPP service was started already")
 	}
 	r := &run{srv: s, gate: newGate(), streams: newStreamSet(), resumable: newResumables()}
-	r.turns.commitDelay = s.o.CommitDelay
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	var err error
 	if r.poller, err = newPoller(s.workers); err == nil {

@@ -307,7 +307,7 @@ func (s *session) lost(st *stream) {
 	}
 	s.st = nil
 	if !s.over && !s.run.handedOver.Load() && s.hibernate() {
-		s.sm.until = st.resumeDeadline(s.sm.until)
+		st.limitResumption(s.sm)
 		s.mu.Unlock()
 		return
 	}

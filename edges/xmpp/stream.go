@@ -240,7 +240,6 @@ func (st *stream) teardown() {
 	}
 	st.torn = true
 	defer st.run.done.Done()
-	st.graduate()
 	st.closed.Store(true)
 	st.wire.Close()
 	st.run.poller.remove(st)

@@ -35,6 +35,7 @@ type management struct {
 	asked   bool             // an acknowledgement is due
 	moved   time.Time        // when a handover last took its connection, or brought it here without one
 	until   time.Time        // while the connection is lost: when the session ends
+	silent  bool             // the client fell silent before it lost its connection, so until is never extended
 }
 
 // ack returns the acknowledgement of what is done with of what the client sent.
@@ -315,6 +316,7 @@ func (s *session) hibernate() bool {
 	s.pending = nil // its stanzas are in unacked
 	s.measurePresence()
 	s.sm.until = time.Now().Add(timeout)
+	s.sm.silent = false
 	s.run.srv.counters.hibernated.Add(1)
 	return true
 }
@@ -329,12 +331,15 @@ func (st *stream) resume(q resumption, say func(s *session, resumed []byte) []by
 	if err != nil {
 		return managementFailed("bad-request", nil)
 	}
-	st.yield()
 	id, key, ok := st.run.srv.readResumeID(q.previd, st.user)
 	var handled *uint32
 	if ok {
 		request := router.ResumeRequest{User: st.user, ID: id, Key: key, Handled: uint32(h), Transport: st.transport(), Remote: st.remote(),
 			Received: time.Now(), After: st.run.srv.o.Router.LastResumption(id)}
+		if !st.mayBind() {
+			st.notNow()
+			return nil
+		}
 		if handled, ok = st.resumeSession(q.previd, request, say); ok {
 			return nil
 		}

@@ -43,7 +43,7 @@ func (s *session) Detach() bool {
 		return false
 	}
 
-	s.sm.until = s.st.resumeDeadline(s.sm.until)
+	s.st.limitResumption(s.sm)
 	s.sm.moved = time.Now()
 	s.detached, s.st = s.st, nil
 	time.AfterFunc(detachedFor, s.detached.kill)

@@ -114,6 +114,7 @@ func (r *run) sweep() {
 			if now.Sub(forgotten) > forgetEvery {
 				forgotten = now
 				r.gate.sweep(now)
+				r.srv.admission.https.sweep(now)
 				r.srv.workers.sweep(now)
 			}
 			tick.Reset(r.interval())
@@ -140,8 +141,10 @@ func (r *run) sweepOnce(now time.Time) {
 	live := r.srv.o.Live
 	p := patience{now: now, idle: live.Duration(setIdleTimeout), probe: live.Duration(setProbeTimeout)}
 	r.streams.each(func(st *stream) { st.check(p) })
+
+	extension := r.srv.o.Router.ResumeExtension()
 	for _, s := range r.resumable.all() {
-		if s.expired(now) {
+		if s.expired(now, extension) {
 			s.end(false)
 		}
 	}

@@ -54,16 +54,16 @@ func (s *session) checkWebChat(st *stream, p patience) {
 	s.probe(st, passed(heard, p.idle, p.now), p.now)
 }
 
-// resumeDeadline shortens the time for resumption, until, if this lost stream is that of a silent web chat. It does not
+// limitResumption shortens the time for resumption if this lost stream is that of a silent web chat. It does not
 // matter who gave up first: the sweeper, TCP keepalive or a proxy. A page that was responsive keeps the full time.
-func (st *stream) resumeDeadline(until time.Time) time.Time {
+func (st *stream) limitResumption(sm *management) {
 	now, heard := time.Now(), st.heard.Load()
 	answerTime := min(webChatAnswer, st.run.srv.o.Live.Duration(setProbeTimeout))
 	silent := passed(heard, webChatIdle, now) || passed(st.asked.Load(), answerTime, now)
 
 	end := time.Unix(0, heard).Add(webChatTimeout)
-	if st.chat != notWebChat && silent && end.Before(until) {
-		return end
+	sm.silent = st.chat != notWebChat && silent
+	if sm.silent && end.Before(sm.until) {
+		sm.until = end
 	}
-	return until
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"muster/edges"
 	"muster/internal/testutil/loopback"
 	"muster/router/stanza"
 )
@@ -39,7 +40,8 @@ func (f *fixture) web() string {
 	for _, r := range f.srv.Routes() {
 		mux.Handle(r.Pattern, r.Handler)
 	}
-	srv := &http.Server{Handler: mux, ReadHeaderTimeout: webHeadTime, TLSConfig: &tls.Config{GetCertificate: f.srv.o.Certs.GetCertificate}}
+	srv := &http.Server{Handler: f.srv.WebHandler(mux), ConnContext: edges.WithConn,
+		ReadHeaderTimeout: webHeadTime, TLSConfig: &tls.Config{GetCertificate: f.srv.o.Certs.GetCertificate}}
 	go func() { _ = srv.ServeTLS(f.srv.ForWeb(l), "", "") }()
 	f.tb.Cleanup(func() { srv.Close() })
 	return l.Addr().String()
@@ -47,8 +49,10 @@ func (f *fixture) web() string {
 
 // browser returns an HTTP client that trusts the fixture; it notes the last connection that it made.
 func (f *fixture) browser(last *net.Conn) *http.Client {
+	config := f.tlsConfig()
+	config.NextProtos = f.protocols
 	return &http.Client{Timeout: testPatience, Transport: &http.Transport{
-		TLSClientConfig: f.tlsConfig(),
+		TLSClientConfig: config,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			c, err := loopback.Of(f.tb).Dial(ctx, address)
 			if last != nil {
@@ -64,6 +68,15 @@ func (f *fixture) dialWeb(address string) *webClient {
 	c := &webClient{tb: f.tb}
 	browser := f.browser(&c.raw)
 	browser.Timeout = 0
+	transport := browser.Transport.(*http.Transport) // by itself, it offers no protocols for an upgrade
+	transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		raw, err := transport.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return tls.Client(raw, transport.TLSClientConfig), nil
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, "wss://"+address+webPath, &websocket.DialOptions{HTTPClient: browser, Subprotocols: []string{"xmpp"}})

@@ -86,25 +86,27 @@ func (r *run) upgrade(w http.ResponseWriter, q *http.Request) error {
 	}
 	st := &stream{run: r, began: time.Now(), secure: true, dec: xmltok.NewDecoder(r.srv.webBefore)}
 	st.addr, _ = requestAddress(q)
-	if err := r.letIn(st); err != nil {
+	t := r.srv.admission.ticketFor(q)
+	if err := r.letIn(st, t); err != nil {
+		t.end()
 		return err
 	}
-	return r.takeOver(w, q, st)
+	return r.takeOver(w, q, st, t)
 }
 
 // letIn holds a new stream from the HTTPS port to the limits of every other one. The gate has let it in if the error is nil.
-func (r *run) letIn(st *stream) error {
+func (r *run) letIn(st *stream, t *ticket) error {
 	if r.srv.refusing.Load() {
 		return fault.New(fault.Unavailable, "xmpp.web", "", "this node is being drained; connect to another node")
 	}
 	st.unlimited = !st.addr.IsValid() || r.srv.o.Auth.Unlimited(st.addr)
 	why := r.refuse(st.addr, st.unlimited, st.began)
-	if why == "" && r.turns.full(r.srv.turnLimits()) {
+	if why == "" && !t.begun && r.srv.admission.full() {
 		r.gate.leave(st.addr, st.unlimited)
 		why = refusedQueue
 	}
 	if why != "" {
-		r.srv.counters.refuse(why)
+		r.srv.countRefusal(why)
 		return fault.New(fault.Overloaded, "xmpp.web", "", "too many concurrent connection attempts; try again in a moment")
 	}
 	if err := r.waitTurn(st.unlimited); err != nil {
@@ -115,10 +117,11 @@ func (r *run) letIn(st *stream) error {
 }
 
 // takeOver gives the stream the request's connection. The gate has let it in.
-func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream) error {
+func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream, t *ticket) error {
 	c, rw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		r.gate.leave(st.addr, st.unlimited)
+		t.end()
 		return fault.Wrap(err, fault.Internal, "xmpp.web", "")
 	}
 	secure, ok := c.(*tls.Conn)
@@ -127,11 +130,12 @@ func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream) error
 	}
 	if !ok || takesReserve(st.wire.Conn, descriptorLimit()) {
 		if ok {
-			r.srv.counters.refuse(refusedFiles)
+			r.srv.countRefusal(refusedFiles)
 		} else {
 			r.srv.o.Logger.Error("websocket_not_served", "problem", "the HTTP server's listener is not one of ForWeb")
 		}
 		r.gate.leave(st.addr, st.unlimited)
+		t.end()
 		c.Close()
 		return nil
 	}
@@ -141,6 +145,7 @@ func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream) error
 	st.conn, st.shard = st.web, int(st.began.UnixNano()%streamShards)
 	r.srv.counters.webSockets.Add(1)
 	st.begin()
+	st.present(t)
 	go st.serveWeb(websocket.Accept(q, webProtocol), early)
 	return nil
 }
@@ -152,8 +157,11 @@ func (st *stream) serveWeb(accept, early []byte) {
 		st.over(err)
 		return
 	}
-	st.wire.turn = &turn{st: st}
 	if len(early) > 0 {
+		if !st.wire.ticket.Load().received(st.wire, early) {
+			st.over(errNoTurn)
+			return
+		}
 		st.consume(early)
 	}
 	st.run.poller.add(st)

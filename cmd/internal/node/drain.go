@@ -33,6 +33,7 @@ type drain struct {
 	final  atomic.Bool // it precedes Stop
 
 	clients, calls, backlog atomic.Int64 // monitor.NodeState.Clients, Calls and Backlog
+	refusing                atomic.Bool  // monitor.NodeState.Refusing
 	backlogSeen             atomic.Pointer[time.Time]
 }
 
@@ -136,7 +137,11 @@ func (n *Node) moveClients() {
 		n.drain.clients.Store(int64(load.Connected + load.Moving))
 		n.drain.calls.Store(int64(n.calls()))
 		n.drain.backlog.Store(int64(load.Backlog))
+		n.drain.refusing.Store(load.Refusing)
 		t, draining := n.topology(), n.drain.active.Load()
+		if t.RefusesClients() {
+			n.router.NoteClientsRefused()
+		}
 		if t.Backlog() > 0 {
 			n.drain.backlogSeen.Store(&now)
 		}

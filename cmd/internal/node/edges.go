@@ -36,7 +36,7 @@ func (n *Node) openAuth() {
 func (n *Node) openClients() (_ monitor.Service, err error) {
 	n.clients, err = xmpp.Open(n.edgeNode(clientKeyLabel, n.logger), xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
-		Redirect: n.mayRedirect, CommitDelay: n.commits.delay,
+		Redirect: n.mayRedirect, Congestion: n.congestion,
 		WrapHTTP: n.proxies.Handler, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
 		Closed: func() string {
 			_, why := n.ready()

@@ -93,9 +93,10 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
-		CPUDelay: time.Duration(n.shortage.delay.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
+		CPUDelay: time.Duration(n.shortage.reported.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
-		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load())}
+		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
+		Refusing: n.drain.refusing.Load()}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied, Abstains: g.Abstains(), LostLeader: p.LostLeader}
@@ -258,7 +259,8 @@ func behindText(g *replication.Group, wanted uint64) string {
 // faultAlarms raises an alarm for each broken link, slow or stalled disk, wrong clock, CPU shortage and node that is behind. nodeAlarms covers nodes that are down.
 func (n *Node) faultAlarms() {
 	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}, alarmStalled: {}, alarmClock: {}, alarmCPU: {}}
-	for _, f := range n.faults(n.topology()) {
+	t := n.topology()
+	for _, f := range append(n.faults(t), n.shortage.others.Silent(time.Now(), t)...) {
 		subject := f.Nodes[0]
 		if len(f.Nodes) > 1 {
 			subject += "+" + f.Nodes[1]
@@ -282,7 +284,7 @@ func (n *Node) faultAlarms() {
 func (n *Node) heartbeatSamples() []metric.Sample {
 	out := []metric.Sample{
 		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", time.Duration(n.standing.lag.Load()).Seconds()),
-		metric.Gauge("muster_cpu_delay_seconds", "Time for which musterd waits for a processor during a CPU shortage. 0: no shortage.", time.Duration(n.shortage.delay.Load()).Seconds()),
+		metric.Gauge("muster_cpu_delay_seconds", "Time for which musterd waits for a processor during a CPU shortage. 0: no shortage.", time.Duration(n.shortage.reported.Load()).Seconds()),
 		metric.Gauge("muster_message_commit_seconds", "Recent average time to commit this node's message log entries. Above 0.5, logins are admitted more slowly.", n.commits.delay().Seconds()),
 		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),
 		metric.Gauge("muster_disk_stalled", "1 while this node has left replication because a write does not end.", metric.Flag(n.stalled() != "")),

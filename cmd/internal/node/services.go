@@ -87,7 +87,8 @@ func (n *Node) serve() error {
 				Text: "cannot listen on " + address + " (https.listen): is the port in use?", Err: err}
 		}
 		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), n.openConsole()...)...)
-		n.servers = append(n.servers, http.Serve(n.clients.ForWeb(ln), n.proxies.Handler(public), n.live.TLS().HTTPS("https", &tls.Config{
+		public = n.clients.WebHandler(n.proxies.Handler(public))
+		n.servers = append(n.servers, http.Serve(n.clients.ForWeb(ln), public, n.live.TLS().HTTPS("https", &tls.Config{
 			GetCertificate:              n.certs.GetCertificate,
 			DynamicRecordSizingDisabled: true, // a batch of stanzas is one record
 		}), n.logger))

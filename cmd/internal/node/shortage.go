@@ -17,7 +17,10 @@ type shortage struct {
 	mu    sync.Mutex
 	meter monitor.ShortageMeter
 
+	others monitor.ShortageMemory // used only by faultAlarms
+
 	delay    atomic.Int64 // monitor.ShortageMeter.Delay
+	reported atomic.Int64 // monitor.ShortageMeter.Reported
 	own      atomic.Int64 // monitor.ShortageMeter.Patience
 	patience atomic.Int64 // monitor.Topology.Patience
 }
@@ -38,12 +41,22 @@ func (n *Node) measureScheduling() {
 	}
 }
 
+// congestion returns the factor by which this node admits fewer logins.
+func (n *Node) congestion() float64 {
+	commit := n.commits.delay()
+
+	n.shortage.mu.Lock()
+	defer n.shortage.mu.Unlock()
+	return n.shortage.meter.Congestion(commit)
+}
+
 // update derives the shortage's consequences from the latest samples and heartbeats.
 func (s *shortage) update(now time.Time, t monitor.Topology) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := s.meter.Patience(now, t)
 	s.delay.Store(int64(s.meter.Delay(now)))
+	s.reported.Store(int64(s.meter.Reported(now)))
 	s.own.Store(int64(own))
 	s.patience.Store(int64(max(own, t.Patience())))
 }
