@@ -182,13 +182,18 @@ scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)
 scale: ROSTERS ?= $(if $(SHORT),scattered,ring)
 scale: LOGIN ?= webchat
-scale: ROOMS ?= $(if $(filter webchat,$(LOGIN)),3,0)
-scale: GROUP ?= $(if $(filter webchat,$(LOGIN)),20,0)
+scale: ROOMS ?= $(if $(filter webchat%,$(LOGIN)),3,0)
+scale: GROUP ?= $(if $(filter webchat%,$(LOGIN)),20,0)
+scale: CONNECT ?= $(if $(filter webchat%,$(LOGIN)),page,balancer)
+scale: READERS ?= $(if $(filter webchat%,$(LOGIN)),10,0)
+scale: HISTORY ?= $(if $(filter webchat%,$(LOGIN)),5,0)
+scale: CERTIFICATE ?= $(if $(filter webchat%,$(LOGIN)),rsa,ecdsa)
 scale: ALL_HANDS ?= $(shell echo $$(($(USERS) < 15000 ? $(USERS) / 3 : 5000)))
 scale: PHASES ?= baseline,steady,all-hands,failover,fallback,rolling
-scale: DATA ?= $(if $(SHORT),,.cache/scale/$(NODES)-$(USERS)-$(CONTACTS)-$(ROSTERS))
+scale: DATA ?= $(if $(SHORT),,.cache/scale/$(NODES)-$(USERS)-$(CONTACTS)-$(ROSTERS)$(addprefix -,$(filter-out 0,$(HISTORY))))
 scale: build ## Logins, an all-hands room, failover and rolling restart at the rated size; SHORT=1 for the short form
 	bin/musterbench scale --nodes $(NODES) --users $(USERS) --contacts $(CONTACTS) --rosters $(ROSTERS) --ports $(PORTS) \
+		--connect $(CONNECT) --readers $(READERS) --history $(HISTORY) --certificate $(CERTIFICATE) \
 		--login $(LOGIN) --rooms $(ROOMS) --group-size $(GROUP) --all-hands $(ALL_HANDS) $(if $(findstring --phases,$(ARGS)),,--phases $(PHASES)) \
 		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
 

@@ -54,6 +54,7 @@ type Options struct {
 	Wallet    *Wallet       // tokens, for the flow that uses them
 
 	ResumeTimeout time.Duration // for the answer to <resume/> in ManagedLogin; 0: Timeout
+	Dialed        *Conn         // a result of Dial for Login to use; nil: it dials
 
 	// Dial replaces TCP in tests, except for the additional connections of BOSH; nil: TCP from Source.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -85,6 +86,9 @@ func TLSConfig(ca, domain string, transport Transport, postQuantum bool) (*tls.C
 	}
 	if transport == Direct {
 		config.NextProtos = []string{"xmpp-client"}
+	}
+	if transport == WebSocket {
+		config.NextProtos = []string{"http/1.1"} // as Chromium; the server queues such connections before TLS
 	}
 	if ca == "" {
 		return config, nil
@@ -167,11 +171,12 @@ func (c *Conn) startTLS(domain string) error {
 }
 
 // Login dials and logs user in: SASL and bind, or the relay's hello.
-func Login(ctx context.Context, o Options, user target.User) (*Conn, error) {
+func Login(ctx context.Context, o Options, user target.User) (c *Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	c, err := Dial(ctx, o, user.Domain)
-	if err != nil {
+	if c = o.Dialed; c != nil {
+		_ = c.SetDeadline(time.Now().Add(o.Timeout))
+	} else if c, err = Dial(ctx, o, user.Domain); err != nil {
 		return nil, err
 	}
 	switch {

@@ -24,6 +24,7 @@ type Options struct {
 	Tag      string // begins each stanza ID, so that late messages of another ledger are ignored
 	Text     string // of each body, after the ID
 	OriginID bool   // add an origin-id (XEP-0359), by which the server recognizes a retransmission
+	Markable bool   // add <markable/> (XEP-0333), without which a message marks its chat as read
 }
 
 // Ledger holds messages. A message's number is its index, and ends its stanza ID.
@@ -79,14 +80,17 @@ func (l *Ledger) Send(from, address string, now time.Time) []byte {
 	e := &entry{number: len(l.entries), room: l.rooms[to]}
 	e.Message = Message{ID: l.options.Tag + "-" + strconv.Itoa(e.number), From: from, To: to, Sent: now}
 	l.entries = append(l.entries, e)
-	kind, origin := "chat", ""
+	kind, extra := "chat", ""
 	if e.room != nil {
 		kind, e.received = "groupchat", map[string]bool{}
 	}
 	if l.options.OriginID {
-		origin = `<origin-id xmlns='urn:xmpp:sid:0' id='` + e.ID + `'/>`
+		extra = `<origin-id xmlns='urn:xmpp:sid:0' id='` + e.ID + `'/>`
 	}
-	return fmt.Appendf(nil, `<message type='%s' id='%s' to='%s'>%s%s</message>`, kind, e.ID, address, l.body(e), origin)
+	if l.options.Markable {
+		extra += `<markable xmlns='urn:xmpp:chat-markers:0'/>`
+	}
+	return fmt.Appendf(nil, `<message type='%s' id='%s' to='%s'>%s%s</message>`, kind, e.ID, address, l.body(e), extra)
 }
 
 func (l *Ledger) body(e *entry) string { return "<body>" + e.ID + " " + l.options.Text + "</body>" }
@@ -156,6 +160,20 @@ func (l *Ledger) Receive(user string, stanza []byte, now time.Time) {
 			e.MisdeliveredTo = user
 		default:
 			l.deliver(e, user, stanza, now)
+		}
+	})
+}
+
+// Retrieve records a message that a user's client has read from its own archive. That is neither a duplicate nor out of order.
+func (l *Ledger) Retrieve(user string, stanza []byte, archiveID string, now time.Time) {
+	l.update(stanza, func(e *entry) {
+		switch {
+		case user != e.To && user != e.From:
+			e.MisdeliveredTo = user
+		case user == e.To && e.Deliveries == 0:
+			e.Deliveries, e.Arrived, e.stanzaID = 1, now, archiveID
+			e.Retrieved, e.Reconnected = true, true
+			e.Garbled = !bytes.Contains(stanza, []byte(l.body(e)))
 		}
 	})
 }

@@ -22,6 +22,7 @@ type Message struct {
 	Bounce            string // the last error stanza
 
 	Arrived        time.Time // the first delivery
+	Retrieved      bool      // that was from the recipient's archive
 	Reconnected    bool      // its sender or recipient connected between Sent and Arrived
 	Deliveries     int       // to all recipients
 	Duplicates     int       // deliveries after each recipient's first

@@ -81,6 +81,7 @@ func between(name string, before, after reading) Phase {
 		RoomPresence:     after.clients.Attendance.PresenceBytes - before.clients.Attendance.PresenceBytes,
 		measuredMessages: after.messages - before.messages,
 		FailedAttempts:   after.clients.Failed - before.clients.Failed,
+		Abandoned:        after.clients.Abandoned - before.clients.Abandoned,
 		GeneratorCPU:     (after.clients.CPU - before.clients.CPU).Seconds(),
 		GeneratorRSS:     after.clients.RSS / mebibyte,
 	}

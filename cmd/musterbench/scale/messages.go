@@ -10,8 +10,10 @@ import (
 
 const maxExamples = 10
 
-func newLedger() *ledger.Ledger {
-	return ledger.New(ledger.Options{Tag: "scale", Text: strings.Repeat("x", 100)})
+var messageText = strings.Repeat("x", 100)
+
+func newLedger(web bool) *ledger.Ledger {
+	return ledger.New(ledger.Options{Tag: "scale", Text: messageText, OriginID: web, Markable: web})
 }
 
 // Messages accounts for the messages sent in one phase, whenever they arrived.
@@ -19,7 +21,8 @@ type Messages struct {
 	Sent             int      `json:"sent"`
 	Acknowledged     int      `json:"acknowledged"`
 	Delivered        int      `json:"delivered"`
-	Bounced          int      `json:"bounced"` // returned to the sender as an error
+	Retrieved        int      `json:"from_archive"` // of the delivered ones, after a new login
+	Bounced          int      `json:"bounced"`      // returned to the sender as an error
 	BouncedDelivered int      `json:"bounced_and_delivered"`
 	Missing          int      `json:"missing"`                // acknowledged, but neither delivered nor bounced
 	Unanswered       int      `json:"unanswered"`             // not acknowledged, delivered or bounced
@@ -45,6 +48,7 @@ func summarize(l *ledger.Ledger, first, end int) Messages {
 	sum := Messages{Sent: s.Sent, Acknowledged: s.Acknowledged, Delivered: s.Delivered, Bounced: s.Bounced, BouncedDelivered: s.FalseBounces + s.Retried,
 		Missing: s.Lost, Unanswered: s.Unanswered, Duplicates: s.Duplicates, Misdelivered: s.Misdelivered, Garbled: s.Garbled,
 		Median: ms(s.Latency.Median), P99: ms(s.Latency.P99), Slowest: ms(s.Latency.Max), SlowestConnected: ms(s.SlowestConnected)}
+	sum.Retrieved = ledger.Count(l.Range(first, end), func(m ledger.Message) bool { return m.Retrieved })
 	for _, p := range s.Problems {
 		if example := p.Message.String(); p.Lost() && len(sum.Examples) < maxExamples && !slices.Contains(sum.Examples, example) {
 			sum.Examples = append(sum.Examples, example)

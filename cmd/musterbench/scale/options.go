@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/target"
+	"muster/cmd/musterbench/webchat"
 )
 
 const (
@@ -30,13 +31,27 @@ type Dataset struct {
 	Users    int    `json:"users" help:"Log in this many users." default:"37500"`
 	Contacts int    `json:"contacts" help:"Give each user this many mutual contacts (an even number)." default:"50"`
 	Rosters  string `json:"rosters" help:"Choose contacts among neighbors (ring) or pseudo-randomly (scattered)." enum:"ring,scattered" default:"ring"`
+	History  int    `json:"history,omitempty" help:"Give each user's archive this many conversations of four messages, and each room as many messages, up to 100."`
 }
+
+// Behavior holds the parameters that make the clients more like real web chats.
+type Behavior struct {
+	Connect string `json:"connect" help:"Connect to the least loaded node (balancer), or with the web chat's keepalives and, up to the failover phase, its choice of node and timeouts (page)." enum:"balancer,page" default:"balancer"`
+	Readers int    `json:"readers_percent" help:"Let this percentage of the users publish a read marker every minute."`
+	Hidden  int    `json:"hidden_percent" help:"Let this percentage of the users reconnect as a hidden tab does."`
+}
+
+func (b Behavior) asPage() bool         { return b.Connect == "page" }
+func (b Behavior) reads(user int) bool  { return user%100 < b.Readers }
+func (b Behavior) hidden(user int) bool { return user%100 >= 100-b.Hidden }
 
 // Options configures a run. The fields are the flags of `musterbench scale`.
 type Options struct {
 	Dataset
 	Teams
-	Login         string            `help:"Log in with a roster request and presence over direct TLS (minimal), or as the web chat does (webchat)." enum:"minimal,webchat" default:"minimal"`
+	Behavior
+	Login         string            `help:"Log in with a roster request and presence over direct TLS (minimal), as the web chat does (webchat), or as that of release 1.7.0 did (webchat-1.7)." enum:"minimal,webchat,webchat-1.7" default:"minimal"`
+	Certificate   string            `help:"Give the nodes a certificate with this type of key." enum:"ecdsa,rsa" default:"ecdsa"`
 	AllHands      int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
 	LargeGroup    int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`
 	PauseChat     bool              `help:"Send no messages during logins, failover, fallback and rolling, to measure their own costs."`
@@ -63,7 +78,7 @@ type Options struct {
 
 func (o Options) selected(phase string) bool { return slices.Contains(o.Phases, phase) }
 
-func (o Options) web() bool { return o.Login == "webchat" }
+func (o Options) web() bool { return webchat.Pages[o.Login] != nil }
 
 func (o Options) check() error {
 	switch {
@@ -79,6 +94,14 @@ func (o Options) check() error {
 		return errors.New("--rooms and --group-size must not be negative; --room-size must be positive")
 	case o.Rooms > 0 && !o.web():
 		return errors.New("--rooms requires --login webchat: the minimal login joins no rooms")
+	case o.History < 0 || o.History > min(maxHistory, o.Users-1):
+		return fmt.Errorf("--history must be 0 to %d", min(maxHistory, o.Users-1))
+	case min(o.Readers, o.Hidden) < 0 || max(o.Readers, o.Hidden) > 100:
+		return errors.New("--readers and --hidden must be 0 to 100")
+	case (o.Readers > 0 || o.asPage()) && !o.web():
+		return errors.New("--readers and --connect page require --login webchat")
+	case o.Hidden > 0 && !o.asPage():
+		return errors.New("--hidden requires --connect page")
 	case o.selected("all-hands") && (o.AllHands < 2 || o.AllHands > o.Users-o.Chatters):
 		return errors.New("--all-hands must be at least 2, and at most --users minus --chatters")
 	case o.selected("large-group") && (o.LargeGroup < 10 || o.largeGroupUsers() > o.Users-o.Chatters):

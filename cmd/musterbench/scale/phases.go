@@ -31,6 +31,9 @@ func (r *run) phases(ctx context.Context) error {
 	if err == nil && r.selected("failover") {
 		err = r.measureConnections(ctx, "failover", r.killLeader)
 	}
+	if err == nil { // only a load balancer brings clients back to a node that returns
+		err = r.poll(request{Balance: true})
+	}
 	killed := r.cluster.down
 	if err == nil && r.selected("fallback") {
 		err = r.measureConnections(ctx, "fallback", r.restartNode)

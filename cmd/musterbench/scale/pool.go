@@ -16,6 +16,7 @@ import (
 	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/target"
+	"muster/cmd/musterbench/webchat"
 )
 
 const (
@@ -27,14 +28,18 @@ const (
 type poolConfig struct {
 	Dataset
 	Teams
-	Web                bool     // log in as the web chat does
+	Behavior
+	Login              string
 	Members            []int    // user numbers
 	Addresses          []string // by node
 	Logins, Reconnects int      // concurrency limits; 0: none
 }
 
+// page returns nil for the minimal login.
+func (c poolConfig) page() *webchat.Page { return webchat.Pages[c.Login] }
+
 func (c poolConfig) transport() client.Transport {
-	if c.Web {
+	if c.page() != nil {
 		return client.WebSocket
 	}
 	return client.Direct
@@ -42,10 +47,11 @@ func (c poolConfig) transport() client.Transport {
 
 // request polls a pool.
 type request struct {
-	Down   int          // the node to avoid, or noNode
-	Ping   bool         // send the final ping from every client
-	Verify *expectation // check every client
-	Reset  bool         // begin a new period for LongestOffline
+	Down    int          // the node to avoid, or noNode
+	Ping    bool         // send the final ping from every client
+	Verify  *expectation // check every client
+	Reset   bool         // begin a new period for LongestOffline
+	Balance bool         // from now on, the pool chooses the nodes of pages too
 
 	Attendance bool  // account for the all-hands room
 	Join       []int // with Attendance: users who join it now, sorted
@@ -55,6 +61,7 @@ type request struct {
 type poolStatus struct {
 	Online                  int // excluding clients still connected to the node that is down
 	Resumed, Logins, Failed int
+	Abandoned               int   // attempts, because another node answered first
 	ByNode                  []int // connected clients
 	LastOnline              time.Time
 	LongestOffline          time.Duration // from a client's disconnection until it was back
@@ -71,6 +78,7 @@ func (s *poolStatus) add(o poolStatus) {
 	s.Resumed += o.Resumed
 	s.Logins += o.Logins
 	s.Failed += o.Failed
+	s.Abandoned += o.Abandoned
 	s.CPU += o.CPU
 	s.RSS += o.RSS
 	s.LongestOffline = max(s.LongestOffline, o.LongestOffline)
@@ -110,6 +118,7 @@ type pool struct {
 	teams      teams
 	wallet     client.Wallet
 	chatPaused atomic.Bool
+	balanced   atomic.Bool // see request.Balance
 
 	mu       sync.Mutex // acquired after a session's
 	down     int
@@ -119,7 +128,7 @@ type pool struct {
 }
 
 func newPool(c poolConfig) (p *pool, err error) {
-	p = &pool{config: c, ledger: newLedger(), reconnects: make(limiter, c.Reconnects), down: noNode,
+	p = &pool{config: c, ledger: newLedger(c.page() != nil), reconnects: make(limiter, c.Reconnects), down: noNode,
 		reserved: make([]int, c.Nodes), online: make([]int, c.Nodes), teams: c.assign(c.Users), status: poolStatus{Refused: map[string]int{}}}
 	if p.rosters, err = target.NewRosters(c.Rosters, c.Users, c.Contacts); err != nil {
 		return nil, err
@@ -137,6 +146,10 @@ func newPool(c poolConfig) (p *pool, err error) {
 
 // login starts all sessions.
 func (p *pool) login(ctx context.Context) {
+	if p.config.page() != nil {
+		go p.watchTabs(ctx)
+	}
+
 	logins := make(limiter, p.config.Logins)
 	for _, s := range p.sessions {
 		s.release = logins.acquire()
@@ -147,7 +160,7 @@ func (p *pool) login(ctx context.Context) {
 func (p *pool) options(user, node int) client.Options {
 	o := client.Options{Address: p.config.Addresses[node], Transport: p.config.transport(), TLS: p.tls, Mechanism: "SCRAM-SHA-1",
 		Resource: resource, Timeout: loginTimeout, Source: net.IPv4(127, 0, 20, byte(1+user%sourceIPs))}
-	if p.config.Web {
+	if p.config.page() != nil {
 		o.Mechanism, o.Wallet = "SCRAM-SHA-256", &p.wallet
 	}
 	return o
@@ -165,6 +178,13 @@ func (p *pool) reserve() int {
 	}
 	p.reserved[best]++
 	return best
+}
+
+// reserveAt counts a connection to a node that the client has chosen.
+func (p *pool) reserveAt(node int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.reserved[node]++
 }
 
 // connected counts a client that is online, after it was disconnected at lost; that is zero for its first login.
@@ -196,6 +216,20 @@ func (p *pool) disconnected(node int, wasOnline bool, err error) {
 	p.status.LastError = err.Error()
 }
 
+// dialFailed counts a connection that did not open. A page cannot know which node is down, so that one does not count.
+func (p *pool) dialFailed(node int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case node == p.down:
+	case err == nil:
+		p.status.Abandoned++
+	default:
+		p.status.Failed++
+		p.status.LastError = err.Error()
+	}
+}
+
 func (p *pool) refused(namespace string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -203,6 +237,10 @@ func (p *pool) refused(namespace string) {
 }
 
 func (p *pool) poll(q request) poolStatus {
+	if q.Balance {
+		p.balanced.Store(true)
+	}
+
 	p.mu.Lock()
 	p.down = q.Down
 	status := p.status

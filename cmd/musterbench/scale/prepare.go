@@ -158,6 +158,9 @@ func (r *run) importDataset(ctx context.Context, dir string) error {
 			return err
 		}
 	}
+	if err := r.importHistory(ctx, c.nodes[0], rosters); err != nil {
+		return err
+	}
 	return r.await(ctx, r.Timeout, func() (string, error) { return c.unhealthy(ctx), nil })
 }
 

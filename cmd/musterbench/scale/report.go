@@ -17,6 +17,8 @@ import (
 type Report struct {
 	Dataset
 	Teams
+	Behavior
+	Certificate  string         `json:"certificate"`
 	Login        string         `json:"login"`
 	ChatPaused   bool           `json:"chat_paused"`
 	Rate         float64        `json:"messages_per_second"`
@@ -43,7 +45,8 @@ type Phase struct {
 	Resumed        int         `json:"resumed"`
 	Logins         int         `json:"logins"`
 	FailedAttempts int         `json:"failed_attempts"`
-	CPU            float64     `json:"cpu_seconds"` // of all nodes
+	Abandoned      int         `json:"abandoned_attempts"` // because another node answered first
+	CPU            float64     `json:"cpu_seconds"`        // of all nodes
 	Nodes          []NodeUsage `json:"nodes"`
 	GeneratorCPU   float64     `json:"generator_cpu_seconds"`
 	GeneratorRSS   int64       `json:"generator_rss_mib"` // at the end
@@ -142,7 +145,9 @@ func (r *Report) WriteJSON(w io.Writer) error {
 func (r *Report) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "\n%d nodes, %d users, %d contacts each (%s), %g messages per second\n", r.Nodes, r.Users, r.Contacts, r.Rosters, r.Rate)
-	fmt.Fprintf(t, "%s login, %d rooms of %d members each, shared groups of %d\n\n", r.Login, r.Rooms, r.RoomSize, r.GroupSize)
+	fmt.Fprintf(t, "%s login, %d rooms of %d members each, shared groups of %d\n", r.Login, r.Rooms, r.RoomSize, r.GroupSize)
+	fmt.Fprintf(t, "node chosen by the %s, %s certificate, %d archived conversations each, %d%% readers, %d%% hidden tabs\n\n",
+		r.Connect, r.Certificate, r.History, r.Readers, r.Hidden)
 	row := func(label, format string, value func(Phase) any) {
 		fmt.Fprint(t, label)
 		for _, p := range r.Phases {
@@ -155,6 +160,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("sent", "%d", func(p Phase) any { return p.Messages.Sent })
 	row("acknowledged", "%d", func(p Phase) any { return p.Messages.Acknowledged })
 	row("delivered", "%d", func(p Phase) any { return p.Messages.Delivered })
+	row("of these, from the archive", "%d", func(p Phase) any { return p.Messages.Retrieved })
 	row("bounced", "%d", func(p Phase) any { return p.Messages.Bounced })
 	row("missing", "%d", func(p Phase) any { return p.Messages.Missing })
 	row("duplicates", "%d", func(p Phase) any { return p.Messages.Duplicates })
@@ -169,6 +175,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("resumed", "%d", func(p Phase) any { return p.Resumed })
 	row("new logins", "%d", func(p Phase) any { return p.Logins })
 	row("failed attempts", "%d", func(p Phase) any { return p.FailedAttempts })
+	row("abandoned attempts", "%d", func(p Phase) any { return p.Abandoned })
 	row("CPU, all nodes (s)", "%.1f", func(p Phase) any { return p.CPU })
 	row("CPU per message (ms)", "%s", func(p Phase) any { return orDash(p.cpuPerMessage()) })
 	row("CPU per login, resumption or join (ms)", "%s", func(p Phase) any { return orDash(p.Cost) })

@@ -69,7 +69,8 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, er
 	}
 	defer lock.Close()
 	r := &run{Options: o, progress: progress, dir: filepath.Join(o.Data, "run"), stopTraffic: func() {},
-		report: Report{Dataset: o.Dataset, Teams: o.Teams, Login: o.Login, ChatPaused: o.PauseChat, Rate: o.Rate, PresenceRate: o.PresenceRate}}
+		report: Report{Dataset: o.Dataset, Teams: o.Teams, Behavior: o.Behavior, Login: o.Login, Certificate: o.Certificate,
+			ChatPaused: o.PauseChat, Rate: o.Rate, PresenceRate: o.PresenceRate}}
 	return r.execute(ctx)
 }
 
@@ -113,9 +114,15 @@ func (r *run) execute(ctx context.Context) (_ *Report, err error) {
 
 // start brings up the cluster and chooses the chatting users.
 func (r *run) start(ctx context.Context) (err error) {
+	if r.Certificate == "rsa" {
+		if err := r.cluster.useRSA(); err != nil {
+			return err
+		}
+	}
+
 	// A shuffle makes the choice independent of home nodes and rosters.
 	users := rand.New(rand.NewPCG(3, 4)).Perm(r.Users)
-	config := poolConfig{Dataset: r.Dataset, Teams: r.Teams, Web: r.web(), Members: users[:r.Chatters], Logins: r.Logins}
+	config := poolConfig{Dataset: r.Dataset, Teams: r.Teams, Behavior: r.Behavior, Login: r.Login, Members: users[:r.Chatters], Logins: r.Logins}
 	r.idle = users[r.Chatters:]
 	for _, n := range r.cluster.nodes {
 		address := n.address
@@ -130,7 +137,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.chatters, err = newPool(config); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{r.raiseVersion, r.configure, r.awaitHealthy, r.createRooms, r.createGroups} {
+	for _, step := range []func(context.Context) error{r.raiseVersion, r.configure, r.awaitHealthy, r.createRooms, r.importRoomHistory, r.createGroups} {
 		if err := step(ctx); err != nil {
 			return err
 		}

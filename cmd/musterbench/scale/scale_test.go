@@ -9,12 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/musterbench/webchat"
 	"muster/cmd/musterbench/wire"
 )
 
 func TestAccounting(t *testing.T) {
-	l, at := newLedger(), func(s int64) time.Time { return time.Unix(s, 0) }
+	l, at := newLedger(false), func(s int64) time.Time { return time.Unix(s, 0) }
 	var sent [5][]byte
 	for i := range sent {
 		sent[i] = l.Send("u1", "u2", at(1))
@@ -125,8 +124,8 @@ func TestDataDirectory(t *testing.T) {
 
 func TestWebLoginWaitsForEachRound(t *testing.T) {
 	p := testPool(t)
-	p.config.Web, p.teams = true, Teams{Rooms: 2, RoomSize: 3}.assign(5)
-	s, rounds, answered := p.sessions[0], 0, 0
+	p.config.Login, p.teams = "webchat", Teams{Rooms: 2, RoomSize: 3}.assign(5)
+	s, rounds, answered := newSession(p, 1), 0, 0
 	for s.NewSession(); !s.advanceLogin(); rounds++ {
 		sent := s.Unacknowledged()[answered:]
 		answered += len(sent)
@@ -144,7 +143,7 @@ func TestWebLoginWaitsForEachRound(t *testing.T) {
 			}
 		}
 	}
-	if rounds != webchat.Rounds() || len(s.rooms) != 2 || !reflect.DeepEqual(p.status.Refused, map[string]int{"urn:muster:names:0": 2}) {
+	if rounds != len(s.tab.page.Login) || len(s.rooms) != 2 || !reflect.DeepEqual(p.status.Refused, map[string]int{"urn:muster:names:0": 2}) {
 		t.Errorf("%d rounds, %d rooms, refused: %v", rounds, len(s.rooms), p.status.Refused)
 	}
 }

@@ -5,17 +5,18 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"strings"
 	"time"
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/resuming"
-	"muster/cmd/musterbench/webchat"
 	"muster/cmd/musterbench/wire"
 )
 
 const (
 	loginTimeout = 45 * time.Second
+	pageSetup    = time.Hour // a page limits each request, but not the whole login
 	writeTimeout = 5 * time.Second
 
 	rosterGet = `<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>`
@@ -25,7 +26,7 @@ const (
 	loginStanzas = 2 // the roster request and initial presence
 )
 
-// session is a user's client, which logs in at the least loaded node.
+// session is a user's client.
 type session struct {
 	resuming.Client
 	pool *pool
@@ -35,19 +36,33 @@ type session struct {
 	node    int    // of the current connection or attempt
 	release func() // frees the place in a limiter; nil if it has none
 	backoff client.Backoff
+	dialer  *dialer // nil: the pool chooses the node
 
 	resumed bool
 	lost    time.Time            // when it was last online
 	status  string               // of its own presence
 	pinging bool                 // the final ping is unanswered
 	view    map[string]string    // status by full JID of available contacts; nil outside the sample
-	login   *webLogin            // nil unless one is in progress
+	tab     *tab                 // nil with the minimal login
 	rooms   map[string]*occupant // by JID
 }
 
 func newSession(p *pool, user int) *session {
 	s := &session{pool: p, user: user, rooms: map[string]*occupant{}}
 	s.Options = resuming.Options{Owner: s, JID: account(user).JID(), Ledger: p.ledger, SetupTimeout: loginTimeout, WriteTimeout: writeTimeout}
+	page := p.config.page()
+	if page != nil {
+		s.tab = &tab{session: s, page: page}
+	}
+
+	if p.config.asPage() {
+		open := func(ctx context.Context, node int) (*client.Conn, error) {
+			return client.Dial(ctx, p.options(user, node), domain)
+		}
+		order := nodeOrder(p.config.Nodes, len(p.sessions)%p.config.Nodes, page.Connection.Shuffles)
+		s.dialer = &dialer{Connection: page.Connection, open: open, failed: p.dialFailed, order: order}
+		s.SetupTimeout = pageSetup
+	}
 	return s
 }
 
@@ -56,12 +71,35 @@ func (s *session) Login(ctx context.Context, id string, handled uint32) (*client
 	if s.release == nil {
 		s.release = s.pool.reconnects.acquire()
 	}
+	if s.choosesNode() {
+		return s.loginAsPage(ctx, id, handled)
+	}
+
 	s.node = s.pool.reserve()
 	login := client.ManagedLogin
-	if s.pool.config.Web {
+	if s.tab != nil {
 		login = client.WebLogin
 	}
 	return login(ctx, s.pool.options(s.user, s.node), account(s.user), id, handled)
+}
+
+func (s *session) choosesNode() bool { return s.dialer != nil && !s.pool.balanced.Load() }
+
+func (s *session) loginAsPage(ctx context.Context, id string, handled uint32) (*client.Conn, client.Managed, error) {
+	opened := s.dialer.dial(ctx)
+	s.node = opened.node
+	s.pool.reserveAt(s.node)
+	if opened.err != nil {
+		return nil, client.Managed{}, opened.err
+	}
+
+	o := s.pool.options(s.user, s.node)
+	o.Dialed, o.Timeout = opened.conn, s.dialer.LoginTime.Duration()
+	conn, m, err := client.WebLogin(ctx, o, account(s.user), id, handled)
+	if err == nil {
+		s.dialer.loggedIn(s.node)
+	}
+	return conn, m, err
 }
 
 // Server implements resuming.Owner.
@@ -74,8 +112,8 @@ func (s *session) NewSession() [][]byte {
 	for _, o := range s.rooms {
 		o.pending, o.joined = false, false
 	}
-	if s.pool.config.Web {
-		s.login = &webLogin{requests: map[string]string{}}
+	if s.tab != nil {
+		s.tab.beginLogin()
 		return nil
 	}
 	return [][]byte{[]byte(rosterGet), s.presence()}
@@ -83,16 +121,31 @@ func (s *session) NewSession() [][]byte {
 
 // Connected implements resuming.Owner.
 func (s *session) Connected(resumed bool) {
-	if s.resumed = resumed; resumed {
-		s.login.repeatRound()
+	s.resumed = resumed
+	if s.tab != nil {
+		s.tab.heard = time.Now()
+		if resumed {
+			s.tab.beginResumption()
+		}
 	}
 	s.continueLogin()
 }
 
 // Receive implements resuming.Owner.
 func (s *session) Receive(frame []byte) {
+	if s.tab != nil {
+		s.tab.hear(frame)
+	}
 	s.handle(frame)
 	s.continueLogin()
+}
+
+// advanceLogin reports whether the login or resumption is complete. s is locked.
+func (s *session) advanceLogin() bool {
+	if s.tab != nil {
+		return s.tab.advance()
+	}
+	return s.Acknowledged() >= loginStanzas
 }
 
 func (s *session) continueLogin() {
@@ -114,7 +167,17 @@ func (s *session) Disconnected(wasOnline bool, err error) time.Duration {
 	}
 	s.pool.disconnected(s.node, wasOnline, err)
 	s.leaveLimiter()
-	return s.backoff.Next()
+	if s.tab != nil {
+		s.tab.keepalive = keepalive{}
+	}
+
+	switch {
+	case !s.choosesNode():
+		return s.backoff.Next()
+	case wasOnline && s.pool.config.hidden(s.user):
+		return rand.N(s.dialer.HiddenDelay.Duration() + 1)
+	}
+	return 0
 }
 
 func (s *session) leaveLimiter() {
@@ -129,8 +192,8 @@ func (s *session) presence() []byte {
 	if s.status != "" {
 		inner = `<status>` + s.status + `</status>`
 	}
-	if s.pool.config.Web {
-		inner += webchat.Caps()
+	if s.tab != nil {
+		inner += s.tab.page.Caps()
 	}
 	if inner == "" {
 		return []byte(`<presence/>`)
@@ -153,20 +216,24 @@ func (s *session) handle(frame []byte) {
 			maps.DeleteFunc(s.view, func(full, _ string) bool { return strings.HasPrefix(full, from+"/") }) // a bare JID stands for all resources
 		}
 	case wire.Named(frame, "message"):
-		s.fromRoom(frame)
+		if !s.fromRoom(frame) && s.tab != nil {
+			s.tab.takeMessage(frame)
+		}
 	case wire.Named(frame, "iq"):
 		switch id := wire.Attr(frame, "id"); string(wire.Attr(frame, "type")) {
 		case "get", "set":
 			var payload string
-			if s.pool.config.Web && bytes.Contains(frame, []byte("disco#info")) {
-				payload = webchat.DiscoInfo()
+			if s.tab != nil && bytes.Contains(frame, []byte("disco#info")) {
+				payload = s.tab.page.DiscoInfo()
 			}
 			s.send(fmt.Appendf(nil, `<iq type='result' id='%s' to='%s'>%s</iq>`, id, domain, payload))
 		case "result":
 			s.pinging = s.pinging && string(id) != pingID
-			s.loginAnswered(frame)
+			fallthrough
 		case "error":
-			s.loginAnswered(frame)
+			if s.tab != nil {
+				s.tab.answered(frame)
+			}
 		}
 	case wire.Named(frame, "/stream:stream"):
 		s.Disconnect()

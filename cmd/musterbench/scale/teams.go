@@ -15,7 +15,7 @@ import (
 
 const (
 	roomService      = "conference." + domain
-	concurrentGroups = 16 // being created, so that they share log records
+	concurrentWrites = 16 // so that they share log records
 )
 
 // Teams holds the parameters of the rooms and groups. They are created for each run, so one import serves all values.
@@ -108,13 +108,18 @@ func (r *run) createGroups(ctx context.Context) error {
 	if len(groups) > 0 {
 		r.logf("creating %d shared roster groups", len(groups))
 	}
+	return concurrently(len(groups), func(i int) error { return r.createGroup(ctx, fmt.Sprint("Team ", i), groups[i]) })
+}
+
+// concurrently makes n administrative writes, and returns the first error.
+func concurrently(n int, write func(i int) error) error {
 	var all sync.WaitGroup
-	errs, slots := make([]error, len(groups)), make(limiter, concurrentGroups)
-	for i, members := range groups {
+	errs, slots := make([]error, n), make(limiter, concurrentWrites)
+	for i := range n {
 		release := slots.acquire()
 		all.Go(func() {
 			defer release()
-			errs[i] = r.createGroup(ctx, fmt.Sprint("Team ", i), members)
+			errs[i] = write(i)
 		})
 	}
 	all.Wait()

@@ -24,6 +24,9 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 				to = p.sessions[rand.N(len(p.sessions))].user
 			}
 			s.SendMessage(account(to).JID())
+			if s.tab != nil {
+				s.tab.expectAck(time.Now())
+			}
 		})
 	})
 	senders.Go(func() {

@@ -2,72 +2,174 @@ package scale
 
 import (
 	"bytes"
-	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"muster/cmd/musterbench/webchat"
 	"muster/cmd/musterbench/wire"
 )
 
-// webLogin is a session's progress through the web chat's login.
-type webLogin struct {
-	round    int               // the next one
-	requests map[string]string // namespaces of the unanswered requests, by ID
+// The web chat's times for a request.
+const (
+	answerTimeout = 30 * time.Second
+	retryDelay    = 3 * time.Second
+)
+
+// tab is the state of a session's web chat. All its methods need the session locked.
+type tab struct {
+	*session
+	page *webchat.Page
+
+	steps    []func()               // what is left of the login or resumption; each waits for the answers to the previous one
+	requests map[string]*webRequest // unanswered, by ID
+	serial   int
+	conversations
+	keepalive
+	nextMarker time.Time
 }
 
-// advanceLogin sends the next round once the previous one is answered, and reports whether the login is complete. s is locked.
-func (s *session) advanceLogin() bool {
-	if !s.pool.config.Web {
-		return s.Acknowledged() >= loginStanzas
+type webRequest struct {
+	stanza string    // without an ID
+	due    time.Time // when it is repeated or given up
+	// Both may be nil.
+	result func(frame []byte) // takes each message that answers it
+	done   func(frame []byte) // takes the IQ result, or nil after a failure
+}
+
+func namespaceOf(iq string) string {
+	return string(wire.Attr([]byte(iq[strings.IndexByte(iq, '>')+1:]), "xmlns"))
+}
+
+// beginLogin plans the requests of a new session.
+func (t *tab) beginLogin() {
+	t.steps, t.requests = nil, nil
+	for _, round := range t.page.Login {
+		t.steps = append(t.steps, func() { t.sendAll(round) })
 	}
-	for s.login != nil && len(s.login.requests) == 0 && !s.joining() {
-		if s.login.round == webchat.Rounds() {
-			s.login = nil
-			s.RequestAck() // as the page does after a silence
-		} else {
-			s.sendRound()
+	t.steps = append(t.steps, t.openUnread, func() { t.RequestAck() }) // as the page does after a silence
+}
+
+// beginResumption sends the requests of a resumed session. It repeats those whose answers may have been lost with a node.
+func (t *tab) beginResumption() {
+	_ = t.Write([]byte(`<active xmlns='urn:xmpp:csi:0'/>`)) // after a failure, the next resumption sends it
+	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
+		t.repeat(id)
+	}
+	if len(t.steps) == 0 {
+		t.sendAll(t.page.Resumption)
+		t.checkMissed()
+	}
+}
+
+// advance takes the steps that are due, and reports whether the login or resumption is complete.
+func (t *tab) advance() bool {
+	for len(t.requests) == 0 && !t.joining() {
+		if len(t.steps) == 0 {
+			t.steps, t.requests, t.unread, t.gap = nil, nil, nil, nil
+			return true
 		}
+		step := t.steps[0]
+		t.steps = t.steps[1:]
+		step()
 	}
-	return s.login == nil
+	return false
 }
 
-func (s *session) sendRound() {
-	users := s.pool.config.Users
-	model := webchat.Login{Local: account(s.user).Local, Domain: domain, Stranger: account((s.user + users/2) % users).JID(), Rooms: s.pool.teams.roomsOf(s.user)}
-	for i, stanza := range model.Round(s.login.round) {
+func (t *tab) values() webchat.Values {
+	return webchat.Values{Local: account(t.user).Local, Domain: domain, Stranger: t.stranger(), Rooms: t.pool.teams.roomsOf(t.user),
+		Listed: t.listedRooms, Chat: t.chat, Last: t.last, After: t.position}
+}
+
+func (t *tab) stranger() string {
+	users := t.pool.config.Users
+	return account((t.user + users/2) % users).JID()
+}
+
+func (t *tab) sendAll(templates []string) {
+	for _, stanza := range t.values().Expand(templates...) {
 		room, _, isJoin := strings.Cut(string(wire.Attr([]byte(stanza), "to")), "/")
-		switch rest, isRequest := strings.CutPrefix(stanza, "<iq "); {
-		case isRequest:
-			id := fmt.Sprintf("login-%d-%d", s.login.round, i)
-			s.login.requests[id] = string(wire.Attr([]byte(rest[strings.IndexByte(rest, '<'):]), "xmlns"))
-			s.send([]byte("<iq id='" + id + "' " + rest))
+		switch {
 		case isJoin:
-			s.join(room)
+			t.join(room)
+		case !strings.HasPrefix(stanza, "<iq "):
+			t.send(t.presence())
+		case namespaceOf(stanza) == nsInbox:
+			t.list(stanza)
+		case strings.Contains(stanza, nsDisplayed):
+			t.ask(&webRequest{stanza: stanza, done: t.takeMarker})
 		default:
-			s.send(s.presence())
+			t.ask(&webRequest{stanza: stanza})
 		}
 	}
-	s.login.round++
 }
 
-// repeatRound prepares for a resumed login, whose answers may have been lost with a node.
-func (l *webLogin) repeatRound() {
-	if l != nil && len(l.requests) > 0 {
-		l.round--
-		clear(l.requests)
+func (t *tab) ask(r *webRequest) {
+	if t.requests == nil {
+		t.requests = map[string]*webRequest{}
+	}
+	t.serial++
+	id := "web-" + strconv.Itoa(t.serial)
+	t.requests[id] = r
+	r.due = time.Now().Add(answerTimeout)
+
+	rest := strings.TrimPrefix(r.stanza, "<iq ")
+	t.send([]byte("<iq id='" + id + "' " + strings.Replace(rest, "$id", id, 1)))
+}
+
+func (t *tab) repeat(id string) {
+	r := t.requests[id]
+	delete(t.requests, id)
+	t.ask(r)
+}
+
+func (t *tab) finish(id string, result []byte) {
+	r := t.requests[id]
+	delete(t.requests, id)
+	if r.done != nil {
+		r.done(result)
 	}
 }
 
-// loginAnswered takes an IQ result or error. Like the page, the login continues after an error. s is locked.
-func (s *session) loginAnswered(frame []byte) {
-	if s.login == nil {
+// answered takes an IQ result or error. Like the page, it continues after an error.
+func (t *tab) answered(frame []byte) {
+	id := string(wire.Attr(frame, "id"))
+	r := t.requests[id]
+	if r == nil {
 		return
 	}
-	id := string(wire.Attr(frame, "id"))
-	namespace, ok := s.login.requests[id]
-	delete(s.login.requests, id)
+
+	namespace := namespaceOf(r.stanza)
 	emptyNode := strings.HasSuffix(namespace, "/pubsub") && bytes.Contains(frame, []byte("<item-not-found"))
-	if ok && string(wire.Attr(frame, "type")) == "error" && !emptyNode {
-		s.pool.refused(namespace)
+	if string(wire.Attr(frame, "type")) == "result" || emptyNode {
+		t.finish(id, frame)
+		return
 	}
+
+	t.pool.refused(namespace)
+	if attrOf(frame, "error", "type") == "wait" && slices.Contains(t.page.Retried, namespace) {
+		r.due = time.Now().Add(retryDelay)
+	} else {
+		t.finish(id, nil)
+	}
+}
+
+// expireRequests repeats or gives up the requests that are due.
+func (t *tab) expireRequests(now time.Time) {
+	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
+		switch r := t.requests[id]; {
+		case now.Before(r.due):
+		case slices.Contains(t.page.Retried, namespaceOf(r.stanza)):
+			t.repeat(id)
+		default:
+			t.finish(id, nil)
+		}
+	}
+}
+
+// attrOf returns an attribute of the first element with a name; "" if there is none.
+func attrOf(frame []byte, element, name string) string {
+	return string(wire.Attr(wire.Tag(frame, element), name))
 }

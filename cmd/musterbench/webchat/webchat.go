@@ -1,7 +1,7 @@
-// Package webchat is the model of the stanzas that the web chat sends at login.
+// Package webchat is the model of what the web chat sends at a login and a resumption, and of how it connects.
 //
-// The load generator sends them, and testdata/browser/chat-login.mjs checks that the page sends the same. Both read
-// login.json. A stanza with $room is sent once per room, and a round begins when the previous one is answered.
+// The load generator follows it, and testdata/browser/chat-login.mjs checks that the page does the same. Both read
+// page.json. page-1.7.json describes the page of that release, for comparisons.
 package webchat
 
 import (
@@ -10,58 +10,109 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
+	"time"
 )
 
-//go:embed login.json
-var source []byte
+var (
+	//go:embed page.json
+	current []byte
+	//go:embed page-1.7.json
+	release17 []byte
+)
 
-var model = func() (m struct {
-	Rounds   [][]string
-	Features []string // those that cause work for the server, sorted
-}) {
-	if err := json.Unmarshal(source, &m); err != nil {
+// Pages holds the models, by the value of --login.
+var Pages = map[string]*Page{"webchat": parse(current), "webchat-1.7": parse(release17)}
+
+// Page is the behavior of one release's web chat. Its stanzas are templates for Values.Expand.
+type Page struct {
+	Login      [][]string // a round begins when the previous one is answered
+	Resumption []string
+	Check      []string // with Resumption: asks what the session has missed
+	Reload     []string // follows if it has missed something
+	Open       string   // loads a page of a chat
+
+	RepeatsFirstPage bool     // of a conversation list that has several
+	Retried          []string // namespaces of the requests that are repeated after a temporary failure
+	Features         []string // those that cause work for the server, sorted
+	Connection       Connection
+
+	capsHash string
+}
+
+// Connection describes how a page finds a node.
+type Connection struct {
+	Shuffles    bool   // the nodes, except the one that served the page
+	HeadStart   Millis // after which the next node is tried as well; 0: one at a time
+	ConnectTime Millis // for the WebSocket to open
+	LoginTime   Millis
+	HiddenDelay Millis   // at most, before a hidden tab reconnects
+	Pauses      []Millis // by the number of failed rounds over all nodes
+}
+
+// Millis is a time in milliseconds.
+type Millis int
+
+// Duration converts the time.
+func (m Millis) Duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+func parse(source []byte) *Page {
+	var p Page
+	if err := json.Unmarshal(source, &p); err != nil {
 		panic(err)
 	}
-	return m
-}()
 
-var capsHash = func() string {
-	sum := sha1.Sum([]byte("client/web//Muster chat<" + strings.Join(model.Features, "<") + "<"))
-	return base64.StdEncoding.EncodeToString(sum[:])
-}()
+	sum := sha1.Sum([]byte("client/web//Muster chat<" + strings.Join(p.Features, "<") + "<"))
+	p.capsHash = base64.StdEncoding.EncodeToString(sum[:])
+	return &p
+}
 
 // Caps returns the entity capabilities (XEP-0115) for broadcast presence.
-func Caps() string {
-	return `<c xmlns='http://jabber.org/protocol/caps' hash='sha-1' node='urn:muster:chat' ver='` + capsHash + `'/>`
+func (p *Page) Caps() string {
+	return `<c xmlns='http://jabber.org/protocol/caps' hash='sha-1' node='urn:muster:chat' ver='` + p.capsHash + `'/>`
 }
 
 // DiscoInfo returns the payload that answers a query for those capabilities.
-func DiscoInfo() string {
-	return `<query xmlns='http://jabber.org/protocol/disco#info' node='urn:muster:chat#` + capsHash + `'>` +
-		`<identity category='client' type='web' name='Muster chat'/><feature var='` + strings.Join(model.Features, `'/><feature var='`) + `'/></query>`
+func (p *Page) DiscoInfo() string {
+	return `<query xmlns='http://jabber.org/protocol/disco#info' node='urn:muster:chat#` + p.capsHash + `'>` +
+		`<identity category='client' type='web' name='Muster chat'/><feature var='` + strings.Join(p.Features, `'/><feature var='`) + `'/></query>`
 }
 
-// Login describes one user's login.
-type Login struct {
+// Values fills the templates for one user.
+type Values struct {
 	Local, Domain string
 	Stranger      string   // JID of a recent chat partner who is not a contact
 	Rooms         []string // JIDs
+	Listed        []string // rooms in the conversation list, which omits empty ones
+	Chat, Last    string   // JID and newest archive ID of the open chat; empty: none is open
+	Before, After string   // archive IDs; empty: from the end, from the start
 }
 
-// Rounds returns the number of rounds.
-func Rounds() int { return len(model.Rounds) }
+// Expand returns the stanzas for some templates: one per room for $room, $listedRoom and $emptyRoom, and none for $last
+// without an open chat. Requests have no ID yet, and keep $id.
+func (v Values) Expand(templates ...string) (stanzas []string) {
+	values := map[string]string{"domain": v.Domain, "user": v.Local + "@" + v.Domain, "nick": v.Local, "stranger": v.Stranger,
+		"chat": v.Chat, "last": v.Last, "before": v.Before, "id": "$id"}
+	if v.After != "" {
+		values["after"] = "<after>" + v.After + "</after>"
+	}
 
-// Round returns the stanzas of a round, counted from 0. Requests have no ID yet.
-func (l Login) Round(n int) (stanzas []string) {
-	values := map[string]string{"domain": l.Domain, "user": l.Local + "@" + l.Domain, "nick": l.Local, "stranger": l.Stranger, "caps": Caps()}
-	for _, template := range model.Rounds[n] {
+	listed := func(room string) bool { return slices.Contains(v.Listed, room) }
+	for _, template := range templates {
 		rooms := []string{""}
-		if strings.Contains(template, "$room") {
-			rooms = l.Rooms
+		switch {
+		case strings.Contains(template, "$room"):
+			rooms = v.Rooms
+		case strings.Contains(template, "$emptyRoom"):
+			rooms = slices.DeleteFunc(slices.Clone(v.Rooms), listed)
+		case strings.Contains(template, "$listedRoom"):
+			rooms = slices.DeleteFunc(slices.Clone(v.Rooms), func(room string) bool { return !listed(room) })
+		case strings.Contains(template, "$last") && v.Last == "":
+			continue
 		}
 		for _, room := range rooms {
-			values["room"] = room
+			values["room"], values["listedRoom"], values["emptyRoom"] = room, room, room
 			stanzas = append(stanzas, os.Expand(template, func(name string) string { return values[name] }))
 		}
 	}

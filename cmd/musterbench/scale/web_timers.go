@@ -1,0 +1,82 @@
+package scale
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/cmd/musterbench/wire"
+	"muster/internal/process/pause"
+)
+
+// The web chat's watch over its connection.
+const (
+	watchEvery = 5 * time.Second
+	silence    = 25 * time.Second // after which it requests an acknowledgement
+	ackTimeout = 6 * time.Second  // without any input, after which it reconnects
+)
+
+const (
+	watchSlices = 100 // of a pool's sessions, which take turns so that they do not all act at once
+	readEvery   = time.Minute
+)
+
+const publishMarker = `<iq type='set'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='` + nsDisplayed + `'>` +
+	`<item id='%s'><displayed xmlns='` + nsDisplayed + `'><stanza-id xmlns='urn:xmpp:sid:0' by='%s' id='read-%d'/></displayed></item></publish>` +
+	`<publish-options><x xmlns='jabber:x:data' type='submit'>` +
+	`<field var='FORM_TYPE' type='hidden'><value>http://jabber.org/protocol/pubsub#publish-options</value></field>` +
+	`<field var='pubsub#persist_items'><value>true</value></field><field var='pubsub#max_items'><value>max</value></field>` +
+	`<field var='pubsub#access_model'><value>whitelist</value></field>` +
+	`<field var='pubsub#send_last_published_item'><value>never</value></field></x></publish-options></pubsub></iq>`
+
+type keepalive struct {
+	heard time.Time // zero: not connected
+	asked time.Time // of the oldest unanswered <r/>; zero: none
+}
+
+func (k *keepalive) hear(frame []byte) {
+	k.heard = time.Now()
+	if wire.Named(frame, "a") {
+		k.asked = time.Time{}
+	}
+}
+
+func (k *keepalive) expectAck(now time.Time) {
+	if k.asked.IsZero() {
+		k.asked = now
+	}
+}
+
+// watchTabs runs the timers of all web chats.
+func (p *pool) watchTabs(ctx context.Context) {
+	for turn := 0; pause.For(ctx, watchEvery/watchSlices) == nil; turn++ {
+		for i := turn % watchSlices; i < len(p.sessions); i += watchSlices {
+			s := p.sessions[i]
+			s.Lock()
+			s.tab.watch(time.Now())
+			s.Unlock()
+		}
+	}
+}
+
+func (t *tab) watch(now time.Time) {
+	if t.heard.IsZero() || t.LoggedOut() {
+		return
+	}
+	t.expireRequests(now)
+	t.continueLogin()
+
+	if t.Online() && t.pool.config.reads(t.user) && now.After(t.nextMarker) {
+		t.nextMarker = now.Add(readEvery)
+		t.ask(&webRequest{stanza: fmt.Sprintf(publishMarker, t.stranger(), t.JID, t.serial)})
+	}
+
+	switch quiet := now.Sub(t.heard); {
+	case t.dialer == nil:
+	case !t.asked.IsZero() && min(quiet, now.Sub(t.asked)) > ackTimeout:
+		t.Disconnect()
+	case quiet > silence:
+		t.expectAck(now)
+		t.RequestAck()
+	}
+}
