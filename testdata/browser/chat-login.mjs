@@ -1,15 +1,17 @@
-// The web chat's login sends exactly the stanzas of musterbench's model, shows names, and then sends nothing while idle.
+// The web chat's login and resumption send exactly the stanzas of musterbench's model. It shows names, and sends nothing while idle.
+// MODEL=page-1.7.json checks that model instead, with BIN set to the programs of that release.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { eventually, interruptible } from "./chat-devices.mjs";
 import { PATIENCE, browse, chat, cluster, muster, xml } from "./desk.mjs";
 
-const MODEL = "cmd/musterbench/webchat/login.json";
+const MODEL = `cmd/musterbench/webchat/${process.env.MODEL ?? "page.json"}`;
 const IDLE = 35_000; // ms; two runs of the page's periodic work
-/** @type {{rounds: string[][], features: string[]}} */
+/** @type {{login: string[][], resumption: string[], check: string[], reload: string[], open: string}} */
 const model = JSON.parse(readFileSync(new URL(`../../${MODEL}`, import.meta.url), "utf8"));
 const problems = [], { domain, nodes } = cluster(), tag = Date.now().toString(36), password = "a long enough password";
 const rooms = ["a", "b", "c"].map((name) => `${name}-${tag}@conference.${domain}`);
@@ -22,8 +24,19 @@ const importRows = (kind, rows) => execFileSync(process.env.BIN + "/muster", ["-
 /** @type {(stanza: string) => string} A stanza's kind, type, addressee and payload, without IDs and values. */
 function signature(stanza) {
   const head = stanza.slice(0, stanza.indexOf(">"));
-  return [/<(\w+)/.exec(head), / type='(\w+)/.exec(head), / to='([^'/]+)/.exec(head), /<([\w-]+ xmlns='[^']+')/.exec(stanza), / (?:node|affiliation)='([^']+)/.exec(stanza)]
-    .flatMap((match) => match?.[1] ?? []).join(" ");
+  return [/<(\w+)/.exec(head), / type='(\w+)/.exec(head), / to='([^'/]+)/.exec(head), /<([\w-]+ xmlns='[^']+')/.exec(stanza), / (?:node|affiliation)='([^']+)/.exec(stanza),
+    / var='(with|ids)'/.exec(stanza), /(?:<max>|max_items=')(\d+)/.exec(stanza)].flatMap((match) => match?.[1] ?? []).join(" ");
+}
+
+/** @type {(stanza: string) => string | undefined} */
+const idOf = (stanza) => /^<iq[^>]* id=['"](\w+)/.exec(stanza)?.[1];
+
+/** Publishes a read marker from another device. */
+async function readElsewhere() {
+  const own = await chat(user), node = "urn:xmpp:mds:displayed:0";
+  const marker = xml("displayed", node, xml("stanza-id", { xmlns: "urn:xmpp:sid:0", by: user.jid, id: "elsewhere" }));
+  await own.iqCaller.set(xml("pubsub", "http://jabber.org/protocol/pubsub", xml("publish", { node }, xml("item", { id: members[0].jid }, marker))));
+  await own.stop();
 }
 
 /** Stores bookmarks with the page's options, and chats with users who are not contacts. */
@@ -39,6 +52,9 @@ async function prepare() {
     await own.send(xml("message", { to: stranger.jid, type: "chat" }, xml("body", {}, "Hello")));
     await own.iqCaller.get(xml("ping", "urn:xmpp:ping"), domain);
   }
+  await own.send(xml("presence", { to: `${rooms[0]}/Una` }, xml("x", "http://jabber.org/protocol/muc")));
+  await own.send(xml("message", { to: rooms[0], type: "groupchat" }, xml("body", {}, "The other rooms are empty")));
+  await own.iqCaller.get(xml("query", "http://jabber.org/protocol/disco#info"), rooms[0]);
   await own.stop();
 }
 
@@ -46,7 +62,12 @@ importRows("user", ["user,password,name", ...users.map((u) => `${u.jid},${passwo
 importRows("room", ["room,owner,members,members only", ...rooms.map((room) => `${room},${members[0].jid},"${user.jid},${members[1].jid}",yes`)]);
 await prepare();
 const { id } = JSON.parse(muster("announcement", "send", "Sent while you were offline", "--expires", "1h", "--json"));
-const expected = model.rounds.flat().flatMap((s) => (s.includes("$room") ? rooms.map((room) => s.replace("$room", room)) : s))
+
+/** @type {(name: string, values: string[]) => (template: string) => string[]} */
+const forEach = (name, values) => (template) => (template.includes(name) ? values.map((value) => template.replace(name, value)) : [template]);
+/** @type {(templates: string[]) => string[]} */
+const signatures = (templates) => templates.flatMap(forEach("$room", rooms))
+  .flatMap(forEach("$listedRoom", rooms.slice(0, 1))).flatMap(forEach("$emptyRoom", rooms.slice(1)))
   .map((s) => signature(s.replace("$domain", domain).replace("$caps", "<c xmlns='http://jabber.org/protocol/caps' node='urn:muster:chat'/>"))).sort();
 
 const { browser, page } = await browse((text) => problems.push(text), ["--ignore-certificate-errors"]);
@@ -55,27 +76,51 @@ const shows = (text) => page.waitForFunction((t) => document.body.innerText.incl
 try {
   /** @type {string[]} without answers to the server's requests */
   const sent = [];
+  const unanswered = new Set();
   const network = await page.createCDPSession();
   await network.send("Network.enable");
   network.on("Network.webSocketFrameSent", ({ response: { payloadData } }) => {
     if (/^<(message|presence|iq(?! type='result'))/.test(payloadData)) sent.push(signature(payloadData));
+    if (/^<iq type='[gs]et'/.test(payloadData)) unanswered.add(idOf(payloadData));
   });
+  network.on("Network.webSocketFrameReceived", ({ response }) => unanswered.delete(idOf(response.payloadData)));
+  /** @type {(...templates: string[]) => Promise<void>} A surplus stanza that comes late fails the next check. */
+  const sends = async (...templates) => {
+    const expected = signatures(templates);
+    for (const end = Date.now() + PATIENCE; sent.length < expected.length && Date.now() < end;) await sleep(100);
+    assert.deepEqual(sent.splice(0).sort(), expected);
+    await eventually(async () => assert.deepEqual([...unanswered], []));
+  };
+  await page.evaluateOnNewDocument(interruptible);
   await browser.defaultBrowserContext().overridePermissions(`https://${nodes[0].addresses.https}`, ["notifications"]); // the page then asks about Web Push
   await page.goto(`https://${nodes[0].addresses.https}/chat/`);
   await page.locator("#name").fill(user.jid);
   await page.locator("#pass").fill(password);
   await page.keyboard.press("Enter");
   for (const { name } of strangers) await shows(name);
-  for (const end = Date.now() + PATIENCE; sent.length < expected.length && Date.now() < end;) await sleep(100);
-  assert.deepEqual(sent.splice(0).sort(), expected);
+  await sends(...model.login.flat());
+  await page.evaluate((hash) => { location.hash = hash; }, encodeURIComponent(strangers[0].jid));
+  await sends(model.open, // and the card beside the chat:
+    `<iq type='get' to='${strangers[0].jid}'><vCard xmlns='vcard-temp'/></iq>`,
+    "<iq type='get' to='$domain'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>");
+
+  await page.evaluate(() => { window.asleep = true; window.socket.close(); });
+  if (model.check.length) await readElsewhere(); // the model of release 1.7.0 covers only resumptions without a change
+  await page.evaluate(() => { window.asleep = false; });
+  await sends(...model.resumption, ...model.check, ...model.reload);
+
+  await page.evaluate(() => window.socket.close());
+  await sends(...model.resumption, ...model.check);
   await sleep(IDLE);
   assert.deepEqual(sent, [], `the page sent more than ${MODEL} lists, or is not silent while idle: ${sent}`);
-  console.log(`ok   chat: the login sends the model's ${expected.length} stanzas, and none while idle`);
+  console.log("ok   chat: a login and two resumptions send the model's stanzas, and none while idle");
 
   await shows("Sent while you were offline");
   assert.equal(JSON.parse(muster("announcement", "list", "--json")).announcements.find((a) => a.id === id).delivered, 1);
   await page.evaluate((hash) => { location.hash = hash; }, encodeURIComponent(rooms[0]));
   for (const { name } of members) await shows(name);
+  await page.waitForFunction(() => document.querySelector(".words")?.textContent.includes("The other rooms are empty"), { polling: 200 });
+  await page.waitForSelector(".pins-button");
   assert.deepEqual(sent.filter((s) => s.includes(`search.${domain}`)), [], "members' names come with the member list");
   assert.deepEqual(problems, []);
   console.log("ok   chat: members' names and a stored announcement are shown");

@@ -153,6 +153,7 @@ packages firefox-esr
 node "$HERE/chat-firefox.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/chat-day.mjs"
+node "$HERE/chat-failover.mjs"
 node "$HERE/sso.mjs"
 node "$HERE/compliance.mjs"
 node "$HERE/restore.mjs"

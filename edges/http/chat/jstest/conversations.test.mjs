@@ -55,6 +55,7 @@ async function play(seed) {
     server.post(server.room && what.kind === 'retraction' && random(2) ? { ...what, kind: 'moderation', author: pick(['', 'eve']) } : what);
   };
   const transfer = () => { for (let n = random(6); n > 0; n--) pick([server.up, server.results, server.down, server.down]).shift()?.(); };
+  const reconnect = () => (random(3) && talks.sync.loaded ? server.resume() : server.connect());
   const actions = [
     post, post, post, transfer, transfer, transfer, transfer, transfer, transfer, transfer, passTime,
     () => random(2) || server.say(invent('me')),
@@ -63,7 +64,7 @@ async function play(seed) {
     () => archive.length && !random(3) && talk.history.locate(pick(archive.filter((r) => r.kind === 'message')).sid),
     () => { const cursor = pick(talk.timeline.sections)[pick(['older', 'newer'])]; if (cursor) talk.history.fill(cursor); },
     () => { session.open = random(3) ? null : talk; talks.count(talk); },
-    () => session.stream.online || server.connect(),
+    () => session.stream.online || reconnect(),
     () => { if (!random(2)) { server.disconnect(); for (let n = pick([0, 2, 30]); n > 0; n--) post(); } },
   ];
   server.bounce = () => !random(5) && 'wait';
@@ -73,10 +74,17 @@ async function play(seed) {
       pick(actions)();
       await new Promise(setImmediate);
     }
-    if (!session.stream.online) server.connect();
+    if (!session.stream.online) reconnect();
     await server.settle(passTime);
     assert.deepEqual({ unread: talk.unread, mentioned: talk.mentioned }, server.counts());
     if (talk.history.current) checkMessages(server);
+
+    server.disconnect();
+    for (let n = random(3); n > 0; n--) post();
+    server.resume();
+    await server.settle(passTime);
+    talk.count();
+    assert.deepEqual({ unread: talk.unread, mentioned: talk.mentioned }, server.counts());
   }
   await loadAll(server);
   assert.equal(talk.timeline.sections.length, 1);
@@ -92,6 +100,79 @@ test('messages and counts match the archive after live messages, pages, disconne
     await play(seed).catch((cause) => { throw new Error(`seed ${seed}: ${cause.message}`, { cause }); });
   }
 });
+
+for (const [what, meanwhile, lists, unread, preview] of [
+  ['nothing', () => {}, 0, 2, 'live'],
+  ['a message that the server repeats', (server) => server.post({ author: 'ben', text: 'repeated' }), 0, 3, 'repeated'],
+  ['a lost carbon copy', (server) => server.post({ author: 'me', text: 'reply' }), 1, 0, 'reply'],
+  ['a lost read marker', (server) => server.mark(server.archive[1].sid), 1, 0, 'live'],
+]) {
+  test(`after ${what}, a resumption ${lists ? 'reads' : 'keeps'} the conversation list`, async () => {
+    const server = new Server(), { talk } = server;
+    server.post({ author: 'ben', text: 'listed' }, false);
+    server.connect();
+    await server.settle(passTime);
+    server.post({ author: 'ben', text: 'live' });
+    await server.settle(passTime);
+
+    server.disconnect();
+    meanwhile(server);
+    server.resume();
+    await server.settle(passTime);
+
+    assert.deepEqual([server.lists - 1, talk.unread, talk.latest.text], [lists, unread, preview]);
+  });
+}
+
+test('a retracted message does not return as the preview after a resumption', async () => {
+  const server = new Server(), target = server.post({ author: 'me', text: 'secret' }, false);
+  server.connect();
+  await loadAll(server);
+  server.post({ author: 'me', kind: 'retraction', target });
+  await server.settle(passTime);
+
+  server.disconnect();
+  server.resume();
+  await server.settle(passTime);
+
+  assert(server.talk.latest.gone);
+});
+
+test('a room whose replay is cut short is counted in full', async () => {
+  const server = new Server({ room: true, pageSize: 250 });
+  server.post({ author: 'ben', text: 'first' }, false);
+  server.connect();
+  await loadAll(server);
+
+  server.disconnect();
+  for (let n = 0; n < 260; n++) server.post({ author: 'ben', text: 'repeated' });
+  server.post({ author: 'ben', text: '@me' }, false);
+  server.resume();
+  await server.settle(passTime);
+
+  assert.deepEqual([server.talk.unread, server.talk.mentioned], [262, true]);
+});
+
+for (const missed of [0, 1]) {
+  test(`a read room with ${missed} mentions between the list and the join is counted, and loaded only if necessary`, async () => {
+    const server = new Server({ room: true }), { talks, talk, session } = server;
+    server.marker = server.post({ author: 'ben', text: 'read' }, false).sid;
+    server.connect();
+    await server.settle(passTime);
+
+    if (missed) server.post({ author: 'ben', text: '@me before the join' }, false);
+    talks.joined(talk, true);
+    await server.settle(passTime);
+    server.post({ author: 'ben', text: '@me after the join' });
+    await server.settle(passTime);
+    assert.deepEqual([talk.unread, talk.mentions, talk.history.current], [1 + missed, 1 + missed, !!missed]);
+
+    session.open = talk;
+    talks.count(talk);
+    await server.settle(passTime);
+    assert.deepEqual([talk.unread, talk.messages.length], [0, 2 + missed]);
+  });
+}
 
 test('a conversation is not marked as read before it has caught up', async () => {
   const server = new Server(), { talk, talks, session } = server;

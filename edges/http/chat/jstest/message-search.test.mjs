@@ -1,9 +1,11 @@
+import './page.mjs';
 import { offlineSession, rendered } from './render.mjs';
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { MessageSearch } from '../static/message-search.ts';
+import { searchMessages } from '../static/views/message-search.tsx';
 import { ns, parse } from '../static/xml.js';
 
 const ben = 'ben@example.test', carla = 'carla@example.test', desk = 'desk@conference.example.test', vault = 'vault@conference.example.test';
@@ -76,4 +78,23 @@ test('the conversation and the dates are fields of the MAM query', () => {
   s.stream.id = () => 'q';
   void new MessageSearch(s, { words: 'invoice', conversation: ben, start: Date.UTC(2026, 0, 1), end: Date.UTC(2026, 0, 2) - 1 }).more();
   assert.match(s.stream.sent.join(), /'with'><value>ben@example.test<.*'start'><value>2026-01-01T00:00:00.000Z<.*'end'><value>2026-01-01T23:59:59.999Z</);
+});
+
+test('the members of a room that was never opened are offered as senders', async () => {
+  const { s } = sessionWith({ '': [], [desk]: [] });
+  s.rooms.at(desk).here = true;
+  s.talks.get(desk, true);
+  const requested = new Promise((resolve) => {
+    s.stream.get = async () => {
+      resolve();
+      return parse(`<iq><query xmlns='${ns.mucAdmin}'><item affiliation='member' jid='${carla}'/></query></iq>`);
+    };
+  });
+
+  searchMessages();
+  await requested;
+  await rendered();
+  await rendered();
+
+  assert(document.querySelector(`[name=sender] [value='${carla}']`));
 });

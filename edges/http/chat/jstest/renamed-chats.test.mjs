@@ -109,3 +109,55 @@ test('messages are sent without an archive query, including stored ones that hav
   await chats();
   assert.deepEqual([server.archive.map((row) => row.id), talks.waiting], [['old', id], []]);
 });
+
+test("a contact's chat that was only listed when its rename was missed moves once it is opened", async () => {
+  const { server, rows, rename, chats, session, talks } = await setUp();
+  session.people.roster.set('eve@x', {});
+  rows.push({ sid: '9', jid: 'eve@x', inner: '<body>listed</body>' });
+  talks.resume();
+  await chats();
+
+  server.disconnect();
+  rename({ 'eve@x': 'eva@x' });
+  server.resume();
+  await chats();
+  session.open = talks.get('eve@x');
+  talks.count(session.open);
+
+  assert.deepEqual(Object.keys(await chats()), ['eva@x', 'ben@x']);
+});
+
+for (const [partner, opened] of [['non-contact', false], ['non-contact', true], ['contact', true]]) {
+  test(`a resumption moves the listed chat of a renamed ${partner}${opened ? ', with a draft from the outage' : ''}`, async () => {
+    const { server, rows, rename, chats, session, talks } = await setUp();
+    if (partner === 'contact') session.people.roster.set('eve@x', {});
+    rows.push({ sid: '9', jid: 'eve@x', inner: '<body>listed</body>' });
+    talks.resume();
+    await chats();
+
+    server.disconnect();
+    rename({ 'eve@x': 'eva@x' });
+    if (opened) {
+      session.open = talks.get('eve@x');
+      talks.draft(session.open, 'for Eve');
+    }
+    server.resume();
+
+    assert.deepEqual(Object.keys(await chats()), ['eva@x', 'ben@x']);
+    assert.deepEqual([session.open.jid, session.open.draft], opened ? ['eva@x', 'for Eve'] : ['ben@x', 'for Ben']);
+  });
+}
+
+test('a second check before the list is read does not undo a swap', async () => {
+  const { rows, rename, chats, session, talks } = await setUp();
+  rows.push({ sid: '9', jid: 'eve@x', inner: '<body>listed</body>' });
+  talks.resume();
+  await chats();
+
+  rename({ 'ben@x': 'eve@x', 'eve@x': 'ben@x' });
+  await talks.renames.check();
+  await talks.renames.check();
+
+  assert.deepEqual(await chats(), { 'ben@x': 'listed', 'eve@x': 'hello,secret' });
+  assert.deepEqual([session.open.jid, session.open.draft], ['eve@x', 'for Ben']);
+});

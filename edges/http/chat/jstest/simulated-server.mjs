@@ -25,6 +25,10 @@ export class Server {
   /** @type {string[]} */
   rejected = [];
   marker = '';
+  /** How often the conversation list was requested. */
+  lists = 0;
+  /** @type {Set<Row>} sent to the session, but not received */
+  #undelivered = new Set();
   /** @type {() => string | false} the type of the error with which to bounce the next stanza */
   bounce = () => false;
 
@@ -34,16 +38,21 @@ export class Server {
     const nothing = () => {};
     this.session = {
       me, place: 0, store: new Map(), settings: {}, changed: nothing, watching: () => true, name: (jid) => jid,
-      people: { lookup: { request: nothing } },
+      people: { roster: new Map(), lookup: { request: nothing } },
       uploads: { refused: new Set() },
       on: { composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, readable: () => true, nick: () => 'me',
-        isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),
+        replays: () => listed, isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),
       },
       stream: { online: true, send: (text, attempt) => this.session.stream.online && this.up.push(() => this.#receive(text, attempt)) > 0 },
-      archive: { page: (query) => this.#request(() => this.#page(query)) },
+      archive: { page: (query) => this.#request(() => this.#page(query)), newest: () => this.#request(() => this.archive.at(-1)?.sid) },
       inbox: { list: () => this.#request(() => (listed ? this.#list() : room ? [] : refuse('service-unavailable'))) },
+      loadMarkers: async () => {
+        const sid = await this.#request(() => this.marker, true);
+        if (sid && sid !== this.talks.markers.stored.get(this.jid)) this.talks.marked(this.jid, sid);
+        return sid ? [{ jid: this.jid, sid }] : [];
+      },
       publish: (_, __, marker) => this.#request(() => this.mark(/ id='(.*?)'/.exec(marker)[1])),
     };
     this.talks = Object.assign(new Conversations(this.session), { ready: true });
@@ -74,7 +83,14 @@ export class Server {
   }
 
   /** @param {Row} row */
-  deliver({ el }) { if (this.session.stream.online) this.down.push(() => this.talks.take(el)); }
+  deliver(row) {
+    this.#undelivered.add(row);
+    if (!this.session.stream.online) return;
+    this.down.push(() => {
+      this.#undelivered.delete(row);
+      this.talks.take(row.el);
+    });
+  }
 
   /** @param {string} sid */
   mark(sid) {
@@ -99,7 +115,19 @@ export class Server {
     this.requests.clear();
   }
 
+  /** Resumes after a crash, which has lost the read markers, the carbon copies and the messages of a remote room. */
+  resume() {
+    this.session.stream.online = true;
+    const repeated = [...this.#undelivered].filter((row) => (this.room ? this.session.rooms.replays() : row.author !== 'me'));
+    this.#undelivered.clear();
+    for (const row of repeated) this.deliver(row);
+    this.talks.outbox.restart();
+    this.talks.resume(true);
+    this.talks.outbox.flush();
+  }
+
   connect() {
+    this.#undelivered.clear();
     this.session.stream.online = true;
     if (this.marker) this.talks.marked(this.jid, this.marker);
     this.talks.outbox.restart();
@@ -142,12 +170,14 @@ export class Server {
   }
 
   #list() {
+    this.lists++;
     const last = this.archive.findLast((r) => r.kind === 'message');
     return last ? [{ jid: this.jid, room: this.room, counts: { ...this.counts(), id: this.archive.at(-1).sid }, last, invitations: [] }] : [];
   }
 
-  /** @param {{before?: string, after?: string, ids?: string[]}} query */
-  #page({ before, after, ids }) {
+  /** @param {{room?: string, before?: string, after?: string, ids?: string[]}} query */
+  #page({ room, before, after, ids }) {
+    if (this.room && !room) return { results: [], first: '', last: '', complete: true };
     if (ids) return { results: this.archive.filter((r) => ids.includes(r.sid)) };
     const at = this.archive.findIndex((r) => r.sid === (before || after));
     if (at < 0 && (before || after)) refuse('item-not-found');
@@ -166,15 +196,16 @@ export class Server {
     });
   }
 
-  /** @param {() => unknown} answer */
-  #request(answer) {
+  /** @type {(answer: () => unknown, ordered?: boolean) => Promise<unknown>} ordered: no event overtakes the result */
+  #request(answer, ordered = false) {
     return new Promise((resolve, reject) => {
       if (!this.session.stream.online) throw new Error('offline');
       this.requests.add(reject);
       this.up.push(() => {
         try {
           const result = answer();
-          this.results.push(() => this.down.push(() => resolve(result)));
+          const send = () => this.down.push(() => resolve(result));
+          if (ordered) send(); else this.results.push(send);
         } catch (error) { reject(error); }
       });
     });

@@ -27,6 +27,12 @@ export class Archive {
     return true;
   }
 
+  /** Returns the newest ID in a room's archive; undefined if it is empty. */
+  async newest(room) {
+    const answer = await this.session.stream.get(xml`<metadata xmlns='${ns.mam}'/>`, room);
+    return child(child(answer, 'metadata', ns.mam), 'end')?.getAttribute('id');
+  }
+
   /**
    * Returns messages, oldest first, and whether there are no further ones. room: whose archive, else one's own;
    * person: what was exchanged with them; text: only what has these words; ids: only these archive IDs; before or after: an id, '' for the end;

@@ -49,7 +49,11 @@ export class Calls {
   async loadPolicy() {
     const { stream, domain } = this.session;
     const answer = await stream.get(xml`<query xmlns='${ns.info}'/>`, domain).catch(() => undefined);
-    if (!answer) return;
+    if (answer) this.takePolicy(answer);
+  }
+
+  /** @param {Element} answer the domain's service discovery information */
+  takePolicy(answer) {
     const features = children(child(answer, 'query'), 'feature').map((f) => f.getAttribute('var'));
     this.enabled = !features.includes('urn:muster:calls:disabled');
     this.screenSharing = !features.includes('urn:muster:calls:screen-sharing-disabled');
@@ -83,7 +87,7 @@ export class Calls {
     const call = this.active;
     this.#connectedAt = Date.now();
     call?.reconnected();
-    this.loadPolicy();
+    if (!this.enabled) this.loadPolicy(); // otherwise each call reads it
     if (this.softphone.allowed) this.softphone.load(); // a report of voice messages may have been missed
     if (call?.state !== 'ringing') return;
     const entry = await this.#archived(call.jid, call.id); // carbon copies may have been missed

@@ -2,6 +2,8 @@
 
 import { tick } from './conversation.js';
 import { invitationIn } from './message.js';
+import { MissedEvents } from './missed-events.ts';
+import { keepTrying } from './retry.ts';
 
 /** @import { Summary } from './conversation.js' */
 /** @import { Conversations } from './conversations.js' */
@@ -30,11 +32,16 @@ export class ConversationSync {
   #running = 0;
   #scheduled = false;
   #scanned = '';
+  #interrupted = 0;
+  /** When the list was last found to need reading, and when the last one that arrived was requested. */
+  #outdated = 0;
+  #listed = 0;
 
   /** @param {Conversations} talks */
   constructor(talks) {
     this.talks = talks;
     this.session = talks.session;
+    this.missed = new MissedEvents(this.session);
   }
 
   /**
@@ -53,11 +60,33 @@ export class ConversationSync {
    */
   outdated(talk) { if (talk?.estimated || this.#running) this.schedule(); }
 
+  /** Reads the list again if it precedes an interruption, in which the event of a rename may have been lost. */
+  suspectRename() { if (this.#requested < this.#interrupted) this.schedule(); }
+
+  interrupt() {
+    this.#interrupted = tick();
+    this.missed.interrupt(this.talks.markers.stored);
+  }
+
+  /** Reads the list after a resumption, unless the page has missed nothing. */
+  async resumed() {
+    const interrupted = this.#interrupted;
+    const invited = this.session.rooms.invitations.size > 0; // another device's answer need not change a marker
+    const newest = this.#listed > this.#outdated && !invited ? await this.missed.check() : undefined;
+    if (interrupted !== this.#interrupted) return; // the next connection checks again
+
+    if (newest !== undefined) { this.missed.complete(newest); return; }
+    await keepTrying(this.session.stream, () => this.session.loadMarkers()); // the list omits the rooms of other servers
+    await this.refresh();
+  }
+
   schedule(delay = refreshDelay) {
+    this.#outdated = tick();
     if (this.#scheduled) return;
     this.#scheduled = true;
     setTimeout(() => {
       this.#scheduled = false;
+      if (this.#listed > this.#outdated) return;
       if (this.#running) this.schedule(); // a slow answer must not be superseded forever
       else if (this.session.stream.online) this.refresh();
     }, delay);
@@ -65,6 +94,7 @@ export class ConversationSync {
 
   async refresh() {
     const { session, talks } = this;
+    this.#outdated = tick();
     const requested = this.#requested = tick();
     const offered = [...session.rooms.invitations.values()];
     this.#running++;
@@ -78,6 +108,10 @@ export class ConversationSync {
       for (const entry of entries ?? []) this.#take(entry, requested);
       this.#mentioning = (entries ?? []).filter((e) => e.room && e.counts.mentioned).map((e) => e.jid);
       if (entries) session.rooms.listedInvitations(entries.flatMap((e) => e.invitations), offered);
+      if (entries && requested > this.#interrupted) {
+        this.#listed = requested;
+        this.missed.complete(entries.find((e) => !e.room)?.counts.id ?? '');
+      }
       Object.assign(this, { loaded: true, failed: false });
       for (const talk of talks.all.values()) {
         talk.summary = this.summary(talk.jid, talk.room);

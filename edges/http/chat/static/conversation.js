@@ -97,6 +97,7 @@ export class Conversation {
     const unarchived = this.messages.filter((m) => m.state === 'failed' || (!m.sid && (!m.mine || unsent(m))));
     this.timeline = new Timeline();
     this.history = new History(this.timeline, this.history.query, this.history.changed);
+    this.summary &&= { ...this.summary, preview: undefined };
     this.fresh = this.found = this.backlog = this.since = undefined;
     for (const m of unarchived) this.timeline.add(m);
   }
@@ -127,6 +128,18 @@ export class Conversation {
     if (this.fresh && !m.mine) this.fresh.count++;
     if (impliesRead(m)) this.#unarchived = [];
     else if (!m.mine && !m.sid) this.#unarchived.push(m);
+  }
+
+  /** Whether the counts or the preview would be different without the loaded history, because the summary is too old. */
+  outgrewSummary() {
+    if (!this.history.current) return false;
+    const [summarized, loaded] = [false, true].map((current) => {
+      this.history.current = current;
+      this.count();
+      const { unread, mentions, latest } = this;
+      return [unread, mentions, latest?.sid, latest?.text, !!latest?.gone].join();
+    });
+    return summarized !== loaded;
   }
 
   /** @returns {Message | undefined} the message that the read marker has moved to */

@@ -18,6 +18,7 @@ import { child, ns, parse, textOf, xml } from './xml.js';
 const typingTimeout = 30_000;
 const retryDelay = 3000; // ms for each consecutive failure of an archive query
 const maxCounted = 5000; // messages that are loaded to count a conversation that the server does not list
+const longReplay = 250; // messages of a room after an interruption; the server repeats at most 1,000
 
 export class Conversations {
   /** @type {Map<string, Conversation>} */
@@ -28,6 +29,9 @@ export class Conversations {
   #paused = new WeakSet();
   /** @type {WeakSet<Conversation>} those that must catch up although they are not open */
   #needed = new WeakSet();
+  /** @type {WeakMap<Conversation, number>} how many messages each room has sent since the last interruption */
+  #replayed = new WeakMap();
+  #listing = Promise.resolve();
 
   /** @param {any} session */
   constructor(session) {
@@ -107,6 +111,7 @@ export class Conversations {
     if (!jid || !m || (m.type === 'headline' && !m.text)) return;
     if (m.type === 'error') { this.#bounced(el, m.id, jid); return; }
     const group = m.type === 'groupchat';
+    if (m.sid && !group) this.sync.missed.received(m.sid);
     if (group && m.subject !== undefined && m.text === undefined) session.rooms.subject(jid, m);
     const talk = group && !hasContent(m) ? this.all.get(jid) : this.get(jid, group);
     if (!talk || (group && !talk.room)) return; // a contact cannot pose as a room
@@ -117,6 +122,7 @@ export class Conversations {
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
     const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
+    if (group && !talk.history.current) this.#countReplayed(talk);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);
     this.count(talk);
@@ -158,15 +164,31 @@ export class Conversations {
   /** Records that the connection is lost. Even a resumed session may have missed carbon copies. */
   interrupt() {
     this.#paused = new WeakSet();
-    for (const talk of this.all.values()) talk.history.interrupt();
+    this.#replayed = new WeakMap();
+    this.sync.interrupt();
+    for (const talk of this.all.values()) {
+      if (talk.history.loading || talk.outgrewSummary()) this.#needed.add(talk);
+      talk.history.interrupt();
+    }
   }
 
-  /** Catches up after a login or a resumption. */
-  async resume() {
+  /**
+   * Makes a room catch up if its replay may be cut short.
+   * @param {Conversation} talk
+   */
+  #countReplayed(talk) {
+    const count = (this.#replayed.get(talk) ?? 0) + 1;
+    this.#replayed.set(talk, count);
+    if (count === longReplay) this.#needed.add(talk);
+  }
+
+  /** Catches up after a login or, with sameSession, a resumption. */
+  async resume(sameSession = false) {
     this.markers.resend();
     this.renames.check();
     for (const talk of this.all.values()) this.#load(talk);
-    await this.sync.refresh();
+    this.#listing = sameSession ? this.sync.resumed() : this.sync.refresh();
+    await this.#listing;
   }
 
   /**
@@ -178,7 +200,7 @@ export class Conversations {
     talk.tracked ||= talk.mentioned; // joining does not read a mention
     talk.summary = this.sync.summary(talk.jid, true);
     talk.history.interrupt();
-    await talk.history.catchUp();
+    if (!bookmarked || !(await this.#listedAsRead(talk))) await talk.history.catchUp();
     if (talk.history.current && !talk.seen && !talk.tracked && !(bookmarked && (talk.summary || !this.sync.loaded))) {
       talk.tracked = true; // the history so far is read, on every device
       talk.seen = talk.messages.findLast((m) => m.sid && !m.live)?.sid ?? '';
@@ -186,6 +208,22 @@ export class Conversations {
       this.markers.flush();
     }
     this.count(talk);
+  }
+
+  /**
+   * Whether a joined room can do without its history until it is opened: the list shows nothing unread, and no message
+   * came between the list and the join.
+   * @param {Conversation} talk
+   */
+  async #listedAsRead(talk) {
+    const { archive, open, rooms } = this.session;
+    if (talk === open || this.waiting.some(({ to }) => to === talk.jid)) return false; // the archive may have them already
+    await this.#listing;
+
+    const { id, unread, more, preview } = talk.summary ?? {};
+    if (!id || unread || more || talk.messages.length) return false;
+    if (preview) preview.mine = rooms.isMe(talk.jid, preview); // the join has revealed the own occupant ID
+    return id === await archive.newest(talk.jid).catch(() => undefined);
   }
 
   /**
@@ -208,7 +246,8 @@ export class Conversations {
     const counting = this.sync.loaded && !talk.summary;
     if (!history.current) {
       const missedCall = talk.unread && talk.summary?.preview?.call; // the preview lacks its outcome
-      if (this.#needed.has(talk) || counting || missedCall || talk === open) history.catchUp();
+      const replayed = talk.room && !talk.more && rooms.replays(talk.jid);
+      if (this.#needed.has(talk) || (counting && !replayed) || missedCall || talk === open) history.catchUp();
     } else if (counting && talk.more && newest.older && newest.messages.length < maxCounted) history.fill(newest.older);
   }
 
@@ -224,6 +263,8 @@ export class Conversations {
     }
     this.count(talk);
     if (talk.history.skipped && talk.summary && !talk.exact) this.sync.schedule(); // the gap may hold messages that are newer than the list
+    const previewed = !talk.room && talk.history.current && talk.summary?.preview?.sid;
+    if (previewed && talk.timeline.position(previewed) === undefined) this.sync.suspectRename();
     this.session.changed();
   }
 

@@ -63,9 +63,8 @@ export class Inbox {
   async list() {
     /** @type {Entry[]} */
     const entries = [];
-    const first = await this.#page(entries, '');
-    for (let after = first; after;) after = await this.#page(entries, after);
-    if (first) await this.#page(entries, ''); // a message that arrived meanwhile has moved its conversation to the front
+    let after = '';
+    do after = await this.#page(entries, after); while (after); // the cursor keeps the order of the first page
     return entries;
   }
 

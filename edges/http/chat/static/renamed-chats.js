@@ -46,7 +46,8 @@ export class RenamedChats {
     for (const key of store.keys()) if (key.startsWith(prefix) && store.get(key)) talks.get(key.slice(prefix.length));
     const chats = [...talks.all.values()].filter(isChat).map((talk) => {
       const archived = talk.messages.filter((m) => m.sid); // the newest may be from the JID's next holder
-      return { talk, timeline: talk.timeline, ids: [archived[0]?.sid, archived.at(-1)?.sid, store.get(prefix + talk.jid)].filter(Boolean) };
+      const ids = [this.#previewID(talk), archived[0]?.sid, archived.at(-1)?.sid, store.get(prefix + talk.jid)];
+      return { talk, timeline: talk.timeline, ids: ids.filter(Boolean) };
     });
     /** @type {Map<string, string | undefined>} */
     const found = new Map(), pending = [...new Set(chats.flatMap((chat) => chat.ids))];
@@ -62,6 +63,16 @@ export class RenamedChats {
       return [...new Set(jids)].filter((jid) => jid !== talk.jid).map((jid) => ({ from: talk, to: talks.get(jid), follow: jid === jids.at(-1) }));
     });
     if (moves.length) this.#apply(moves);
+  }
+
+  /**
+   * Identifies the partner of a chat that is listed but not loaded.
+   * @param {Conversation} talk
+   */
+  #previewID(talk) {
+    const { people, open } = this.session, sid = talk.summary?.preview?.sid;
+    if (people.roster.has(talk.jid) && talk !== open && !talk.draft) return undefined; // a roster push makes the page read the list
+    return sid && talk.timeline.position(sid) === undefined ? sid : undefined;
   }
 
   /**

@@ -8,6 +8,7 @@ import { knownOccupants } from './known-occupants.js';
 import { OccupantList, readOccupant } from './occupant-list.js';
 import { configure, readPermissions } from './owner.js';
 import { loadPins } from './pins.js';
+import { isTemporary, keepTrying } from './retry.ts';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 import { refusal } from './stream.js';
 import { tr } from './texts.js';
@@ -43,6 +44,10 @@ export class Rooms {
   isGroupChat(jid) { return isGroupChatJID(jid) && !this.#givenName(jid); }
 
   joined(jid) { return !!this.all.get(jid)?.here; }
+
+  /** Whether the server repeats the messages of a room that a resumed session has missed. */
+  replays(jid) { return this.joined(jid) && jid.endsWith(`@${this.session.services.rooms}`); }
+
   nick(jid) { return this.all.get(jid)?.nick ?? this.session.name(this.session.me); }
   isMe(jid, m) {
     const room = this.all.get(jid);
@@ -166,7 +171,7 @@ export class Rooms {
   #sized(room, large) {
     if (large === !!room.list) return;
     room.list = large ? new OccupantList(this.session, room.jid) : undefined;
-    if (!large && room.here) this.loadMembers(room);
+    if (room.here) this.#refreshMembers(room);
   }
 
   async #in(room, created) {
@@ -182,7 +187,8 @@ export class Rooms {
       const talk = this.session.talks.get(room.jid, true);
       this.dismissInvitation(room.jid).catch(() => this.invitations.delete(room.jid));
       Object.assign(room, { here: true, unreachable: false, make: undefined, described: this.#describe(room) });
-      if (!room.list) this.loadMembers(room);
+      room.opened = this.session.open === talk;
+      this.#refreshMembers(room);
       room.resolve?.();
       await this.session.talks.joined(talk, room.saved);
     } catch (error) {
@@ -192,9 +198,28 @@ export class Rooms {
     this.session.changed();
   }
 
+  /** Loads the members and pins of a room when they are first needed. */
+  opened(jid) {
+    const room = this.all.get(jid);
+    if (!room?.here || room.opened) return;
+    room.opened = true;
+    if (!isGroupChatJID(jid)) this.#refreshMembers(room);
+    this.#refreshPins(room);
+  }
+
+  /** A group chat needs its members for its title. */
+  #refreshMembers(room) {
+    if (!room.list && (room.opened || isGroupChatJID(room.jid))) keepTrying(this.session.stream, () => this.#readMembers(room));
+  }
+
+  #refreshPins(room) { if (room.opened) keepTrying(this.session.stream, () => loadPins(this.session, room)); }
+
   /** Learns who belongs to a room, if one may know: those who are not here as well. */
-  async loadMembers(room) {
-    const lists = await Promise.all(affiliations.map((is) => this.session.stream.get(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='${is}'/><nick xmlns='http://jabber.org/protocol/nick'/></query>`, room.jid).catch(() => null)));
+  loadMembers(room) { return this.#readMembers(room).catch(() => {}); }
+
+  async #readMembers(room) {
+    const refused = (error) => { if (isTemporary(error)) throw error; };
+    const lists = await Promise.all(affiliations.map((is) => this.session.stream.get(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='${is}'/><nick xmlns='http://jabber.org/protocol/nick'/></query>`, room.jid).catch(refused)));
     const items = lists.flatMap((answer) => children(child(answer, 'query'), 'item'));
     room.members = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('affiliation')]));
     room.memberNames = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('nick') || textOf(i, 'nick')]));
@@ -212,13 +237,16 @@ export class Rooms {
   }
 
   /** Reads a room's current name, type, permissions and pins. */
-  async #describe(room) {
-    const info = child(await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid).catch(() => null), 'query');
+  #describe(room) { return keepTrying(this.session.stream, () => this.#loadInfo(room)); }
+
+  async #loadInfo(room) {
+    if (room.leaving) return;
+    const info = child(await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid), 'query');
     if (!info) return;
     room.features = new Set(children(info, 'feature').map((f) => f.getAttribute('var')));
     if (room.list) room.list.count = Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'muc#roominfo_occupants')?.textContent) || room.list.count;
     room.permissions = readPermissions(info);
-    loadPins(this.session, room).catch(() => {}); // opening the list tries again and shows the error
+    this.#refreshPins(room);
     const has = (name) => room.features.has(name);
     const title = child(info, 'identity')?.getAttribute('name');
     Object.assign(room, { title: title === room.jid.split('@')[0] ? '' : title, persistent: has('muc_persistent'), closed: has('muc_membersonly') });
@@ -349,11 +377,13 @@ export class Rooms {
     this.invitations.set(invitation.room, invitation);
     this.session.people.lookup.request(invitation.by);
     if (live) this.session.on.asked(invitation);
-    this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room).then((answer) => { // hidden ones do not say
+    keepTrying(this.session.stream, async () => {
+      if (this.invitations.get(invitation.room) !== invitation) return;
+      const answer = await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room); // hidden ones do not say
       const name = child(child(answer, 'query'), 'identity')?.getAttribute('name');
       invitation.name = name === local(invitation.room) ? undefined : name;
       this.session.changed();
-    }, () => {});
+    });
     this.session.changed();
   }
 

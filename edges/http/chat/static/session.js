@@ -20,6 +20,7 @@ import { Preferences, preferencesNode } from './preferences.ts';
 import { isExternalRoom, markExternal } from './names.js';
 import { Status, statusNode } from './status.js';
 import { WebPush } from './web-push.js';
+import { keepTrying } from './retry.ts';
 import { Rooms } from './rooms.js';
 import { Store, kept, leave, place } from './store.js';
 import { Stream } from './stream.js';
@@ -30,6 +31,7 @@ const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.corre
   `${ns.bookmarks}+notify`, `${ns.displayed}+notify`, `${statusNode}+notify`, `${preferencesNode}+notify`, ...callsSupported() ? jingleFeatures : []].sort();
 export const portraitSide = 256; // px of one's own picture
 const identity = `client/web//${clientName}`;
+const unprobedServices = ['Publish-subscribe', 'User directory', 'File transfer proxy']; // as the server names them; none hosts rooms or uploads
 
 export class Session {
   /** on: changed(), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */
@@ -69,6 +71,7 @@ export class Session {
     s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
       online: (fresh, moved) => s.#online(fresh, moved),
       offline: () => { s.away = Date.now(); s.talks.interrupt(); s.changed(); },
+      canWait: () => document.visibilityState !== 'visible' && !s.calls.active && !s.talks.waiting.length && !s.uploads.all.size,
       retry: (at) => { s.next = at; s.changed(); },
       ended: (reason) => { s.#end(); on.ended(reason); },
       token: (token) => { s.token = token; store.set('token-issued', Date.now()); if (stay) kept.set({ jid, token, agent }); },
@@ -126,12 +129,12 @@ export class Session {
     const { stream, talks, people, rooms } = this;
     if (moved) this.log.moved = { at: Date.now(), took: Date.now() - (stream.since ?? Date.now()), fresh };
     this.calls.online();
-    this.push.sync();
+    if (fresh || !this.push.current) this.push.sync();
     this.since ??= Date.now();
     this.away = this.next = undefined;
     this.changed();
     if (!fresh || document.visibilityState !== 'visible') stream.look(document.visibilityState === 'visible');
-    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume()); people.lookup.flush(); return; } // else the setup below was interrupted
+    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume(true)); people.lookup.flush(); return; } // else the setup below was interrupted
     this.me = bare(stream.jid) || this.me;
     if (fresh) talks.outbox.restart();
     rooms.disconnected();
@@ -140,19 +143,21 @@ export class Session {
     this.caps ??= await capabilities();
     this.status.announce();
     people.lookup.request(this.me); // the default nickname in rooms
-    const settled = await Promise.allSettled([
-      this.#items(statusNode).then(([item]) => this.status.take(item)),
-      people.load(),
-      this.blocking.load(),
+    const { sessions } = stream;
+    await Promise.all([
+      this.#load(() => this.#items(statusNode).then(([item]) => this.status.take(item))),
+      this.#load(() => people.load()),
+      this.#load(() => this.blocking.load()),
       this.preferences.load(),
-      this.inbox.loadFormerJIDs(),
-      this.#items(ns.displayed).then((items) => { for (const i of items) this.#mark(i); }),
+      this.#load(() => this.inbox.loadFormerJIDs()),
+      this.#load(() => this.loadMarkers()),
       people.lookup.flush(),
-      this.#services(),
+      this.#load(() => this.#domainFeatures()),
+      this.#load(() => this.#services()),
     ]);
-    if (settled.some((s) => s.status === 'rejected') && !stream.online) return; // it was lost again
+    if (!stream.online || stream.sessions !== sessions) return; // it was lost again
     rooms.rejoin();
-    await Promise.all([this.#bookmarks(), talks.resume()]);
+    await Promise.all([this.#load(() => this.#items(ns.bookmarks).then((items) => rooms.bookmarked(items))), talks.resume()]);
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     for (const { to } of talks.outbox.refused) if (talks.all.get(to)?.room) rooms.listUnjoined(to);
     const unjoined = talks.sync.mentioningRooms().filter((jid) => !rooms.at(jid)); // the member got no bookmark for them
@@ -168,40 +173,37 @@ export class Session {
     this.changed();
   }
 
-  /** Joins the bookmarked rooms. It retries, since their messages would otherwise stay hidden. */
-  #bookmarks() {
-    return this.#items(ns.bookmarks).then((items) => this.rooms.bookmarked(items), (error) => {
-      if (this.stream.state !== 'ended' && (error.type ?? 'wait') === 'wait') setTimeout(() => this.#bookmarks(), 5000);
-    });
+  #load(load) { return keepTrying(this.stream, () => load().then(() => this.changed())); }
+
+  async #domainFeatures() {
+    const answer = await this.stream.get(xml`<query xmlns='${ns.info}'/>`, this.domain);
+    this.services.passwords = children(child(answer, 'query'), 'feature').some((f) => f.getAttribute('var') === ns.register);
+    this.calls.takePolicy(answer);
   }
 
   async #services() {
-    const own = this.stream.get(xml`<query xmlns='${ns.info}'/>`, this.domain).then((answer) => { // whether people may change their password
-      this.services.passwords = children(child(answer, 'query'), 'feature').some((f) => f.getAttribute('var') === ns.register);
-    }, () => {});
     const answer = await this.stream.get(xml`<query xmlns='${ns.items}'/>`, this.domain);
-    await own;
     // The server names the MUC services of peer clusters like this. They are not queried: a peer may be slow.
     const listed = children(child(answer, 'query'), 'item'), onPeer = (item) => /^Rooms \(.+\)$/.test(item.getAttribute('name'));
-    const items = listed.filter((item) => !onPeer(item)), peers = listed.filter(onPeer).map((item) => item.getAttribute('jid')), conferences = [];
+    const items = listed.filter((item) => !onPeer(item) && !unprobedServices.includes(item.getAttribute('name')));
+    const peers = listed.filter(onPeer).map((item) => item.getAttribute('jid')), conferences = [];
     this.services.otherRooms = this.services.peerRooms = peers;
     this.calls.discovered(listed);
-    const probes = items.map(async (item, position) => {
+    const probes = items.map((item, position) => this.#load(async () => {
       const jid = item.getAttribute('jid');
-      const info = child(await this.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).catch(() => null), 'query');
+      const info = child(await this.stream.get(xml`<query xmlns='${ns.info}'/>`, jid), 'query');
       const has = (name) => children(info, 'feature').some((f) => f.getAttribute('var') === name);
       if (has(ns.muc)) { // the cluster's own service is listed first
         conferences[position] = jid;
         [this.services.rooms, ...this.services.otherRooms] = [...conferences.filter(Boolean), ...peers];
       }
       if (has(ns.upload)) this.services.upload = { jid, max: Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'max-file-size')?.textContent) || Infinity };
-    });
-    if (items.some((item) => !item.hasAttribute('name'))) Promise.all(probes).then(() => this.changed());
+    }));
     await Promise.all(probes.filter((_, i) => items[i].hasAttribute('name'))); // unnamed services are remote and may be slow
   }
 
-  #items(node) {
-    return this.stream.get(xml`<pubsub xmlns='${ns.pubsub}'><items node='${node}'/></pubsub>`).then((answer) => children(child(child(answer, 'pubsub'), 'items'), 'item'), (error) => {
+  #items(node, max) {
+    return this.stream.get(xml`<pubsub xmlns='${ns.pubsub}'><items node='${node}'${max && xml` max_items='${max}'`}/></pubsub>`).then((answer) => children(child(child(answer, 'pubsub'), 'items'), 'item'), (error) => {
       if (error.condition === 'item-not-found') return [];
       throw error;
     });
@@ -223,13 +225,17 @@ export class Session {
     return publish(ns.avatarMeta, id, xml`<metadata xmlns='${ns.avatarMeta}'><info id='${id}' type='${blob.type}' bytes='${bytes.length}' width='${portraitSide}' height='${portraitSide}'/></metadata>`);
   }
 
-  #mark(item, delayed = false) {
+  /** Applies and returns the read markers: all, or the newest max. */
+  async loadMarkers(max) {
+    const markers = (await this.#items(ns.displayed, max)).flatMap((item) => this.#marker(item));
+    for (const { jid, sid } of markers) if (this.talks.markers.stored.get(jid) !== sid) this.talks.marked(jid, sid);
+    return markers;
+  }
+
+  #marker(item) {
     const jid = item.getAttribute('id'), marker = child(child(item, 'displayed', ns.displayed), 'stanza-id');
     const dismissal = marker?.getAttribute('by') === this.me && !jid.includes('/') && this.rooms.has(jid); // of an invitation
-    if (!marker) return;
-
-    const sid = dismissal ? '' : marker.getAttribute('id');
-    if (!delayed || this.talks.markers.stored.get(jid) !== sid) this.talks.marked(jid, sid);
+    return marker ? [{ jid, sid: dismissal ? '' : marker.getAttribute('id') }] : [];
   }
 
   /** Keeps something for all devices, which nobody else may read. */
@@ -276,7 +282,7 @@ export class Session {
   /** After a failover, the server repeats recent markers as delayed events. The page may have seen them. */
   #markerEvent(item, delayed) {
     const { talks, rooms: { invitations } } = this, jid = item.getAttribute('id');
-    this.#mark(item, delayed);
+    for (const { sid } of this.#marker(item)) if (!delayed || talks.markers.stored.get(jid) !== sid) talks.marked(jid, sid);
 
     if (!delayed) invitations.delete(jid); // answered on some device
     else if (invitations.has(jid)) talks.sync.schedule(); // the invitation may be newer than the marker
@@ -289,6 +295,7 @@ export class Session {
     const reply = (content) => this.stream.send(xml`<iq type='result' id='${el.getAttribute('id')}'${from && xml` to='${from}'`}>${content}</iq>`);
     const own = !from || bare(from) === this.me;
     const list = own && { [ns.roster]: this.people, [ns.blocking]: this.blocking }[payload?.namespaceURI];
+    if (list === this.people && child(payload, 'item')?.getAttribute('subscription') === 'remove') this.talks.sync.suspectRename();
     if (list) { list.pushed(payload); reply(''); } else if (payload?.namespaceURI === ns.ping) reply('');
     else if (payload?.namespaceURI === ns.jingle) this.calls.request(el);
     else if (payload?.namespaceURI === ns.info) {

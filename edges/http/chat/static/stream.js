@@ -1,13 +1,14 @@
 // A person's XMPP stream (RFC 7395) that outlives its connections: it is resumed (XEP-0198), at another node if need be.
 
+import { Dialer, connectTime } from './dialer.ts';
 import { tr } from './texts.js';
 import { child, children, ns, parse, textOf, xml } from './xml.js';
 import { bearerToken, fromBase64, hashedToken, plain, scram, toBase64, tokenMechanism } from './scram.js';
 
-const connectTime = 6000; // for a node to answer
 const silence = 25_000; // after which a node is asked whether it is there
 const patience = 6000; // for its answer
-const pauses = [0, 500, 1000, 2000, 4000, 8000]; // between rounds over all nodes
+export const pauses = [0, 500, 1000, 2000, 4000, 8000]; // between rounds over all nodes
+export const hiddenDelay = 10_000; // at most, before a hidden tab reconnects
 const answerTime = 30_000; // for a request
 const partingTime = 2000; // for a node to make a token void
 
@@ -28,13 +29,15 @@ export function refusal(el) {
 
 /**
  * who: {local, domain, password?, bearer?, token?, agent, tag}. on: functions that are told
- * of online(fresh, moved), offline(), retry(at), ended(reason), token(text), stanza(el), acked(id).
+ * of online(fresh, moved), offline(), retry(at), ended(reason), token(text), stanza(el), acked(id). on.canWait() says whether other clients may reconnect first.
  */
 export class Stream {
   constructor(who, nodes, on) {
     Object.assign(this, { who, nodes, on, at: 0, round: 0, state: 'idle', unacked: [], requests: new Map(), handled: 0, acked: 0, previous: '', jid: '' });
     this.serial = Math.random().toString(36).slice(2, 8);
     this.count = 0;
+    this.sessions = 0;
+    this.dialer = new Dialer(() => this.hurry());
   }
 
   get online() { return this.state === 'online'; }
@@ -45,9 +48,9 @@ export class Stream {
   async start() {
     this.state = 'connecting';
     let last;
-    for (this.at = 0; this.at < this.nodes.length; this.at++) {
+    for (let i = 0; i < this.nodes.length || this.dialer.waiting; i++) {
       try {
-        await this.#attempt();
+        await this.#attempt(this.nodes[i]);
         this.ticker = setInterval(() => this.#watch(), 5000);
         return;
       } catch (error) {
@@ -74,13 +77,19 @@ export class Stream {
     this.#end();
     if (!this.who.token()) return;
     this.parting = true;
-    await Promise.race([this.#attempt().catch(() => {}), new Promise((r) => { setTimeout(r, partingTime); })]); // without an answer it ends by its age
+    await Promise.race([this.#attempt(this.node).catch(() => {}), new Promise((r) => { setTimeout(r, partingTime); })]); // without an answer it ends by its age
+    this.dialer.close();
     this.socket?.close();
   }
 
   /** Tries at once: the network is back, or somebody looks. */
   hurry() {
-    if (this.state === 'waiting') { clearTimeout(this.timer); this.round = 0; this.#again(); } else if (this.online) this.#ask();
+    if (this.online) this.#ask();
+    if (this.state !== 'waiting') return;
+    clearTimeout(this.timer);
+    this.dialer.close(); // they may have begun on another network
+    this.round = 0;
+    this.#again();
   }
 
   /** Logs in anew with another password, since the token of before is void. The session goes on. */
@@ -129,12 +138,13 @@ export class Stream {
     this.state = 'ended';
     clearInterval(this.ticker);
     clearTimeout(this.timer);
+    this.dialer.close();
     this.socket?.close();
     for (const r of this.requests.values()) { clearTimeout(r.timer); r.reject(new Refused('offline', tr`You are logged out.`)); }
     this.requests.clear();
   }
 
-  #lost(socket) {
+  #lost(socket, canWait = false) {
     if (socket !== this.socket || !this.online) return;
     this.state = 'waiting';
     this.socket = null;
@@ -142,32 +152,39 @@ export class Stream {
     this.since = Date.now();
     this.round = 0;
     this.on.offline();
-    this.#again();
+    if (canWait) this.#pause(Math.random() * hiddenDelay);
+    else this.#again();
   }
 
   async #again() {
     this.state = 'connecting';
+    const first = this.at;
     for (let i = 0; i < this.nodes.length && this.state === 'connecting'; i++) {
       try {
-        await this.#attempt();
+        await this.#attempt(this.nodes[(first + i) % this.nodes.length]);
         return;
       } catch (error) {
         if (this.state === 'ended') return;
         if (error instanceof Refused && !error.passing && !error.elsewhere) { this.#end(); this.on.ended(error); return; }
-        this.at = (this.at + 1) % this.nodes.length;
       }
     }
     if (this.state !== 'connecting') return;
     this.state = 'waiting';
-    const pause = pauses[Math.min(++this.round, pauses.length - 1)] * (0.75 + Math.random() / 2);
-    this.on.retry(Date.now() + pause);
-    this.timer = setTimeout(() => this.#again(), pause);
+    this.at = first;
+    this.#pause(pauses[Math.min(++this.round, pauses.length - 1)] * (0.75 + Math.random() / 2));
   }
 
-  /** Connects to the present node and logs in. */
-  #attempt() {
+  #pause(time) {
+    this.on.retry(Date.now() + time);
+    this.timer = setTimeout(() => this.#again(), time);
+  }
+
+  /** Connects to a node, unless one that was tried before answers first, and logs in. */
+  async #attempt(node) {
+    const { url, socket } = await this.dialer.dial(node);
+    this.at = this.nodes.indexOf(url);
+    this.socket = socket;
     return new Promise((resolve, reject) => {
-      const socket = this.socket = new WebSocket(this.node, 'xmpp');
       let step = (el) => this.#open(el, socket);
       const fail = (error) => {
         clearTimeout(timer);
@@ -176,7 +193,6 @@ export class Stream {
         reject(error);
       };
       let timer = setTimeout(() => fail(new Error('no answer')), connectTime);
-      socket.onopen = () => socket.send(String(xml`<open xmlns='${ns.framing}' to='${this.who.domain}' from='${this.who.local}@${this.who.domain}' version='1.0'/>`));
       socket.onclose = () => { queue = queue.then(() => (step ? fail(new Error('closed')) : this.#lost(socket))); }; // after a redirect that is still queued
       let queue = Promise.resolve(); // cryptography takes its time: what comes meanwhile waits
       socket.onmessage = ({ data }) => {
@@ -185,11 +201,12 @@ export class Stream {
           if (!step) { this.#receive(el, socket); return; }
           step = await step(el);
           clearTimeout(timer);
-          if (step) { timer = setTimeout(() => fail(new Error('no answer')), 2 * connectTime); return; }
-          socket.onclose = () => this.#lost(socket);
+          if (step) { timer = setTimeout(() => fail(new Error('no answer')), connectTime); return; }
+          socket.onclose = () => this.#lost(socket, this.on.canWait?.()); // a failing node closes thousands at once
           resolve();
         }).catch(fail);
       };
+      socket.send(String(xml`<open xmlns='${ns.framing}' to='${this.who.domain}' from='${this.who.local}@${this.who.domain}' version='1.0'/>`));
     });
   }
 
@@ -272,6 +289,7 @@ export class Stream {
       Object.assign(this, { previous: enabled?.getAttribute('id') ?? '', handled: 0, acked: 0, unacked: [] });
       for (const r of this.requests.values()) { clearTimeout(r.timer); r.reject(new Refused('offline', tr`The connection was lost. Try again.`)); }
       this.requests.clear();
+      this.sessions++;
       this.#stand(true);
       return null;
     };

@@ -1,5 +1,6 @@
 // This browser's Web Push subscription, for notifications while the chat is closed. worker.js displays them.
 
+import { unsupported } from './conversation-sync.js';
 import { keepPage } from './offline.js';
 import { toBase64 } from './scram.js';
 import { pushLogin } from './store.js';
@@ -33,13 +34,25 @@ export class WebPush {
   note = '';
   #queue = Promise.resolve();
   #started = false;
+  /** @type {{token?: string} | undefined} the login token at the last sync, if that succeeded */
+  #synced;
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
 
-  /** Makes the subscription match the settings. It runs at every connection, because the login token may be a new one. */
+  /** Whether a resumed session can do without a sync. */
+  get current() { return !!this.#synced && this.#synced.token === this.session.token; }
+
+  /** Makes the subscription match the settings and the login token. */
   sync() {
-    return this.#queue = this.#queue.then(() => this.#register())
+    const register = async () => {
+      const { token } = this.session;
+      this.#synced = undefined;
+      const note = await this.#register();
+      if (note !== undefined) this.#synced = { token };
+      return note ?? '';
+    };
+    return this.#queue = this.#queue.then(register)
       .catch((error) => tr`You are not notified while the chat is closed: ${error.text || error.message}`)
       .then((note) => { this.note = note; this.session.changed(); });
   }
@@ -58,7 +71,7 @@ export class WebPush {
     this.#started = true;
   }
 
-  /** @returns {Promise<string>} the note */
+  /** @returns {Promise<string | undefined>} the note; undefined if the server did not answer */
   async #register() {
     const { stream, store, shared, settings, stay, sso, token, userAgent: agent } = this.session;
     if (globalThis.Notification?.permission !== 'granted') return '';
@@ -68,7 +81,9 @@ export class WebPush {
     }
     const wanted = (shared.get('settings') ?? settings).notify !== 'never'; // another tab may have changed it
     if (!wanted) await this.end();
-    const key = child(await stream.get(xml`<push xmlns='${ns.chat}'/>`).catch(() => null), 'push')?.getAttribute('key');
+    const answer = await stream.get(xml`<push xmlns='${ns.chat}'/>`).catch((/** @type {unknown} */ error) => (unsupported(error) ? null : undefined));
+    if (answer === undefined) return undefined;
+    const key = child(answer, 'push')?.getAttribute('key');
     if (!key) return ''; // the browser contacts its vendor only if the administrator allows it
     if (!wanted) return stream.set(xml`<push xmlns='${ns.chat}' agent='${agent}'/>`).then(() => '');
     if (!sso && !(stay && token)) return tr`To be notified while the chat is closed, choose “Stay logged in on this device” when you log in.`;

@@ -1,6 +1,7 @@
 // Starts and ends the session: by password, stored token or single sign-on.
 
 import { signal } from '@preact/signals';
+import { shuffled } from '../dialer.ts';
 import { alertEvents } from '../notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
@@ -32,7 +33,7 @@ let singleSignOn = false;
 
 function socketURLs(): string[] {
   const hosts = (dataset.nodes ?? '').split(' ').filter(Boolean), url = (host: string) => `wss://${host}/xmpp-websocket`;
-  return [...new Set([url(location.host), dataset.socket ?? '', ...hosts.map(url)])].filter(Boolean);
+  return [...new Set([url(location.host), dataset.socket ?? '', ...shuffled(hosts.map(url))])].filter(Boolean);
 }
 
 /** The JID for a typed name, escaped by XEP-0106. The domain may be omitted if the cluster has only one. */

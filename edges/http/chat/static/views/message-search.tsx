@@ -41,6 +41,7 @@ function Messages(props: Props) {
   const [text, setText] = useState(props.words ?? '');
   const [filter, setFilter] = useState({ conversation: props.conversation ?? '', sender: '', from: '', to: '' });
   const words = text.trim(), { conversation, sender, from, to } = filter;
+  useEffect(() => { for (const jid of conversation ? [conversation] : s.rooms.all.keys()) s.rooms.opened(jid); }, [conversation]); // for the senders
   const search = useMemo(() => (words.length > 1 || sender || from || to
     ? new MessageSearch(s, { words, conversation, sender, start: localTime(from, '00:00:00'), end: localTime(to, '23:59:59.999') }) : undefined), [words, filter]);
   const [started, setStarted] = useState<MessageSearch>();
@@ -50,7 +51,8 @@ function Messages(props: Props) {
   }, [search]);
 
   const hits = search?.hits ?? [], busy = !!search && (search.busy || started !== search);
-  const senderChoices = useMemo(() => choices(s, [sender === s.me ? '' : sender, ...senders(s, hits, conversation)]), [filter, hits.length]);
+  const loadedRooms = [...s.rooms.all.values()].filter((room) => room.members).length;
+  const senderChoices = useMemo(() => choices(s, [sender === s.me ? '' : sender, ...senders(s, hits, conversation)]), [filter, hits.length, loadedRooms]);
   const conversationChoices = useMemo(() => choices(s, [conversation, ...s.talks.recent().map((talk) => talk.jid)]), [conversation]);
   const bind = (key: keyof typeof filter) => ({
     name: key, value: filter[key], onChange: ({ currentTarget }: { currentTarget: { value: string } }) => setFilter({ ...filter, [key]: currentTarget.value }),

@@ -46,6 +46,7 @@ export function route(jumping = false): void {
   if (talk) {
     talk.since ??= 0;
     s.preferences.opened(talk.jid);
+    s.rooms.opened(talk.jid);
     if (talk.unread) talk.fresh = { count: talk.unread };
   }
   for (const listener of [...listeners]) listener({ talk, jumping, unjoined });

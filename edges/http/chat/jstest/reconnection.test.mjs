@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import test from 'node:test';
+
+import './browser.mjs';
+import { connectTime, headStart } from '../static/dialer.ts';
+import { Stream, hiddenDelay, pauses } from '../static/stream.js';
+
+const features = "<features><authentication xmlns='urn:xmpp:sasl:2'><mechanism>PLAIN</mechanism></authentication></features>";
+const success = "<success xmlns='urn:xmpp:sasl:2'><bound xmlns='urn:xmpp:bind:0'/></success>";
+
+/** @typedef {(socket: {onopen?: () => void, onclose?: () => void}) => void} Behavior what a node does with a connection */
+
+/** @type {(seconds: number) => Behavior} */
+const opens = (seconds) => (socket) => setTimeout(() => socket.onopen?.(), seconds * 1000);
+/** @type {(seconds: number) => Behavior} */
+const closes = (seconds) => (socket) => setTimeout(() => socket.onclose?.(), seconds * 1000);
+const up = opens(0), dead = closes(0), silent = () => {};
+
+/**
+ * Starts a login on a virtual clock.
+ * @param {import('node:test').TestContext} t
+ * @param {Record<string, Behavior>} nodes
+ */
+function logIn(t, nodes, hidden = false) {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  t.mock.method(Math, 'random', () => 0.5);
+  const sockets = [];
+  globalThis.WebSocket = class {
+    constructor(url) {
+      this.url = url;
+      sockets.push(this);
+      nodes[url](this);
+    }
+    close() { this.closed = true; }
+    send(text) { for (const data of text.startsWith('<open') ? ['<open/>', features] : [success, '<features/>']) this.onmessage({ data }); }
+  };
+
+  const on = { online() {}, offline() {}, retry() {}, canWait: () => hidden };
+  const stream = new Stream({ local: 'me', domain: 'example.test', password: 'secret', token: () => '' }, Object.keys(nodes), on);
+  const refusal = stream.start().catch((error) => error.condition);
+
+  /** Returns the whole seconds until the stream is online or has ended, and the nodes that it is then connected to. */
+  const outcome = async () => {
+    let ms = 0;
+    for (; !stream.online && stream.state !== 'ended' && ms < 60_000; ms += 50) {
+      t.mock.timers.tick(50);
+      await new Promise(setImmediate);
+    }
+    return [Math.floor(ms / 1000), ...sockets.filter((s) => !s.closed).map((s) => s.url)];
+  };
+  return { stream, sockets, refusal, outcome };
+}
+
+for (const [name, nodes, want] of [
+  ['passes over a dead node at once', { a: dead, b: up, c: up }, [0, 'b']],
+  ['passes over a silent node', { a: silent, b: up, c: up }, [4, 'b']],
+  ['keeps its place in a queue', { a: dead, b: opens(14), c: opens(14) }, [14, 'b']],
+  ['takes the shorter queue', { a: dead, b: closes(15), c: opens(6) }, [10, 'c']],
+]) {
+  test(`a login ${name}`, async (t) => assert.deepEqual(await logIn(t, nodes).outcome(), want));
+
+  test(`a reconnection ${name}`, async (t) => {
+    const now = { a: up, b: up, c: up }, { stream, sockets, outcome } = logIn(t, now);
+    await outcome();
+
+    Object.assign(now, nodes);
+    stream.socket.onclose();
+
+    assert.deepEqual(await outcome(), want);
+    assert.deepEqual([stream.node, sockets.filter((s) => s.url === 'b').length], [want[1], 1]);
+  });
+}
+
+test("musterbench's model has the page's timeouts", () => {
+  const { connection } = JSON.parse(readFileSync(new URL('../../../../cmd/musterbench/webchat/page.json', import.meta.url), 'utf8'));
+  assert.deepEqual(connection, { shuffles: true, headStart, connectTime, loginTime: connectTime, hiddenDelay, pauses });
+});
+
+test('a login fails when no node answers', async (t) => {
+  const { outcome, refusal } = logIn(t, { a: silent, b: dead });
+  assert.deepEqual([await outcome(), await refusal], [[20], 'unreachable']);
+});
+
+test('a silent node does not delay further attempts at the others', async (t) => {
+  const nodes = { a: up, b: dead }, { stream, outcome } = logIn(t, nodes);
+  await outcome();
+
+  nodes.a = silent;
+  setTimeout(() => { nodes.b = up; }, 5000);
+  stream.socket.onclose();
+
+  assert.deepEqual(await outcome(), [5, 'b']);
+});
+
+test('a hidden tab lets others reconnect first, until it is shown', async (t) => {
+  const { stream, outcome } = logIn(t, { a: up }, true);
+  await outcome();
+
+  stream.socket.onclose();
+  assert.deepEqual(await outcome(), [5, 'a']);
+
+  stream.socket.onclose();
+  stream.hurry();
+  assert.deepEqual(await outcome(), [0, 'a']);
+});
