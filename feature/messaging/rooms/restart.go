@@ -25,7 +25,7 @@ const (
 
 // savedRooms is the content of savedRoomsFile.
 type savedRooms struct {
-	Expires time.Time `json:"expires"` // no session can resume later
+	Expires time.Time `json:"expires"` // only earlier releases read it
 	Rooms   []update  `json:"rooms"`
 }
 
@@ -91,14 +91,15 @@ func (f *Feature) handOverAll(ctx context.Context) {
 	}
 }
 
-// loadRooms reads and deletes the file, which is valid for one start only.
+// loadRooms reads and deletes the file, which is valid for one start only. Its age does not matter, because saved
+// sessions can resume however long the node was stopped.
 func (f *Feature) loadRooms(path string) error {
 	file, err := f.reg.Env().FS.Open(path)
 	if err != nil {
 		return err
 	}
 	var saved savedRooms
-	if err := errors.Join(json.NewDecoder(file).Decode(&saved), file.Close(), f.reg.Env().FS.Remove(path)); err != nil || time.Now().After(saved.Expires) {
+	if err := errors.Join(json.NewDecoder(file).Decode(&saved), file.Close(), f.reg.Env().FS.Remove(path)); err != nil {
 		return err
 	}
 	for _, up := range saved.Rooms {
