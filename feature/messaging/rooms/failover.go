@@ -11,6 +11,7 @@ import (
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
@@ -447,20 +448,22 @@ func (r *room) followNodes(c *router.Ctx) {
 // lookAgain is the time between two looks whether a session can still be resumed.
 const lookAgain = 10 * time.Second
 
-// expect waits for a session whose node is gone, as long as the message log has it.
+// expect waits for a session whose node is gone, as long as the message log has it and its user can log in.
 func (r *room) expect(c *router.Ctx, s *seat) {
 	c.After(lookAgain, func(c *router.Ctx) {
 		if !s.away || r.seats[s.jid] != s {
 			return
 		}
 		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
-		if recorded && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
+		account, exists := user.Get(c.State(), s.jid.Bare().String())
+		resumable := recorded && exists && account.Active() // a revocation ends only the sessions that some node holds
+		if resumable && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
 			r.expect(c, s)
 			return
 		}
 		occupant := r.jid.WithResource(s.who.nick)
 		r.drop(c, s)
-		if recorded { // it was resumed from a record that predates its join
+		if resumable { // it was resumed from a record that predates its join
 			r.notifyRemoved(c, membership(router.Member{Session: rec.ID, Claims: rec.Claims, JID: s.jid}, rec.Node, occupant, "", nil))
 		}
 	})
