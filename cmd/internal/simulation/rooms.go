@@ -215,7 +215,7 @@ func (w *world) readable(reader *account, t *token, room string) bool {
 // authorInDoubt reports whether a room message's JID had another holder within the clock tolerance of ethical walls (walls.md).
 func (w *world) authorInDoubt(t *token) bool {
 	const tolerance = 10*time.Second + clientTimeout
-	name := w.versions[t.first].name(t.from)
+	name, _, _ := strings.Cut(t.session.jid, "@") // the first version of its window can precede a rename
 	for i, v := range w.versions[:len(w.versions)-1] {
 		next := w.versions[i+1]
 		changed := slices.ContainsFunc(w.accounts, func(a *account) bool { return a != t.from && (v.name(a) == name) != (next.name(a) == name) })

@@ -112,7 +112,9 @@ func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
 		})
 		c.counted[i] = m.applied[i]
 	}
-	if isolated, _ := n.Router().Isolated(); m.ready && !isolated && len(w.inForce()) == 1 {
+	if isolated, _ := n.Router().Isolated(); isolated {
+		m.outages.note() // a withdrawal lasts until the node rejoins, and logged sees only its start
+	} else if m.ready && len(w.inForce()) == 1 {
 		w.checkHomes(c, m, n)
 	}
 }
