@@ -14,7 +14,6 @@ import (
 
 // Limits and delays for batching writes to the message log.
 const (
-	writeOverlap       = 10 * time.Millisecond  // time to collect entries for the next log record while an earlier record is still uncommitted, as on a slow WAN
 	maxRecordsInFlight = 4                      // with this many log records uncommitted, further records are proposed at a slower rate (see writeSlow)
 	writeSlow          = 50 * time.Millisecond  // delay between log records while maxRecordsInFlight are uncommitted; writing never stops, so stuck records cannot block new ones
 	maxRecordEntries   = 64                     // maximum number of entries in one log record
@@ -34,8 +33,8 @@ type write struct {
 	joins   bool   // true if the entry must go into the same log record as the previous one (Actor.WriteBatch)
 }
 
-// writes is the node's queue of entries for the message log. It combines entries from all actors into log records (one
-// Raft proposal each) and returns the results to the actors. Usually only one record is in flight.
+// writes proposes the actors' entries to the message log, and returns the results to them. Only the log's leader waits
+// for a batch to fill. Entries queue here only while the log is backed up, and are then proposed together.
 //
 // If it is unknown whether an entry was committed, the entry is retried until the log returns a result. A sender thus
 // never gets an error for a message that is delivered later.
@@ -62,24 +61,12 @@ func (ws *writes) add(all ...*write) {
 	ws.startDue()
 }
 
-// delay returns the minimum time between proposing the previous log record and the next, given how many records are
-// currently in flight.
-func (ws *writes) delay() time.Duration {
-	switch {
-	case ws.inFlight >= maxRecordsInFlight:
-		return writeSlow
-	case ws.inFlight == 0 || len(ws.waiting) >= maxRecordEntries:
-		return 0
-	}
-	return writeOverlap
-}
-
-// startDue proposes the queued writes whose batching delay has passed, and sets the timer for the rest. The caller must
-// hold the ws.mu mutex.
+// startDue proposes the queued writes that the log has room for, and sets the timer for the rest. The caller must hold
+// the ws.mu mutex.
 func (ws *writes) startDue() {
 	for len(ws.waiting) > 0 && ws.r.ctx.Err() == nil {
-		now, due := time.Now(), ws.started.Add(ws.delay())
-		if now.Before(due) {
+		now, due := time.Now(), ws.started.Add(writeSlow)
+		if ws.inFlight >= maxRecordsInFlight && now.Before(due) {
 			ws.setTimer(due)
 			return
 		}

@@ -214,8 +214,7 @@ func TestDoubtDisconnects(t *testing.T) {
 	}
 }
 
-// TestWritesAreBatched checks that writes are batched while records are in flight, and do not wait for other records to
-// time out.
+// TestWritesAreBatched checks that writes wait only while the log is backed up, and not until other records time out.
 func TestWritesAreBatched(t *testing.T) {
 	var mu sync.Mutex
 	var outcomes []string
@@ -252,16 +251,9 @@ func TestWritesAreBatched(t *testing.T) {
 				t.Fatalf("records %q, want %q", got, want)
 			}
 		}
-		send(0, 3)
-		after(0, "0")
-		after(writeOverlap, "0", "1 2")
-		send(3, 4)
-		after(writeOverlap, "0", "1 2", "3")
-		send(4, 5)
-		after(writeOverlap, "0", "1 2", "3", "4")
-		send(5, users)
-		after(writeOverlap, "0", "1 2", "3", "4")
-		after(writeSlow-writeOverlap, "0", "1 2", "3", "4", "5 6 7 8 9")
+		send(0, users)
+		after(0, "0", "1", "2", "3")
+		after(writeSlow, "0", "1", "2", "3", "4 5 6 7 8 9")
 		close(gate)
 		synctest.Wait()
 		if len(outcomes) != users {
