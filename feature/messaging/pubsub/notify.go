@@ -272,7 +272,7 @@ func (f *Feature) groupChanged(ch fsm.Change) {
 func introduce(c *router.Ctx, owners ...jid.JID) {
 	for _, at := range c.Sessions() {
 		if i := interestOf(at); at.Available() && i != nil {
-			greetFrom(c, at, owners, i.nodes, time.Time{})
+			inBatches(c, at, owners, func(c *router.Ctx, owner jid.JID) { sendLast(c, at, owner, i.nodes, time.Time{}) })
 		}
 	}
 }
@@ -299,18 +299,20 @@ func (f *Feature) greet(c *router.Ctx, at *router.Attached, nodes []string, sinc
 			contacts = append(contacts, item.Contact)
 		}
 	}
-	greetFrom(c, at, contacts, nodes, since)
+	inBatches(c, at, contacts, func(c *router.Ctx, owner jid.JID) { sendLast(c, at, owner, nodes, since) })
 }
 
-func greetFrom(c *router.Ctx, at *router.Attached, contacts []jid.JID, nodes []string, since time.Time) {
-	n := min(len(contacts), contactsAtOnce)
-	for _, owner := range contacts[:n] {
-		sendLast(c, at, owner, nodes, since)
+// inBatches calls send for each item, with pauses, because the client's queue is bounded.
+func inBatches[T any](c *router.Ctx, at *router.Attached, items []T, send func(*router.Ctx, T)) {
+	n := min(len(items), contactsAtOnce)
+	for _, item := range items[:n] {
+		send(c, item)
 	}
-	if n < len(contacts) {
+
+	if n < len(items) {
 		c.After(contactsPause, func(c *router.Ctx) {
 			if !at.Gone() && at.Available() {
-				greetFrom(c, at, contacts[n:], nodes, since)
+				inBatches(c, at, items[n:], send)
 			}
 		})
 	}

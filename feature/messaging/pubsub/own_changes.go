@@ -137,22 +137,13 @@ func missedChanges(c *router.Ctx, removals []datedRemoval, nodes []string, since
 	return missed
 }
 
-// repeatChanges sends notifications in batches, because the client's queue is bounded.
+// repeatChanges sends the notifications that are still current.
 func repeatChanges(c *router.Ctx, at *router.Attached, missed []state.Event) {
-	n := min(len(missed), contactsAtOnce)
-	for _, e := range missed[:n] {
+	inBatches(c, at, missed, func(c *router.Ctx, e state.Event) {
 		if e.Node.Config.Is(state.Notifications) && !superseded(c, e) && !barrierOf(c.Router(), e.User, e.Node).stops(e.User, &e) {
 			deliver(c, at, notification(e, e.What == state.IsPublished))
 		}
-	}
-
-	if n < len(missed) {
-		c.After(contactsPause, func(c *router.Ctx) {
-			if !at.Gone() && at.Available() {
-				repeatChanges(c, at, missed[n:])
-			}
-		})
-	}
+	})
 }
 
 // superseded reports whether an event's item has changed again.
