@@ -146,7 +146,7 @@ func (s *source) narrowed(part span, after, before string) (span, error) {
 func (s *source) after(part span, m *Message) span {
 	lo, old := m.Number+1, placeAt(m.Time.Add(1))
 	if m.Number == 0 {
-		lo, old = FirstSince(s.r, m.Time), place{m.past.at, m.past.n + 1}
+		lo, old = s.numberAfterImported(m), place{m.past.at, m.past.n + 1}
 	}
 	if part.lo = max(part.lo, lo); part.old.less(old) {
 		part.old = old
@@ -158,12 +158,24 @@ func (s *source) after(part span, m *Message) span {
 func (s *source) before(part span, m *Message) span {
 	hi, end := m.Number, placeAt(m.Time.Add(1))
 	if m.Number == 0 {
-		hi, end = FirstSince(s.r, m.Time), m.past
+		hi, end = s.numberAfterImported(m), m.past
 	}
 	if part.hi = min(part.hi, hi); end.less(part.end) {
 		part.end = end
 	}
 	return part
+}
+
+// numberAfterImported is FirstSince for an imported message. That is normally older than all others, which saves the search.
+func (s *source) numberAfterImported(m *Message) uint64 {
+	lo, final := movedSince(s.r, m.Time)
+	if final {
+		return lo
+	}
+	if _, oldest, ok := next(s.r, lo); !ok || !oldest.Before(m.Time) {
+		return lo
+	}
+	return FirstSince(s.r, m.Time)
 }
 
 // Compare compares the positions of two messages of an archive.
