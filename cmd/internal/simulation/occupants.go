@@ -6,16 +6,24 @@ import (
 	"strings"
 )
 
-// seats returns the sessions that are in a room, and the disconnected ones that may still be.
+// seats returns the sessions that are in a room, and those that may be without knowing it.
 func (w *world) seats(room string) (present, lingering []*session) {
 	for _, s := range filter(w.sessions, func(s *session) bool { return s.requests[room] != nil && s.device.kind != auditor }) {
 		if s.connected() && s.device.in(room) {
 			present = append(present, s)
-		} else if s.mayAppear() {
+		} else if s.mayAppear() || s.missedWelcome(room) {
 			lingering = append(lingering, s)
 		}
 	}
 	return present, lingering
+}
+
+// missedWelcome reports whether a fault can have lost the answer of another cluster's room to a join. The room has then
+// admitted the client, which stays an occupant until it leaves (XEP-0045 sections 7.2 and 7.14).
+func (s *session) missedWelcome(room string) bool {
+	w, r := s.device.w, s.requests[room]
+	unanswered := s.connected() && !r.leaves && !r.refused && !r.answered
+	return unanswered && w.hostOf(room) != s.cluster && !w.calmAround(r.sent, r.sent)
 }
 
 func byNickname(sessions []*session) map[string][]*session {

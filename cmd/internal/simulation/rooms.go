@@ -23,6 +23,7 @@ type roomRequest struct {
 	xml, status     string
 	sent            time.Time
 	leaves, refused bool
+	answered        bool // by the client's own presence
 }
 
 // occupancy is a session's view of a room.
@@ -184,14 +185,19 @@ func (d *device) receiveOccupant(room string, e *element) {
 	o := cmp.Or(d.session.rooms[room], &occupancy{occupants: map[string]string{}})
 	d.session.rooms[room] = o
 	_, nickname, _ := strings.Cut(e.Attr("from"), "/")
-	switch self := nickname == d.nickname(); e.Attr("type") {
+	self, r := nickname == d.nickname(), d.session.requests[room]
+	if self && r != nil {
+		r.answered = true
+	}
+
+	switch e.Attr("type") {
 	case "":
 		o.occupants[nickname] = e.Value("status")
 		if self && !o.joined {
 			o.joined, o.since = true, time.Now()
 		}
 	case "error":
-		if r := d.session.requests[room]; r != nil {
+		if r != nil {
 			r.refused = true
 		}
 	case "unavailable":
