@@ -50,6 +50,7 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 	adopted.client.Store(a.Client)
 	adopted.grant.Store(&grant{a.Account, a.Epoch, a.Password, a.SSO})
 	q.Sink = adopted
+	q.Epoch = a.Epoch
 
 	until := time.Now().Add(a.Expires)
 	ctx, cancel := context.WithTimeout(r.ctx, max(a.Expires, s.resumeWait))

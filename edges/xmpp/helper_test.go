@@ -192,6 +192,8 @@ func (s *fakeSession) Confirm(uint64) {}
 
 func (s *fakeSession) RepeatPresence() {}
 
+func (s *fakeSession) SetEpoch(uint64) {}
+
 func (s *fakeSession) Offered() bool { return false }
 
 func (s *fakeSession) Reclaim() {}

@@ -73,7 +73,7 @@ func grantOf(u user.User) grant {
 
 func (s *session) endIfRevoked(u user.User) {
 	s.mu.Lock()
-	resource := s.full.Resource
+	resource, bound := s.full.Resource, s.bound
 	s.mu.Unlock()
 	had, now := s.grant.Load(), grantOf(u)
 	var cause user.Cause
@@ -89,6 +89,7 @@ func (s *session) endIfRevoked(u user.User) {
 		return
 	case had.password != now.password && resource != "" && resource == u.Retained.Resource: // it set the password
 		s.grant.Store(&now)
+		bound.SetEpoch(now.epoch)
 		return
 	case had.epoch < now.epoch, had.password != now.password && !u.Retained.Sessions && s.run.srv.o.Live.Bool(user.EndOnPassword):
 		cause = user.CausePassword

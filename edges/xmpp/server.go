@@ -54,6 +54,7 @@ type Session interface {
 	Skip()
 	Acknowledged(ps []*stanza.Packet)
 	Record(rec router.Record)
+	SetEpoch(epoch uint64)
 	Location(direct bool) string
 	Confirm(input uint64)
 	Suspend() bool

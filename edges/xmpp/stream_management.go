@@ -150,7 +150,8 @@ func (s *session) record() {
 		return
 	}
 	if _, key, ok := s.run.srv.readResumeID(m.id, s.user); ok {
-		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: s.run.srv.o.Live.Duration(router.ResumeTimeout)})
+		timeout := s.run.srv.o.Live.Duration(router.ResumeTimeout)
+		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: timeout, Epoch: s.grant.Load().epoch})
 	}
 }
 

@@ -105,7 +105,7 @@ func (t *Table) expireDeposits() {
 // expireClaim ends a session that this node has claimed but never served. No other node does, while this one is up.
 func (t *Table) expireClaim(tr *Transfer, age time.Duration) {
 	rec, ok := t.Recorder.Lookup(tr.Session)
-	if ok && age > rec.Timeout && t.Get(tr.Session) == nil {
+	if ok && age > rec.Timeout+t.node.ResumeExtension() && t.Get(tr.Session) == nil {
 		t.Recorder.Forget(tr.Session, tr.Claims)
 	}
 }

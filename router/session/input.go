@@ -21,6 +21,8 @@ type numbered struct {
 // stanzas are waiting for the user's actor, Receive blocks, at most until ctx ends. Once it returns nil, the server is
 // responsible for the stanza. It returns a Gone fault if the session has ended.
 func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
+	s.noteJoin(p)
+
 	s.mu.Lock()
 	for len(s.inflight) >= InputWindow && s.ending == nil {
 		if s.windowOpen == nil {

@@ -28,6 +28,7 @@ type Move struct {
 const (
 	obstacleUnknownView = "no node knows which contacts the client shows"
 	obstacleRemoteRoom  = "stanzas from a MUC room of another server or cluster may have been lost"
+	obstacleRevoked     = "the user's access was revoked after the session began"
 )
 
 func (m Move) attr() string {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"strconv"
 	"time"
 
 	"muster/internal/jid"
@@ -37,6 +38,7 @@ type Record struct {
 	Key     []byte        // secret required to resume the session
 	Base    uint64        // number of stanzas that the client sent before it enabled stream management (XEP-0198)
 	Timeout time.Duration // how long a disconnected client has to resume
+	Epoch   uint64        // for writing: the account's login epoch; see Revoked
 }
 
 // Recorded is a session record: the persisted state of a resumable session.
@@ -134,10 +136,13 @@ func (s *Session) writeRecord(before uint64) {
 // recorded returns the session's whole state. The Recorder makes a record that is too large impossible to resume.
 func (s *Session) recorded(before uint64) Recorded {
 	rec := Recorded{Record: *s.record, ID: s.id, User: s.user, Resource: s.full.Resource, Node: s.t.self, Incarnation: s.t.node.Incarnation(),
-		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: make(map[string]string, len(s.attrs.m)+1), Offered: before, Began: s.began}
+		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: make(map[string]string, len(s.attrs.m)+2), Offered: before, Began: s.began}
 	maps.Copy(rec.Attrs, s.attrs.m)
 	if len(s.positions) > 0 {
 		rec.Attrs[PositionsAttr] = s.positions.encode()
+	}
+	if s.t.node.ClusterVersion() >= log.SessionHandover { // an earlier release would keep the attribute without updating it
+		rec.Attrs[epochAttr] = strconv.FormatUint(rec.Epoch, 10)
 	}
 	return rec
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
@@ -18,6 +19,8 @@ import (
 	"muster/router/presencestore"
 	"muster/router/stanza"
 )
+
+const remoteDomain = "remote.test"
 
 // rig is a fake Node with ID 1 and one Table. The test simulates the homes on other nodes.
 type rig struct {
@@ -56,8 +59,9 @@ func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 func (g *rig) Member(id uint32) (cluster.Node, bool)   { return cluster.Node{Up: g.up[id]}, g.up[id] }
 func (g *rig) Incarnation() uint64                     { return 1 }
 func (g *rig) ClusterVersion() log.ClusterVersion      { return log.NewestVersion }
+func (g *rig) ResumeExtension() time.Duration          { return 0 }
 func (g *rig) IsIsolated() bool                        { return false }
-func (g *rig) IsLocal(jid.JID) bool                    { return true }
+func (g *rig) IsLocal(j jid.JID) bool                  { return j.Domain != remoteDomain }
 func (g *rig) LastStored() uint64                      { return g.stored.Load() }
 func (g *rig) Attach(*Session, frame.Attach) error     { panic("no home is on this node") }
 func (g *rig) Promote(jid.JID)                         {}

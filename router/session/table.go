@@ -15,6 +15,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
@@ -36,6 +37,8 @@ type Node interface {
 	Members() map[uint32]cluster.Node
 	Incarnation() uint64
 	ClusterVersion() log.ClusterVersion
+	// ResumeExtension returns for how long past its timeout a disconnected session is kept at present.
+	ResumeExtension() time.Duration
 	IsIsolated() bool
 	IsLocal(j jid.JID) bool
 	// IsService reports whether a JID belongs to a service of this cluster, such as a MUC room.

@@ -67,6 +67,9 @@ func (s *Session) prepare(ctx context.Context, k *takeover) error {
 	s.positions.merge(rec.Attrs[PositionsAttr])
 	if k.transfer != nil {
 		s.load(k, s.user.WithResource(rec.Resource))
+		if Revoked(rec.Attrs, k.Epoch) {
+			k.move.Obstacle = obstacleRevoked
+		}
 		return nil
 	}
 	if t.node.ClusterVersion() >= log.SessionHandover {
@@ -150,7 +153,9 @@ func (s *Session) load(k *takeover, full jid.JID) {
 		if e.origin == fromSnapshot {
 			s.view.set(e.key, seen{e.version, generation})
 		} else if s.view.others[e.key].origin != fromRoom {
-			s.view.setOther(e.key, other{origin: e.origin, sender: tr.Senders[e.key.Value().String()]})
+			entry := s.t.newOther(e.key, e.origin)
+			entry.sender = tr.Senders[e.key.Value().String()]
+			s.view.setOther(e.key, entry)
 		}
 	}
 

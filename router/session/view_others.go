@@ -20,16 +20,31 @@ var untracked = unique.Make(jid.JID{})
 
 // other is an entry of view.others.
 type other struct {
-	origin origin
-	sender uint64         // for local directed presence: the sending session, if it has a row
-	end    *stanza.Packet // the unavailable presence, until the client acknowledges it
+	origin  origin
+	remote  bool           // for fromSender: the sender was no user of this cluster
+	joining bool           // for fromRoom: the room has not answered the client's join
+	sender  uint64         // for local directed presence: the sending session, if it has a row
+	end     *stanza.Packet // the unavailable presence, until the client acknowledges it
 }
 
 func (t *Table) newOther(key resourceKey, from origin) other {
-	if from != fromSender || !t.node.IsLocal(key.Value()) {
+	switch {
+	case from != fromSender:
 		return other{origin: from}
+	case t.isRemote(key.Value()):
+		return other{origin: from, remote: true}
 	}
 	return other{origin: from, sender: t.sessionOf(key)}
+}
+
+// isRemote reports whether a sender is neither a user nor an IM domain of this cluster. The JID of a peer's user is
+// routed locally as soon as the peer has released it.
+func (t *Table) isRemote(sender jid.JID) bool {
+	if !t.node.IsLocal(sender) {
+		return true
+	}
+	_, _, exists := t.node.Locate(sender.Bare())
+	return !exists && sender.Local != ""
 }
 
 // senderOf returns the view's key for an available or unavailable presence. It returns false if the stanza changes nothing.
@@ -61,6 +76,10 @@ func (s *Session) noteOther(p *stanza.Packet) {
 	if s.t.node.IsLocal(p.From) {
 		s.view.bypassedBy(p)
 	}
+	if p.Kind == stanza.KindPresence && p.IsError() {
+		s.noteRefusedJoin(p.From.Bare())
+	}
+
 	key, from, ok := s.senderOf(p)
 	if !ok {
 		return
@@ -82,8 +101,36 @@ func (s *Session) noteOther(p *stanza.Packet) {
 		old = s.view.others[key]
 	}
 	s.view.setOther(key, s.t.newOther(key, from))
-	if old.origin != from {
+	if old.origin != from || old.joining {
 		s.copyAhead(viewEntry{key: key, origin: from})
+	}
+}
+
+// noteJoin enters a remote room as soon as the client asks to join it, because nothing repeats a lost answer.
+func (s *Session) noteJoin(p *stanza.Packet) {
+	join := p.Kind == stanza.KindPresence && p.Type == "" && p.To.Resource != "" && p.Has(stanza.NSMUC, "x")
+	if !join || s.t.node.IsLocal(p.To) || s.t.node.IsService(p.To) {
+		return
+	}
+
+	s.out.Lock()
+	defer s.out.Unlock()
+	key := unique.Make(p.To.Bare())
+	old := s.view.others[key]
+	if joined := old.origin == fromRoom && old.end == nil; joined || s.closed || len(s.view.others) >= maxOthers {
+		return
+	}
+
+	s.view.setOther(key, other{origin: fromRoom, joining: true})
+	s.copyAhead(viewEntry{key: key, origin: fromRoom})
+	s.gate.written = s.gate.added // the next stanza has not added this sender
+}
+
+// noteRefusedJoin undoes noteJoin. The caller must hold the s.out mutex.
+func (s *Session) noteRefusedJoin(room jid.JID) {
+	if key := unique.Make(room); s.view.others[key].joining {
+		delete(s.view.others, key)
+		s.copyRemoval(key)
 	}
 }
 
@@ -192,11 +239,13 @@ func (v *view) senders() map[string]uint64 {
 	return all
 }
 
-// withdrawOrphans withdraws the directed presence of sessions that have ended. Their home node normally does that, but
-// it may have failed together with them. The caller must hold the s.out mutex.
+// withdrawOrphans withdraws the directed presence of sessions that have ended, and of JIDs that a peer cluster has
+// released. The sender's actor normally does that, but it may have lost its state. The caller must hold the s.out mutex.
 func (s *Session) withdrawOrphans() {
 	for key, e := range s.view.others {
-		if e.sender == 0 || e.sender == s.t.sessionOf(key) {
+		ended := e.sender != 0 && e.sender != s.t.sessionOf(key)
+		released := e.remote && s.t.node.IsLocal(key.Value())
+		if !ended && !released {
 			continue
 		}
 		if _, contact := s.view.seen[key]; !contact {

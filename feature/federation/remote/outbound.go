@@ -321,9 +321,6 @@ func (f *Feature) releaseHeld(c *router.Ctx, q *queue, number uint64) {
 func (f *Feature) leave(c *router.Ctx) {
 	f.releaseHeld(c, queueOf(c), math.MaxUint64)
 	f.stalled.Delete(c.User())
-	for _, fn := range f.onLeave {
-		fn(c)
-	}
 }
 
 func (f *Feature) sendNow(p *stanza.Packet) {

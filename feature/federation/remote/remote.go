@@ -43,7 +43,6 @@ type Feature struct {
 	copied     func(r fsm.Reader, name string) uint64
 	keeps      []Keep
 	observers  []func(c *router.Ctx, p *stanza.Packet) bool
-	onLeave    []func(c *router.Ctx)
 	onBounce   func(p *stanza.Packet, reason string)
 	onSent     func(p *stanza.Packet)
 	transports []router.Transport
@@ -67,9 +66,6 @@ func New(copied func(r fsm.Reader, name string) uint64, keeps ...Keep) *Feature 
 
 // Register adds a transport, before the router starts. The first transport that serves a domain gets it.
 func (f *Feature) Register(t router.Transport) { f.transports = append(f.transports, t) }
-
-// OnLeave registers fn to run just before the actor of a remote JID stops on this node and loses its state.
-func (f *Feature) OnLeave(fn func(c *router.Ctx)) { f.onLeave = append(f.onLeave, fn) }
 
 // Observe shows fn each transient inbound stanza in its sender's actor. If fn returns true, the stanza goes no further.
 func (f *Feature) Observe(fn func(c *router.Ctx, p *stanza.Packet) bool) *Feature {

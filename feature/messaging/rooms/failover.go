@@ -16,6 +16,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 	"muster/router"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -448,7 +449,7 @@ func (r *room) followNodes(c *router.Ctx) {
 // lookAgain is the time between two looks whether a session can still be resumed.
 const lookAgain = 10 * time.Second
 
-// expect waits for a session whose node is gone, as long as the message log has it and its user can log in.
+// expect waits for a session whose node is gone, as long as the message log has it and it is not revoked.
 func (r *room) expect(c *router.Ctx, s *seat) {
 	c.After(lookAgain, func(c *router.Ctx) {
 		if !s.away || r.seats[s.jid] != s {
@@ -456,7 +457,7 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 		}
 		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
 		account, exists := user.Get(c.State(), s.jid.Bare().String())
-		resumable := recorded && exists && account.Active() // a revocation ends only the sessions that some node holds
+		resumable := recorded && exists && account.Active() && !session.Revoked(rec.Marks, account.Epochs.Login)
 		if resumable && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
 			r.expect(c, s)
 			return

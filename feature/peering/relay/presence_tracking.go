@@ -166,23 +166,7 @@ func (f *Feature) withdraw(subject jid.JID) {
 		})
 		return
 	}
-	f.withdrawGone(subject, f.loadShown(subject)) // it has no actor any more
-}
-
-// withdrawUnsaved runs when an actor stops. If the peer no longer has its JID, withdraw finds only the soft state, which
-// lacks the presence that arrived within saveAfter.
-func (f *Feature) withdrawUnsaved(c *router.Ctx) {
-	if f.r.IsPeer(c.User()) {
-		return
-	}
-	if s := f.shownBy(c); s.saving {
-		f.withdrawGone(c.User(), s)
-	}
-}
-
-// withdrawGone withdraws the resources of a JID that no longer belongs to a peer.
-func (f *Feature) withdrawGone(subject jid.JID, s *shown) {
-	for to, all := range s.to {
+	for to, all := range f.loadShown(subject).to { // it has no actor any more
 		for _, res := range all {
 			if _, online := f.r.PresenceStore().Row(subject, res.name); !online && f.r.IsLocal(to) {
 				f.r.RoutePacket(farewell(subject, res.name, to, to.Resource != "" && !f.r.IsLocalDomain(subject.Domain))) // only rooms write to full JIDs

@@ -82,7 +82,6 @@ func New(mesh *peering.Feature, queue *remote.Feature, rooms Rooms, presence Pre
 	f := &Feature{mesh: mesh, queue: queue, rooms: rooms, presence: presence, composed: composed, links: map[string]*link{}}
 	queue.Register(router.Transport{Name: peering.Transport, Serves: f.serves, SendOnce: f.send, Bind: f.bind, Destination: f.destination})
 	queue.Observe(f.observe)
-	queue.OnLeave(f.withdrawUnsaved)
 	return f
 }
 
