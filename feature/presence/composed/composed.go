@@ -58,21 +58,21 @@ type Feature struct {
 	stopped atomic.Bool
 	inputs  remembered
 	peers   Peers
+	readers readerIndex
 
 	mu       sync.Mutex
 	changed  map[jid.JID]bool // users to look at again
 	working  bool
 	watchers []func(jid.JID)
 	wanted   []func(jid.JID) bool
-	readers  map[*reader]bool // who follows presence now
-	contacts []func(jid.JID)  // are told of users whose contacts have changed
+	contacts []func(jid.JID) // are told of users whose contacts have changed
 }
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{changed: map[jid.JID]bool{}, readers: map[*reader]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
+	return &Feature{changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
 }
 
 // Name implements router.Feature.
@@ -82,7 +82,7 @@ func (*Feature) Name() string { return "composed" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.OnRow(func(c presencestore.Change) {
-		if f.router.Soft().Online(c.User) || f.followed() || f.concernsPhone(c) || f.isWanted(c.User) {
+		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) {
 			f.look(c.User)
 		}
 	})
@@ -132,7 +132,9 @@ func (f *Feature) look(u jid.JID) {
 // lookAtAll follows a change of homes or rules.
 func (f *Feature) lookAtAll() {
 	f.eachInput(func(row presencestore.Row) { f.look(row.User) })
-	f.eachReader(func(r *reader) { r.again() })
+	for _, r := range f.readers.list() {
+		r.again()
+	}
 }
 
 func (f *Feature) eachInput(fn func(presencestore.Row)) {
@@ -170,7 +172,9 @@ func (f *Feature) follow(u jid.JID) {
 	for _, fn := range f.watchers {
 		fn(u)
 	}
-	f.eachReader(func(r *reader) { r.changed(u) })
+	for _, r := range f.readers.of(u) {
+		r.changed(u)
+	}
 }
 
 // inputPrefix begins the resources of inputs among the soft state.

@@ -71,9 +71,7 @@ func (f *Feature) PeerChanged(u jid.JID) { f.look(u) }
 
 // Watched reports whether a user has SIP subscriptions, or API clients that follow it by name.
 func (f *Feature) Watched(u jid.JID) bool {
-	named := false
-	f.eachReader(func(r *reader) { named = named || r.only[u] })
-	return named || f.isWanted(u) || slices.ContainsFunc(f.router.Soft().Heads(u), isSubscription)
+	return f.readers.names(u) || f.isWanted(u) || slices.ContainsFunc(f.router.Soft().Heads(u), isSubscription)
 }
 
 func isSubscription(row presencestore.Row) bool {

@@ -132,13 +132,7 @@ func (f *Feature) followPeople(_ context.Context, in *People) (operation.Followe
 		}
 		r.only[u], r.due[u] = true, true
 	}
-	f.mu.Lock()
-	full := len(f.readers) >= maxReaders
-	if !full {
-		f.readers[r] = true
-	}
-	f.mu.Unlock()
-	if full {
+	if !f.readers.add(r) {
 		return nil, fault.New(fault.Overloaded, "presence.list", "", "this node has too many presence event streams: use another node")
 	}
 	if r.only == nil { // who changes from now on is told of, whether it is seen here or not
@@ -154,11 +148,7 @@ func (f *Feature) followPeople(_ context.Context, in *People) (operation.Followe
 }
 
 // Close implements operation.Follower.
-func (r *reader) Close() {
-	r.f.mu.Lock()
-	defer r.f.mu.Unlock()
-	delete(r.f.readers, r)
-}
+func (r *reader) Close() { r.f.readers.remove(r) }
 
 func (r *reader) tell() {
 	select {
@@ -167,9 +157,9 @@ func (r *reader) tell() {
 	}
 }
 
-// changed notes that somebody's presence may have.
+// changed notes that the presence of a user whom the reader follows may have changed.
 func (r *reader) changed(u jid.JID) {
-	if r.only != nil && !r.only[u] || r.only == nil && r.f.OnPeer(u) {
+	if r.only == nil && r.f.OnPeer(u) {
 		return
 	}
 	r.mu.Lock()
@@ -232,23 +222,4 @@ func sorted(users map[jid.JID]bool) []jid.JID {
 	}
 	slices.SortFunc(all, func(a, b jid.JID) int { return strings.Compare(a.String(), b.String()) })
 	return all
-}
-
-// followed reports whether anybody follows presence at this node: then also that of users counts whom only their clients tell of.
-func (f *Feature) followed() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.readers) > 0
-}
-
-func (f *Feature) eachReader(fn func(*reader)) {
-	f.mu.Lock()
-	all := make([]*reader, 0, len(f.readers))
-	for r := range f.readers { // order: each has its own
-		all = append(all, r)
-	}
-	f.mu.Unlock()
-	for _, r := range all {
-		fn(r)
-	}
 }
