@@ -195,7 +195,7 @@ scale: build ## Logins, an all-hands room, failover and rolling restart at the r
 	bin/musterbench scale --nodes $(NODES) --users $(USERS) --contacts $(CONTACTS) --rosters $(ROSTERS) --ports $(PORTS) \
 		--connect $(CONNECT) --readers $(READERS) --history $(HISTORY) --certificate $(CERTIFICATE) \
 		--login $(LOGIN) --rooms $(ROOMS) --group-size $(GROUP) --all-hands $(ALL_HANDS) $(if $(findstring --phases,$(ARGS)),,--phases $(PHASES)) \
-		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
+		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m,--follow-progress) $(ARGS)
 
 ##@ Generation
 

@@ -33,6 +33,7 @@ type Ledger struct {
 
 	mu        sync.Mutex
 	entries   []*entry
+	open      []*entry // all outstanding messages, and those that were settled since the last call of Outstanding
 	rooms     map[string]*room
 	latest    map[route]*entry     // the delivered message with the highest number
 	connected map[string]time.Time // when each user last connected
@@ -80,6 +81,7 @@ func (l *Ledger) Send(from, address string, now time.Time) []byte {
 	e := &entry{number: len(l.entries), room: l.rooms[to]}
 	e.Message = Message{ID: l.options.Tag + "-" + strconv.Itoa(e.number), From: from, To: to, Sent: now}
 	l.entries = append(l.entries, e)
+	l.open = append(l.open, e)
 	kind, extra := "chat", ""
 	if e.room != nil {
 		kind, e.received = "groupchat", map[string]bool{}
@@ -232,17 +234,36 @@ func (l *Ledger) Range(first, end int) iter.Seq[Message] {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, e := range l.entries[first:min(end, len(l.entries))] {
-			m := e.Message
-			if e.room != nil {
-				for _, occupant := range e.room.occupants {
-					if !e.received[occupant] {
-						m.NotReached = append(m.NotReached, occupant)
-					}
-				}
-			}
-			if !e.withdrawn && !yield(m) {
+			if !e.withdrawn && !yield(e.message()) {
 				return
 			}
 		}
 	}
+}
+
+// Outstanding returns the messages with numbers in [first, end) that are neither delivered nor bounced. It suits
+// polling: clients wait while the ledger is read, and this reads a settled message only once.
+func (l *Ledger) Outstanding(first, end int) (messages []Message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = slices.DeleteFunc(l.open, func(e *entry) bool { return e.withdrawn || !e.message().Outstanding() })
+
+	for _, e := range l.open {
+		if first <= e.number && e.number < end {
+			messages = append(messages, e.message())
+		}
+	}
+	return messages
+}
+
+func (e *entry) message() Message {
+	m := e.Message
+	if e.room != nil {
+		for _, occupant := range e.room.occupants {
+			if !e.received[occupant] {
+				m.NotReached = append(m.NotReached, occupant)
+			}
+		}
+	}
+	return m
 }

@@ -89,7 +89,8 @@ func (r *run) attendance() *Attendance {
 
 // awaitAttendance adds attendees, which are sorted, and waits until all are in the room.
 func (r *run) awaitAttendance(ctx context.Context, join []int) error {
-	return r.await(ctx, r.Timeout, func() (string, error) {
+	outside := func() int { return r.clients.Attendance.Attendees - r.clients.Attendance.Joined }
+	return r.awaitProgress(ctx, r.Timeout, outside, func() (string, error) {
 		err := r.poll(request{Join: join, Attendance: true})
 		join = nil
 		a := r.clients.Attendance
@@ -112,9 +113,10 @@ func (r *run) talk(ctx context.Context) error {
 			return err
 		}
 	}
-	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
+
+	missing := func() int { return r.attendance().Missing }
+	return ignoreTimeout(r.awaitProgress(ctx, r.Drain, missing, func() (string, error) {
 		err := r.poll(request{Attendance: true})
-		missing := r.attendance().Missing
-		return unless(missing == 0, "%d room messages outstanding", missing), err
+		return unless(missing() == 0, "%d room messages outstanding", missing()), err
 	}))
 }

@@ -27,7 +27,7 @@ const (
 // node is one cluster member, across restarts.
 type node struct {
 	name, dir, address string
-	https              string
+	https, sip         string
 	admin              *adminapi.Client
 	process            *process
 	earlierCPU         time.Duration // of its previous processes
@@ -69,6 +69,9 @@ type cluster struct {
 	down  int // the node that was stopped on purpose, or noNode
 
 	controlTerm, messageTerm uint64 // the highest Raft terms seen
+	controlLeader            string // the last one seen
+	messageLeader            int    // the last one seen
+	misplaced                int    // percentages of users who have yet to fail over or fall back, summed over the nodes
 }
 
 func openCluster(dir string) (*cluster, error) {
@@ -79,7 +82,8 @@ func openCluster(dir string) (*cluster, error) {
 	c := &cluster{down: noNode}
 	for _, n := range t.Nodes {
 		home := filepath.Join(dir, n.Name)
-		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, https: n.HTTPS, admin: adminapi.NewClient(filepath.Join(home, "data"))})
+		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, https: n.HTTPS, sip: n.SIP,
+			admin: adminapi.NewClient(filepath.Join(home, "data"))})
 	}
 	return c, nil
 }
@@ -120,7 +124,7 @@ func (c *cluster) crashed() error {
 
 func (c *cluster) survivor() *node { return c.nodes[(c.down+1)%len(c.nodes)] }
 
-// replication reads the state of both logs and records their terms. leader is that of the message log, or noNode.
+// replication reads the state of both logs and records their terms and leaders. leader is that of the message log, or noNode.
 func (c *cluster) replication(ctx context.Context) (state adminapi.Replication, leader int, err error) {
 	leader = noNode
 	err = c.survivor().call(ctx, http.MethodGet, "/replication", nil, &state)
@@ -137,6 +141,7 @@ func (c *cluster) replication(ctx context.Context) (state adminapi.Replication, 
 		for i, n := range c.nodes {
 			if n.name == l.Leader && i != c.down {
 				leader = i
+				c.messageLeader, c.controlLeader = i, state.Leader
 			}
 		}
 	}
@@ -150,6 +155,16 @@ func (c *cluster) unhealthy(ctx context.Context) string {
 	if err := c.survivor().call(ctx, http.MethodGet, "/ha", nil, &ha); err != nil {
 		return err.Error()
 	}
+
+	c.misplaced = 0
+	for _, n := range ha.Nodes {
+		if c.down != noNode && n.Node == c.nodes[c.down].name {
+			c.misplaced += n.Home
+		} else {
+			c.misplaced += 100 - n.Home
+		}
+	}
+
 	for _, n := range ha.Nodes {
 		pending := n.State != monitor.HANormal
 		if c.down != noNode {

@@ -15,6 +15,8 @@ const (
 	messagesPerChat = 4
 	maxHistory      = 500 // conversations, so that a user's archive fits into one request
 	maxRoomHistory  = 100 // messages, as many as a login loads
+
+	archivesPerReport = 2500 // of the progress
 )
 
 // importHistory fills every user's archive.
@@ -25,6 +27,10 @@ func (r *run) importHistory(ctx context.Context, n *node, rosters target.Rosters
 
 	r.logf("importing %d archived messages", r.Users*r.History*messagesPerChat)
 	return concurrently(r.Users, func(user int) error {
+		if user > 0 && user%archivesPerReport == 0 {
+			r.logf("   %d of %d archives", user, r.Users)
+		}
+
 		own, partners := account(user).JID(), jids(r.partners(user, rosters(user)))
 		return importArchive(ctx, n, "user.import", "user", own, r.History*messagesPerChat, func(i int) (from, to, kind string) {
 			if i%2 == 0 {
@@ -53,6 +59,9 @@ func (r *run) importRoomHistory(ctx context.Context) error {
 	}
 
 	teams := divideUp(r.Users, max(1, r.RoomSize))
+	if r.Rooms > 0 {
+		r.logf("importing the history of %d rooms", r.Rooms*teams)
+	}
 	return concurrently(r.Rooms*teams, func(i int) error {
 		room := roomJID(i/teams, i%teams)
 		said := func(int) (from, to, kind string) { return room + "/colleague", room, "groupchat" }

@@ -82,6 +82,7 @@ func between(name string, before, after reading) Phase {
 		measuredMessages: after.messages - before.messages,
 		FailedAttempts:   after.clients.Failed - before.clients.Failed,
 		Abandoned:        after.clients.Abandoned - before.clients.Abandoned,
+		TimedOut:         after.clients.TimedOut - before.clients.TimedOut,
 		GeneratorCPU:     (after.clients.CPU - before.clients.CPU).Seconds(),
 		GeneratorRSS:     after.clients.RSS / mebibyte,
 	}

@@ -38,7 +38,7 @@ type Messages struct {
 
 // outstanding counts the messages in [first, end) that are neither delivered nor bounced.
 func outstanding(l *ledger.Ledger, first, end int) int {
-	return ledger.Count(l.Range(first, end), ledger.Message.Outstanding)
+	return len(l.Outstanding(first, end))
 }
 
 // summarize accounts for the messages in [first, end).

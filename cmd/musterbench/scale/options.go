@@ -39,6 +39,8 @@ type Behavior struct {
 	Connect string `json:"connect" help:"Connect to the least loaded node (balancer), or with the web chat's keepalives and, up to the failover phase, its choice of node and timeouts (page)." enum:"balancer,page" default:"balancer"`
 	Readers int    `json:"readers_percent" help:"Let this percentage of the users publish a read marker every minute."`
 	Hidden  int    `json:"hidden_percent" help:"Let this percentage of the users reconnect as a hidden tab does."`
+
+	HealthChecks bool `json:"health_checks,omitempty" help:"Let the balancer avoid a node for two seconds after its port has refused a connection."`
 }
 
 func (b Behavior) asPage() bool         { return b.Connect == "page" }
@@ -50,30 +52,33 @@ type Options struct {
 	Dataset
 	Teams
 	Behavior
-	Login         string            `help:"Log in with a roster request and presence over direct TLS (minimal), as the web chat does (webchat), or as that of release 1.7.0 did (webchat-1.7)." enum:"minimal,webchat,webchat-1.7" default:"minimal"`
-	Certificate   string            `help:"Give the nodes a certificate with this type of key." enum:"ecdsa,rsa" default:"ecdsa"`
-	AllHands      int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
-	LargeGroup    int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`
-	PauseChat     bool              `help:"Send no messages during logins, failover, fallback and rolling, to measure their own costs."`
-	Profile       time.Duration     `help:"Save each node's CPU profile of this much of each phase, at most 1m, in DATA/run. 0: none."`
-	PrepareOnly   bool              `help:"Prepare the data and exit."`
-	RaiseVersion  bool              `help:"Raise the cluster version first, for data that an older release prepared."`
-	Data          string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
-	Bin           string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
-	Ports         int               `help:"Add this offset to all ports when preparing the data."`
-	Phases        []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
-	Set           map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
-	Chatters      int               `help:"Let this many users chat." default:"400"`
-	Rate          float64           `help:"Send this many messages per second in total." default:"200"`
-	PresenceRate  float64           `help:"Send this many presence updates per second in total." default:"5"`
-	Logins        int               `help:"Limit concurrent initial logins." default:"40"`
-	Reconnects    int               `help:"Limit concurrent reconnections of idle clients. 0: no limit."`
-	Steady        time.Duration     `help:"Measure the baseline and the steady state for this long." default:"20s"`
-	Settle        time.Duration     `help:"Extend the other phases by this long to include background work." default:"5s"`
-	FallbackDelay time.Duration     `help:"Set ha.fallback_delay." default:"3s"`
-	Timeout       time.Duration     `help:"Fail if a condition of a phase is not met within this time." default:"10m"`
-	Drain         time.Duration     `help:"Wait at most this long for outstanding messages, pings and presence." default:"60s"`
-	MaxLatency    time.Duration     `help:"Fail if a message takes longer. 0: no limit."`
+	Login          string            `help:"Log in with a roster request and presence over direct TLS (minimal), as the web chat does (webchat), or as that of release 1.7.0 did (webchat-1.7)." enum:"minimal,webchat,webchat-1.7" default:"minimal"`
+	Certificate    string            `help:"Give the nodes a certificate with this type of key." enum:"ecdsa,rsa" default:"ecdsa"`
+	AllHands       int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
+	LargeGroup     int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`
+	PauseChat      bool              `help:"Send no messages during logins, failover, fallback and rolling, to measure their own costs."`
+	Profile        time.Duration     `help:"Save each node's CPU profile of this much of each phase, at most 1m, in DATA/run. 0: none."`
+	PrepareOnly    bool              `help:"Prepare the data and exit."`
+	RaiseVersion   bool              `help:"Raise the cluster version first, for data that an older release prepared."`
+	Data           string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
+	Bin            string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
+	Ports          int               `help:"Add this offset to all ports when preparing the data."`
+	Phases         []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,drop,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
+	Set            map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
+	Chatters       int               `help:"Let this many users chat." default:"400"`
+	Rate           float64           `help:"Send this many messages per second in total." default:"200"`
+	PresenceRate   float64           `help:"Send this many presence updates per second in total." default:"5"`
+	TypingRate     float64           `help:"Let this many chatting users per second begin to type in the steady phase."`
+	CallRate       float64           `help:"Begin this many phone calls per second in the steady phase, and publish their line state over SIP."`
+	Logins         int               `help:"Limit concurrent initial logins." default:"40"`
+	Reconnects     int               `help:"Limit concurrent reconnections of idle clients. 0: no limit."`
+	Steady         time.Duration     `help:"Measure the baseline and the steady state for this long." default:"20s"`
+	Settle         time.Duration     `help:"Extend the other phases by this long to include background work." default:"5s"`
+	FallbackDelay  time.Duration     `help:"Set ha.fallback_delay." default:"3s"`
+	Timeout        time.Duration     `help:"Fail if a condition of a phase is not met within this time." default:"10m"`
+	Drain          time.Duration     `help:"Wait at most this long for outstanding messages, pings and presence." default:"60s"`
+	FollowProgress bool              `help:"Count --timeout and --drain from the last progress, such as another client coming online."`
+	MaxLatency     time.Duration     `help:"Fail if a message takes longer. 0: no limit."`
 }
 
 func (o Options) selected(phase string) bool { return slices.Contains(o.Phases, phase) }
@@ -90,6 +95,10 @@ func (o Options) check() error {
 		return fmt.Errorf("--chatters must be 2 to %d", min(o.Users, clientsPerWorker))
 	case o.Rate <= 0 || o.Logins < 1 || o.PresenceRate < 0 || o.Reconnects < 0:
 		return errors.New("--rate and --logins must be positive; --presence-rate and --reconnects must not be negative")
+	case o.TypingRate < 0 || o.CallRate < 0 || o.CallRate*callTime.Seconds() > float64(o.Users):
+		return errors.New("--typing-rate and --call-rate must not be negative; --call-rate must be at most a tenth of --users")
+	case o.TypingRate+o.CallRate > 0 && !o.selected("steady"):
+		return errors.New("--typing-rate and --call-rate require the steady phase")
 	case o.Rooms < 0 || o.GroupSize < 0 || o.Rooms > 0 && o.RoomSize < 1:
 		return errors.New("--rooms and --group-size must not be negative; --room-size must be positive")
 	case o.Rooms > 0 && !o.web():

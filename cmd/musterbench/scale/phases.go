@@ -2,7 +2,6 @@ package scale
 
 import (
 	"context"
-	"errors"
 	"os"
 	"syscall"
 	"time"
@@ -23,10 +22,13 @@ func (r *run) phases(ctx context.Context) error {
 		err = r.measureConnections(ctx, "logins", r.logins)
 	}
 	if err == nil && r.selected("steady") {
-		err = r.measure(ctx, "steady", r.Steady)
+		err = r.measure(ctx, "steady", 0, r.steady)
 	}
 	if err == nil && r.selected("all-hands") {
 		err = r.allHands(ctx)
+	}
+	if err == nil && r.selected("drop") {
+		err = r.measureConnections(ctx, "drop", r.dropClients)
 	}
 	if err == nil && r.selected("failover") {
 		err = r.measureConnections(ctx, "failover", r.killLeader)
@@ -75,9 +77,13 @@ func (r *run) startChatters(ctx context.Context) (err error) {
 
 // logins starts the remaining idle clients.
 func (r *run) logins(ctx context.Context) error {
-	n := r.Users - r.started
+	n, perWorker := r.Users-r.started, clientsPerWorker
+	if r.asPage() { // a page may wait at all running nodes at once
+		perWorker /= r.Nodes - 1
+	}
+
 	// At least two workers, so that small runs exercise the same code as large ones.
-	return r.loginIdle(ctx, n, max(2, divideUp(n, clientsPerWorker)))
+	return r.loginIdle(ctx, n, max(2, divideUp(n, perWorker)))
 }
 
 // loginIdle starts the next n idle clients in new workers.
@@ -100,12 +106,9 @@ func (r *run) loginIdle(ctx context.Context, n, workers int) error {
 func divideUp(a, b int) int { return (a + b - 1) / b }
 
 func (r *run) killLeader(ctx context.Context) error {
-	state, leader, err := r.cluster.replication(ctx)
-	if leader == noNode {
-		return errors.Join(errors.New("the message log has no leader before the kill"), err)
-	}
+	leader := r.cluster.messageLeader // the previous phase has ended with a healthy cluster
 	r.report.Killed = r.cluster.nodes[leader].name
-	r.logf("%s leads the message log, %s the control log", r.report.Killed, state.Leader)
+	r.logf("%s leads the message log, %s the control log", r.report.Killed, r.cluster.controlLeader)
 	return r.stopNode(ctx, leader, os.Kill)
 }
 
@@ -146,19 +149,27 @@ func (r *run) restartNode(ctx context.Context) error {
 	return r.awaitRebalancing(ctx, returned)
 }
 
-// rebalancingPause is the time without a new client after which the rebalancing counts as finished.
-const rebalancingPause = 2 * time.Second
+// rebalancingPause is the time without a new client after which the rebalancing to a node counts as finished. A large,
+// busy cluster can pause for longer before the node has its share.
+func (d Dataset) rebalancingPause(clients int) time.Duration {
+	const least = 2 * time.Second
+	if clients >= d.Users/d.Nodes*9/10 {
+		return least
+	}
+	return max(least, time.Duration(d.Users)*time.Millisecond)
+}
 
 // awaitRebalancing waits until a node gains no more clients.
 func (r *run) awaitRebalancing(ctx context.Context, node int) error {
 	had, gained := 0, time.Now()
-	return r.await(ctx, r.Timeout, func() (string, error) {
+	elsewhere := func() int { return r.Users - had }
+	return r.awaitProgress(ctx, r.Timeout, elsewhere, func() (string, error) {
 		if err := r.poll(request{}); err != nil {
 			return "", err
 		}
 		if has := r.clients.ByNode[node]; has > had {
 			had, gained = has, time.Now()
 		}
-		return unless(time.Since(gained) > rebalancingPause, "clients by node: %v", r.clients.ByNode), nil
+		return unless(time.Since(gained) > r.rebalancingPause(had), "clients by node: %v", r.clients.ByNode), nil
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -22,6 +23,8 @@ import (
 const (
 	sampleSize = 1000 // approximate number of clients that track their contacts' presence
 	sourceIPs  = 250  // loopback addresses, so that ephemeral ports do not run out
+
+	healthInterval = 2 * time.Second // see Behavior.HealthChecks
 )
 
 // poolConfig describes the clients of one process.
@@ -62,6 +65,7 @@ type poolStatus struct {
 	Online                  int // excluding clients still connected to the node that is down
 	Resumed, Logins, Failed int
 	Abandoned               int   // attempts, because another node answered first
+	TimedOut                int   // requests of web chats
 	ByNode                  []int // connected clients
 	LastOnline              time.Time
 	LongestOffline          time.Duration // from a client's disconnection until it was back
@@ -70,6 +74,7 @@ type poolStatus struct {
 	RSS                     int64
 	Verification            Verification
 	Attendance              Attendance
+	Activity                Activity
 	Refused                 map[string]int // login requests, by namespace
 }
 
@@ -79,6 +84,7 @@ func (s *poolStatus) add(o poolStatus) {
 	s.Logins += o.Logins
 	s.Failed += o.Failed
 	s.Abandoned += o.Abandoned
+	s.TimedOut += o.TimedOut
 	s.CPU += o.CPU
 	s.RSS += o.RSS
 	s.LongestOffline = max(s.LongestOffline, o.LongestOffline)
@@ -91,6 +97,7 @@ func (s *poolStatus) add(o poolStatus) {
 	s.LastError, s.Violation = cmp.Or(o.LastError, s.LastError), cmp.Or(s.Violation, o.Violation)
 	s.Verification.add(o.Verification)
 	s.Attendance.add(o.Attendance)
+	s.Activity.add(o.Activity)
 	for namespace, n := range o.Refused {
 		s.Refused[namespace] += n
 	}
@@ -122,13 +129,15 @@ type pool struct {
 
 	mu       sync.Mutex // acquired after a session's
 	down     int
-	reserved []int // connections and attempts, by node
-	online   []int // by node
+	reserved []int             // connections and attempts, by node
+	online   []int             // by node
+	closed   map[int]time.Time // by node: when its port last refused a connection
 	status   poolStatus
 }
 
 func newPool(c poolConfig) (p *pool, err error) {
 	p = &pool{config: c, ledger: newLedger(c.page() != nil), reconnects: make(limiter, c.Reconnects), down: noNode,
+		closed:   map[int]time.Time{},
 		reserved: make([]int, c.Nodes), online: make([]int, c.Nodes), teams: c.assign(c.Users), status: poolStatus{Refused: map[string]int{}}}
 	if p.rosters, err = target.NewRosters(c.Rosters, c.Users, c.Contacts); err != nil {
 		return nil, err
@@ -170,9 +179,16 @@ func (p *pool) options(user, node int) client.Options {
 func (p *pool) reserve() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	load := func(node int) int {
+		if time.Since(p.closed[node]) < healthInterval {
+			return p.reserved[node] + p.config.Users // only if all ports are closed
+		}
+		return p.reserved[node]
+	}
+
 	best := noNode
-	for node, n := range p.reserved {
-		if node != p.down && (best == noNode || n < p.reserved[best]) {
+	for node := range p.reserved {
+		if node != p.down && (best == noNode || load(node) < load(best)) {
 			best = node
 		}
 	}
@@ -214,6 +230,9 @@ func (p *pool) disconnected(node int, wasOnline bool, err error) {
 	}
 	p.status.Failed++
 	p.status.LastError = err.Error()
+	if p.config.HealthChecks && errors.Is(err, syscall.ECONNREFUSED) {
+		p.closed[node] = time.Now()
+	}
 }
 
 // dialFailed counts a connection that did not open. A page cannot know which node is down, so that one does not count.
@@ -234,6 +253,12 @@ func (p *pool) refused(namespace string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.status.Refused[namespace]++
+}
+
+func (p *pool) timedOut() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.status.TimedOut++
 }
 
 func (p *pool) poll(q request) poolStatus {

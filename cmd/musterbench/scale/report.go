@@ -28,6 +28,7 @@ type Report struct {
 	Phases       []Phase        `json:"phases"`
 	Clients      Verification   `json:"clients"`
 	AllHands     *Attendance    `json:"all_hands,omitempty"`
+	Activity     Activity       `json:"activity,omitzero"`
 	Refused      map[string]int `json:"refused_login_requests,omitempty"` // by namespace
 	Failures     []string       `json:"failures,omitempty"`
 }
@@ -46,7 +47,8 @@ type Phase struct {
 	Logins         int         `json:"logins"`
 	FailedAttempts int         `json:"failed_attempts"`
 	Abandoned      int         `json:"abandoned_attempts"` // because another node answered first
-	CPU            float64     `json:"cpu_seconds"`        // of all nodes
+	TimedOut       int         `json:"timed_out_requests"`
+	CPU            float64     `json:"cpu_seconds"` // of all nodes
 	Nodes          []NodeUsage `json:"nodes"`
 	GeneratorCPU   float64     `json:"generator_cpu_seconds"`
 	GeneratorRSS   int64       `json:"generator_rss_mib"` // at the end
@@ -176,6 +178,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("new logins", "%d", func(p Phase) any { return p.Logins })
 	row("failed attempts", "%d", func(p Phase) any { return p.FailedAttempts })
 	row("abandoned attempts", "%d", func(p Phase) any { return p.Abandoned })
+	row("requests that timed out", "%d", func(p Phase) any { return p.TimedOut })
 	row("CPU, all nodes (s)", "%.1f", func(p Phase) any { return p.CPU })
 	row("CPU per message (ms)", "%s", func(p Phase) any { return orDash(p.cpuPerMessage()) })
 	row("CPU per login, resumption or join (ms)", "%s", func(p Phase) any { return orDash(p.Cost) })
@@ -198,6 +201,10 @@ func (r *Report) WriteTable(w io.Writer) error {
 	if a := r.AllHands; a != nil {
 		fmt.Fprintf(t, "all-hands: %d of %d in the room; %d joins unanswered, %d refused, %d extra answers; %d messages delivered, %d missing, %d duplicated, %d repeated after the kill\n",
 			a.Joined, a.Attendees, a.Unanswered, a.Refusals, a.ExtraAnswers, a.Delivered, a.Missing, a.Duplicates, a.Repeated)
+	}
+	if a := r.Activity; a != (Activity{}) {
+		fmt.Fprintf(t, "steady: %d of %d chat states received; %d phone calls, seen %d times by sampled clients\n",
+			a.ChatStatesReceived, a.ChatStatesSent, a.Calls, a.CallsSeen)
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(r.Refused)) {
 		fmt.Fprintf(t, "%d login requests in %s were answered with an error\n", r.Refused[namespace], namespace)

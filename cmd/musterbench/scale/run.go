@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
@@ -101,6 +102,7 @@ func (r *run) execute(ctx context.Context) (_ *Report, err error) {
 		r.report.Failures = append(r.report.Failures, "run incomplete: "+err.Error())
 	}
 	r.report.Refused = r.clients.Refused
+	r.report.Activity = r.clients.Activity
 	r.report.finish(r.chatters.ledger, r.MaxLatency)
 	var text bytes.Buffer
 	if err = r.report.WriteJSON(&text); err == nil {
@@ -190,7 +192,11 @@ func (r *run) set(ctx context.Context, settings map[string]string) error {
 }
 
 func (r *run) startNode(n *node) error {
-	if err := n.start(r.Bin, r.Timeout); err != nil {
+	drainTimeout := r.Timeout
+	if r.FollowProgress { // the node's own limit cannot follow it
+		drainTimeout = max(drainTimeout, time.Hour)
+	}
+	if err := n.start(r.Bin, drainTimeout); err != nil {
 		return err
 	}
 	r.logf("started %s (PID %d)", n.name, n.process.cmd.Process.Pid)

@@ -6,10 +6,13 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/cmd/musterbench/wire"
+	"muster/internal/fault"
 )
 
 func TestAccounting(t *testing.T) {
@@ -39,6 +42,11 @@ func TestAccounting(t *testing.T) {
 	if !slices.Equal(r.Failures, []string{"a: the slowest message took 3000 ms (limit 2s)", "b: 1 acknowledged messages missing",
 		"b: 1 messages neither acknowledged nor delivered", "b: 1 messages misdelivered, 0 garbled", "2 clients stuck", "1 of 9 sampled clients have wrong presence"}) {
 		t.Errorf("failures: %q", r.Failures)
+	}
+
+	l.Receive("u2", sent[3], at(10))
+	if early, all := outstanding(l, 0, 4), outstanding(l, 0, 5); early != 0 || all != 1 {
+		t.Errorf("after a late delivery, %d of four and %d of five messages are outstanding", early, all)
 	}
 }
 
@@ -73,6 +81,8 @@ func TestVerification(t *testing.T) {
 		{"<presence from='u0@load.test/bench'><status>new</status></presence>", 0, 0},
 		{"<presence from='u2@load.test/bench'/>", 0, 1},
 		{"<presence from='u2@load.test/bench' type='unavailable'/>", 0, 0},
+		{"<presence from='u0@load.test/Status'><status>On the phone</status></presence>", 0, 1},
+		{"<presence from='u0@load.test/Status' type='unavailable'/>", 0, 0},
 	} {
 		s.handle([]byte(step.frame))
 		if v := s.verify(want); v.Stuck != step.stuck || v.Wrong != step.wrong {
@@ -94,6 +104,25 @@ func TestRollingRestartKeepsNodesAtTheirShare(t *testing.T) {
 		if p.online[down] != 0 || slices.Max(p.online) != 18750 {
 			t.Fatalf("node %d down: %v", down, p.online)
 		}
+	}
+}
+
+func TestHealthChecksAvoidAClosedPort(t *testing.T) {
+	for _, checks := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := testPool(t)
+			p.config.HealthChecks = checks
+			closed := p.reserve()
+			p.disconnected(closed, false, fault.Wrap(syscall.ECONNREFUSED, fault.Unavailable, "client.dial", ""))
+			if avoided := p.reserve() != closed; avoided != checks {
+				t.Errorf("health checks: %t, avoided: %t", checks, avoided)
+			}
+
+			time.Sleep(healthInterval)
+			if checks && p.reserve() != closed {
+				t.Error("the node is not tried again")
+			}
+		})
 	}
 }
 

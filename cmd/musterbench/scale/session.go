@@ -211,11 +211,17 @@ func (s *session) handle(frame []byte) {
 		switch from := string(wire.Attr(frame, "from")); string(wire.Attr(frame, "type")) {
 		case "":
 			s.view[from] = string(wire.Text(frame, "status"))
+			if strings.HasSuffix(from, composedResource) {
+				s.pool.count(Activity{CallsSeen: 1})
+			}
 		case "unavailable":
 			delete(s.view, from)
 			maps.DeleteFunc(s.view, func(full, _ string) bool { return strings.HasPrefix(full, from+"/") }) // a bare JID stands for all resources
 		}
 	case wire.Named(frame, "message"):
+		if bytes.Contains(frame, []byte(nsChatStates)) && string(wire.Attr(frame, "type")) == "chat" {
+			s.pool.count(Activity{ChatStatesReceived: 1})
+		}
 		if !s.fromRoom(frame) && s.tab != nil {
 			s.tab.takeMessage(frame)
 		}

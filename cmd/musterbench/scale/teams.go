@@ -15,7 +15,7 @@ import (
 
 const (
 	roomService      = "conference." + domain
-	concurrentWrites = 16 // so that they share log records
+	concurrentWrites = 64 // so that they share log records
 )
 
 // Teams holds the parameters of the rooms and groups. They are created for each run, so one import serves all values.

@@ -19,11 +19,7 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 			if p.chatPaused.Load() {
 				return
 			}
-			to := s.user
-			for to == s.user {
-				to = p.sessions[rand.N(len(p.sessions))].user
-			}
-			s.SendMessage(account(to).JID())
+			s.SendMessage(p.partnerOf(s))
 			if s.tab != nil {
 				s.tab.expectAck(time.Now())
 			}
@@ -43,24 +39,41 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 	}
 }
 
+// partnerOf returns the JID of a random other user of the pool.
+func (p *pool) partnerOf(s *session) string {
+	to := s.user
+	for to == s.user {
+		to = p.sessions[rand.N(len(p.sessions))].user
+	}
+	return account(to).JID()
+}
+
 // pauseChat sets whether messages are skipped, until resume is called. Presence updates continue.
 func (p *pool) pauseChat(paused bool) (resume func()) {
 	p.chatPaused.Store(paused)
 	return func() { p.chatPaused.Store(false) }
 }
 
-// pace lets the online clients act in turn. The loop is open: a slow server does not lower the rate.
+// pace lets the online clients act in turn.
 func (p *pool) pace(ctx context.Context, rate float64, act func(*session)) {
-	if rate == 0 {
-		return
-	}
-	interval, turn := time.Duration(float64(time.Second)/rate), 0
-	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; due = due.Add(interval) {
+	turn := 0
+	atRate(ctx, rate, func() {
 		for range p.sessions {
 			turn = (turn + 1) % len(p.sessions)
 			if p.sessions[turn].ifOnline(act) {
 				break
 			}
 		}
+	})
+}
+
+// atRate calls act rate times per second until ctx ends. The loop is open: a slow server does not lower the rate.
+func atRate(ctx context.Context, rate float64, act func()) {
+	if rate == 0 {
+		return
+	}
+	interval := time.Duration(float64(time.Second) / rate)
+	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; due = due.Add(interval) {
+		act()
 	}
 }

@@ -46,6 +46,8 @@ func (s *session) verify(want *expectation) Verification {
 	for full, status := range s.view {
 		if bare, _, ok := strings.Cut(full, "/"+resource); ok {
 			statuses[bare] = append(statuses[bare], status)
+		} else if bare, ok := strings.CutSuffix(full, composedResource); ok { // wrong, because every call has ended
+			statuses[bare] = append(statuses[bare], status)
 		}
 	}
 	for _, contact := range append(s.pool.teams.colleagues(s.user), s.pool.rosters(s.user)...) {
@@ -92,10 +94,12 @@ func (r *run) verify(ctx context.Context) error {
 		}
 		want.Status[s.user] = s.status
 	}
-	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
+
+	wrong := func() int { return r.report.Clients.Stuck + r.report.Clients.Wrong }
+	return ignoreTimeout(r.awaitProgress(ctx, r.Drain, wrong, func() (string, error) {
 		err := r.poll(request{Verify: want})
 		v := r.clients.Verification
 		r.report.Clients = v
-		return unless(v.Stuck+v.Wrong == 0, "%d clients stuck, %d with wrong presence", v.Stuck, v.Wrong), err
+		return unless(wrong() == 0, "%d clients stuck, %d with wrong presence", v.Stuck, v.Wrong), err
 	}))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"muster/internal/process/pause"
@@ -37,15 +38,26 @@ func (r *run) logf(format string, args ...any) {
 
 // await polls until pending returns no reason to wait, and shows that reason as progress. Long waits poll less often.
 func (r *run) await(ctx context.Context, limit time.Duration, pending func() (string, error)) error {
+	return r.awaitProgress(ctx, limit, func() int { return 0 }, pending)
+}
+
+// awaitProgress is await for work that grows with the users. left says after each poll how much of it remains. Only a
+// new minimum is progress, so that clients that come and go cannot prolong the wait forever.
+func (r *run) awaitProgress(ctx context.Context, limit time.Duration, left func() int, pending func() (string, error)) error {
 	r.startProfile(ctx)
 	start := time.Now()
+	least, progressed := math.MaxInt, start
 	for shown := start; ; {
 		reason, err := pending()
+		if n := left(); r.FollowProgress && n < least {
+			least, progressed = n, time.Now()
+		}
+
 		switch {
 		case err != nil || reason == "":
 			return err
-		case time.Since(start) > limit:
-			return fmt.Errorf("%w after %s: %s", errTimeout, limit, reason)
+		case time.Since(progressed) > limit:
+			return fmt.Errorf("%w after %s: %s", errTimeout, time.Since(start).Round(time.Second), reason)
 		case time.Since(shown) >= progressEvery:
 			shown = time.Now()
 			r.logf("   %s", reason)
@@ -57,11 +69,16 @@ func (r *run) await(ctx context.Context, limit time.Duration, pending func() (st
 }
 
 func (r *run) awaitHealthy(ctx context.Context) error {
-	return r.await(ctx, r.Timeout, func() (string, error) { return r.cluster.unhealthy(ctx), r.cluster.crashed() })
+	r.cluster.misplaced = math.MaxInt // until a node answers
+	misplaced := func() int { return r.cluster.misplaced }
+	return r.awaitProgress(ctx, r.Timeout, misplaced, func() (string, error) {
+		return r.cluster.unhealthy(ctx), r.cluster.crashed()
+	})
 }
 
 func (r *run) awaitOnline(ctx context.Context, want int) error {
-	return r.await(ctx, r.Timeout, func() (string, error) {
+	offline := func() int { return want - r.clients.Online }
+	return r.awaitProgress(ctx, r.Timeout, offline, func() (string, error) {
 		err := r.poll(request{})
 		l := r.chatters.ledger
 		return unless(r.clients.Online == want, "%d of %d clients online, %d failed attempts so far, %d messages outstanding",
@@ -72,8 +89,9 @@ func (r *run) awaitOnline(ctx context.Context, want int) error {
 // drain waits for the messages from number first up to now. Those that do not arrive appear in the report.
 func (r *run) drain(ctx context.Context, first int) error {
 	end := r.chatters.ledger.Count()
-	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
-		n := outstanding(r.chatters.ledger, first, end)
+	left := func() int { return outstanding(r.chatters.ledger, first, end) }
+	return ignoreTimeout(r.awaitProgress(ctx, r.Drain, left, func() (string, error) {
+		n := left()
 		return unless(n == 0, "%d messages outstanding", n), r.cluster.crashed()
 	}))
 }

@@ -137,8 +137,8 @@ func (t *tab) openUnread() {
 	}
 
 	lacking := map[string][]string{} // message IDs by sender
-	for m := range t.Ledger.All() {
-		if m.To == t.JID && m.Outstanding() {
+	for _, m := range t.Ledger.Outstanding(0, t.Ledger.Count()) {
+		if m.To == t.JID {
 			lacking[m.From] = append(lacking[m.From], m.ID)
 		}
 	}

@@ -32,8 +32,9 @@ type tab struct {
 }
 
 type webRequest struct {
-	stanza string    // without an ID
-	due    time.Time // when it is repeated or given up
+	stanza  string    // without an ID
+	due     time.Time // when it is repeated or given up
+	refused bool      // since it was last sent
 	// Both may be nil.
 	result func(frame []byte) // takes each message that answers it
 	done   func(frame []byte) // takes the IQ result, or nil after a failure
@@ -114,6 +115,7 @@ func (t *tab) ask(r *webRequest) {
 	id := "web-" + strconv.Itoa(t.serial)
 	t.requests[id] = r
 	r.due = time.Now().Add(answerTimeout)
+	r.refused = false
 
 	rest := strings.TrimPrefix(r.stanza, "<iq ")
 	t.send([]byte("<iq id='" + id + "' " + strings.Replace(rest, "$id", id, 1)))
@@ -151,6 +153,7 @@ func (t *tab) answered(frame []byte) {
 	t.pool.refused(namespace)
 	if attrOf(frame, "error", "type") == "wait" && slices.Contains(t.page.Retried, namespace) {
 		r.due = time.Now().Add(retryDelay)
+		r.refused = true
 	} else {
 		t.finish(id, nil)
 	}
@@ -158,12 +161,20 @@ func (t *tab) answered(frame []byte) {
 
 // expireRequests repeats or gives up the requests that are due.
 func (t *tab) expireRequests(now time.Time) {
+	if len(t.requests) == 0 {
+		return
+	}
+
 	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
 		switch r := t.requests[id]; {
 		case now.Before(r.due):
+		case r.refused:
+			t.repeat(id)
 		case slices.Contains(t.page.Retried, namespaceOf(r.stanza)):
+			t.pool.timedOut()
 			t.repeat(id)
 		default:
+			t.pool.timedOut()
 			t.finish(id, nil)
 		}
 	}

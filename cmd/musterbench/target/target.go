@@ -45,6 +45,7 @@ type Node struct {
 	DirectTLS string
 	StartTLS  string
 	HTTPS     string
+	SIP       string
 }
 
 // Target is everything that a scenario connects to.
@@ -69,6 +70,7 @@ type clusterFile struct {
 			Client    string `json:"client"`
 			ClientTLS string `json:"client_tls"`
 			HTTPS     string `json:"https"`
+			SIP       string `json:"sip"`
 		} `json:"addresses"`
 	} `json:"nodes"`
 }
@@ -103,7 +105,8 @@ func parseCluster(path string, text []byte) (*Target, error) {
 		t.Users = append(t.Users, User{Local: local, Domain: domain, Password: Secret(u.Password)})
 	}
 	for _, n := range file.Nodes {
-		t.Nodes = append(t.Nodes, Node{Name: n.Name, PID: n.PID, DirectTLS: n.Addresses.ClientTLS, StartTLS: n.Addresses.Client, HTTPS: n.Addresses.HTTPS})
+		t.Nodes = append(t.Nodes, Node{Name: n.Name, PID: n.PID, DirectTLS: n.Addresses.ClientTLS, StartTLS: n.Addresses.Client,
+			HTTPS: n.Addresses.HTTPS, SIP: n.Addresses.SIP})
 	}
 	if len(t.Nodes) == 0 {
 		return nil, fault.New(fault.BadRequest, "target.load", path, "the cluster file names no nodes")
