@@ -67,6 +67,8 @@ type Actor struct {
 	resuming        []*attachRequest          // clients' requests to resume a session; each waits until the log has recorded the client's new node
 	tookOver        time.Time                 // when a session last reattached here from another home node
 	pending         int                       // number of log proposals and other asynchronous operations in progress
+
+	writesInFlight int // guarded by writes.mu
 }
 
 type eventKind uint8

@@ -14,6 +14,7 @@ import (
 
 // Limits and delays for batching writes to the message log.
 const (
+	writeOverlap       = 10 * time.Millisecond  // time to collect entries for the next log record while an earlier record is still uncommitted, as on a slow WAN
 	maxRecordsInFlight = 4                      // with this many log records uncommitted, further records are proposed at a slower rate (see writeSlow)
 	writeSlow          = 50 * time.Millisecond  // delay between log records while maxRecordsInFlight are uncommitted; writing never stops, so stuck records cannot block new ones
 	maxRecordEntries   = 64                     // maximum number of entries in one log record
@@ -33,8 +34,10 @@ type write struct {
 	joins   bool   // true if the entry must go into the same log record as the previous one (Actor.WriteBatch)
 }
 
-// writes proposes the actors' entries to the message log, and returns the results to them. Only the log's leader waits
-// for a batch to fill. Entries queue here only while the log is backed up, and are then proposed together.
+// writes is the node's queue of entries for the message log. It combines entries from all actors into log records (one
+// Raft proposal each) and returns the results to the actors. A leader with followers batches the proposals of all nodes,
+// so an entry normally waits only there. It waits here for an earlier record in three cases: on a cluster of one node,
+// while the log is backed up, and behind a write of the same actor, because concurrent proposals are unordered.
 //
 // If it is unknown whether an entry was committed, the entry is retried until the log returns a result. A sender thus
 // never gets an error for a message that is delivered later.
@@ -61,12 +64,29 @@ func (ws *writes) add(all ...*write) {
 	ws.startDue()
 }
 
-// startDue proposes the queued writes that the log has room for, and sets the timer for the rest. The caller must hold
-// the ws.mu mutex.
+// delay returns the minimum time between proposing the previous log record and the next, given how many records are
+// currently in flight.
+func (ws *writes) delay() time.Duration {
+	switch {
+	case ws.inFlight >= maxRecordsInFlight:
+		return writeSlow
+	case ws.inFlight == 0 || len(ws.waiting) >= maxRecordEntries:
+		return 0
+	case len(ws.r.homes.Nodes()) == 1 || slices.ContainsFunc(ws.waiting, (*write).followsAnother):
+		return writeOverlap
+	}
+	return 0
+}
+
+// followsAnother reports whether the write's actor has a write in flight. The caller must hold the writes.mu mutex.
+func (w *write) followsAnother() bool { return w.c.Actor.writesInFlight > 0 }
+
+// startDue proposes the queued writes whose batching delay has passed, and sets the timer for the rest. The caller must
+// hold the ws.mu mutex.
 func (ws *writes) startDue() {
 	for len(ws.waiting) > 0 && ws.r.ctx.Err() == nil {
-		now, due := time.Now(), ws.started.Add(writeSlow)
-		if ws.inFlight >= maxRecordsInFlight && now.Before(due) {
+		now, due := time.Now(), ws.started.Add(ws.delay())
+		if now.Before(due) {
 			ws.setTimer(due)
 			return
 		}
@@ -101,9 +121,12 @@ func (ws *writes) timerFired() {
 }
 
 // ended is called when the proposal of a log record has returned. It starts the next record if one is due.
-func (ws *writes) ended() {
+func (ws *writes) ended(batch []*write) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
+	for _, w := range batch {
+		w.c.Actor.writesInFlight--
+	}
 	ws.inFlight--
 	ws.startDue()
 }
@@ -127,6 +150,9 @@ func (ws *writes) nextRecord() []*write {
 	}
 	batch := slices.Clone(ws.waiting[:n])
 	ws.waiting = slices.Delete(ws.waiting, 0, n)
+	for _, w := range batch {
+		w.c.Actor.writesInFlight++
+	}
 	return batch
 }
 
@@ -139,7 +165,7 @@ type record struct {
 func (rec *record) run() {
 	defer rec.ws.r.wg.Done()
 	left := rec.ws.try(rec.batch)
-	rec.ws.ended()
+	rec.ws.ended(rec.batch)
 	if len(left) > 0 {
 		rec.ws.r.wg.Go(func() { rec.ws.retryInDoubt(left) }) // retries can take long and must not occupy a worker
 	}

@@ -214,7 +214,8 @@ func TestDoubtDisconnects(t *testing.T) {
 	}
 }
 
-// TestWritesAreBatched checks that writes wait only while the log is backed up, and not until other records time out.
+// TestWritesAreBatched checks that writes are batched while records are in flight, and do not wait for other records to
+// time out.
 func TestWritesAreBatched(t *testing.T) {
 	var mu sync.Mutex
 	var outcomes []string
@@ -251,13 +252,45 @@ func TestWritesAreBatched(t *testing.T) {
 				t.Fatalf("records %q, want %q", got, want)
 			}
 		}
-		send(0, users)
-		after(0, "0", "1", "2", "3")
-		after(writeSlow, "0", "1", "2", "3", "4 5 6 7 8 9")
+		send(0, 3)
+		after(0, "0")
+		after(writeOverlap, "0", "1 2")
+		send(3, 4)
+		after(writeOverlap, "0", "1 2", "3")
+		send(4, 5)
+		after(writeOverlap, "0", "1 2", "3", "4")
+		send(5, users)
+		after(writeOverlap, "0", "1 2", "3", "4")
+		after(writeSlow-writeOverlap, "0", "1 2", "3", "4", "5 6 7 8 9")
 		close(gate)
 		synctest.Wait()
 		if len(outcomes) != users {
 			t.Errorf("outcomes %v", outcomes)
+		}
+	})
+}
+
+func TestWritesInAClusterWaitOnlyForTheirOwnActor(t *testing.T) {
+	var mu sync.Mutex
+	var outcomes []string
+	simulateWith(t, 2, persistAll(&mu, &outcomes), func(g *rig) {
+		commit := make(chan struct{})
+		k := &fakeMessageLog{answer: func(int, []string) error { <-commit; return nil }}
+		g.users(1, "ann", "bob")
+		g.nodes[1].r.messageLog = k
+
+		for i, c := range []*client{g.online(1, "ann/a"), g.online(1, "bob/a"), g.online(1, "ann/b"), g.online(1, "ann/c")} {
+			c.message("bob", fmt.Sprint(i))
+			synctest.Wait()
+		}
+		if got := k.seen(); !slices.Equal(got, []string{"0", "1"}) {
+			t.Errorf("records before any commit: %q", got)
+		}
+
+		close(commit)
+		synctest.Wait()
+		if got := k.seen(); !slices.Equal(got, []string{"0", "1", "2 3"}) {
+			t.Errorf("records: %q", got)
 		}
 	})
 }
