@@ -154,8 +154,10 @@ func (s *Session) resumed(home Home, reply *frame.Item, batch Batch) {
 
 	s.state, s.home = attached, home
 	s.restore(&got)
-	s.record.Epoch = k.Epoch
 	k.complete = k.move.HasQueue && QueueClaim(was.Attrs[QueueAttr], s.claims) != s.claims
+	if k.move.Obstacle != obstacleRevoked { // otherwise the record stays revoked, even if this node crashes now
+		s.record.Epoch = k.Epoch
+	}
 	ended := s.ending != nil
 	if ended {
 		s.home.End(s.ending)

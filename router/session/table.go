@@ -41,6 +41,7 @@ type Node interface {
 	ResumeExtension() time.Duration
 	IsIsolated() bool
 	IsLocal(j jid.JID) bool
+	IsPeer(j jid.JID) bool
 	// IsService reports whether a JID belongs to a service of this cluster, such as a MUC room.
 	IsService(j jid.JID) bool
 	// LastStored returns the message number up to which this node has applied the message log. Messages that this node

@@ -21,7 +21,7 @@ var untracked = unique.Make(jid.JID{})
 // other is an entry of view.others.
 type other struct {
 	origin  origin
-	remote  bool           // for fromSender: the sender was no user of this cluster
+	peer    bool           // for fromSender: the sender belonged to a peer cluster
 	joining bool           // for fromRoom: the room has not answered the client's join
 	sender  uint64         // for local directed presence: the sending session, if it has a row
 	end     *stanza.Packet // the unavailable presence, until the client acknowledges it
@@ -31,17 +31,19 @@ func (t *Table) newOther(key resourceKey, from origin) other {
 	switch {
 	case from != fromSender:
 		return other{origin: from}
-	case t.isRemote(key.Value()):
-		return other{origin: from, remote: true}
+	case t.ofPeer(key.Value()):
+		return other{origin: from, peer: true}
+	case !t.node.IsLocal(key.Value()):
+		return other{origin: from}
 	}
 	return other{origin: from, sender: t.sessionOf(key)}
 }
 
-// isRemote reports whether a sender is neither a user nor an IM domain of this cluster. The JID of a peer's user is
-// routed locally as soon as the peer has released it.
-func (t *Table) isRemote(sender jid.JID) bool {
+// ofPeer reports whether a sender belongs to a peer cluster, or did until just now: a JID that the peer has released is
+// routed locally, but has no account.
+func (t *Table) ofPeer(sender jid.JID) bool {
 	if !t.node.IsLocal(sender) {
-		return true
+		return t.node.IsPeer(sender)
 	}
 	_, _, exists := t.node.Locate(sender.Bare())
 	return !exists && sender.Local != ""
@@ -121,7 +123,7 @@ func (s *Session) noteJoin(p *stanza.Packet) {
 		return
 	}
 
-	s.view.setOther(key, other{origin: fromRoom, joining: true})
+	s.view.setOther(key, other{origin: fromRoom, joining: old.end == nil}) // a refusal must not erase an unacknowledged leave
 	s.copyAhead(viewEntry{key: key, origin: fromRoom})
 	s.gate.written = s.gate.added // the next stanza has not added this sender
 }
@@ -244,7 +246,7 @@ func (v *view) senders() map[string]uint64 {
 func (s *Session) withdrawOrphans() {
 	for key, e := range s.view.others {
 		ended := e.sender != 0 && e.sender != s.t.sessionOf(key)
-		released := e.remote && s.t.node.IsLocal(key.Value())
+		released := e.peer && !s.t.node.IsPeer(key.Value()) && s.t.sessionOf(key) == 0
 		if !ended && !released {
 			continue
 		}
