@@ -5,6 +5,7 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
+	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -21,13 +22,29 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 		return match
 	}
 	return func(m *message.Message) bool {
-		present := compliance.PresentName(r.State(), m.From, m.Time.Add(-clockSkew))
-		for _, name := range [...]string{present, compliance.PresentName(r.State(), m.From, m.Time.Add(clockSkew))} {
+		names := possibleAuthors(r.State(), m)
+		for _, name := range names {
 			author, err := jid.Parse(name)
-			if err == nil && (walls.Separates(reader, author) || author.Local != "" && r.IsLocal(author) && !user.Exists(r.State(), present)) {
+			deleted := author.Local != "" && r.IsLocal(author) && (user.IsStandIn(name) || !user.Exists(r.State(), names[0]))
+			if err == nil && (deleted || walls.Separates(reader, author)) {
 				return false
 			}
 		}
 		return match == nil || match(m)
+	}
+}
+
+// possibleAuthors returns the present names of all accounts that had a message's JID within clockSkew of its time. The
+// earliest holder comes first.
+func possibleAuthors(r fsm.Reader, m *message.Message) []string {
+	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew)
+	names := []string{compliance.PresentName(r, m.From, from), compliance.PresentName(r, m.From, until)}
+	for {
+		left, ok := compliance.LastRenamed(r, m.From, until)
+		if !ok || !left.After(from) {
+			return names
+		}
+		names = append(names, compliance.PresentName(r, m.From, left.Add(-1)))
+		until = left
 	}
 }
