@@ -69,6 +69,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnUnbind(f.unbound)
 	reg.TrackPresence(f)
 	reg.OnReload(f.audience.forgetAll)
+	reg.OnCall(callAnswerProbe, f.answerRemoteProbe)
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Rosters, f.groupChanged)

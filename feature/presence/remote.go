@@ -63,6 +63,32 @@ func probeRemote(c *router.Ctx, item rosterstate.Item) {
 	}
 }
 
+// callAnswerProbe asks a remote subscriber's actor to send it the presence of the user in the body.
+const callAnswerProbe = "presence.answer-probe"
+
+// delegateProbe has a remote subscriber's probe answered by the node that also sends it the changes. An answer from
+// another node could arrive after a newer change. It returns false if this actor has to answer.
+func delegateProbe(c *router.Ctx, probe *stanza.Packet) bool {
+	r := c.Router()
+	elsewhere := r.IsRemote(probe.From) && !sendsTo(r, probe.From)
+	if !elsewhere || !probe.From.IsBare() || !probe.To.IsBare() || !cluster.AtLeast(c.State(), log.SessionHandover) {
+		return false
+	}
+
+	c.Call(probe.From, callAnswerProbe, c.User().Append(nil), func(*router.Ctx, []byte, error) {}) // transient, like the answer
+	return true
+}
+
+func (f *Feature) answerRemoteProbe(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	subject, err := jid.Parse(string(body))
+	if err == nil {
+		f.approvals.mu.Lock()
+		defer f.approvals.mu.Unlock()
+		f.introduceApproved(subscription{subject, c.User()}, &approval{})
+	}
+	reply(nil, err)
+}
+
 // Current returns the available presence of a user that a watcher may see now; subscribed is false if it may see none.
 func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subscribed bool) {
 	rules, subscribed := f.audience.shows(subject, watcher)

@@ -90,6 +90,10 @@ func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
 		}
 		return
 	}
+	if delegateProbe(c, p) {
+		return
+	}
+
 	rows, _ := rules.Visible(c.Router(), c.Router().PresenceStore().Rows(c.User()), asker)
 	for i := range rows {
 		if p.To.IsBare() || p.To.Resource == rows[i].Resource {
