@@ -114,6 +114,8 @@ type Parts struct {
 	Open          func(name string) (string, error) // decrypts a stored secret
 	ServedDomains func() []string                   // those that remote servers connect to; may be nil
 
+	ForgetLostSessions func(ctx context.Context, who jid.JID) error // those of failed nodes; may be nil
+
 	MessageVersion func() log.ClusterVersion // in force in the message log
 
 	DiskForecast func() *forecast.Forecast // of this node; may be nil

@@ -75,5 +75,8 @@ func (o *Operator) endSessions(ctx context.Context, in *adminapi.EndSessions) (a
 		return adminapi.Done{}, err
 	}
 	o.p.Router.EndSessions(j.Bare(), j.Resource, stanza.StreamReset, "the session was ended by an administrator")
-	return adminapi.Done{}, nil
+	if o.p.ForgetLostSessions == nil {
+		return adminapi.Done{}, nil
+	}
+	return adminapi.Done{}, o.p.ForgetLostSessions(ctx, j)
 }

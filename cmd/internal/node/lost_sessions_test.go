@@ -1,0 +1,35 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"muster/cmd/internal/nodetest"
+	message "muster/feature/messaging/message/state"
+)
+
+func TestEndingSessionsOfAFailedNode(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "")
+		all := []message.Session{
+			{ID: 1, User: "lea@x.test", Resource: "desk"},
+			{ID: 2, User: "lea@x.test", Resource: "phone"},
+			{ID: 3, User: "bob@x.test", Resource: "lea@x.test"},
+		}
+		for _, s := range all {
+			s.Key, s.Timeout = []byte("k"), time.Hour
+			s.Node, s.Incarnation = l.identity.NodeID, l.incarnation()-1
+			_, err := l.router.MessageLog().Propose(t.Context(), message.SessionEntry(s, nil))
+			l.check(err)
+		}
+
+		for step, address := range []string{"lea@x.test/desk", "lea@x.test"} {
+			l.admin("DELETE", "/sessions?address="+address, "")
+			for i, s := range all {
+				if want := i > step; message.Recorded(l.router.Messages(), s.ID) != want {
+					t.Errorf("after ending %s, session %d should be resumable: %v", address, s.ID, want)
+				}
+			}
+		}
+	})
+}
