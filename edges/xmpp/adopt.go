@@ -7,6 +7,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/router"
+	routersession "muster/router/session"
 )
 
 // adoption is what this edge knows of a session besides its queue. A node that adopts the session has no client to ask.
@@ -30,7 +31,7 @@ func (s *session) adoption() adoption {
 	a := adoption{ID: s.sm.id, Expires: time.Until(s.sm.until), Silent: s.sm.silent,
 		Direct: s.direct, Web: s.web, Client: s.client.Load()}
 	if g := s.grant.Load(); g != nil {
-		a.Account, a.Epoch, a.Password, a.SSO = g.incarnation, g.epoch, g.password, g.sso
+		a.Account, a.Epoch, a.Password, a.SSO = g.incarnation, g.Epoch, g.Password, g.sso
 	}
 	return a
 }
@@ -48,9 +49,9 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 
 	adopted := &session{run: r, user: q.User, direct: a.Direct, web: a.Web, sm: &management{id: a.ID, acked: q.Handled, moved: time.Now()}}
 	adopted.client.Store(a.Client)
-	adopted.grant.Store(&grant{a.Account, a.Epoch, a.Password, a.SSO})
+	q.Grant = routersession.Grant{Epoch: a.Epoch, Password: a.Password}
+	adopted.grant.Store(&grant{a.Account, q.Grant, a.SSO})
 	q.Sink = adopted
-	q.Epoch = a.Epoch
 
 	until := time.Now().Add(a.Expires)
 	ctx, cancel := context.WithTimeout(r.ctx, max(a.Expires, s.resumeWait))

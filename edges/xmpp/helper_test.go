@@ -28,6 +28,7 @@ import (
 	"muster/internal/testutil/loopback"
 	"muster/log"
 	"muster/router"
+	routersession "muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -192,7 +193,7 @@ func (s *fakeSession) Confirm(uint64) {}
 
 func (s *fakeSession) RepeatPresence() {}
 
-func (s *fakeSession) SetEpoch(uint64) {}
+func (s *fakeSession) SetGrant(routersession.Grant) {}
 
 func (s *fakeSession) Offered() bool { return false }
 

@@ -38,7 +38,7 @@ type comeback struct {
 // cannot be had now, for want of a majority, may be there all the same: a client that was told that there is none would
 // give up what it keeps for it, so the stream is ended instead, and the client tries again, here or at another node.
 func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func(*session, []byte) []byte) (handled *uint32, answered bool) {
-	q.Epoch = st.grant.epoch
+	q.Grant = st.grant.Grant
 	c := &comeback{st: st, q: q, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{})}
 	go c.run(previd)
 	wait := time.NewTimer(time.Until(c.until))

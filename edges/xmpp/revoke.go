@@ -1,11 +1,10 @@
 package xmpp
 
 import (
-	"encoding/binary"
-
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
+	routersession "muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -16,23 +15,15 @@ import (
 // grant identifies the credential that a client logged in with.
 type grant struct {
 	incarnation uint64 // of the account
-	epoch       uint64 // the account's login epoch
-	password    uint64 // see passwordMark
-	sso         string // the single sign-on session; "": none
-}
-
-// passwordMark tells the passwords of an account apart.
-func passwordMark(storedKey []byte) uint64 {
-	if len(storedKey) < 8 {
-		return 0
-	}
-	return binary.BigEndian.Uint64(storedKey)
+	routersession.Grant
+	sso string // the single sign-on session; "": none
 }
 
 // noteGrant records the account and password that the stream's user just authenticated against.
 func (st *stream) noteGrant(incarnation uint64, storedKey []byte) {
 	u, _ := user.Get(st.run.srv.o.State, st.user.String())
-	st.grant = &grant{incarnation, u.Epochs.Login, passwordMark(storedKey), ""}
+	st.grant = &grant{incarnation, routersession.GrantOf(u), ""}
+	st.grant.Password = routersession.PasswordMark(storedKey)
 }
 
 // revoked handles the revocation event.
@@ -68,7 +59,7 @@ func (s *session) recheckGrant() {
 }
 
 func grantOf(u user.User) grant {
-	return grant{u.Incarnation(), u.Epochs.Login, passwordMark(u.PasswordKey()), ""}
+	return grant{u.Incarnation(), routersession.GrantOf(u), ""}
 }
 
 func (s *session) endIfRevoked(u user.User) {
@@ -87,11 +78,11 @@ func (s *session) endIfRevoked(u user.User) {
 	case had.sso != "" && !s.run.srv.o.Auth.SessionValid(u.Name, had.sso):
 		s.terminate("the single sign-on session has ended")
 		return
-	case had.password != now.password && resource != "" && resource == u.Retained.Resource: // it set the password
+	case had.Password != now.Password && resource != "" && resource == u.Retained.Resource: // it set the password
 		s.grant.Store(&now)
-		bound.SetEpoch(now.epoch)
+		bound.SetGrant(now.Grant)
 		return
-	case had.epoch < now.epoch, had.password != now.password && !u.Retained.Sessions && s.run.srv.o.Live.Bool(user.EndOnPassword):
+	case had.Epoch < now.Epoch, had.Password != now.Password && !u.Retained.Sessions && s.run.srv.o.Live.Bool(user.EndOnPassword):
 		cause = user.CausePassword
 	default:
 		return

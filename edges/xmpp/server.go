@@ -32,6 +32,7 @@ import (
 	"muster/internal/jid"
 	"muster/monitor"
 	"muster/router"
+	routersession "muster/router/session"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -54,7 +55,7 @@ type Session interface {
 	Skip()
 	Acknowledged(ps []*stanza.Packet)
 	Record(rec router.Record)
-	SetEpoch(epoch uint64)
+	SetGrant(g routersession.Grant)
 	Location(direct bool) string
 	Confirm(input uint64)
 	Suspend() bool

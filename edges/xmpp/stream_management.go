@@ -151,7 +151,7 @@ func (s *session) record() {
 	}
 	if _, key, ok := s.run.srv.readResumeID(m.id, s.user); ok {
 		timeout := s.run.srv.o.Live.Duration(router.ResumeTimeout)
-		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: timeout, Epoch: s.grant.Load().epoch})
+		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: timeout, Grant: s.grant.Load().Grant})
 	}
 }
 

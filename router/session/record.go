@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"maps"
-	"strconv"
 	"time"
 
 	"muster/internal/jid"
@@ -38,7 +37,7 @@ type Record struct {
 	Key     []byte        // secret required to resume the session
 	Base    uint64        // number of stanzas that the client sent before it enabled stream management (XEP-0198)
 	Timeout time.Duration // how long a disconnected client has to resume
-	Epoch   uint64        // for writing: the account's login epoch; see Revoked
+	Grant   Grant         // for writing; see Grant.Revokes
 }
 
 // Recorded is a session record: the persisted state of a resumable session.
@@ -142,7 +141,7 @@ func (s *Session) recorded(before uint64) Recorded {
 		rec.Attrs[PositionsAttr] = s.positions.encode()
 	}
 	if s.t.node.ClusterVersion() >= log.SessionHandover { // an earlier release would keep the attribute without updating it
-		rec.Attrs[epochAttr] = strconv.FormatUint(rec.Epoch, 10)
+		rec.Attrs[grantAttr] = rec.Grant.attr()
 	}
 	return rec
 }

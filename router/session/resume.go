@@ -24,7 +24,7 @@ type ResumeRequest struct {
 	User              jid.JID // bare JID of the authenticated user
 	ID                uint64
 	Key               []byte
-	Epoch             uint64      // the account's login epoch when the client authenticated
+	Grant             Grant       // the credential with which the client authenticated
 	Handled           uint32      // the client's XEP-0198 count of handled stanzas
 	Received          time.Time   // when the client asked; repeating a request with the same time is the same claim
 	After             int64       // Recorded.Requested at that time
@@ -156,7 +156,7 @@ func (s *Session) resumed(home Home, reply *frame.Item, batch Batch) {
 	s.restore(&got)
 	k.complete = k.move.HasQueue && QueueClaim(was.Attrs[QueueAttr], s.claims) != s.claims
 	if k.move.Obstacle != obstacleRevoked { // otherwise the record stays revoked, even if this node crashes now
-		s.record.Epoch = k.Epoch
+		s.record.Grant = k.Grant
 	}
 	ended := s.ending != nil
 	if ended {
@@ -209,7 +209,7 @@ func (s *Session) restore(got *frame.Resumed) {
 
 // describesClient reports whether an attribute of a record or an attach request is not one of the session's own.
 func describesClient(key string) bool {
-	return key == PositionsAttr || key == CopiesAttr || key == MoveAttr || key == ledgerAttr || key == epochAttr
+	return key == PositionsAttr || key == CopiesAttr || key == MoveAttr || key == ledgerAttr || key == grantAttr
 }
 
 // reconcile withdraws the presence that may have ended unseen, unless the home node's snapshot will cover it. Only an

@@ -67,7 +67,7 @@ func (s *Session) prepare(ctx context.Context, k *takeover) error {
 	s.positions.merge(rec.Attrs[PositionsAttr])
 	if k.transfer != nil {
 		s.load(k, s.user.WithResource(rec.Resource))
-		if Revoked(rec.Attrs, k.Epoch) {
+		if k.Grant.Revokes(rec.Resource, rec.Attrs) {
 			k.move.Obstacle = obstacleRevoked
 		}
 		return nil

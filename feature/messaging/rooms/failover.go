@@ -457,7 +457,7 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 		}
 		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
 		account, exists := user.Get(c.State(), s.jid.Bare().String())
-		resumable := recorded && exists && account.Active() && !session.Revoked(rec.Marks, account.Epochs.Login)
+		resumable := recorded && exists && account.Active() && !session.GrantOf(account).Revokes(rec.Resource, rec.Marks)
 		if resumable && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
 			r.expect(c, s)
 			return
