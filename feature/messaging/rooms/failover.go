@@ -11,12 +11,10 @@ import (
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 	"muster/router"
-	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -449,15 +447,14 @@ func (r *room) followNodes(c *router.Ctx) {
 // lookAgain is the time between two looks whether a session can still be resumed.
 const lookAgain = 10 * time.Second
 
-// expect waits for a session whose node is gone, as long as the message log has it and it is not revoked.
+// expect waits for a session whose node is gone, as long as the message log has it and its client may return.
 func (r *room) expect(c *router.Ctx, s *seat) {
 	c.After(lookAgain, func(c *router.Ctx) {
 		if !s.away || r.seats[s.jid] != s {
 			return
 		}
 		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
-		account, exists := user.Get(c.State(), s.jid.Bare().String())
-		resumable := recorded && exists && account.Active() && !session.GrantOf(account).Revokes(rec.Resource, rec.Marks)
+		resumable := recorded && mayReturn(c.State(), &rec)
 		if resumable && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
 			r.expect(c, s)
 			return
