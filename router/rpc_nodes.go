@@ -3,7 +3,6 @@ package router
 import (
 	"context"
 	"sync"
-	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -59,28 +58,7 @@ func (r *Router) CallNode(ctx context.Context, node uint32, method string, body 
 	return a.body, a.err
 }
 
-const (
-	callPing    = "router.ping"
-	pingTimeout = 3 * time.Second
-)
-
-// Runs reports whether an incarnation of a node is up and answers. The control log alone shows a failure only later.
-func (r *Router) Runs(ctx context.Context, node uint32, incarnation uint64) bool {
-	if n, ok := r.homes.Node(node); !ok || !n.Up || n.Incarnation > incarnation {
-		return false
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-	defer cancel()
-	_, err := r.CallNode(ctx, node, callPing, nil)
-	return err == nil || fault.Is(err, fault.NotSupported)
-}
-
 func (r *Router) handleNodeCall(method string, body []byte) ([]byte, error) {
-	if method == callPing {
-		return nil, nil
-	}
-
 	h := r.reg.nodeCallHandlers[method]
 	if h == nil {
 		return nil, fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request; see muster upgrade status")

@@ -114,7 +114,7 @@ type Parts struct {
 	Open          func(name string) (string, error) // decrypts a stored secret
 	ServedDomains func() []string                   // those that remote servers connect to; may be nil
 
-	ForgetLostSessions func(ctx context.Context, who jid.JID) error // those of failed nodes; may be nil
+	EndSessions func(ctx context.Context, who jid.JID) error // of a bare or full JID, also on failed nodes
 
 	MessageVersion func() log.ClusterVersion // in force in the message log
 

@@ -74,9 +74,5 @@ func (o *Operator) endSessions(ctx context.Context, in *adminapi.EndSessions) (a
 	if _, err := o.find(ctx, j.Bare().String()); err != nil {
 		return adminapi.Done{}, err
 	}
-	o.p.Router.EndSessions(j.Bare(), j.Resource, stanza.StreamReset, "the session was ended by an administrator")
-	if o.p.ForgetLostSessions == nil {
-		return adminapi.Done{}, nil
-	}
-	return adminapi.Done{}, o.p.ForgetLostSessions(ctx, j)
+	return adminapi.Done{}, o.p.EndSessions(ctx, j)
 }

@@ -121,7 +121,7 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 	w.Live = operate.Liveness{Now: fsmtest.Start.Add(time.Hour), Observer: 1, SilentAfter: 3 * time.Second,
 		Nodes: map[uint32]operate.NodeLiveness{1: {GoodSince: fsmtest.Start}, 2: {GoodSince: fsmtest.Start}}}
 	w.Operator = operate.New(operate.Parts{
-		Self: 1, Name: "node1", Release: "1.0", State: w.Rig.M, Proposer: w, Replication: controlLog{w}, Logs: []operate.Log{&w.Messages}, Router: w, Presence: presence{w},
+		Self: 1, Name: "node1", Release: "1.0", State: w.Rig.M, Proposer: w, Replication: controlLog{w}, Logs: []operate.Log{&w.Messages}, Router: w, EndSessions: w.endSessions, Presence: presence{w},
 		Runner: runner{w}, Alarms: w.Alarms, Directory: func(string) bool { return w.Directory }, Certificates: func() []adminapi.Certificate { return w.Certificates }, Reload: func() error { return w.Reload },
 		Topology: func() monitor.Topology { return monitor.Topology{Self: 1, Nodes: cluster.Nodes(w.Rig.M)} },
 		NewToken: func(life time.Duration) (*log.Entry, pki.Token) {
@@ -306,3 +306,8 @@ func (h controlLog) Health(context.Context) []replication.NodeHealth { return h.
 
 // Report implements operate.Services.
 func (r runner) Report() []monitor.ServiceStatus { return r.Services }
+
+func (w *World) endSessions(_ context.Context, who jid.JID) error {
+	w.EndSessions(who.Bare(), who.Resource, stanza.StreamReset, "")
+	return nil
+}

@@ -8,12 +8,18 @@ import (
 	"muster/internal/jid"
 )
 
-// forgetLostSessions deletes the records of a bare or full JID's sessions whose node has failed, so that no client
-// resumes them. Router.EndSessions reaches only the sessions that a running node holds.
-func (n *Node) forgetLostSessions(ctx context.Context, who jid.JID) error {
+// endSessions ends the sessions of a bare or full JID. Those of a failed node exist only as records, which it deletes
+// so that no client resumes them.
+func (n *Node) endSessions(ctx context.Context, who jid.JID) error {
+	records := n.sessionRecords(who)
+	confirmed, err := n.router.TerminateSessions(ctx, who)
+	if err != nil {
+		return err
+	}
+
 	var lost []message.Ended
-	for _, s := range n.sessionRecords(who) {
-		if !n.router.Runs(ctx, s.Node, s.Incarnation) {
+	for _, s := range records {
+		if incarnation, ok := confirmed[s.Node]; !ok || s.Incarnation < incarnation {
 			lost = append(lost, message.Ended{Session: s.ID, Claims: s.Claims})
 		}
 	}
