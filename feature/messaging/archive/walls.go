@@ -23,9 +23,10 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 	}
 	return func(m *message.Message) bool {
 		names := possibleAuthors(r.State(), m)
+		unknown := !user.Exists(r.State(), names[0])
 		for _, name := range names {
 			author, err := jid.Parse(name)
-			deleted := author.Local != "" && r.IsLocal(author) && (user.IsStandIn(name) || !user.Exists(r.State(), names[0]))
+			deleted := author.Local != "" && r.IsLocal(author) && (unknown || user.IsStandIn(name))
 			if err == nil && (deleted || walls.Separates(reader, author)) {
 				return false
 			}
@@ -38,13 +39,13 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 // earliest holder comes first.
 func possibleAuthors(r fsm.Reader, m *message.Message) []string {
 	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew)
-	names := []string{compliance.PresentName(r, m.From, from), compliance.PresentName(r, m.From, until)}
+	names := []string{compliance.PresentName(r, m.From, from)}
 	for {
 		left, ok := compliance.LastRenamed(r, m.From, until)
 		if !ok || !left.After(from) {
 			return names
 		}
-		names = append(names, compliance.PresentName(r, m.From, left.Add(-1)))
+		names = append(names, compliance.PresentName(r, m.From, left))
 		until = left
 	}
 }
