@@ -30,6 +30,8 @@ type rig struct {
 	home   atomic.Uint32
 	stored atomic.Uint64
 
+	extension time.Duration
+
 	mu           sync.Mutex
 	sent         []link.Frame
 	visible      map[jid.JID]bool
@@ -59,7 +61,7 @@ func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 func (g *rig) Member(id uint32) (cluster.Node, bool)   { return cluster.Node{Up: g.up[id]}, g.up[id] }
 func (g *rig) Incarnation() uint64                     { return 1 }
 func (g *rig) ClusterVersion() log.ClusterVersion      { return log.NewestVersion }
-func (g *rig) ResumeExtension() time.Duration          { return 0 }
+func (g *rig) ResumeExtension() time.Duration          { return g.extension }
 func (g *rig) IsIsolated() bool                        { return false }
 func (g *rig) IsLocal(j jid.JID) bool                  { return j.Domain != remoteDomain }
 func (g *rig) LastStored() uint64                      { return g.stored.Load() }
