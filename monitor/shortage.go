@@ -13,6 +13,7 @@ const (
 	lateTotal   = 750 * time.Millisecond // so much lateness within lateWindow is a shortage,
 	lateSamples = 3                      // if it is spread over so many samples; one is a pause, such as a VM migration
 	lateWindow  = 5 * time.Second
+	busyDelay   = 25 * time.Millisecond // two such delays within lateWindow show that a shortage is not over
 	// ShortageHold is how long a shortage lasts after its last sign.
 	ShortageHold = 30 * time.Second
 
@@ -36,6 +37,7 @@ type ShortageMeter struct {
 	confirmed   time.Time
 	delay       time.Duration // the average of the late samples at that time
 	continued   time.Time     // the last sign, however weak, of that shortage
+	busy        time.Time     // the end of the last delay of at least busyDelay
 	withdrawals []time.Time
 }
 
@@ -47,9 +49,11 @@ type lateSample struct {
 // Observe adds a sample: a goroutine that was due at now ran so much later.
 func (m *ShortageMeter) Observe(now time.Time, delay time.Duration) {
 	m.average += (min(delay, longestSample) - m.average) / sampleWeight
+	m.sustain(now, delay)
 	if delay < lateDelay {
 		return
 	}
+
 	m.late = slices.DeleteFunc(m.late, func(s lateSample) bool { return now.Sub(s.at) > lateWindow })
 	m.late = append(m.late, lateSample{now.Add(delay), delay})
 	var total time.Duration
@@ -59,8 +63,20 @@ func (m *ShortageMeter) Observe(now time.Time, delay time.Duration) {
 	if len(m.late) >= lateSamples && total >= lateTotal {
 		m.confirmed, m.delay = now.Add(delay), total/time.Duration(len(m.late))
 		m.continued = m.confirmed
-	} else if m.Reported(now) > 0 && (len(m.late) > 1 || total >= lateTotal) {
-		m.continued = now.Add(delay)
+	}
+}
+
+// sustain continues a reported shortage on weak signs. Admission control keeps a saturated node's delays below
+// lateDelay for most of the time.
+func (m *ShortageMeter) sustain(now time.Time, delay time.Duration) {
+	if delay < busyDelay {
+		return
+	}
+
+	repeated := now.Sub(m.busy) <= lateWindow
+	m.busy = now.Add(delay)
+	if m.Reported(now) > 0 && (repeated || delay >= lateTotal) {
+		m.continued = m.busy
 	}
 }
 

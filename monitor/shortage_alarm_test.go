@@ -26,6 +26,7 @@ func TestWaveringShortageIsReportedOnce(t *testing.T) {
 	for range 5 {
 		observe(5, time.Second, 300*time.Millisecond)
 		observe(20, 3*time.Second, lateDelay)
+		observe(60, 2*time.Second, 30*time.Millisecond)
 		patient += m.Patience(now, Topology{})
 		observe(10, time.Second, 8*time.Second)
 	}
