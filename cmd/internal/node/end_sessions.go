@@ -13,9 +13,6 @@ import (
 func (n *Node) endSessions(ctx context.Context, who jid.JID) error {
 	records := n.sessionRecords(who)
 	confirmed, err := n.router.TerminateSessions(ctx, who)
-	if err != nil {
-		return err
-	}
 
 	var lost []message.Ended
 	for _, s := range records {
@@ -24,14 +21,19 @@ func (n *Node) endSessions(ctx context.Context, who jid.JID) error {
 		}
 	}
 	if len(lost) == 0 {
-		return nil
+		return err
 	}
 
 	results, err := n.router.MessageLog().Propose(ctx, message.ForgetEntry(lost...))
 	if err != nil {
 		return err
 	}
-	return results[0].Err
+	if results[0].Err != nil {
+		return results[0].Err
+	}
+
+	_, err = n.router.TerminateSessions(ctx, who) // a client may have resumed at a node that had confirmed
+	return err
 }
 
 func (n *Node) sessionRecords(who jid.JID) (all []message.Session) {
