@@ -38,7 +38,7 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 // possibleAuthors returns the present names of all accounts that had a message's JID within clockSkew of its time. The
 // earliest holder comes first.
 func possibleAuthors(r fsm.Reader, m *message.Message) []string {
-	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew)
+	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew+time.Nanosecond) // until is exclusive
 	names := []string{compliance.PresentName(r, m.From, from)}
 	for {
 		left, ok := compliance.LastRenamed(r, m.From, until)
