@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -12,6 +14,7 @@ import (
 const (
 	headerTimeout = 5 * time.Second
 	maxPending    = 1024 // proxied connections per listener that Accept has not returned yet; more wait in the kernel's backlog
+	acceptBurst   = 128  // connections after which other goroutines, such as Raft's, get a turn
 )
 
 // Listener wraps ln so that connections from proxy.protocol_from report the client's address as RemoteAddr.
@@ -21,7 +24,7 @@ func (t *Trust) Listener(ln net.Listener) net.Listener {
 	if !ok {
 		return ln // a simulated network
 	}
-	l := &listener{tcp: tcp, trust: t, results: make(chan result), pending: make(chan struct{}, maxPending)}
+	l := &listener{tcp: tcp, trust: t, results: make(chan result, maxPending)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -31,25 +34,64 @@ type listener struct {
 	trust   *Trust
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
-	start   sync.Once
-	results chan result   // unbuffered: the caller's rate limit and backoff apply to the socket
-	pending chan struct{} // semaphore
+	results chan result // one for each pending connection
+
+	mu       sync.Mutex // held by Accept
+	pending  int
+	accepted int
 }
 
+// result is a connection whose header has been read.
 type result struct {
-	conn net.Conn
-	err  error
+	conn net.Conn    // nil: it was rejected
+	keep func() bool // exempts it from Close; false if that has closed it
 }
 
-// Accept implements net.Listener.
+// Accept implements net.Listener. It reads the socket on the caller's goroutine. A handoff would cost a round of the Go
+// scheduler for each connection, so that an overloaded node accepted them only after their clients had given up.
 func (l *listener) Accept() (net.Conn, error) {
-	l.start.Do(func() { go l.run() })
-	select {
-	case r := <-l.results:
-		return r.conn, r.err
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for {
+		if len(l.results) > 0 || l.pending == maxPending {
+			r := <-l.results
+			l.pending--
+			if r.keep() && r.conn != nil {
+				return r.conn, nil
+			}
+		} else if c, err := l.acceptDirect(); c != nil || err != nil {
+			return c, err
+		}
 	}
+}
+
+// acceptDirect waits for a connection. It returns nil if that needs a header, or if a result has arrived meanwhile.
+func (l *listener) acceptDirect() (net.Conn, error) {
+	c, err := l.tcp.AcceptTCP()
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil, l.tcp.SetDeadline(time.Time{})
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	l.accepted++
+	if l.accepted%acceptBurst == 0 {
+		runtime.Gosched()
+	}
+
+	peer, port := addrPort(c.RemoteAddr()).Addr().Unmap(), addrPort(l.Addr()).Port()
+	if !l.trust.requiresHeader(peer, port) {
+		return c, nil
+	}
+
+	l.pending++
+	keep := context.AfterFunc(l.ctx, func() { c.Close() })
+	go func() {
+		l.results <- result{l.handshake(c, peer, port), keep}
+		_ = l.tcp.SetDeadline(time.Unix(1, 0)) // wakes Accept
+	}()
+	return nil, nil
 }
 
 // Addr implements net.Listener.
@@ -61,58 +103,24 @@ func (l *listener) Close() error {
 	return l.tcp.Close()
 }
 
-func (l *listener) run() {
-	port := addrPort(l.Addr()).Port()
-	for l.ctx.Err() == nil {
-		c, err := l.tcp.AcceptTCP()
-		if err != nil {
-			l.deliver(result{err: err})
-			continue
-		}
-		peer := addrPort(c.RemoteAddr()).Addr().Unmap()
-		if !l.trust.requiresHeader(peer, port) {
-			l.deliver(result{conn: c})
-			continue
-		}
-		l.pending <- struct{}{} // Close releases all holders
-		go func() {
-			defer func() { <-l.pending }()
-			l.handshake(c, peer, port)
-		}()
-	}
-}
-
-func (l *listener) handshake(c *net.TCPConn, peer netip.Addr, port uint16) {
-	stop := context.AfterFunc(l.ctx, func() { c.Close() })
+// handshake reads a connection's header. If that fails, it closes the connection and returns nil.
+func (l *listener) handshake(c *net.TCPConn, peer netip.Addr, port uint16) net.Conn {
 	_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // fails only when closed, and then so does the read
 	client, err := readHeader(c)
 	_ = c.SetReadDeadline(time.Time{})
-	if !stop() {
-		return
-	}
 	if err != nil {
-		if !errors.Is(err, errNoData) {
+		if !errors.Is(err, errNoData) && l.ctx.Err() == nil {
 			l.trust.reject(peer, port, err)
 		}
 		c.Close()
-		return
+		return nil
 	}
+
 	l.trust.accepted.Add(1)
 	if client == nil {
-		l.deliver(result{conn: c})
-		return
+		return c
 	}
-	l.deliver(result{conn: &conn{c, client}})
-}
-
-func (l *listener) deliver(r result) {
-	select {
-	case l.results <- r:
-	case <-l.ctx.Done():
-		if r.conn != nil {
-			r.conn.Close()
-		}
-	}
+	return &conn{c, client}
 }
 
 func addrPort(a net.Addr) netip.AddrPort {

@@ -69,6 +69,14 @@ func TestListener(t *testing.T) {
 	}
 	ln := trust.Listener(inner)
 	defer ln.Close()
+	accepted := make(chan net.Conn)
+	go func() {
+		defer close(accepted)
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			accepted <- c
+		}
+	}()
+
 	dial := func(data string) net.Conn {
 		c, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
@@ -81,9 +89,9 @@ func TestListener(t *testing.T) {
 	expect := func(sent, ip, received string) {
 		t.Helper()
 		dial(sent).Close()
-		c, err := ln.Accept()
-		if err != nil {
-			t.Fatal(err)
+		c := <-accepted
+		if c == nil {
+			t.Fatal("Accept failed")
 		}
 		defer c.Close()
 		got, _ := io.ReadAll(c)
