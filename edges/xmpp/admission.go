@@ -26,10 +26,14 @@ const (
 	minGrace = 100 * time.Millisecond
 	maxGrace = time.Second
 
+	loginExchanges = 3 // after TLS: the stream header and two steps of SCRAM
+
 	// The time for which a slot waits for the cluster. A request that takes far longer than the others waits for a
 	// failed node or for a quorum.
 	minLease    = time.Second
 	leaseFactor = 4
+
+	congestedLag = 500 * time.Millisecond // see workers.lag
 
 	bindTimeWeight = 8
 	bindTimeMemory = 10 * time.Second
@@ -70,15 +74,17 @@ func (a *admission) slotCount() int {
 }
 
 func (a *admission) congestion() float64 {
+	own := max(1, float64(a.srv.workers.lag())/float64(congestedLag))
 	if a.srv.o.Congestion == nil {
-		return 1
+		return own
 	}
-	return max(1, a.srv.o.Congestion())
+	return max(own, a.srv.o.Congestion())
 }
 
 // grace follows the bind time, so that distant clients are not admitted faster than the cluster serves them.
+// The node's own lag is not held against a client.
 func (a *admission) grace() time.Duration {
-	return min(max(minGrace, a.recentBindTime()), maxGrace)
+	return min(max(minGrace, a.recentBindTime()), maxGrace) + loginExchanges*a.srv.workers.lag()
 }
 
 func (a *admission) lease() time.Duration {

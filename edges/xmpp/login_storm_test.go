@@ -354,3 +354,25 @@ func TestLoginTimeoutEndsTheWaitToBind(t *testing.T) {
 		}
 	})
 }
+
+func TestLoginsYieldToTheBacklogOfConnectedClients(t *testing.T) {
+	simulateStorm(t, func(t *testing.T, s *storm) {
+		w := s.srv.workers
+		w.mu.Lock()
+		w.backlog = []queuedTask{{since: time.Now().Add(-10 * time.Second)}}
+		w.mu.Unlock()
+
+		var all sync.WaitGroup
+		for range 10 {
+			config := s.tlsConfig()
+			config.NextProtos = nil
+			all.Go(func() { _ = tls.Client(s.dialTo(1).conn, config).Handshake() })
+		}
+		time.Sleep(5 * time.Second)
+
+		if begun := s.handshakes.Load(); begun != minSlots {
+			t.Errorf("%d handshakes, want %d", begun, minSlots)
+		}
+		all.Wait()
+	})
+}

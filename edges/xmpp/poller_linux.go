@@ -212,6 +212,25 @@ func (w *wire) hungUp() bool {
 	return err != nil || n <= 0 && got != unix.EAGAIN && got != unix.EINTR
 }
 
+// inputAge returns how long ago the kernel last received data on the connection; 0 if that is unknown.
+func (w *wire) inputAge() (age time.Duration) {
+	tcp, ok := w.Conn.(syscall.Conn)
+	if !ok {
+		return 0
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return 0
+	}
+
+	_ = raw.Control(func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			age = time.Duration(info.Last_data_recv) * time.Millisecond
+		}
+	})
+	return age
+}
+
 // readNow reads what there is. After a read that did not fill its buffer it does
 // not ask again: what comes meanwhile wakes the stream as soon as it is armed.
 func (w *wire) readNow(b []byte) (int, error) {

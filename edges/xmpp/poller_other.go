@@ -2,6 +2,8 @@
 
 package xmpp
 
+import "time"
+
 // poller parks nothing here: every connection keeps its goroutine.
 type poller struct{}
 
@@ -13,6 +15,8 @@ func (p *poller) remove(*stream)   {}
 func (p *poller) close()           {}
 
 func (w *wire) hungUp() bool { return false }
+
+func (w *wire) inputAge() time.Duration { return 0 }
 
 func (w *wire) readNow(b []byte) (int, error) { return w.Conn.Read(b) }
 

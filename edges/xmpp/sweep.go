@@ -140,6 +140,7 @@ type patience struct {
 func (r *run) sweepOnce(now time.Time) {
 	live := r.srv.o.Live
 	p := patience{now: now, idle: live.Duration(setIdleTimeout), probe: live.Duration(setProbeTimeout)}
+	p.probe += r.srv.workers.lag() // the answer may be waiting to be read
 	r.streams.each(func(st *stream) { st.check(p) })
 
 	extension := r.srv.o.Router.ResumeExtension()

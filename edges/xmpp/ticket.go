@@ -14,7 +14,7 @@ type ticket struct {
 	hello     *helloRecord  // nil once it is complete
 	reserved  bool          // not taken for a login, so it needs no slot
 	begun     bool          // it has passed the queue
-	waited    time.Duration // for the latest slot or turn
+	arrived   time.Time     // when the input that joins the queue reached this host
 	paused    time.Time     // since when there is no work for it
 	idle      time.Duration // the sum of earlier pauses
 	bindBegan time.Time
@@ -70,10 +70,11 @@ func (t *ticket) admitStream(w *wire) bool {
 
 // admit passes the queue, unless the client gives up meanwhile.
 func (t *ticket) admit(w *wire) bool {
-	if !t.keepSlot() || t.gaveUp(w) {
+	t.arrived = time.Now().Add(-w.inputAge()) // an overloaded node accepts connections late
+	if t.gaveUp(w) || !t.keepSlot() || t.gaveUp(w) {
 		return false
 	}
-	if t.waited > hangUpAfter {
+	if time.Since(t.arrived) > hangUpAfter {
 		t.a.noteRefusal()
 	}
 
@@ -82,7 +83,7 @@ func (t *ticket) admit(w *wire) bool {
 }
 
 func (t *ticket) gaveUp(w *wire) bool {
-	if t.waited <= hangUpAfter || !w.hungUp() {
+	if time.Since(t.arrived) <= hangUpAfter || !w.hungUp() {
 		return false
 	}
 	t.a.srv.countRefusal(refusedGone)
@@ -121,9 +122,11 @@ func (t *ticket) take(from *turnstile, held **turnstile, queueLimit int) bool {
 		return inside
 	}
 
-	came := time.Now()
-	why := from.enter(t.begun, waitLimits{queueLimit, t.a.srv.o.Live.Duration(setLoginWait), t.cancel})
-	t.waited = time.Since(came)
+	timeout := t.a.srv.o.Live.Duration(setLoginWait)
+	if from == &t.a.slots && !t.arrived.IsZero() {
+		timeout -= time.Since(t.arrived)
+	}
+	why := from.enter(t.begun, waitLimits{queueLimit, timeout, t.cancel})
 	if why != "" {
 		t.a.srv.countRefusal(why)
 		t.end()

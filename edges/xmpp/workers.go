@@ -27,13 +27,18 @@ type workers struct {
 
 	limit    int32        // of starting
 	starting atomic.Int32 // tasks that have a worker and have not started
-	backlog  []task
+	backlog  []queuedTask
 	draining bool // a goroutine dispatches the backlog
 }
 
 type task struct {
 	st  *stream
 	run func(*stream)
+}
+
+type queuedTask struct {
+	task
+	since time.Time
 }
 
 type worker struct {
@@ -53,7 +58,7 @@ func (w *workers) run(st *stream, fn func(*stream)) {
 		return
 	}
 	defer w.mu.Unlock()
-	w.backlog = append(w.backlog, task{st, fn})
+	w.backlog = append(w.backlog, queuedTask{task{st, fn}, time.Now()})
 	if !w.draining {
 		w.draining = true
 		go w.drain()
@@ -67,7 +72,7 @@ func (w *workers) drain() {
 		w.mu.Lock()
 		n := min(len(w.backlog), int(w.limit-w.starting.Load()))
 		for _, t := range w.backlog[:n] {
-			w.reserve().next <- t
+			w.reserve().next <- t.task
 		}
 		w.backlog = w.backlog[n:]
 		if more = len(w.backlog) > 0; !more {
@@ -75,6 +80,16 @@ func (w *workers) drain() {
 		}
 		w.mu.Unlock()
 	}
+}
+
+// lag returns the time that the backlog adds to an exchange with a client, which takes one task to read and one to write.
+func (w *workers) lag() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.backlog) == 0 {
+		return 0
+	}
+	return 2 * time.Since(w.backlog[0].since)
 }
 
 // reserve returns an idle or new worker, which the caller must give a task. The caller holds mu.
