@@ -63,7 +63,8 @@ type Options struct {
 	Data           string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
 	Bin            string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
 	Ports          int               `help:"Add this offset to all ports when preparing the data."`
-	Phases         []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,drop,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
+	CPULimit       int               `help:"Let the nodes run for only this percentage of the time in the stall, drop and failover phases. 0: no limit."`
+	Phases         []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,stall,drop,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
 	Set            map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
 	Chatters       int               `help:"Let this many users chat." default:"400"`
 	Rate           float64           `help:"Send this many messages per second in total." default:"200"`
@@ -105,6 +106,8 @@ func (o Options) check() error {
 		return errors.New("--rooms requires --login webchat: the minimal login joins no rooms")
 	case o.History < 0 || o.History > min(maxHistory, o.Users-1):
 		return fmt.Errorf("--history must be 0 to %d", min(maxHistory, o.Users-1))
+	case o.CPULimit < 0 || o.CPULimit > 100:
+		return errors.New("--cpu-limit must be 0 to 100")
 	case min(o.Readers, o.Hidden) < 0 || max(o.Readers, o.Hidden) > 100:
 		return errors.New("--readers and --hidden must be 0 to 100")
 	case (o.Readers > 0 || o.asPage()) && !o.web():

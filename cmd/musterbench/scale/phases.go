@@ -27,11 +27,14 @@ func (r *run) phases(ctx context.Context) error {
 	if err == nil && r.selected("all-hands") {
 		err = r.allHands(ctx)
 	}
+	if err == nil && r.selected("stall") {
+		err = r.measure(ctx, "stall", r.Settle, r.stall, r.limited(r.awaitRecovery))
+	}
 	if err == nil && r.selected("drop") {
-		err = r.measureConnections(ctx, "drop", r.dropClients)
+		err = r.measureConnections(ctx, "drop", r.limited(r.dropClients))
 	}
 	if err == nil && r.selected("failover") {
-		err = r.measureConnections(ctx, "failover", r.killLeader)
+		err = r.measureConnections(ctx, "failover", r.limited(r.killLeader))
 	}
 	if err == nil { // only a load balancer brings clients back to a node that returns
 		err = r.poll(request{Balance: true})

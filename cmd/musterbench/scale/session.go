@@ -45,6 +45,9 @@ type session struct {
 	view    map[string]string    // status by full JID of available contacts; nil outside the sample
 	tab     *tab                 // nil with the minimal login
 	rooms   map[string]*occupant // by JID
+
+	ackTimeout  time.Duration // as learned from slow acknowledgements
+	replacement *replacement  // nil while the connection answers
 }
 
 func newSession(p *pool, user int) *session {
@@ -71,8 +74,11 @@ func (s *session) Login(ctx context.Context, id string, handled uint32) (*client
 	if s.release == nil {
 		s.release = s.pool.reconnects.acquire()
 	}
+	if r := s.takeReplacement(); r != nil {
+		return s.loginAsPage(ctx, <-r.opened, id, handled)
+	}
 	if s.choosesNode() {
-		return s.loginAsPage(ctx, id, handled)
+		return s.loginAsPage(ctx, s.dialer.dial(ctx), id, handled)
 	}
 
 	s.node = s.pool.reserve()
@@ -85,8 +91,7 @@ func (s *session) Login(ctx context.Context, id string, handled uint32) (*client
 
 func (s *session) choosesNode() bool { return s.dialer != nil && !s.pool.balanced.Load() }
 
-func (s *session) loginAsPage(ctx context.Context, id string, handled uint32) (*client.Conn, client.Managed, error) {
-	opened := s.dialer.dial(ctx)
+func (s *session) loginAsPage(ctx context.Context, opened attempt, id string, handled uint32) (*client.Conn, client.Managed, error) {
 	s.node = opened.node
 	s.pool.reserveAt(s.node)
 	if opened.err != nil {
@@ -172,6 +177,7 @@ func (s *session) Disconnected(wasOnline bool, err error) time.Duration {
 	}
 
 	switch {
+	case s.replacement != nil:
 	case !s.choosesNode():
 		return s.backoff.Next()
 	case wasOnline && s.pool.config.hidden(s.user):

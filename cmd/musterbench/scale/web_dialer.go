@@ -19,6 +19,13 @@ type dialer struct {
 	order         []int // nodes
 	first         int   // index in order at which each round begins
 	tried, rounds int
+	busy          map[int]busyNode
+}
+
+// busyNode is a node that has queued a connection and then closed it.
+type busyNode struct {
+	refusals int
+	until    time.Time
 }
 
 // nodeOrder returns the order in which a page that origin has served tries the nodes.
@@ -34,9 +41,10 @@ func nodeOrder(nodes, origin int, shuffled bool) []int {
 func (d *dialer) loggedIn(node int) { d.first, d.tried, d.rounds = slices.Index(d.order, node), 0, 0 }
 
 type attempt struct {
-	node int
-	conn *client.Conn
-	err  error
+	node   int
+	conn   *client.Conn
+	err    error
+	queued bool // it ended after QueuedTime, but not by a timeout
 }
 
 // dial tries the nodes until a WebSocket is open. After a failed login, the next call continues the round.
@@ -52,7 +60,7 @@ func (d *dialer) dial(ctx context.Context) attempt {
 
 	for {
 		node, wait := d.next()
-		if pending[node] {
+		if pending[node] || time.Now().Before(d.busy[node].until) {
 			continue
 		}
 		if node != noNode {
@@ -69,7 +77,11 @@ func (d *dialer) dial(ctx context.Context) attempt {
 			case a := <-results:
 				delete(pending, a.node)
 				if a.err == nil {
+					d.busy = nil
 					return a
+				}
+				if a.queued {
+					d.spare(a.node)
 				}
 				d.failed(a.node, a.err)
 				waiting = a.node != node
@@ -98,8 +110,24 @@ func (d *dialer) next() (node int, wait <-chan time.Time) {
 func (d *dialer) try(ctx context.Context, node int) attempt {
 	ctx, cancel := context.WithTimeout(ctx, d.ConnectTime.Duration())
 	defer cancel()
+
+	began := time.Now()
 	conn, err := d.open(ctx, node)
-	return attempt{node, conn, err}
+	return attempt{node, conn, err, ctx.Err() == nil && time.Since(began) > d.QueuedTime.Duration()}
+}
+
+// spare leaves a busy node alone for a while.
+func (d *dialer) spare(node int) {
+	if len(d.BusyPauses) == 0 {
+		return
+	}
+	if d.busy == nil {
+		d.busy = map[int]busyNode{}
+	}
+
+	refusals := d.busy[node].refusals
+	longest := d.BusyPauses[min(refusals, len(d.BusyPauses)-1)].Duration()
+	d.busy[node] = busyNode{refusals + 1, time.Now().Add(rand.N(longest))}
 }
 
 func (d *dialer) abandon(a attempt) {

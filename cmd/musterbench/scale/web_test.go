@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -144,4 +145,29 @@ func TestDialer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSlowNodeKeepsItsPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedTab(t, "webchat")
+		var attempts atomic.Int32
+		s.dialer = &dialer{Connection: s.tab.page.Connection, order: []int{0}, failed: func(int, error) {}}
+		s.dialer.open = func(ctx context.Context, _ int) (*client.Conn, error) {
+			attempts.Add(1)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+
+		for range 3 {
+			s.tab.expectAck(time.Now())
+			time.Sleep(15 * time.Second)
+			s.tab.checkConnection(t.Context(), time.Now())
+			time.Sleep(5 * time.Second)
+			s.tab.hear([]byte("<a h='0'/>"))
+		}
+
+		if attempts.Load() != 1 || s.replacement != nil {
+			t.Errorf("%d attempts, want one that the first answer cancels", attempts.Load())
+		}
+	})
 }

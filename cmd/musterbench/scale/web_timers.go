@@ -5,18 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"muster/cmd/musterbench/wire"
 	"muster/internal/process/pause"
 )
 
-// The web chat's watch over its connection.
 const (
-	watchEvery = 5 * time.Second
-	silence    = 25 * time.Second // after which it requests an acknowledgement
-	ackTimeout = 6 * time.Second  // without any input, after which it reconnects
-)
-
-const (
+	watchEvery  = 5 * time.Second
 	watchSlices = 100 // of a pool's sessions, which take turns so that they do not all act at once
 	readEvery   = time.Minute
 )
@@ -29,37 +22,19 @@ const publishMarker = `<iq type='set'><pubsub xmlns='http://jabber.org/protocol/
 	`<field var='pubsub#access_model'><value>whitelist</value></field>` +
 	`<field var='pubsub#send_last_published_item'><value>never</value></field></x></publish-options></pubsub></iq>`
 
-type keepalive struct {
-	heard time.Time // zero: not connected
-	asked time.Time // of the oldest unanswered <r/>; zero: none
-}
-
-func (k *keepalive) hear(frame []byte) {
-	k.heard = time.Now()
-	if wire.Named(frame, "a") {
-		k.asked = time.Time{}
-	}
-}
-
-func (k *keepalive) expectAck(now time.Time) {
-	if k.asked.IsZero() {
-		k.asked = now
-	}
-}
-
 // watchTabs runs the timers of all web chats.
 func (p *pool) watchTabs(ctx context.Context) {
 	for turn := 0; pause.For(ctx, watchEvery/watchSlices) == nil; turn++ {
 		for i := turn % watchSlices; i < len(p.sessions); i += watchSlices {
 			s := p.sessions[i]
 			s.Lock()
-			s.tab.watch(time.Now())
+			s.tab.watch(ctx, time.Now())
 			s.Unlock()
 		}
 	}
 }
 
-func (t *tab) watch(now time.Time) {
+func (t *tab) watch(ctx context.Context, now time.Time) {
 	if t.heard.IsZero() || t.LoggedOut() {
 		return
 	}
@@ -71,12 +46,5 @@ func (t *tab) watch(now time.Time) {
 		t.ask(&webRequest{stanza: fmt.Sprintf(publishMarker, t.stranger(), t.JID, t.serial)})
 	}
 
-	switch quiet := now.Sub(t.heard); {
-	case t.dialer == nil:
-	case !t.asked.IsZero() && min(quiet, now.Sub(t.asked)) > ackTimeout:
-		t.Disconnect()
-	case quiet > silence:
-		t.expectAck(now)
-		t.RequestAck()
-	}
+	t.checkConnection(ctx, now)
 }

@@ -49,6 +49,9 @@ type Connection struct {
 	LoginTime   Millis
 	HiddenDelay Millis   // at most, before a hidden tab reconnects
 	Pauses      []Millis // by the number of failed rounds over all nodes
+	QueuedTime  Millis   // a connection that is closed later than this was in a login queue
+	BusyPauses  []Millis // at most, by the number of times that a node has closed a queued connection
+	MaxPatience Millis   // for an acknowledgement from a slow node; 0: a silent connection is closed without a replacement
 }
 
 // Millis is a time in milliseconds.

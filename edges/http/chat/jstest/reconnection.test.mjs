@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 
 import './browser.mjs';
-import { connectTime, headStart } from '../static/dialer.ts';
-import { Stream, hiddenDelay, pauses } from '../static/stream.js';
+import { busyPauses, connectTime, headStart, queuedTime } from '../static/dialer.ts';
+import { Stream, hiddenDelay, maxPatience, pauses } from '../static/stream.js';
 
 const features = "<features><authentication xmlns='urn:xmpp:sasl:2'><mechanism>PLAIN</mechanism></authentication></features>";
 const success = "<success xmlns='urn:xmpp:sasl:2'><bound xmlns='urn:xmpp:bind:0'/></success>";
@@ -23,17 +23,25 @@ const up = opens(0), dead = closes(0), silent = () => {};
  * @param {Record<string, Behavior>} nodes
  */
 function logIn(t, nodes, hidden = false) {
-  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'], now: 1e12 });
   t.mock.method(Math, 'random', () => 0.5);
   const sockets = [];
   globalThis.WebSocket = class {
+    static OPEN = 1;
+    readyState = 1;
+    /** Seconds until the node answers a keepalive. */
+    delay = 0;
+
     constructor(url) {
       this.url = url;
       sockets.push(this);
       nodes[url](this);
     }
     close() { this.closed = true; }
-    send(text) { for (const data of text.startsWith('<open') ? ['<open/>', features] : [success, '<features/>']) this.onmessage({ data }); }
+    send(text) {
+      if (text.startsWith('<r ')) setTimeout(() => this.onmessage({ data: "<a xmlns='urn:xmpp:sm:3' h='0'/>" }), this.delay * 1000);
+      else for (const data of text.startsWith('<open') ? ['<open/>', features] : [success, '<features/>']) this.onmessage({ data });
+    }
   };
 
   const on = { online() {}, offline() {}, retry() {}, canWait: () => hidden };
@@ -49,7 +57,14 @@ function logIn(t, nodes, hidden = false) {
     }
     return [Math.floor(ms / 1000), ...sockets.filter((s) => !s.closed).map((s) => s.url)];
   };
-  return { stream, sockets, refusal, outcome };
+
+  const pass = async (seconds) => {
+    for (let ms = 0; ms < seconds * 1000; ms += 250) {
+      t.mock.timers.tick(250);
+      await new Promise(setImmediate);
+    }
+  };
+  return { stream, sockets, refusal, outcome, pass };
 }
 
 for (const [name, nodes, want] of [
@@ -74,7 +89,7 @@ for (const [name, nodes, want] of [
 
 test("musterbench's model has the page's timeouts", () => {
   const { connection } = JSON.parse(readFileSync(new URL('../../../../cmd/musterbench/webchat/page.json', import.meta.url), 'utf8'));
-  assert.deepEqual(connection, { shuffles: true, headStart, connectTime, loginTime: connectTime, hiddenDelay, pauses });
+  assert.deepEqual(connection, { shuffles: true, headStart, connectTime, loginTime: connectTime, hiddenDelay, pauses, queuedTime, busyPauses, maxPatience });
 });
 
 test('a login fails when no node answers', async (t) => {
@@ -101,6 +116,62 @@ test('a hidden tab lets others reconnect first, until it is shown', async (t) =>
   assert.deepEqual(await outcome(), [5, 'a']);
 
   stream.socket.onclose();
+  stream.hurry();
+  assert.deepEqual(await outcome(), [0, 'a']);
+});
+
+test('an overloaded cluster keeps its client, which learns to wait', async (t) => {
+  const nodes = { a: up, b: closes(15) }, { stream, sockets, outcome, pass } = logIn(t, nodes);
+  await outcome();
+
+  nodes.a = closes(15);
+  stream.socket.delay = 20;
+  await pass(45);
+  assert.equal(stream.online, false);
+
+  await pass(600);
+  assert.deepEqual([stream.online, sockets.map((s) => !s.closed)], [true, [true, false, false]]);
+});
+
+test('a silent connection is replaced, and then ignored', async (t) => {
+  const nodes = { a: up, b: up }, { stream, sockets, outcome, pass } = logIn(t, nodes);
+  await outcome();
+
+  nodes.a = silent;
+  stream.socket.delay = 1000;
+  await pass(45);
+  sockets[0].onmessage({ data: '<message/>' });
+  await pass(1);
+
+  assert.deepEqual([await outcome(), stream.handled], [[0, 'b'], 0]);
+});
+
+for (const [data, want] of [['<message/>', ['online', 'message']], ['<error><not-authorized/></error>', ['ended', 'not-authorized']]]) {
+  test(`${data} on a silent connection takes effect`, async (t) => {
+    const nodes = { a: up }, { stream, sockets, outcome, pass } = logIn(t, nodes), seen = [];
+    Object.assign(stream.on, { stanza: (el) => seen.push(el.localName), ended: (why) => seen.push(why.condition) });
+    await outcome();
+
+    nodes.a = silent;
+    stream.socket.delay = 1000;
+    await pass(45);
+    sockets[0].onmessage({ data });
+    await pass(10);
+
+    assert.deepEqual([stream.state, ...seen], want);
+  });
+}
+
+test('a node that turns the client away is tried less and less often, unless the user asks', async (t) => {
+  const nodes = { a: up }, { stream, sockets, outcome, pass } = logIn(t, nodes);
+  await outcome();
+
+  nodes.a = closes(15);
+  stream.socket.onclose();
+  await pass(195);
+  assert.equal(sockets.length - 1, 5);
+
+  nodes.a = up;
   stream.hurry();
   assert.deepEqual(await outcome(), [0, 'a']);
 });

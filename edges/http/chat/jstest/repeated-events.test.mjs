@@ -75,3 +75,14 @@ test('a repeated marker removes an invitation only if it has answered it', async
   await receive(marker(desk, '2') + delay);
   assert(!s.rooms.invitations.has(desk));
 });
+
+test("a resumption during the page's setup keeps the contacts' presence", async (t) => {
+  const { s } = await setUp(t);
+  s.stream.on.stanza(parse(`<presence xmlns='${ns.client}' from='${ben}/desk'/>`));
+  s.talks.ready = false;
+  s.stream.look = () => {};
+
+  void s.stream.on.online(false);
+
+  assert.equal(s.people.devices.get(ben)?.size, 1);
+});

@@ -5,6 +5,10 @@
 export const headStart = 4000;
 /** Milliseconds for a node to answer. It queues a connection for at most 15 seconds. */
 export const connectTime = 20_000;
+/** A connection that is closed after this many milliseconds was probably queued. Most network errors come sooner. */
+export const queuedTime = 12_000;
+/** Milliseconds, at most, for which a node is spared each time that it has queued a connection and then closed it. */
+export const busyPauses = [15_000, 30_000, 60_000];
 
 export interface Connection { url: string, socket: WebSocket }
 
@@ -15,6 +19,7 @@ export function shuffled(urls: string[]): string[] {
 
 export class Dialer {
   #pending = new Map<string, { socket: WebSocket, timer: ReturnType<typeof setTimeout> }>();
+  #busy = new Map<string, { refusals: number, until: number }>();
   #opened?: Connection;
   /** Set while dial waits. */
   #changed?: () => void;
@@ -32,7 +37,7 @@ export class Dialer {
    */
   async dial(url?: string): Promise<Connection> {
     if (!url) await this.#until(() => !this.waiting, connectTime);
-    else if (!this.#opened && !this.#pending.has(url)) {
+    else if (!this.#opened && !this.#pending.has(url) && !this.#isBusy(url)) {
       this.#connect(url);
       await this.#until(() => !this.#pending.has(url), headStart);
     }
@@ -43,8 +48,9 @@ export class Dialer {
     return opened;
   }
 
-  /** Abandons the connections that have not opened. */
+  /** Abandons the connections that have not opened, and forgets which nodes were busy. */
   close(): void {
+    this.#busy.clear();
     for (const url of this.#pending.keys()) this.#remove(url)?.close();
     this.#changed?.();
   }
@@ -57,7 +63,11 @@ export class Dialer {
     };
     this.#pending.set(url, { socket, timer: setTimeout(fail, connectTime) });
 
-    socket.onclose = fail;
+    const began = Date.now();
+    socket.onclose = () => {
+      if (Date.now() - began > queuedTime) this.#spare(url);
+      fail();
+    };
     socket.onopen = () => {
       const awaited = !!this.#changed;
       this.#opened = { url, socket };
@@ -65,6 +75,14 @@ export class Dialer {
       this.close();
       if (!awaited) this.#ready();
     };
+  }
+
+  #isBusy(url: string): boolean { return Date.now() < (this.#busy.get(url)?.until ?? 0); }
+
+  #spare(url: string): void {
+    const refusals = this.#busy.get(url)?.refusals ?? 0;
+    const longest = busyPauses[Math.min(refusals, busyPauses.length - 1)];
+    this.#busy.set(url, { refusals: refusals + 1, until: Date.now() + Math.random() * longest });
   }
 
   #remove(url: string) {

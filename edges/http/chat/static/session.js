@@ -139,7 +139,7 @@ export class Session {
     if (fresh) talks.outbox.restart();
     rooms.disconnected();
     talks.ready = false;
-    people.reset();
+    if (fresh) people.reset(); // a session that continues does not get its contacts' presence again
     this.caps ??= await capabilities();
     this.status.announce();
     people.lookup.request(this.me); // the default nickname in rooms

@@ -7,6 +7,8 @@ import { bearerToken, fromBase64, hashedToken, plain, scram, toBase64, tokenMech
 
 const silence = 25_000; // after which a node is asked whether it is there
 const patience = 6000; // for its answer
+const delayFactor = 4; // times the delay of its recent answers, if that is longer
+export const maxPatience = 60_000;
 export const pauses = [0, 500, 1000, 2000, 4000, 8000]; // between rounds over all nodes
 export const hiddenDelay = 10_000; // at most, before a hidden tab reconnects
 const answerTime = 30_000; // for a request
@@ -37,6 +39,8 @@ export class Stream {
     this.serial = Math.random().toString(36).slice(2, 8);
     this.count = 0;
     this.sessions = 0;
+    this.patience = patience;
+    this.searches = 0;
     this.dialer = new Dialer(() => this.hurry());
   }
 
@@ -130,8 +134,44 @@ export class Stream {
   #watch() {
     if (!this.online) return;
     const now = Date.now();
-    if (this.asked && now - Math.max(this.asked, this.heard) > patience) this.#lost(this.socket);
-    else if (now - this.heard > silence) this.#ask();
+    if (this.asked && now - Math.max(this.asked, this.heard) > this.patience) this.#seekReplacement();
+    else if (!this.asked && now - this.heard > silence) this.#ask();
+  }
+
+  /** Adapts the timeout to the time that the node took to answer. */
+  #answered() {
+    if (!this.asked) return;
+    const needed = delayFactor * (Date.now() - this.asked);
+    this.patience = Math.min(Math.max(patience, needed, this.patience / 2), maxPatience);
+    this.asked = undefined;
+  }
+
+  /** Keeps a silent connection until another opens. Its node may only be overloaded, and reconnections would add to that. */
+  #seekReplacement() {
+    this.silent = this.socket;
+    this.#goOffline();
+    this.#again();
+  }
+
+  #closeSilent() {
+    this.silent?.close();
+    this.silent = undefined;
+  }
+
+  /** @param {Element} el has arrived on the silent connection */
+  #silenceEnded(el) {
+    if (el.localName === 'error' || el.localName === 'close') {
+      this.#closeSilent();
+      this.#broken(el);
+      return;
+    }
+
+    this.socket = this.silent;
+    this.silent = undefined;
+    clearTimeout(this.timer);
+    this.dialer.close();
+    this.#answered();
+    this.#stand(false);
   }
 
   #end() {
@@ -139,6 +179,7 @@ export class Stream {
     clearInterval(this.ticker);
     clearTimeout(this.timer);
     this.dialer.close();
+    this.#closeSilent();
     this.socket?.close();
     for (const r of this.requests.values()) { clearTimeout(r.timer); r.reject(new Refused('offline', tr`You are logged out.`)); }
     this.requests.clear();
@@ -146,25 +187,30 @@ export class Stream {
 
   #lost(socket, canWait = false) {
     if (socket !== this.socket || !this.online) return;
+    this.#goOffline();
+    socket.close();
+    if (canWait) this.#pause(Math.random() * hiddenDelay);
+    else this.#again();
+  }
+
+  #goOffline() {
     this.state = 'waiting';
     this.socket = null;
-    socket.close();
     this.since = Date.now();
     this.round = 0;
     this.on.offline();
-    if (canWait) this.#pause(Math.random() * hiddenDelay);
-    else this.#again();
   }
 
   async #again() {
     this.state = 'connecting';
     const first = this.at;
+    const search = ++this.searches;
     for (let i = 0; i < this.nodes.length && this.state === 'connecting'; i++) {
       try {
         await this.#attempt(this.nodes[(first + i) % this.nodes.length]);
         return;
       } catch (error) {
-        if (this.state === 'ended') return;
+        if (this.state === 'ended' || search !== this.searches) return;
         if (error instanceof Refused && !error.passing && !error.elsewhere) { this.#end(); this.on.ended(error); return; }
       }
     }
@@ -182,6 +228,7 @@ export class Stream {
   /** Connects to a node, unless one that was tried before answers first, and logs in. */
   async #attempt(node) {
     const { url, socket } = await this.dialer.dial(node);
+    this.#closeSilent();
     this.at = this.nodes.indexOf(url);
     this.socket = socket;
     return new Promise((resolve, reject) => {
@@ -310,11 +357,12 @@ export class Stream {
   }
 
   #receive(el, socket) {
+    if (socket === this.silent) this.#silenceEnded(el);
     if (socket !== this.socket || this.state === 'ended') return;
     this.heard = Date.now();
     if (el.namespaceURI === ns.sm) {
       if (el.localName === 'r') this.#write(xml`<a xmlns='${ns.sm}' h='${this.handled}'/>`);
-      if (el.localName === 'a') { this.asked = undefined; this.#acknowledge(el.getAttribute('h')); }
+      if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); }
       return;
     }
     if (el.localName === 'error') return this.#broken(el);
