@@ -123,4 +123,6 @@ var (
 
 	SubscriptionOutbox = gate(8, "A presence subscription request or answer reaches the contact even if the sender's node fails.")
 	MovedTransfers     = gate(8, "A message that a peer cluster retransmits is not repeated after its recipient has moved to another cluster.")
+
+	RemovableDomains = gate(8, "An IM domain can be removed while its deleted users can still be restored.")
 )

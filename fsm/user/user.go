@@ -180,19 +180,30 @@ func DecodeChange(c fsm.Change) (name string, before, after *User, ok bool) {
 }
 
 // DomainInUse returns an error if the domain has users. Pass it to config.Module to prevent the removal of such a
-// domain.
+// domain. Deleted users are evicted, because their JIDs may now pass to the users of another server.
 func DomainInUse(tx *fsm.Tx, domain string) error {
 	if readCount(tx, domain) > 0 {
 		return fault.New(fault.Conflict, "domain.remove", domain, "the domain has users; delete them first")
 	}
-	var err error
+
+	var deleted []string
 	ScanDeleted(tx, func(d Deleted) bool {
 		if strings.HasSuffix(d.Name, "@"+domain) {
-			err = errDomainHasDeleted.New(domain)
+			deleted = append(deleted, d.Name)
 		}
-		return err == nil
+		return true
 	})
-	return err
+	if len(deleted) > 0 && tx.Version() < log.RemovableDomains {
+		return errDomainHasDeleted.New(domain)
+	}
+
+	hooks := HooksOf(tx.Modules()...)
+	for _, name := range deleted {
+		if err := hooks.evict(tx, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func readCount(r fsm.Reader, domain string) uint64 {

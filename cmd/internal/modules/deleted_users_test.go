@@ -5,16 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/modules"
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	archive "muster/feature/messaging/archive/state"
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/goldentest"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 )
 
 func remove(r *fsmtest.Rig, who jid.JID) (alias string) {
@@ -188,13 +191,25 @@ func TestAliasOfAnyJID(t *testing.T) {
 	}
 }
 
-func TestDomainOfDeletedUsersStays(t *testing.T) {
-	r, dora := renameRig(t), jid.MustParse("dora@example.org")
-	r.Must(config.AddDomainEntry(dora.Domain))
+func TestDeletedUsersOutliveTheirDomain(t *testing.T) {
+	r, dora := fsmtest.New(t, modules.Control()...), jid.MustParse("dora@example.org")
+	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: log.RemovableDomains - 1, Node: node}))
+	r.Must(config.AddDomainEntry(alice.Domain), config.AddDomainEntry(dora.Domain))
+	create(r, alice)
 	create(r, dora)
+	befriend(r, alice, dora)
 	alias := remove(r, dora)
 	r.Refused(config.RemoveDomainEntry(dora.Domain), fault.Conflict)
-	r.Must(user.EraseEntry(alias), config.RemoveDomainEntry(dora.Domain))
+
+	r.Must(cluster.VersionEntry(log.RemovableDomains))
+	r.Must(config.RemoveDomainEntry(dora.Domain))
+	goldentest.Settle(r)
+	r.Refused(user.RestoreEntry(alias, ""), fault.NotFound)
+
+	r.Must(config.AddDomainEntry(dora.Domain))
+	undelete(r, alias, "")
+	wantSubscription(r, alice, dora, roster.Both)
 }
 
 // TestAllowancesFollowTheAccount: a privacy list that admits only alice does not admit the next holder of her JID.

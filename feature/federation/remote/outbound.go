@@ -121,6 +121,10 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
+	if f.dormant(to.String()) {
+		f.releaseHeld(c, q, math.MaxUint64)
+		return
+	}
 	if q.inFlight.Load() == 0 {
 		q.stalled.Store(false)
 		f.stalled.Delete(to)

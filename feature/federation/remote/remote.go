@@ -180,7 +180,7 @@ func (f *Feature) EachQueue(fn func(owner jid.JID, stanzas int)) {
 		return
 	}
 	message.EachQueue(f.r.Messages(), func(owner string, stanzas int) {
-		if to, err := jid.Parse(owner); err == nil && !f.r.IsLocal(to) {
+		if to, err := jid.Parse(owner); err == nil && !f.r.IsLocal(to) && !f.dormant(owner) {
 			fn(to, stanzas)
 		}
 	})
@@ -281,7 +281,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) error {
 	var owners []jid.JID
 	message.EachQueue(f.r.Messages(), func(name string, _ int) {
 		owner, err := jid.Parse(name)
-		if class := f.r.Resolve(owner).Class; err == nil && (class == router.UnknownJID || class == router.LocalJID && (!f.r.IsUser(owner) || !user.QueueCutoff(f.r.State(), name).IsZero())) {
+		if class := f.r.Resolve(owner).Class; err == nil && (class == router.UnknownJID || f.dormant(name) || class == router.LocalJID && (!f.r.IsUser(owner) || !user.QueueCutoff(f.r.State(), name).IsZero())) {
 			owners = append(owners, owner)
 		}
 	})
@@ -289,6 +289,9 @@ func (f *Feature) expireUnroutable(ctx context.Context) error {
 		for _, n := range message.Queue(f.r.Messages(), owner.String()) {
 			m, ok := message.ByNumber(f.r.Messages(), n)
 			if ok && f.r.IsUser(owner) && !m.ForOtherAccount(f.r.State()) {
+				continue
+			}
+			if ok && f.awaitsRestore(owner.String(), &m) {
 				continue
 			}
 			if !ok || !(m.ForPeer && f.queuedFor(&m) > RouteGrace || f.expired(&m) && !f.r.IsLocal(owner)) {
