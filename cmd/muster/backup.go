@@ -101,7 +101,13 @@ func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 	if err := backupstore.Thin(a.ctx, dir, owner, c.Keep); err != nil {
 		return fault.New(fault.Forbidden, "backup", dir.Path, "the backup was written, but old backups remain: "+fault.Explain(err))
 	}
-	return nil
+
+	left, err := backupstore.Backups(a.ctx, dir)
+	if len(left) > c.Keep {
+		fmt.Fprintf(a.errs, "%d backups remain in %s: --keep deletes only this cluster's files from muster backup DIRECTORY. "+
+			"muster backup list says why stored backups are retained, and muster backup delete deletes one\n", len(left), dir.Path)
+	}
+	return err
 }
 
 // checkComplete fails if the backup that the node has just written lacks uploaded files.
@@ -220,6 +226,9 @@ func (c *backupVerifyCmd) Run(a *app) error {
 			verdict = "can be restored, but lacks uploaded files"
 		}
 		fmt.Fprintf(a.out, "%s %s: %s", in.Path, verdict, describeBackup(m))
+		if m.Needs != "" {
+			fmt.Fprintf(a.out, "  this file does not restore alone: it needs the directory %s next to it; muster backup export creates a single file\n", m.Needs)
+		}
 		return nil
 	})
 }

@@ -42,7 +42,11 @@ func (c *backupListCmd) Run(a *app) error {
 	for _, b := range kept.Backups {
 		t.row(b.Name, b.Location(), humanBytes(b.Bytes), clock(b.Written), checkedSoFar(b), restorableRange(b), cmp.Or(string(b.Kind), "file"))
 	}
-	return cmp.Or(t.flush(), incomplete)
+	err := t.flush()
+	for _, note := range kept.Notes {
+		fmt.Fprintln(a.errs, note) // scripts read the table
+	}
+	return cmp.Or(err, incomplete)
 }
 
 // checkedSoFar says in a few words what is known of a backup.

@@ -15,6 +15,7 @@ type restoreCmd struct {
 	backupSource
 	Name              string `help:"Name of the new cluster (default: the name in the backup)."`
 	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
+	NoMessages        bool   `help:"Restore without message archives, offline messages and compliance records, for example if their files in the backup are damaged."`
 	NewKey            bool   `help:"Replace the cluster key (the master secret from which other keys are derived), for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
 	UndoRevocations   bool   `help:"Also roll back password changes, disabled accounts and revoked roles and tokens to the restored time. By default, later ones stay in force."`
 	Quiet             bool   `short:"q" help:"Do not show progress."`
@@ -29,7 +30,7 @@ func (c *restoreCmd) Run(a *app) error {
 	return c.read(a, func(in backup.Input, passphrase pki.Secret) error {
 		in.AllowMissing = c.AllowMissingFiles
 		r, id, err := backup.Restore(a.ctx, backup.RestoreOptions{Input: in, Passphrase: passphrase, Dir: conf.Data, Node: member(conf), Name: c.Name,
-			NewKey: c.NewKey, UndoRevocations: c.UndoRevocations, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
+			NoMessages: c.NoMessages, NewKey: c.NewKey, UndoRevocations: c.UndoRevocations, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
 		if err != nil {
 			return err
 		}
@@ -52,7 +53,13 @@ func (c *restoreCmd) Run(a *app) error {
 
 // notRestored lists what the backup could not carry.
 func (c *restoreCmd) notRestored(r *backup.Report, data string) (lines []string) {
-	if r.Messages == nil {
+	if l := r.Log; l != nil && l.Lacks != "" {
+		lines = append(lines, fmt.Sprintf("changes after %s, the last complete second: the log was archived until %s, but %s is missing, as in a copy of a repository in use. "+
+			"If the original exists, copy it again and repeat the restore", clock(l.Until), clock(l.Archived), l.Lacks))
+	}
+	if c.NoMessages {
+		lines = append(lines, "message archives, room history, offline messages and the compliance records on the nodes: left out by --no-messages")
+	} else if r.Messages == nil {
 		lines = append(lines, "message archives and offline messages: the backup has none")
 	}
 	if missing := r.UploadReport.Listed - r.UploadReport.Present; missing > 0 {

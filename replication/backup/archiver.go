@@ -41,8 +41,8 @@ type Archiver struct {
 	now      func() (time.Time, error)
 	uploads  uploadCopier
 
-	known      backupstore.Timeline // the latest that the store must have
-	singleFile string               // a full backup that is known to need no index
+	known     backupstore.Timeline // the latest that the store must have
+	inspected inspectionMemory
 
 	stuck      time.Time // since when this node has been unable to continue the log archive without a gap
 	stuckAt    uint64    // the archive's Head.ID when this node got stuck; a different ID restarts the wait
@@ -120,9 +120,7 @@ func (a *Archiver) Archive(ctx context.Context, to backupstore.Store, takeover t
 	r := &round{Archiver: a, store: to, takeover: takeover, begun: now}
 	if err = r.open(ctx); err == nil {
 		if r.publish(); !r.standby() {
-			if err = r.extend(ctx, files); err == nil {
-				err = r.checkPool(ctx)
-			}
+			err = r.extend(ctx, files)
 		}
 	}
 	if err == nil {

@@ -9,6 +9,7 @@
 //   - Nothing is readable without the passphrase.
 //   - A modified or truncated file, or a wrong passphrase, is rejected before anything is changed.
 //   - A deduplicated backup gets its file only after its SSTables are in the pool.
+//   - A backup reads every object of the pool that it reuses.
 //   - A failure to read from a store is never reported as damage.
 //   - Files of any size are streamed in chunks.
 //   - A restored cluster has a new ID and CA but the same cluster key, from which credentials derive. Its logs continue
@@ -63,6 +64,8 @@ type Report struct {
 
 	UploadReport UploadReport `json:"uploaded_files"`
 	NotRestored  []string     `json:"not_restored,omitempty"` // items that could not be restored, one line each
+
+	Needs string `json:"needs,omitempty"` // the directory of shared files without which the file does not restore; "": none
 
 	Log *LogReport `json:"log,omitempty"` // nil: no archived log was replayed
 }

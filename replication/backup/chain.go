@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"muster/internal/fault"
@@ -37,6 +36,7 @@ type chainReader struct {
 	chain backupstore.Chain
 
 	base  backupstore.Base
+	needs []backupstore.Need  // that are still to be read
 	last  backupstore.Segment // the segment that was read last; zero before the first read
 	until time.Time           // latest time after the full backup that the segments read so far can restore
 }
@@ -51,7 +51,7 @@ func openChain(ctx context.Context, s backupstore.Store, key pki.Secret, t backu
 
 // from returns a copy of the reader that starts with the first archive segment needed after the full backup b.
 func (c chainReader) from(b backupstore.Base) *chainReader {
-	c.base, c.chain = b, c.chain.From(b)
+	c.base, c.needs = b, c.chain.Needs(b, c.head, backupstore.EndOfLog)
 	return &c
 }
 
@@ -63,41 +63,28 @@ func (c *chainReader) broken(name string) error {
 	return &brokenChain{defect, c.until}
 }
 
-func (c *chainReader) missing(sequence uint64) error {
-	return c.broken(fmt.Sprintf("%s/%010d-*.seg", c.base.Timeline.Dir(), sequence))
-}
-
 // next returns the next archive segment, or nil after the last one. If part of the archive is missing or damaged, the
 // error is a *brokenChain.
 func (c *chainReader) next(ctx context.Context) (*segment, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case len(c.chain) > 0:
-	case c.head.Written.IsZero():
-		return nil, c.broken(c.base.Timeline.HeadName())
-	case c.last.Sequence < c.head.Sequence:
-		return nil, c.missing(c.last.Sequence + 1)
-	default:
+	case len(c.needs) == 0:
 		return nil, nil
+	case c.needs[0].Lost:
+		return nil, c.broken(c.needs[0].Name)
 	}
-	g := c.chain[0]
-	if c.last.Sequence == 0 && !c.base.Cut.Covers(g.Start) {
-		return nil, c.missing(g.Sequence - 1)
-	} else if c.last.Sequence != 0 && g.Previous != c.last.ID {
-		return nil, c.missing(c.last.Sequence + 1)
-	}
+
+	g := c.needs[0].Segment
 	s, err := readSegment(ctx, c.store, c.key, g)
 	if lostObject(err) {
 		return nil, c.broken(g.Name())
 	} else if err != nil {
 		return nil, err
 	}
-	c.chain, c.last = c.chain[1:], g
-	for _, p := range s.Points {
-		if s.End.Covers(p.Cut) && p.From >= c.base.From {
-			c.until = p.Time()
-		}
+	c.needs, c.last = c.needs[1:], g
+	if p := s.lastPoint(); p.From >= c.base.From {
+		c.until = p.Time()
 	}
 	return s, nil
 }

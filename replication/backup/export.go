@@ -71,7 +71,7 @@ type exporter struct {
 }
 
 func newExporter(ctx context.Context, r io.Reader, in Input, passphrase pki.Secret) (*exporter, error) {
-	content, m, key, err := in.decrypt(r, passphrase)
+	content, m, key, err := in.decrypt(ctx, r, passphrase)
 	if err != nil {
 		return nil, err
 	}

@@ -70,13 +70,17 @@ func (in Input) open(ctx context.Context) (io.ReadCloser, error) {
 }
 
 // decrypt reads the manifest and the cluster key from the backup file r, and returns a reader for the rest.
-func (in Input) decrypt(r io.Reader, passphrase pki.Secret) (content io.Reader, m *sealedManifest, clusterKey pki.Secret, err error) {
+func (in Input) decrypt(ctx context.Context, r io.Reader, passphrase pki.Secret) (content io.Reader, m *sealedManifest, clusterKey pki.Secret, err error) {
 	o, err := newOpener(r, passphrase)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	o.legacyPassphrase = in.LegacyPassphrase
-	if m, err = readManifest(o); err != nil {
+	m, err = readManifest(o)
+	if errors.Is(err, errLocked) {
+		err = in.explainLocked(ctx, passphrase)
+	}
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	if clusterKey, err = hex.DecodeString(m.ClusterKey); err != nil || len(clusterKey) != pki.KeySize {

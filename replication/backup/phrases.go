@@ -10,7 +10,10 @@ var (
 
 	textBackupNeedsPool       = phrase.New("backup.needs-pool", "this backup cannot be read without the muster-files directory next to it; name its location, or create a single file with muster backup export")
 	textBackupOtherPassphrase = phrase.New("backup.other-passphrase", "the stored passphrase does not open this backup, so it cannot be downloaded as a single file; use muster backup export with its own passphrase")
-	textSSTablesLost          = phrase.New("backup.sstables-lost", "%d of the backup's SSTables (database files) are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. After muster backup check, the next backup replaces those that the node still has")
+	textSSTablesLost          = phrase.New("backup.sstables-lost", "%d of the backup's SSTables (database files) are missing or damaged, such as %s. Copy that directory next to the backup, or use another backup. The next backup replaces those that the node still has")
+
+	textOlderPassphrase = phrase.New("backup.older-passphrase", "%s was written with an older passphrase than this one, which opens %s; use the passphrase that was stored at the time")
+	textNewerPassphrase = phrase.New("backup.newer-passphrase", "%s was written after the passphrase was changed; this older passphrase opens %s. Use the newer passphrase, or name that file and pass --until")
 
 	textChainLost      = phrase.New("backup.chain.lost", "%s is missing or damaged")
 	textChainAfterBase = phrase.New("backup.chain.after-base", "%s, directly after the full backup of %s")

@@ -7,6 +7,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/outside"
 	"muster/internal/storage/backupstore"
+	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
 )
@@ -55,7 +57,7 @@ func poolCipher(clusterKey pki.Secret, id string, header []byte) (cipher.AEAD, e
 }
 
 // Store writes a backup to a backup store. Uploaded files, and with src.Deduplicate the SSTables, go into the pool, unless
-// they are already there.
+// intact copies are there.
 func Store(ctx context.Context, to backupstore.Store, name string, passphrase pki.Secret, src Source, progress Progress) (*Manifest, error) {
 	j, err := start(ctx, passphrase, src, progress)
 	defer j.close()
@@ -78,9 +80,28 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 	}
 	size, err := j.finalizeManifest()
 	if err == nil {
+		err = j.writeReceipt(to, name, size)
+	}
+	if err == nil {
 		err = backupstore.Write(ctx, to, name, size, j.write)
 	}
 	return &j.m.Manifest, writeFault(err)
+}
+
+// receiptsSince is the cluster version from which the nodes of a shared directory never write the same name.
+const receiptsSince log.ClusterVersion = 7
+
+func (j *job) writeReceipt(to backupstore.Store, backup string, size int64) error {
+	if j.version < receiptsSince {
+		return nil
+	}
+
+	r := j.receipt
+	r.Backup, r.Size, r.Linked = backup, size, j.m.Continued != nil
+	if j.m.Uploads != nil {
+		r.Omitted = j.m.Uploads.Omitted
+	}
+	return r.Write(j.meter.ctx, to)
 }
 
 // fillPool stores the backup's SSTables and uploaded files. The index comes first: it protects them from expiry, also
@@ -90,17 +111,11 @@ func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) 
 	if err := j.writeIndex(to, backup, control); err != nil {
 		return err
 	}
-	pool, err := openPool(ctx, to, j.src.Identity.ClusterKey)
+	pool, err := openPool(ctx, to, j.src.Identity, &j.receipt)
 	if err != nil {
 		return err
 	}
-	tables := j.m.sstables(j.dirs)
-	if j.m.Continued == nil { // no scheduled verification will read them
-		if err := pool.recheck(ctx, tables); err != nil {
-			return err
-		}
-	}
-	if err = pool.checkRoom(tables); err == nil {
+	if err = pool.checkRoom(j.m.sstables(j.dirs)); err == nil {
 		err = j.storeSSTables(pool, j.meter)
 	}
 	if err != nil {
@@ -109,32 +124,46 @@ func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) 
 		}
 		return err
 	}
-	if err := j.storeUploads(pool, control); err != nil || !j.m.Deduplicated() {
+	if err := j.storeUploads(pool, control); err != nil {
 		return err
 	}
-	// An expiry that began before the index existed may have deleted an SSTable that was counted as stored.
-	if err := pool.list(ctx); err != nil {
-		return err
+
+	if j.m.Deduplicated() {
+		// An expiry that began before the index existed may have deleted an SSTable that was counted as stored.
+		if err := pool.list(ctx); err != nil {
+			return err
+		}
+		if err := j.storeSSTables(pool, &meter{ctx: ctx}); err != nil {
+			return err
+		}
 	}
-	return j.storeSSTables(pool, &meter{ctx: ctx})
+
+	err = to.ExtendLocks(ctx, j.receipt.Pool.Index(backup), pool.reused)
+	if errors.Is(err, backupstore.ErrUnlocked) { // a backup with a shorter lock is better than none
+		j.receipt.Unlocked = true
+		return nil
+	}
+	return err
 }
 
 func (j *job) writeIndex(to backupstore.Store, backup string, control fsm.Reader) error {
-	key, tables := j.src.Identity.ClusterKey, j.m.sstables(j.dirs)
-	count := int64(len(tables))
-	if j.m.Uploads != nil {
-		count += j.m.Uploads.Count
+	key := j.src.Identity.ClusterKey
+	var ids []string
+	for _, t := range j.m.sstables(j.dirs) {
+		ids = append(ids, t.id)
 	}
-	return backupstore.Write(j.meter.ctx, to, PoolOf(key).Index(backup), count*(backupstore.IDSize+1), func(w io.Writer) error {
+	if j.m.Uploads != nil {
+		_ = j.src.Machines.Uploads.each(control, func(u Upload) error {
+			ids = append(ids, poolID(key, u))
+			return nil
+		})
+	}
+
+	j.receipt.Pool, j.receipt.IndexSum = PoolOf(key), backupstore.IndexSum(ids)
+	return backupstore.Write(j.meter.ctx, to, PoolOf(key).Index(backup), int64(len(ids))*(backupstore.IDSize+1), func(w io.Writer) error {
 		out := bufio.NewWriter(w) // Flush returns the first write error
-		for _, t := range tables {
-			fmt.Fprintln(out, t.id)
-		}
-		if j.m.Uploads != nil {
-			_ = j.src.Machines.Uploads.each(control, func(u Upload) error {
-				_, err := fmt.Fprintln(out, poolID(key, u))
-				return err
-			})
+		for _, id := range ids {
+			fmt.Fprintln(out, id)
 		}
 		return out.Flush()
 	})

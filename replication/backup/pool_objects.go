@@ -5,17 +5,19 @@ import (
 	"context"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"muster/internal/fault"
 	"muster/internal/outside"
 	"muster/internal/security/fips"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
-// damageDir holds an empty object for each damaged object of a pool. A listing cannot tell those from intact ones, so
-// without the mark every later backup would depend on them.
+// damageDir holds an empty object for each damaged object of a pool. Release 1.7 does not read the objects that it
+// reuses, and relies on these marks.
 func damageDir(clusterKey pki.Secret) string { return "muster-damaged/" + string(PoolOf(clusterKey)) }
 
 // poolReader reads the objects of a pool.
@@ -35,23 +37,40 @@ func (p poolReader) read(ctx context.Context, id string, fn func(io.Reader) erro
 	return err
 }
 
+func (p poolReader) authenticate(ctx context.Context, id string) error {
+	return p.read(ctx, id, func(r io.Reader) error { return drain(ctx, r) })
+}
+
 // poolWriter adds objects to a pool.
 type poolWriter struct {
 	store   backupstore.Store
 	key     pki.Secret
 	sizes   map[string]int64 // of the stored objects, by ID
 	damaged map[string]bool  // by ID
+
+	lost    map[string]bool // IDs of the objects that stored backups need, and that are missing
+	checked map[string]bool // IDs of the objects that this backup has read or written
+	reused  []string        // names of those that it has read
+	receipt *backupstore.Receipt
 }
 
-func openPool(ctx context.Context, s backupstore.Store, clusterKey pki.Secret) (*poolWriter, error) {
-	p := &poolWriter{store: s, key: clusterKey, damaged: map[string]bool{}}
-	err := s.List(ctx, damageDir(clusterKey), false, func(o backupstore.Object) { p.damaged[path.Base(o.Name)] = true })
+func openPool(ctx context.Context, s backupstore.Store, id *pki.Identity, receipt *backupstore.Receipt) (*poolWriter, error) {
+	p := &poolWriter{
+		store:   s,
+		key:     id.ClusterKey,
+		damaged: map[string]bool{},
+		lost:    map[string]bool{},
+		checked: map[string]bool{},
+		receipt: receipt,
+	}
+	err := s.List(ctx, damageDir(p.key), false, func(o backupstore.Object) { p.damaged[path.Base(o.Name)] = true })
 	if err == nil {
-		err = p.list(ctx)
+		err = p.survey(ctx, id.ClusterID)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	for id := range p.damaged {
 		if _, exists := p.sizes[id]; !exists && len(id) == backupstore.IDSize {
 			p.unmark(ctx, id)
@@ -60,34 +79,68 @@ func openPool(ctx context.Context, s backupstore.Store, clusterKey pki.Secret) (
 	return p, nil
 }
 
+// survey lists the pool, and finds what the cluster's latest backup there has lost.
+func (p *poolWriter) survey(ctx context.Context, clusterID string) error {
+	pool := PoolOf(p.key)
+	v, err := backupstore.NewSurvey(ctx, p.store, backupstore.Owner{ID: clusterID}, pool)
+	if err == nil {
+		err = v.List(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	p.sizes = map[string]int64{}
+	for _, o := range v.Objects {
+		p.note(pool, o)
+	}
+
+	i := slices.IndexFunc(v.Backups, func(b backupfile.File) bool { return b.Needs == string(pool) })
+	if i < 0 {
+		return nil
+	}
+	receipt, recorded := v.Receipt(v.Backups[i])
+	return v.Needs(ctx, v.Backups[i], backupstore.OnlyBackup, func(n backupstore.Need) error {
+		storedUpload := n.Role == backupstore.UploadedFile && recorded && receipt.Omitted == 0
+		if n.Lost && (n.Role == backupstore.SSTable || storedUpload) {
+			p.lost[path.Base(n.Name)] = true
+		}
+		return nil
+	})
+}
+
 func (p *poolWriter) list(ctx context.Context) error {
 	pool := PoolOf(p.key)
 	p.sizes = map[string]int64{}
-	return p.store.List(ctx, string(pool), true, func(o backupstore.Object) {
-		if id := path.Base(o.Name); len(id) == backupstore.IDSize && o.Name == pool.Object(id) {
-			p.sizes[id] = o.Size
-		}
-	})
+	return p.store.List(ctx, string(pool), true, func(o backupstore.Object) { p.note(pool, o) })
+}
+
+func (p *poolWriter) note(pool backupstore.Pool, o backupstore.Object) {
+	if id := path.Base(o.Name); len(id) == backupstore.IDSize && o.Name == pool.Object(id) {
+		p.sizes[id] = o.Size
+	}
 }
 
 func (p *poolWriter) has(id string, size int64) bool {
 	return p.sizes[id] == sealedSize(size) && !p.damaged[id]
 }
 
-// recheck reads the SSTables that would be reused, so that damaged ones are replaced.
-func (p *poolWriter) recheck(ctx context.Context, tables []sstable) error {
-	v := verifier{poolReader: poolReader{store: p.store, key: p.key}}
-	for _, t := range tables {
-		if !p.has(t.id, t.size) {
-			continue
-		}
-		if err := v.authenticate(ctx, t.id); lostObject(err) {
-			delete(p.sizes, t.id)
-		} else if err != nil {
-			return err
-		}
+// reusable reports whether the pool has an intact object. It reads the object: no listing shows a changed bit.
+func (p *poolWriter) reusable(ctx context.Context, id string, size int64) (bool, error) {
+	if listed := p.has(id, size); !listed || p.checked[id] {
+		return listed, nil
 	}
-	return nil
+
+	err := poolReader{store: p.store, key: p.key}.authenticate(ctx, id)
+	if lostObject(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+
+	p.checked[id] = true
+	p.reused = append(p.reused, PoolOf(p.key).Object(id))
+	return true, nil
 }
 
 // checkRoom refuses SSTables that do not all fit into a directory. A part of them would only take the archived log's space.
@@ -108,14 +161,22 @@ func (p *poolWriter) checkRoom(tables []sstable) error {
 // ensure stores the size bytes that content writes, unless the pool has them. Replacing a lost object also repairs the
 // earlier backups that share it.
 func (p *poolWriter) ensure(ctx context.Context, id string, size int64, content func(io.Writer) error) error {
-	if p.has(id, size) {
-		return nil
+	if ok, err := p.reusable(ctx, id, size); ok || err != nil {
+		return err
 	}
+
 	err := backupstore.Write(ctx, p.store, PoolOf(p.key).Object(id), sealedSize(size), func(w io.Writer) error { return sealObject(w, p.key, id, content) })
 	if err != nil {
 		return err
 	}
-	if p.sizes[id] = sealedSize(size); p.damaged[id] {
+
+	if _, existed := p.sizes[id]; existed || p.lost[id] {
+		p.receipt.Replaced++
+	}
+	p.receipt.Added += sealedSize(size)
+	p.sizes[id] = sealedSize(size)
+	p.checked[id] = true
+	if p.damaged[id] {
 		p.unmark(ctx, id)
 	}
 	return nil

@@ -32,6 +32,10 @@ type LogReport struct {
 	// Estimated is true if no log indexes (restore point) were recorded for the requested second. The records to apply
 	// were then chosen by their entries' timestamps.
 	Estimated bool `json:"estimated,omitempty"`
+	// Lacks is the object for want of which the restore ends before the archived log does, as in a copy of a repository
+	// in use. Archived is then the end of that log.
+	Lacks    string    `json:"lacks,omitempty"`
+	Archived time.Time `json:"archived,omitzero"`
 
 	Undone      []Undone  `json:"undone,omitempty"`
 	UndoneUntil time.Time `json:"undone_until"`      // end of the period that the Undone list covers; later changes are unknown
@@ -149,18 +153,21 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 		r.target, r.reached = target{bounded: true}, true
 	} else if in.Until.IsZero() {
 		r.target = target{until: last.Time(), floor: last, ceiling: last, bounded: true}
+		if err := r.allowForCopy(ctx, in); err != nil {
+			return readFault(in.Path, err)
+		}
 	}
 	if b.omitted = map[string]bool{}; allFiles {
-		r.files = &verifier{poolReader: b.poolReader(in)}
+		r.files = &verifier{poolReader: b.poolReader(in), intact: map[string]bool{}}
 	}
 	defer r.close()
-	for i, open := range []OpenMachine{machines.Control, machines.Message} {
+	for i, open := range []OpenMachine{machines.Control, machines.Message}[:len(b.m.parts())] {
 		if r.states[i], err = openReplayState(b.dirs.of(&b.m.Manifest)[i], open, b.m.parts()[i]); err != nil {
 			return err
 		}
 	}
 	r.watchLaterChanges()
-	err = r.run(ctx, in.Until.IsZero())
+	err = r.run(ctx, in.Until.IsZero() && r.report.Lacks == "")
 	if broken, ok := errors.AsType[*brokenChain](err); ok {
 		return &partialDamage{error: broken.Unwrap(), until: broken.until}
 	} else if err != nil {
@@ -169,7 +176,29 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 	r.report.Until = later(r.target.until.UTC(), b.m.Created)
 	r.report.UndoneUntil, r.report.Estimated = later(b.chain.until, r.report.Until), !r.target.floor.Cut.Covers(r.target.ceiling.Cut)
 	b.replayed = &r.report
-	return errors.Join(r.states[controlLog].save(), r.states[messageLog].save())
+	for _, s := range r.states[:len(b.m.parts())] {
+		err = errors.Join(err, s.save())
+	}
+	return err
+}
+
+// allowForCopy moves the target of a restore back to the last complete second. A verification stays strict, because it
+// cannot tell a copy from a repository that has lost its last segments.
+func (r *replayer) allowForCopy(ctx context.Context, in Input) error {
+	if !r.restoring() {
+		return nil
+	}
+	end, lacks, err := r.chain.endOfCopy(ctx, r.pooled() && !in.AllowMissing)
+	if lostObject(err) { // the replay names the segment
+		return nil
+	} else if lacks == "" {
+		return err
+	}
+
+	r.report.Lacks, r.report.Archived = lacks, r.chain.head.Point.Time()
+	r.target = target{until: end.Time(), floor: end, ceiling: end, bounded: true}
+	r.reached = end.From == 0 // only the full backup is complete
+	return nil
 }
 
 func later(a, b time.Time) time.Time {
@@ -252,7 +281,7 @@ func (r *replayer) apply(log int, index uint64, record []byte) error {
 	if anchor := r.m.Continued.Anchors[log]; index == anchor.Index && anchorOf(r.key, index, record) != anchor {
 		return &brokenChain{defect: "the archived log belongs to another history of this cluster"}
 	}
-	if index <= s.machine.Applied() {
+	if s == nil || index <= s.machine.Applied() {
 		return nil
 	}
 	if !s.saved {

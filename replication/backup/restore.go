@@ -31,6 +31,7 @@ type RestoreOptions struct {
 	Progress   Progress
 
 	UndoRevocations bool // make the credentials and roles valid again that were revoked after the restored time
+	NoMessages      bool // leave out the message log's state, which may then be damaged
 }
 
 // Restore bootstraps a new single-node cluster from a backup. Users, rosters, settings, archives and offline messages
@@ -55,7 +56,7 @@ func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 func restore(ctx context.Context, opts RestoreOptions, w *workspace, files *sink) (*Report, *pki.Identity, error) {
 	dirs := folders{control: filepath.Join(replication.LogDir(opts.Dir, replication.ControlLog), "restoring"),
 		message: filepath.Join(replication.LogDir(opts.Dir, replication.MessageLog), "restoring")}
-	b := &unpacked{dirs: dirs, sink: files, downloads: w, repeats: !opts.UndoRevocations}
+	b := &unpacked{dirs: dirs, sink: files, downloads: w, repeats: !opts.UndoRevocations, noMessages: opts.NoMessages}
 	if b.repeats && opts.Input.Replay == NoReplay {
 		opts.Input.Replay = replayRevocations
 	}

@@ -47,6 +47,16 @@ type segment struct {
 	records [2][][]byte // the encoded records of each log; an empty element stands for a record without entries
 }
 
+// lastPoint returns the last restore point that the segment completes; zero if there is none.
+func (s *segment) lastPoint() (last backupstore.Point) {
+	for _, p := range s.Points {
+		if s.End.Covers(p.Cut) {
+			last = p
+		}
+	}
+	return last
+}
+
 func (s *segment) encode(w io.Writer) error {
 	header, err := json.Marshal(s)
 	if err != nil {

@@ -127,6 +127,7 @@ var errNeedsPool = fault.New(fault.NotAcceptable, "backup.read", "", textBackupN
 // fetchSSTables completes the unpacked checkpoints from the pool. It continues after a lost SSTable, to find them all.
 func (b *unpacked) fetchSSTables(in Input) error {
 	var lost []string
+	onlyMessages := true
 	for _, t := range b.m.sstables(b.dirs) {
 		done := b.meter.done + t.size
 		err := b.downloads.provide(b.key, t, func(path string) error {
@@ -134,6 +135,7 @@ func (b *unpacked) fetchSSTables(in Input) error {
 		})
 		if lostObject(err) {
 			lost = append(lost, t.id)
+			onlyMessages = onlyMessages && filepath.Dir(t.path) == b.dirs.message
 		} else if err != nil {
 			return err
 		}
@@ -141,5 +143,5 @@ func (b *unpacked) fetchSSTables(in Input) error {
 			return err
 		}
 	}
-	return lostSSTables(b.key, lost...)
+	return b.offerRest(lostSSTables(b.key, lost...), onlyMessages)
 }

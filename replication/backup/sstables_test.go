@@ -64,6 +64,7 @@ func (h *pooled) compact(log int) {
 type watched struct {
 	backupstore.Store
 	count, failAt int
+	uploads       int
 }
 
 func (s *watched) transfer(name string) error {
@@ -79,6 +80,9 @@ func (s *watched) transfer(name string) error {
 func (s *watched) Put(ctx context.Context, name string, size int64, r io.Reader) error {
 	if err := s.transfer(name); err != nil {
 		return err
+	}
+	if isSSTableID(filepath.Base(name)) {
+		s.uploads++
 	}
 	return s.Store.Put(ctx, name, size, r)
 }
@@ -102,8 +106,8 @@ func (h *pooled) backup(uploads int) string {
 	h.t.Helper()
 	to := &watched{Store: h.dir}
 	name, err := h.storeTo(to)
-	if h.check(err); to.count != uploads {
-		h.t.Errorf("%d SSTables were uploaded, want %d", to.count, uploads)
+	if h.check(err); to.uploads != uploads {
+		h.t.Errorf("%d SSTables were uploaded, want %d", to.uploads, uploads)
 	}
 	return name
 }
@@ -343,9 +347,9 @@ func TestManifestRefusesBadPoolIDs(t *testing.T) {
 
 func TestLostIndexBreaksTheBackup(t *testing.T) {
 	for name, lose := range map[string]func(h *pooled, pool, index string){
-		"no pool, archiving": func(h *pooled, pool, _ string) {
+		"no pool, inspection": func(h *pooled, pool, _ string) {
 			h.check(os.RemoveAll(pool))
-			h.grow()
+			h.inspect(h.dir)
 		},
 		"no pool, verification": func(h *pooled, pool, _ string) {
 			h.check(os.RemoveAll(pool))

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
 	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
@@ -25,7 +26,8 @@ type unpacked struct {
 	key   pki.Secret // the cluster key
 	meter *meter
 
-	downloads *workspace // nil during a verification
+	downloads  *workspace // nil during a verification
+	noMessages bool       // leave the message log's state out
 
 	chain    *chainReader // reads the archived log that follows the backup; nil if no log is replayed
 	replayed *LogReport
@@ -34,6 +36,8 @@ type unpacked struct {
 	repeats     bool         // whether to collect revocations
 	revocations []*log.Entry // repeat those that the archived log holds after the restored time
 }
+
+func (b *unpacked) restoring() bool { return b.downloads != nil }
 
 func (b *unpacked) pooled() bool { return b.m.Uploads != nil && !b.m.embeds() }
 
@@ -50,7 +54,7 @@ func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, 
 	}
 	defer f.Close()
 	var content io.Reader
-	if content, b.m, b.key, err = in.decrypt(f, passphrase); err == nil {
+	if content, b.m, b.key, err = in.decrypt(ctx, f, passphrase); err == nil {
 		b.meter = &meter{ctx: ctx, total: b.m.Total(), progress: progress}
 		err = b.readContent(content, in)
 	}
@@ -65,6 +69,13 @@ func (b *unpacked) readContent(r io.Reader, in Input) error {
 	if err := b.planReplay(b.meter.ctx, in); err != nil {
 		return err
 	}
+
+	var skipped *State
+	if b.noMessages {
+		skipped, m.Messages = m.Messages, nil
+		b.meter.total = m.Total()
+	}
+
 	downloaded, err := b.downloads.retain(m.sstables(b.dirs))
 	if err != nil {
 		return err
@@ -84,11 +95,46 @@ func (b *unpacked) readContent(r io.Reader, in Input) error {
 		}
 		for _, file := range m.parts()[i].inline() {
 			if err := copyOut(io.TeeReader(r, b.meter), filepath.Join(dir, file.Name), file.Size); err != nil {
-				return err
+				return b.offerRest(err, i == messageLog)
 			}
 		}
 	}
-	for i := int64(0); m.embeds() && i < m.Uploads.Count; i++ {
+
+	if skipped == nil {
+		err = b.readEnd(r)
+	} else if m.embeds() {
+		err = b.readPast(r, skipped)
+	}
+	if err != nil {
+		return err
+	}
+	return b.fetchSSTables(in)
+}
+
+// offerRest adds the way out to the error of a restore, if the damage is in the message log's state.
+func (b *unpacked) offerRest(err error, inMessages bool) error {
+	if !inMessages || !b.restoring() || Classify(err) != backupfile.Damaged {
+		return err
+	}
+	return &fault.Error{Code: fault.CodeOf(err), Op: "backup.restore", Err: err,
+		Text: fault.Explain(err) + ". As a last resort, muster restore --no-messages restores users, rosters, rooms and settings"}
+}
+
+// readPast skips a state to reach the embedded files. Those after any damage are lost, which the report shows.
+func (b *unpacked) readPast(r io.Reader, skipped *State) error {
+	_, err := io.CopyN(io.Discard, r, skipped.Size())
+	if err == nil {
+		err = b.readEnd(r)
+	}
+	if errors.Is(err, errCorrupt) {
+		return nil
+	}
+	return err
+}
+
+// readEnd reads what follows the states in a backup file.
+func (b *unpacked) readEnd(r io.Reader) error {
+	for i := int64(0); b.m.embeds() && i < b.m.Uploads.Count; i++ {
 		if err := b.sink.extract(r, b.meter); err != nil {
 			return err
 		}
@@ -96,7 +142,7 @@ func (b *unpacked) readContent(r io.Reader, in Input) error {
 	if n, err := r.Read(make([]byte, 1)); n != 0 || err != io.EOF {
 		return truncationError(err)
 	}
-	return b.fetchSSTables(in)
+	return nil
 }
 
 // checkFreeSpace fails if the disk that holds dir has fewer free bytes than the given number.

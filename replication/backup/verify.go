@@ -26,7 +26,8 @@ func Verify(ctx context.Context, in Input, passphrase pki.Secret, machines Machi
 	if err := b.unpack(ctx, in, passphrase, progress); err != nil {
 		return nil, err
 	}
-	if b.chain != nil && b.pooled() { // check the backup's uploaded files now, because replaying the log may remove some from the state
+	sharesUploads := b.pooled() && b.m.Uploads.Count > 0 // before the replay adds any
+	if b.chain != nil && b.pooled() {                    // check the backup's uploaded files now, because replaying the log may remove some from the state
 		if err := inspect(b.dirs.control, machines.Control, func(control *fsm.Machine) error { return b.readPool(in, control, machines.Uploads) }); err != nil {
 			return nil, filesDamage(err)
 		}
@@ -36,6 +37,9 @@ func Verify(ctx context.Context, in Input, passphrase pki.Secret, machines Machi
 		return nil, err
 	}
 	return check(b.dirs, b.m, machines, func(control *fsm.Machine, r *Report) (err error) {
+		if sharesUploads || b.m.Deduplicated() {
+			r.Needs = string(PoolOf(b.key))
+		}
 		if r.Log = b.replayed; b.pooled() {
 			if r.UploadReport.Unchecked = in.pool() == nil; !r.UploadReport.Unchecked {
 				err = filesDamage(b.readPool(in, control, machines.Uploads))

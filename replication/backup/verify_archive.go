@@ -4,21 +4,78 @@ import (
 	"context"
 	"errors"
 	"io"
+	"path"
 	"slices"
 
 	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
-// Verify checks the integrity of this cluster's retained log archive, its latest full backup, their uploaded files, and
+// Bounds of the earlier backup files that a verification reads, from the latest back. Each of them may be a whole copy
+// of the database.
+const (
+	earlierBytes = 1 << 30  // after which it opens no further file
+	openingCost  = 16 << 20 // bytes that a file counts in addition, for deriving its key
+)
+
+// Verify checks the integrity of this cluster's retained log archive, its latest full backups, their uploaded files, and
 // the SSTables of all backups that the log continues.
 // It unpacks nothing, so it needs no disk space.
 //
 // It writes the result, including any damage found, to the backup store. An error means that no result was stored.
 func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase string) error {
+	return a.verify(ctx, s, passphrase, map[string]bool{})
+}
+
+// VerifyRest is Verify right after a full backup. It leaves out the shared files that the backup has read.
+func (a *Archiver) VerifyRest(ctx context.Context, s backupstore.Store, passphrase string) error {
+	pool, base := PoolOf(a.identity.ClusterKey), a.Status().Base.Backup
+	v, err := backupstore.NewSurvey(ctx, s, backupstore.Owner{ID: a.identity.ClusterID}, pool)
+	if err == nil {
+		err = v.List(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	reused, begun := map[string]bool{}, v.Objects[pool.Index(base)].Modified
+	for _, b := range v.Backups {
+		receipt, recorded := v.Receipt(b) // a release that writes none reads nothing
+		if b.Name != base || !recorded || receipt.Omitted > 0 {
+			continue
+		}
+		err = v.Needs(ctx, b, backupstore.OnlyBackup, func(n backupstore.Need) error {
+			if !n.Lost && v.Objects[n.Name].Modified.Before(begun) {
+				reused[path.Base(n.Name)] = true
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return a.verify(ctx, s, passphrase, reused)
+}
+
+// filesToRead selects the latest base backup, and earlier ones within earlierBytes.
+func (a *Archiver) filesToRead(latestFirst []backupfile.File, catalog backupstore.Catalog, latest string) map[string]bool {
+	selected, bytes := map[string]bool{latest: true}, int64(0)
+	for _, b := range latestFirst {
+		base, _ := catalog.BaseOf(b.Name)
+		if base.Timeline.Of(a.identity.ClusterID) && !selected[b.Name] && bytes < earlierBytes {
+			selected[b.Name] = true
+			bytes += b.Bytes + openingCost
+		}
+	}
+	return selected
+}
+
+// verify takes the IDs of pooled objects that are known to be intact.
+func (a *Archiver) verify(ctx context.Context, s backupstore.Store, passphrase string, intact map[string]bool) error {
 	key, status := a.identity.ClusterKey, a.Status()
-	_, catalog, err := backupstore.Inventory(ctx, s)
+	backups, catalog, err := backupstore.Inventory(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -30,8 +87,8 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 	if err != nil {
 		return err
 	}
-	result := backupstore.Verification{Time: now, Damaged: map[string]backupstore.Damage{}}
-	intact := map[string]bool{}
+	result := backupstore.Verification{Time: now, Base: status.Base.Backup, Damaged: map[string]backupstore.Damage{}}
+	selected := a.filesToRead(backups, catalog, status.Base.Backup)
 	for _, t := range catalog.Timelines(a.identity.ClusterID) {
 		chain, err := openChain(ctx, s, key, t)
 		if err != nil {
@@ -48,7 +105,7 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 				if earlier.Broken && earlier.Until.IsZero() {
 					v.damage = earlier
 				}
-			} else if suspect || b == status.Base {
+			} else if suspect || selected[b.Backup] {
 				if err := v.base(ctx, b, passphrase); err != nil {
 					return err
 				}
@@ -69,7 +126,10 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 		return err
 	}
 	for name, d := range current.Damaged {
-		if d.Found.After(before.Damaged[name].Found) { // by a manual check meanwhile
+		_, found := result.Damaged[name]
+		checked := !d.Listed && d.Found.After(before.Damaged[name].Found) // manually, meanwhile
+		onlyListed := d.Listed && !found
+		if checked || onlyListed {
 			result.Damaged[name] = d
 		}
 	}
@@ -79,7 +139,7 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 // verifier looks for damage in one full backup and in the log that was archived after that backup.
 type verifier struct {
 	poolReader
-	intact map[string]bool // results by ID: backups share SSTables, and each is read once
+	intact map[string]bool // results by ID: backups share files, and each is read once
 	damage backupstore.Damage
 }
 
@@ -106,21 +166,22 @@ func (v *verifier) segments(ctx context.Context, chain *chainReader, later []bac
 // files that the backup left out; that many may be missing without counting as damage.
 func (v *verifier) files(ctx context.Context, ids []string, omitted int64) error {
 	for _, id := range ids {
+		if v.intact[id] {
+			continue
+		}
 		name := PoolOf(v.key).Object(id)
 		switch err := v.authenticate(ctx, id); {
+		case err == nil:
+			v.intact[id] = true
 		case fault.Is(err, fault.NotFound) && omitted > 0:
 			omitted--
 		case lostObject(err):
 			v.lost(name)
-		case err != nil:
+		default:
 			return err
 		}
 	}
 	return nil
-}
-
-func (v *verifier) authenticate(ctx context.Context, id string) error {
-	return v.read(ctx, id, func(r io.Reader) error { return drain(ctx, r) })
 }
 
 // index returns the IDs in a backup's index that belong to SSTables, or else the others.

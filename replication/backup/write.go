@@ -14,6 +14,8 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/storage/backupstore"
+	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
 )
@@ -84,6 +86,8 @@ type job struct {
 	m          *sealedManifest
 	embedded   int64 // number of bytes that the uploaded files add if they are stored in the backup file
 	meter      *meter
+	version    log.ClusterVersion
+	receipt    backupstore.Receipt // of a stored backup
 }
 
 // start creates a backup job and checkpoints the state stores. The caller must close the job even if start fails.
@@ -163,6 +167,7 @@ func (j *job) describe() (err error) {
 			return fault.New(fault.Unavailable, "backup.write", "", "this node has not caught up yet with the cluster's Raft log; try again in a moment")
 		}
 		m.ClusterID, m.ClusterName = info.ID, info.Name
+		j.version = info.Version
 		if src.OpenUpload == nil {
 			return nil
 		}

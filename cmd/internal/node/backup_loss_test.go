@@ -11,6 +11,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 	"muster/internal/operation"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 )
 
@@ -26,6 +27,7 @@ func withLossRig(t *testing.T, test func(*testing.T, lossRig)) {
 		r.Kill()
 		r.boot() // the stores flush their write-ahead logs
 		r.must(config.SetEntry("backup.folder", r.folder, 0))
+		r.must(config.SetEntry("backup.deduplicate", "true", 0))
 		r.scheduleBackups("4s", 0)
 		awaitBackupHealth(t, "", r.machine)
 		r.first = r.find("*.mbk")
@@ -102,5 +104,52 @@ func TestBackupRetentionInMinutesDeletesNothing(t *testing.T) {
 		r.command("backup.write", nil)
 		r.awaitAlarm("m means minutes")
 		r.find(filepath.Base(r.first))
+	})
+}
+
+func TestManualBackupWithoutTheRepository(t *testing.T) {
+	withLossRig(t, func(t *testing.T, r lossRig) {
+		away := filepath.Join(t.TempDir(), "away")
+		if err := os.Rename(r.folder, away); err != nil {
+			t.Fatal(err)
+		}
+		r.command("backup.write", nil)
+		time.Sleep(70 * time.Second)
+		awaitBackupHealth(t, "backup-repository-missing", r.machine)
+		stored := r.backups().Folders(t.Context())[0].Backups
+		if alarms := r.backups().Alarms(); len(alarms) != 1 || len(stored) != 1 || stored[0].Needs != "" {
+			t.Errorf("alarms %v, backups %+v", alarms, stored)
+		}
+
+		r.must(config.ResetEntry("backup.daily", 0))
+		time.Sleep(70 * time.Second)
+		r.awaitAlarm("backup-repository-missing")
+
+		r.lose(r.folder)
+		if err := os.Rename(away, r.folder); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.Await(t, "the alarm stays", func() bool { return len(r.backups().Alarms()) == 0 })
+	})
+}
+
+func TestBackupVolumeWarnsBeforeItIsFull(t *testing.T) {
+	withLossRig(t, func(t *testing.T, r lossRig) {
+		r.must(config.ResetEntry("backup.daily", 0))
+		time.Sleep(5 * time.Second)
+		r.command("backup.write", nil)
+		time.Sleep(5 * time.Second)
+
+		manual := backupfile.Latest(r.backups().Folders(t.Context()))[0].Name
+		free, _ := backupstore.Directory{Path: r.folder}.Free()
+		if err := os.Truncate(filepath.Join(r.folder, manual), free/2); err != nil { // a sparse file
+			t.Fatal(err)
+		}
+		r.awaitAlarm("backup-space")
+
+		r.command("backup.delete", map[string]any{"name": manual})
+		if alarms := r.backups().Alarms(); len(alarms) > 0 {
+			t.Errorf("the advice does not help: %v", alarms)
+		}
 	})
 }

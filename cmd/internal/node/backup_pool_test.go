@@ -23,9 +23,9 @@ func TestDownloadedBackupRestoresAlone(t *testing.T) {
 		setting, passphrase string
 		deduplicated        bool
 	}{
-		"a new cluster":      {"", stored, true},
+		"turned on":          {"true", stored, true},
 		"turned off":         {"false", stored, false},
-		"another passphrase": {"", "battery staple", false},
+		"another passphrase": {"true", "battery staple", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T) {
@@ -41,10 +41,8 @@ func TestDownloadedBackupRestoresAlone(t *testing.T) {
 				n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Release: "7.7", Features: features})
 				defer nodetest.Stop(t, n)
 				nodetest.AwaitReady(t, n)
-				if tc.setting != "" {
-					_, err := n.propose(t.Context(), config.SetEntry("backup.deduplicate", tc.setting, 0))
-					check(err)
-				}
+				_, err := n.propose(t.Context(), config.SetEntry("backup.deduplicate", tc.setting, 0))
+				check(err)
 				check(storePassphrase(t.Context(), f, stored))
 				check(n.state.Flush())
 				check(n.state.Pebble().Flush()) // writes an SSTable

@@ -5,12 +5,15 @@ package crashtest
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"os/user"
+	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"time"
 
@@ -60,10 +63,28 @@ func (g *growth) minioDestination(n *node) destination {
 	}
 	proxy := cutproxy.New(g.t, address)
 	return destination{proxy, "http://" + proxy.Address + "/" + bucket + "/muster", []string{"--s3-key", key, "--secret-file", g.file("secret", secret)}, func() {
+		locks, index := map[string]time.Time{}, ""
 		for o := range s3.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{Recursive: true}) {
 			g.check(o.Err)
-			if mode, _, err := s3.GetObjectRetention(ctx, bucket, o.Key, ""); err != nil || *mode != minio.Compliance {
-				g.t.Errorf("%s is not locked: %v", o.Key, err)
+			mode, until, err := s3.GetObjectRetention(ctx, bucket, o.Key, "")
+			if err != nil || *mode != minio.Compliance {
+				g.t.Fatalf("%s is not locked: %v", o.Key, err)
+			}
+			locks[path.Base(o.Key)] = *until
+			if strings.HasSuffix(o.Key, ".mbk.txt") {
+				index = max(index, o.Key)
+			}
+		}
+
+		// The resumed backup reuses SSTables.
+		object, err := s3.GetObject(ctx, bucket, index, minio.GetObjectOptions{})
+		g.check(err)
+		defer object.Close()
+		ids, err := io.ReadAll(object)
+		g.check(err)
+		for id := range strings.FieldsSeq(string(ids)) {
+			if want := locks[path.Base(index)].Truncate(time.Second); locks[id].Before(want) {
+				g.t.Errorf("%s is locked until %v, and its backup until %v", id, locks[id], want)
 			}
 		}
 	}}

@@ -45,7 +45,7 @@ func (r remoteBackups) run() {
 	r.n.mustMuster("backup", "test")
 	r.interrupt(r.schedule, r.n.kill)
 	var deduplicated, single string
-	r.resumes("the backup", func() {
+	r.resumes("the backup", r.Sent, func() { // it reads what it has uploaded before
 		r.n.start()
 		r.n.awaitReady(r.timeout())
 		deduplicated = r.awaitStored(1)
@@ -66,7 +66,7 @@ func (r remoteBackups) run() {
 	restore := append([]string{"restore", r.url + "/" + deduplicated, "--until", "latest"}, r.flags...)
 	killed := exec.CommandContext(r.t.Context(), filepath.Join(heir.bin, "muster"), append([]string{"--config", heir.config}, restore...)...)
 	r.interrupt(func() { r.check(killed.Start()) }, func() { _, _ = killed.Process.Kill(), killed.Wait() })
-	r.resumes("the restore", func() { heir.mustMuster(restore...) })
+	r.resumes("the restore", r.transferred, func() { heir.mustMuster(restore...) })
 	r.serves(heir, "<before/>", last)
 
 	heir = r.lay(r.t, "single")
@@ -91,10 +91,15 @@ func (r remoteBackups) interrupt(start, kill func()) {
 	r.Heal()
 }
 
-func (r remoteBackups) resumes(what string, transfer func()) {
-	before, _ := r.Counts()
+func (r remoteBackups) transferred() int64 {
+	bytes, _ := r.Counts()
+	return bytes
+}
+
+func (r remoteBackups) resumes(what string, count func() int64, transfer func()) {
+	before := count()
 	transfer()
-	after, _ := r.Counts()
+	after := count()
 	if r.t.Logf("%s resumed with %s", what, megabytes(after-before)); after-before > destinationArchive/2 {
 		r.t.Errorf("%s started over", what)
 	}

@@ -156,6 +156,7 @@ func (g *growth) fullBackup() string {
 
 func (g *growth) schedule() {
 	n := g.nodes[0]
+	n.set("backup.deduplicate", "true")
 	n.set("backup.verify_interval", "0s")
 	n.set("backup.log_interval", "10s")
 	if _, errs, status := n.musterIn(growthPassphrase, "backup", "passphrase"); status != 0 {

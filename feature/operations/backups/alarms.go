@@ -20,14 +20,23 @@ var (
 		"Continuous backup (log archiving) missed some changes, so point-in-time restore is not possible for that period. A new full backup starts automatically. The alarm clears after 24 hours, provided that the new backup is complete.",
 		"Run `muster backup list` to see which periods can be restored.")
 	alarmDamaged = monitor.DeclareAlarm("backup-damaged", monitor.Warning,
-		"The scheduled verification or `muster backup check` found a missing or damaged full backup, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
+		"The inspection of the repository, a scheduled verification or `muster backup check` found a missing or damaged full backup, SSTable, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
 		"Check the backup storage. Replace the damaged file from a copy, or run `muster backup delete` once a later full backup is complete.")
 	alarmLost = monitor.DeclareAlarm("backup-lost", monitor.Warning,
 		"A scheduled backup within the retention period is in the repository's catalog, but its file is missing. Part of that period may not be restorable.",
 		"Copy the file back, and check lifecycle rules and cleanup scripts. To accept the loss, run `muster backup delete NAME`.")
 	alarmMissing = monitor.DeclareAlarm("backup-repository-missing", monitor.Warning,
-		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no backups there.",
+		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no scheduled backups there.",
 		"Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node.")
+	alarmRepaired = monitor.DeclareAlarm("backup-repaired", monitor.Warning,
+		"A full backup found shared files missing or damaged, and stored them again from the running node. The alarm clears after 24 hours.",
+		"Check the backup storage, its lifecycle rules and cleanup scripts. `backup-damaged` reports any backup that is still affected.")
+	alarmUnlocked = monitor.DeclareAlarm("backup-unlocked", monitor.Warning,
+		"The S3 bucket is versioned, and the server refused to show or extend the Object Lock of the shared files that the latest backup reuses. The backup restores, but these files may lose their lock before it does.",
+		"Grant the access key `s3:GetObjectRetention` and, with Object Lock, `s3:PutObjectRetention`. The next full backup clears the alarm.")
+	alarmSpace = monitor.DeclareAlarm("backup-space", monitor.Warning,
+		"The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
+		"`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume.")
 	alarmStale = monitor.DeclareAlarm("backup-stale", monitor.Warning,
 		"Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed.",
 		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue.")
@@ -45,7 +54,10 @@ var (
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
 	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so a restore to an earlier time may be impossible. Copy them back, or accept each loss with muster backup delete")
-	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no backups there. Mount the storage or, if the repository is lost, run muster backup init")
+	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no scheduled backups there. Mount the storage or, if the repository is lost, run muster backup init")
+	reasonRepaired    = phrase.New("alarm.backup-repaired", "%s has replaced missing or damaged shared files (%d) in %s. Check the storage, which may lose others")
+	reasonUnlocked    = phrase.New("alarm.backup-unlocked", "the Object Lock of the files that %s reuses in %s could not be read or extended. Grant s3:GetObjectRetention and s3:PutObjectRetention")
+	reasonSpace       = phrase.New("alarm.backup-space", "%s has %d MB left for backups, and each takes about %d MB. Delete manual backups with muster backup delete, or lower backup.retention for scheduled ones; muster backup list says what is retained")
 	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
 	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+
 		"and scheduled backups are suspended. If it replaces the original, run muster backup confirm-restore")

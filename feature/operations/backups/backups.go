@@ -1,7 +1,7 @@
 // Package backups stores backups in a repository: a directory, or an S3 or SFTP destination. It schedules, verifies and
 // expires them, archives the logs between them, and confirms restores (ADR 20).
 //
-// Invariants: nothing is stored at a location that lacks its repository ID; every node judges from the control log
+// Invariants: only manual backups are stored at a location that lacks its repository ID; every node judges from the control log
 // whether backups are current; a listed backup is complete; verification changes nothing and gives a reason for each file that it cannot
 // open; the passphrase for daily backups is encrypted in the log and never shown; a node writes one backup at a time
 // and verifies one at a time.
@@ -89,7 +89,10 @@ type Feature struct {
 	dueSince                 time.Time                // of the scheduled backup; only its job uses this
 	found                    atomic.Pointer[[]string] // the IDs that identify last saw at this node's location
 	reprobe                  atomic.Bool              // the repository may have changed since its last check
-	registering              chan struct{}            // a lock that is held while waiting for quorum
+	wakeInspect              jobs.Signal
+	reinspect                atomic.Bool // an inspection is due ahead of its time
+	inspected                atomic.Pointer[inspection]
+	registering              chan struct{} // a lock that is held while waiting for quorum
 
 	mu     sync.Mutex
 	ctx    context.Context // of the job; nil: it does not run
@@ -105,7 +108,8 @@ type Feature struct {
 	staleSince time.Time       // since when this node has seen overdue backups
 	activity   activity
 	expiry     expiryState
-	lost       *monitor.Alarm // of the latest check of the repository
+
+	receipts, space, stray []monitor.Alarm // see the files of these names
 
 	unreadable int64     // uploaded files that the latest backup with files lacks
 	incomplete time.Time // since when
@@ -125,7 +129,7 @@ var (
 // New returns the feature.
 func New() *Feature {
 	return &Feature{checks: map[string]checked{}, damaged: map[string]backupstore.Damage{},
-		wakeSchedule: jobs.NewSignal(), wakeVerify: jobs.NewSignal(), registering: make(chan struct{}, 1)}
+		wakeSchedule: jobs.NewSignal(), wakeVerify: jobs.NewSignal(), wakeInspect: jobs.NewSignal(), registering: make(chan struct{}, 1)}
 }
 
 // Name implements router.Feature.
@@ -172,10 +176,11 @@ func (f *Feature) FilesBackedUp(unreadable int64) {
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
-	all, unarchived := slices.Concat(f.restoreAlarms(), f.logAlarms(), f.damageAlarms(), f.missingAlarms(), f.lostAlarms()), f.unarchivedFiles()
+	all, unarchived := slices.Concat(f.restoreAlarms(), f.logAlarms(), f.damageAlarms(), f.missingAlarms(), f.lastInspection().lost, f.receiptAlarms()), f.unarchivedFiles()
 	all = append(all, f.staleAlarms(all)...)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	all = append(all, f.space...)
 	if failed := cmp.Or(f.failed, f.expiry.failed); failed != nil {
 		all = append(all, *failed)
 	}
@@ -194,6 +199,9 @@ func (f *Feature) Metrics() []metric.Sample {
 	}
 	all := []metric.Sample{metric.Gauge("muster_restore_unconfirmed", "Whether this is a restored cluster that awaits muster backup confirm-restore.", pending)}
 	all = slices.Concat(all, f.freshnessMetrics(), f.logMetrics())
+	if done := f.lastInspection().done; !done.IsZero() {
+		all = append(all, metric.Gauge("muster_backup_inspected_timestamp_seconds", "Unix time at which this node last compared its backup repository with what restores need.", float64(done.Unix())))
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.expiry.ran.IsZero() {

@@ -37,7 +37,7 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 		return textUnscheduled.Text(), nil
 	case f.guarded():
 		return textUnconfirmed.Text(), nil
-	case expected && (s.stopped != "" || f.overdue(s)):
+	case expected && (s.stopped != "" || f.overdue(s) || f.unsound() != ""):
 		return reasonStale.Text(s.location, f.cause(s)), nil
 	}
 	answers, verified := f.r.CallNodes(ctx, askVerified, nil), false

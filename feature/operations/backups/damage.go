@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,6 +32,7 @@ func (f *Feature) recordCheck(ctx context.Context, file backupfile.File, from ba
 		}
 	}
 	f.listing.invalidate()
+	f.reinspect.Store(true)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.archive.stale = true; shown || result == backupfile.Whole {
@@ -67,7 +69,14 @@ func (f *Feature) saveDamage() {
 	}
 }
 
+// unrecordedDamage returns the damage that this node has found, whether or not the repository records it.
 func (f *Feature) unrecordedDamage() map[string]backupstore.Damage {
+	damaged := f.checkedDamage()
+	maps.Copy(damaged, f.lastInspection().damaged)
+	return damaged
+}
+
+func (f *Feature) checkedDamage() map[string]backupstore.Damage {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.damaged)
@@ -75,7 +84,7 @@ func (f *Feature) unrecordedDamage() map[string]backupstore.Damage {
 
 // forgetDeleted ends the alarm for damaged backups that no longer exist.
 func (f *Feature) forgetDeleted(ctx context.Context) {
-	for name := range f.unrecordedDamage() {
+	for name := range f.checkedDamage() {
 		if file, err := f.open(ctx, name); err == nil {
 			file.Close()
 		} else if fault.Is(err, fault.NotFound) {
@@ -87,19 +96,27 @@ func (f *Feature) forgetDeleted(ctx context.Context) {
 	}
 }
 
-func (f *Feature) damageAlarms() []monitor.Alarm {
-	var v backupstore.Verification
-	if !f.logState().since.IsZero() {
-		v = f.host.Archiver().Status().Verification
-	}
+// knownDamage adds what the repository records.
+func (f *Feature) knownDamage() map[string]backupstore.Damage {
 	damaged := f.unrecordedDamage()
-	if maps.Copy(damaged, v.Damaged); len(damaged) == 0 {
+	if f.logState().since.IsZero() {
+		return damaged
+	}
+
+	v := f.host.Archiver().Status().Verification
+	for name, d := range v.Damaged {
+		d.Found = cmp.Or(d.Found, v.Time)
+		damaged[name] = d
+	}
+	return damaged
+}
+
+func (f *Feature) damageAlarms() []monitor.Alarm {
+	damaged := f.knownDamage()
+	if len(damaged) == 0 {
 		return nil
 	}
 	name := slices.Max(slices.Collect(maps.Keys(damaged)))
 	d := damaged[name]
-	if d.Found.IsZero() {
-		d.Found = v.Time
-	}
 	return []monitor.Alarm{{Name: alarmDamaged, Severity: monitor.Warning, Since: d.Found, Reason: reasonDamaged.Text(name, f.location(), d.Problem)}}
 }

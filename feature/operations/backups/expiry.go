@@ -82,6 +82,8 @@ func (f *Feature) noteExpiry(ctx context.Context, out backupstore.Outcome, err e
 	if ctx.Err() != nil || errors.Is(err, errInUse) {
 		return
 	}
+	f.reinspect.Store(true)
+	f.checkSpace(ctx)
 	if f.listing.invalidate(); len(out.Deleted) > 0 {
 		f.r.Logger().Info("backups_expired", "backups", out.Deleted, "locked", out.Locked)
 		f.reprobe.Store(true)
@@ -89,7 +91,6 @@ func (f *Feature) noteExpiry(ctx context.Context, out backupstore.Outcome, err e
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.archive.suspect = f.archive.suspect || out.LacksSSTable
 	if f.expiry, f.archive.stale = (expiryState{ran: time.Now(), locked: out.Locked}), true; err != nil {
 		f.expiry.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonNotPruned.Text(f.location(), fault.Explain(err))}
 	}
@@ -101,6 +102,8 @@ func (f *Feature) expireScheduled(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	backupstore.Sweep(ctx, f.directory())
+	f.checkSpace(ctx)
+	f.recheckStray(ctx)
 	f.mu.Lock()
 	last := f.expiry
 	f.mu.Unlock()
@@ -165,7 +168,11 @@ func (f *Feature) deleteBackup(ctx context.Context, in *Deletion) (*Expired, err
 		if err != nil {
 			return plan, err
 		}
-		if lost, err := owner.Lost(ctx, repo, time.Time{}); err != nil || slices.Contains(lost, in.Name) {
+		v, err := backupstore.NewSurvey(ctx, repo, owner, f.host.Pool())
+		if err != nil {
+			return plan, err
+		}
+		if lost, err := v.Lost(ctx, time.Time{}); err != nil || slices.Contains(lost, in.Name) {
 			return backupstore.Plan{Owner: owner, Backups: []backupfile.File{{Name: in.Name}}}, err
 		}
 		all, err := backupstore.BackupsWithRanges(ctx, repo)

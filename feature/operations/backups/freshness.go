@@ -86,6 +86,8 @@ func (f *Feature) cause(s freshness) string {
 		return s.stopped
 	case err != nil:
 		return fault.Explain(err)
+	case f.unsound() != "":
+		return f.unsound()
 	case s.restorable.IsZero():
 		return textNoFullBackup.Text()
 	}
@@ -96,7 +98,10 @@ func (f *Feature) missingAlarms() []monitor.Alarm {
 	if s := f.r.Jobs().Status(jobRepository); isMissing(s.Failure()) {
 		return []monitor.Alarm{{Name: alarmMissing, Severity: monitor.Warning, Since: s.FailingSince, Reason: fault.Explain(s.Failure())}}
 	}
-	return nil
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.stray
 }
 
 // staleAlarms raises backup-stale, unless one of this node's other alarms already says that backups have stopped.
@@ -139,7 +144,7 @@ func (f *Feature) Checks() []health.Check {
 		if !expected {
 			return nil, nil
 		}
-		current := s.stopped == "" && !f.overdue(s) && f.missingAlarms() == nil
+		current := s.stopped == "" && !f.overdue(s) && f.missingAlarms() == nil && f.unsound() == ""
 		return []health.Result{ruleRestorable.Result(current, s.location).Because(f.cause(s)).Explaining(alarmStale, alarmMissing)}, nil
 	}}}
 }

@@ -19,7 +19,7 @@ var (
 	setLogInterval = config.Duration("backup.log_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Recovery point objective (RPO) of continuous backup: the maximum time until a change is written to the archived log at the backup location. Requires backup.daily. 0: no log archiving or point-in-time restore.")
 	setVerifyInterval = config.Duration("backup.verify_interval", 7*24*time.Hour, 0, 365*24*time.Hour, config.Cluster,
-		"Interval between automatic integrity checks of the latest full backup and the archived log. 0: no automatic checks.")
+		"Maximum interval between automatic integrity checks of the latest full backups and the archived log. One also follows each full backup. 0: no such checks.")
 )
 
 // archiveSince is the cluster version from which the logs are archived. Retention by an earlier release would delete
@@ -43,6 +43,8 @@ type Archiver interface {
 	Archive(ctx context.Context, to backupstore.Store, takeover time.Duration, files bool) error
 	CopyUploads(ctx context.Context, open func() (backupstore.Store, error)) error
 	Verify(ctx context.Context, s backupstore.Store, passphrase string) error
+	VerifyRest(ctx context.Context, s backupstore.Store, passphrase string) error
+	Inspect(ctx context.Context, s backupstore.Store, v *backupstore.Survey, passphrase string) (map[string]backupstore.Damage, error)
 	RecordCheck(ctx context.Context, s backupstore.Store, name, passphrase string, outcome error) (shown bool, err error)
 	Fingerprint(passphrase string) uint32
 	Status() backupstore.LogStatus
@@ -54,10 +56,12 @@ type logState struct {
 	repository      string    // ID, as of the latest round
 	round, verified time.Time // when this node last began a round, and completed a verification
 
-	since   time.Time // when archiving to the current location began; zero: it is off
-	err     error     // of the latest round
-	stale   bool      // this node has changed the store since the round began
-	suspect bool      // an expiry has found an SSTable missing since the last verification
+	since time.Time // when archiving to the current location began; zero: it is off
+	err   error     // of the latest round
+	stale bool      // this node has changed the store since the round began
+
+	repaired     time.Time // when an inspection last saw damage end, which a verification must confirm; zero: it has
+	verifiedBase string    // the latest base backup at this node's last verification
 
 	baseReason string // of the latest full backup
 	base       backupstore.Record
@@ -101,6 +105,7 @@ func (f *Feature) archiveLogs(ctx context.Context) (bool, error) {
 		err := f.archiveRound(ctx, max(interval*3/4, minTakeover))
 		if f.updateLog(func(s *logState) { s.err = err }); err == nil && s.err != nil {
 			f.wakeVerify.Send()
+			f.wakeInspect.Send()
 		}
 		return false, err
 	case f.r.Live().Bool(setFiles):
@@ -164,7 +169,7 @@ func (f *Feature) baseReason() string {
 	status, files := a.Status(), f.r.Live().Bool(setFiles)
 	passphrase, _ := f.vault.Open(secretName) // write reports the error
 	base, fingerprint := status.Base, a.Fingerprint(passphrase)
-	usable := base.Backup != "" && (base.Files || !files) && base.Passphrase == fingerprint && !status.Verification.Damaged[base.Backup].Broken
+	usable := base.Backup != "" && (base.Files || !files) && base.Passphrase == fingerprint && status.Verification.Damaged[base.Backup].Problem == ""
 	if status.Timeline == "" || usable {
 		return ""
 	}
@@ -189,7 +194,12 @@ func (f *Feature) verifyDue(ran time.Time) bool {
 	}
 	// A gap may come from deleted segments, which the restorable ranges reflect only after a verification.
 	gap := status.Head.Gap != "" && status.Verification.Time.Before(status.Head.Started) && ran.Before(status.Head.Started) && time.Since(status.Head.Started) > 0
-	return gap || f.logState().suspect || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
+	return gap || f.baseUnverified(status) || !f.logState().repaired.IsZero() || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
+}
+
+// baseUnverified reports whether no verification has followed the latest base backup.
+func (f *Feature) baseUnverified(status backupstore.LogStatus) bool {
+	return status.Base.Backup != status.Verification.Base && status.Base.Backup != f.logState().verifiedBase
 }
 
 // verifyScheduled runs the scheduled verification if it is due.
@@ -200,17 +210,25 @@ func (f *Feature) verifyScheduled(ctx context.Context) (bool, error) {
 	case s.err != nil:
 		return false, jobs.ErrSkipped
 	}
-	err := f.verify(ctx)
+
+	status, repaired := f.host.Archiver().Status(), f.logState().repaired
+	err := f.verify(ctx, f.baseUnverified(status) && time.Since(time.Unix(status.Base.From, 0)) < fullBackupTime)
+	f.reinspect.Store(true)
 	f.listing.invalidate()
 	f.updateLog(func(s *logState) {
-		if s.stale = true; err == nil {
-			s.verified, s.suspect = time.Now(), false
+		s.stale = true
+		if err != nil {
+			return
+		}
+		s.verified, s.verifiedBase = time.Now(), status.Base.Backup
+		if s.repaired.Equal(repaired) {
+			s.repaired = time.Time{}
 		}
 	})
 	return false, err
 }
 
-func (f *Feature) verify(ctx context.Context) error {
+func (f *Feature) verify(ctx context.Context, afterBackup bool) error {
 	passphrase, err := f.orDaily("")
 	if err != nil {
 		return err
@@ -220,5 +238,9 @@ func (f *Feature) verify(ctx context.Context) error {
 		return err
 	}
 	defer repo.Close()
+
+	if afterBackup {
+		return f.host.Archiver().VerifyRest(ctx, repo.Store, passphrase)
+	}
 	return f.host.Archiver().Verify(ctx, repo.Store, passphrase)
 }

@@ -44,6 +44,9 @@ type Kept struct {
 	Text    string            `json:"text,omitempty"`
 	Backups []backupfile.File `json:"backups"`
 
+	// Notes say why the backups are retained, and what a copy of them must include.
+	Notes []string `json:"notes,omitempty"`
+
 	// Repositories lists the IDs of the repositories in use.
 	Repositories []string `json:"repositories,omitempty"`
 
@@ -95,6 +98,7 @@ func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folde
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	out := backupfile.Folder{Node: f.node(), Path: url, Repository: f.attachment(f.r.Node()).Repository}
+	out.Retention, out.Keep = state.Retention(f.r.State(), f.r.Node())
 	var err error
 	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
 		out.Problem, out.Missing = fault.Explain(err), isMissing(err)
@@ -114,7 +118,10 @@ func (f *Feature) list(ctx context.Context, _ *operation.None) (*Kept, error) {
 		if one.Repository != "" && !slices.Contains(out.Repositories, one.Repository) {
 			out.Repositories = append(out.Repositories, one.Repository)
 		}
-		if one.Problem != "" {
+		out.addNotes(notes(one)...)
+		if one.Missing && slices.ContainsFunc(out.Backups, func(b backupfile.File) bool { return strayIn(one, b) }) {
+			out.addNotes(one.Node + ": " + one.Problem + ".")
+		} else if one.Problem != "" {
 			problems = append(problems, one.Node+": "+one.Problem)
 		}
 	}
@@ -349,15 +356,20 @@ func (f *Feature) hasPassphrase() bool {
 }
 
 func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
-	if f.host != nil && f.destination() == "" { // a destination may be slow, and is checked in the background
-		if _, err := f.identify(ctx, f.directory()); isMissing(err) {
-			return nil, err
-		}
-	}
 	if err := f.WriteNow(in.Passphrase); err != nil {
 		return nil, err
 	}
-	return &Done{"Writing a backup to " + f.location() + ". muster backup list shows when it is complete."}, nil
+
+	text := "Writing a backup to " + f.location() + ". muster backup list shows when it is complete."
+	if _, keep := state.Retention(f.r.State(), f.r.Node()); keep == 0 {
+		text += " It is " + manualRule + "."
+	}
+	if f.destination() == "" { // a destination may be slow, and is checked in the background
+		if _, err := f.identify(ctx, f.directory()); isMissing(err) {
+			text += " Warning: " + fault.Explain(err) + "."
+		}
+	}
+	return &Done{text}, nil
 }
 
 // HasPassphrase reports whether daily backups have one.

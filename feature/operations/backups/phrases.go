@@ -8,6 +8,7 @@ var (
 	textBackupVerifying    = phrase.New("backup.verifying", "this node is already verifying a backup; retry when it has finished")
 	textBackupWriting      = phrase.New("backup.writing", "this node is already writing a backup; retry when it has finished")
 	textBackupUnlisted     = phrase.New("backup.unlisted", "cannot list %s: %s")
+	textUninspected        = phrase.New("backup.uninspected", "this node has not finished comparing the repository with what a restore needs; check muster job list")
 	textLogSlow            = phrase.New("backup.log-slow", "the transfer is slow or stalled")
 	textNoFullBackup       = phrase.New("backup.no-full-backup", "no usable scheduled full backup is complete yet")
 	textLastMoment         = phrase.New("backup.last-moment", "the last restorable moment is %s")

@@ -141,7 +141,7 @@ func (f *Feature) identify(ctx context.Context, s backupstore.Store) (id string,
 	}
 	ok := e.id == "" || slices.ContainsFunc(ids, func(id string) bool { return id == e.id || slices.Contains(e.accepted, id) })
 	if !ok && e.inherited {
-		if ok, err = f.owner().HasBackups(ctx, s); err != nil {
+		if ok, err = f.owner().HasBackups(ctx, s, len(ids) > 0); err != nil {
 			return "", err
 		}
 	}
@@ -160,6 +160,8 @@ func (f *Feature) openRepository(ctx context.Context, check func(context.Context
 	id, err := check(ctx, store)
 	if err != nil {
 		store.Close()
+	} else {
+		f.clearStray()
 	}
 	if (err == nil) != (f.r.Jobs().Status(jobRepository).Failure() == nil) {
 		f.reprobe.Store(true)
@@ -239,6 +241,7 @@ func (f *Feature) probeStep() func(context.Context) (bool, error) {
 		}
 		if passed = time.Now(); failed {
 			f.wakeSchedule.Send()
+			f.wakeInspect.Send()
 		}
 		return false, nil
 	}
@@ -251,9 +254,6 @@ func (f *Feature) probe(ctx context.Context) error {
 	}
 	if a := f.attachment(f.r.Node()); a.Failing != (err != nil) {
 		err = cmp.Or(err, f.propose(ctx, state.AttachEntry(state.Attachment{Node: a.Node, Location: a.Location, Failing: err != nil})))
-	}
-	if err == nil {
-		err = f.findLost(ctx, repo)
 	}
 	if err != nil || f.r.Live().Duration(setLogInterval) > 0 || !f.runsSchedule() {
 		return err
@@ -298,5 +298,6 @@ func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*Done,
 		return nil, err
 	}
 	f.reprobe.Store(true)
+	f.clearStray()
 	return &Done{"Backups are stored in repository " + id + " in " + store.String() + "."}, nil
 }

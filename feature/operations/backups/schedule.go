@@ -23,6 +23,8 @@ const (
 
 	step         = 2 * time.Second  // between checks whether work is due
 	standInDelay = 10 * time.Minute // for which a backup may be due before any node writes it; it allows for two retries
+
+	maxReplacements = 4 // damaged scheduled backups within baseRepeat, after which the next one waits
 )
 
 // declareJobs declares the steps of backing up. Each is placed on every node, because a node may have a repository of
@@ -38,6 +40,7 @@ func (f *Feature) declareJobs(reg *router.Registry) {
 		{Name: "backups/restore-points", Step: f.markPoint, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: time.Second},
 		{Name: "backups/verify", Step: f.verifyScheduled, Pause: each(step), Wake: f.wakeVerify, Tables: settings, FirstRetry: 10 * time.Second, MaxRetry: time.Hour},
 		{Name: "backups/expire", Step: f.expireScheduled, Pause: each(time.Minute), FirstRetry: time.Minute, OwnAlarm: true},
+		{Name: jobInspect, Step: f.inspectScheduled, Pause: each(time.Second), Wake: f.wakeInspect, Tables: settings, FirstRetry: time.Second},
 		{Name: jobRepository, Step: f.probeStep(), Pause: each(time.Second), MaxRetry: archiveRetry},
 	} {
 		j.Where = jobs.EveryNode
@@ -173,10 +176,22 @@ func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) 
 	case err != nil:
 		// The attempt raises backup-failed. If the last known base is recent, backup-log-behind reports the outage.
 		return f.host.Archiver().Status().Base.From < oldest.Unix()
-	case f.awaitsRepository(f.r.Node()), f.awaitsTimeline():
+	case f.awaitsRepository(f.r.Node()), f.awaitsTimeline(), f.keepsDamaging(files, now):
 		return false
 	}
 	return f.baseDue(files) || f.lastScheduled(files, now).Before(oldest)
+}
+
+// keepsDamaging reports whether the replacements of a damaged backup are damaged too. The next attempt then waits, so
+// that faulty storage is not filled with full backups.
+func (f *Feature) keepsDamaging(files []backupfile.File, now time.Time) bool {
+	damaged, recent := f.knownDamage(), 0
+	for _, b := range files {
+		if b.Kind == backupfile.Scheduled && damaged[b.Name].Problem != "" && now.Sub(b.Taken).Abs() < baseRepeat {
+			recent++
+		}
+	}
+	return recent >= maxReplacements
 }
 
 // awaitsRepository reports whether a node has yet to find out which nodes share its location.

@@ -52,18 +52,21 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 	}()
 	where := f.location()
 	err := f.storeBackup(ctx, r, passphrase)
+	inRepository := !f.hasStray()
 	f.mu.Lock()
 	if err == nil {
-		f.failed, f.succeeded, f.archive.stale, f.expiry.pending = nil, time.Now(), true, true
+		f.failed, f.succeeded, f.archive.stale, f.expiry.pending = nil, time.Now(), true, inRepository
 	} else if ctx.Err() == nil && !errors.Is(err, errWriting) {
 		f.failedKind, f.failed = r.Kind, &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonFailed.Text(where, fault.Explain(err))}
 	}
 	f.mu.Unlock()
-	if err == nil && !f.guarded() {
+	if err == nil && inRepository && !f.guarded() {
 		f.reprobe.Store(true)
 		_, _ = f.expire(ctx, f.planUnattended) // it has its own alarm and retry
+		f.reinspect.Store(true)
 		f.wakeSchedule.Send()
 	}
+	f.checkSpace(ctx)
 	return err
 }
 
@@ -85,6 +88,9 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if _, unrecorded := errors.AsType[unrecordedError](err); unrecorded { // without quorum, save what this node has
 		repo, err = f.openRepository(ctx, f.identify)
 	}
+	if isMissing(err) && r.Kind == backupfile.Manual {
+		return f.storeStray(ctx, r, passphrase, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -98,11 +104,7 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 		return err
 	}
 	base, reason := passphrase == stored, f.baseReason()
-	err = f.host.StoreBackup(ctx, repo.Store, r.Backup, passphrase, f.r.Live().Bool(setFiles), base, func(done, _ int64) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.writes.Bytes = done
-	})
+	err = f.host.StoreBackup(ctx, repo.Store, r.Backup, passphrase, f.r.Live().Bool(setFiles), base, f.noteProgress)
 	if err != nil {
 		return err
 	}
@@ -112,7 +114,21 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if base {
 		f.updateLog(func(s *logState) { s.baseReason, s.base = reason, r })
 	}
-	return r.Complete(ctx, repo, f.host.Pool())
+	if err := r.Complete(ctx, repo, f.host.Pool()); err != nil {
+		return err
+	}
+
+	files, catalog, err := backupstore.Inventory(ctx, repo)
+	if err == nil {
+		f.noteReceipts(files, catalog)
+	}
+	return err
+}
+
+func (f *Feature) noteProgress(done, _ int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.writes.Bytes = done
 }
 
 // prepare waits for the backup's second, and records the backup in the catalog.

@@ -132,6 +132,8 @@ type File struct {
 	Restorable *Range `json:"restorable,omitempty"` // with the archived log; nil: only the backup itself
 	Passphrase uint32 `json:"-"`                    // keyed fingerprint of its passphrase; set if Restorable is
 
+	Needs string `json:"needs,omitempty"` // the directory of shared files without which it does not restore; "": none
+
 	Kind  Kind      `json:"kind,omitempty"` // "": not in the repository's catalog
 	Taken time.Time `json:"taken,omitzero"` // when it was started; unlike Written, it survives copying
 

@@ -52,6 +52,9 @@ type Catalog struct {
 	Bases []Base // whose backup exists, the oldest first
 
 	records   []Record
+	receipts  map[string][]Receipt   // by backup
+	pools     map[string]Pool        // by backup: where its index is, or noPool; "": unknown
+	linked    map[string]time.Time   // by base backup: when its link was written
 	broken    map[string]bool        // by base backup; set with the ranges
 	timelines map[Timeline]time.Time // when the head was written
 	dangling  map[Base]time.Time     // links without a backup, and when they were written
@@ -59,7 +62,14 @@ type Catalog struct {
 
 // readCatalog reads the catalog of a store that holds the given backups.
 func readCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catalog, error) {
-	c := Catalog{broken: map[string]bool{}, timelines: map[Timeline]time.Time{}, dangling: map[Base]time.Time{}}
+	c := Catalog{
+		receipts:  map[string][]Receipt{},
+		pools:     map[string]Pool{},
+		linked:    map[string]time.Time{},
+		broken:    map[string]bool{},
+		timelines: map[Timeline]time.Time{},
+		dangling:  map[Base]time.Time{},
+	}
 	exists := map[string]bool{}
 	for _, b := range backups {
 		exists[b.Name] = true
@@ -71,6 +81,7 @@ func readCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catal
 		}
 		if c.timelines[b.Timeline] = (time.Time{}); exists[b.Backup] {
 			c.Bases = append(c.Bases, b)
+			c.linked[b.Backup] = o.Modified
 		} else {
 			c.dangling[b] = o.Modified
 		}
@@ -103,9 +114,10 @@ func (c Catalog) BasesOf(t Timeline, h Head) []Base {
 	return slices.DeleteFunc(slices.Clone(c.Bases), func(b Base) bool { return b.Timeline != t || early[b.Backup] })
 }
 
-// Verification is the result of a scheduled verification, amended by manual ones.
+// Verification is the result of a scheduled verification, amended by manual ones and by inspections.
 type Verification struct {
 	Time    time.Time         `json:"time"`
+	Base    string            `json:"base,omitempty"`    // the latest base backup at that time
 	Damaged map[string]Damage `json:"damaged,omitempty"` // by base backup
 }
 
@@ -115,7 +127,8 @@ type Damage struct {
 	Broken  bool      `json:"broken,omitempty"` // more than uploaded files is affected
 	Until   time.Time `json:"until,omitzero"`   // if Broken: the last restorable moment
 
-	Found    time.Time `json:"found,omitzero"`     // by muster backup check
+	Found    time.Time `json:"found,omitzero"`     // by muster backup check or an inspection
+	Listed   bool      `json:"listed,omitempty"`   // an inspection of the listing has found it, and clears it
 	Unpacked bool      `json:"unpacked,omitempty"` // only unpacking reveals it, so a scheduled verification cannot clear it
 }
 
@@ -135,8 +148,40 @@ func (v Verification) Write(ctx context.Context, s Store, clusterID string) erro
 	return writeDocument(ctx, s, verifiedDir+"/"+clusterID, v)
 }
 
+// RecordInspection replaces the findings of the previous inspection in a cluster's verification result, from which
+// all nodes take the restorable ranges. It reports whether that has changed the result.
+func (c Catalog) RecordInspection(ctx context.Context, s Store, clusterID string, found map[string]Damage) (bool, error) {
+	v, err := c.ReadVerification(ctx, s, clusterID)
+	if err != nil {
+		return false, err
+	}
+
+	damaged := map[string]Damage{}
+	for name, d := range v.Damaged {
+		if !d.Listed {
+			damaged[name] = d
+		}
+	}
+	for name, d := range found {
+		verified, known := damaged[name]
+		worse := d.Broken && (!verified.Broken || d.Until.Before(verified.Until))
+		if _, linked := c.BaseOf(name); linked && (!known || worse) {
+			damaged[name] = d
+		}
+	}
+
+	same := func(a, b Damage) bool {
+		return a.Problem == b.Problem && a.Listed == b.Listed && a.Until.Equal(b.Until)
+	}
+	if maps.EqualFunc(v.Damaged, damaged, same) {
+		return false, nil
+	}
+	v.Damaged = damaged
+	return true, v.Write(ctx, s, clusterID)
+}
+
 // BackupsWithRanges is Backups with the restorable time ranges. A range ends at the next base backup, at the end of
-// the timeline, or at damage that a verification has found.
+// the timeline, or at damage that a verification or an inspection has found.
 func BackupsWithRanges(ctx context.Context, s Store) ([]backupfile.File, error) {
 	all, _, err := inventoryWithRanges(ctx, s)
 	return all, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -41,11 +42,17 @@ func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) 
 	})
 }
 
+// Free returns the bytes that are free on the directory's volume, if that is known.
+func (d Directory) Free() (bytes int64, known bool) {
+	use, err := vfs.Default.GetDiskUsage(d.Path)
+	return int64(min(use.AvailBytes, math.MaxInt64)), err == nil
+}
+
 // CheckRoom fails if size more bytes would leave less than d.Spare free.
 func (d Directory) CheckRoom(size int64) error {
-	if use, err := vfs.Default.GetDiskUsage(d.Path); err == nil && use.AvailBytes < uint64(size+d.Spare) {
-		return fault.New(fault.Unavailable, "backup.write", d.Path,
-			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.retention and run muster backup expire, or set backup.destination", d.Path, use.AvailBytes/1e6))
+	if free, known := d.Free(); known && free < size+d.Spare {
+		return fault.New(fault.Unavailable, "backup.write", d.Path, fmt.Sprintf("%s has only %d MB free: delete manual backups with muster backup delete, "+
+			"lower backup.retention and run muster backup expire for scheduled ones, or set backup.destination", d.Path, free/1e6))
 	}
 	return nil
 }

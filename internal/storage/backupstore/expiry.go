@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
 	"slices"
 	"time"
 
-	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/bucket"
 )
@@ -17,8 +15,6 @@ import (
 type Outcome struct {
 	Deleted []string // full backups
 	Locked  int      // objects that the store does not let anyone delete yet
-
-	LacksSSTable bool // the pool lacks one that a retained backup lists
 }
 
 // expiry is one run of Plan.Apply.
@@ -61,42 +57,37 @@ func (e *expiry) run(ctx context.Context, p Plan) error {
 	for _, b := range backups {
 		e.retained[e.pool.Index(b.Name)] = true
 	}
-	if err := e.pruneLog(ctx, c); err != nil {
+	if err := e.pruneLog(ctx, backups, c); err != nil {
 		return err
 	}
-	pools := map[string]Pool{}
 	for _, r := range c.records {
-		pools[r.Backup] = cmp.Or(r.pool, pools[r.Backup])
 		if !e.retained[e.pool.Index(r.Backup)] && (e.deleted(r.Backup) || !recent(r.Taken, e.now) && !r.promised(p.Since)) {
 			if _, err := e.delete(ctx, r.name()); err != nil {
 				return err
 			}
 		}
 	}
-	if err := e.checkIndexes(ctx, p.Owner, backups, pools); err != nil {
+	if err := e.pruneReceipts(ctx, c); err != nil {
 		return err
 	}
-	return e.collect(ctx)
+	return e.collect(ctx, p.Owner)
 }
 
-// checkIndexes fails if a backup needs the pool but has no index there, because that was lost or the backup was renamed.
-// pools has the pool that the catalog records for a backup.
-func (e *expiry) checkIndexes(ctx context.Context, owner Owner, backups []backupfile.File, pools map[string]Pool) error {
-	exists := map[string]bool{}
-	err := e.store.List(ctx, path.Clean(e.pool.indexes()), false, func(o Object) { exists[o.Name] = true })
-	for _, b := range backups {
-		index, needed := e.pool.Index(b.Name), pools[b.Name] == e.pool
-		if err != nil || exists[index] {
+// pruneReceipts deletes the receipts of backups that are gone, unless those may still be written.
+func (e *expiry) pruneReceipts(ctx context.Context, c Catalog) error {
+	var obsolete []string
+	for backup, receipts := range c.receipts {
+		unfinished := !e.deleted(backup) && recent(backupfile.TimeOf(backup), e.now)
+		if e.retained[e.pool.Index(backup)] || unfinished {
 			continue
 		}
-		if pools[b.Name] == "" && !owner.Foreign(b) {
-			needed, err = Deduplicated(ctx, e.store, b.Name)
-		}
-		if needed {
-			return fault.New(fault.Unavailable, "backup.expire", b.Name, b.Name+" lacks its index "+index+", so no shared files were deleted; "+
-				"restore the index or the backup's original name, or save the backup with muster backup export and delete it")
+		for _, r := range receipts {
+			obsolete = append(obsolete, r.name())
 		}
 	}
+
+	slices.Sort(obsolete)
+	_, err := e.delete(ctx, obsolete...)
 	return err
 }
 

@@ -5,11 +5,17 @@ import (
 	"math"
 
 	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
 )
 
 // pruneLog deletes the parts of the log archive that no backup needs. It goes by references alone, so it is safe for
 // the timelines of any cluster.
-func (e *expiry) pruneLog(ctx context.Context, c Catalog) (err error) {
+func (e *expiry) pruneLog(ctx context.Context, backups []backupfile.File, c Catalog) (err error) {
+	unlinked := map[string]bool{} // by owner: nothing says which segments one of its backups needs
+	for _, b := range backups {
+		unlinked[b.Owner] = unlinked[b.Owner] || c.lacksLink(b)
+	}
+
 	for t, written := range c.timelines {
 		needed := c.BasesOf(t, Head{})
 		var obsolete []string
@@ -23,7 +29,9 @@ func (e *expiry) pruneLog(ctx context.Context, c Catalog) (err error) {
 			}
 		}
 		first := uint64(0) // a new timeline has no link yet
-		if len(needed) > 0 {
+		if unlinked[backupfile.Tag(t.ClusterID())] {
+			obsolete = nil
+		} else if len(needed) > 0 {
 			first, err = e.firstNeeded(ctx, t, needed)
 		} else if len(obsolete) > 0 || !recent(written, e.now) {
 			if first = math.MaxUint64; !written.IsZero() {

@@ -29,39 +29,74 @@ const indexEnding = ".txt"
 
 // collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
 // meanwhile is either not seen, or seen together with its index.
-func (e *expiry) collect(ctx context.Context) error {
-	s, p, now := e.store, e.pool, e.now
-	unused := map[string]bool{}
-	err := s.List(ctx, string(p), true, func(o Object) {
-		if temporary(o) && !recent(o.Modified, now) || !temporary(o) && !strings.HasPrefix(o.Name, p.indexes()) {
-			unused[o.Name] = true
-		}
-	})
+func (e *expiry) collect(ctx context.Context, owner Owner) error {
+	v, err := NewSurvey(ctx, e.store, owner, e.pool)
+	if err == nil {
+		err = v.List(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	stored := maps.Clone(unused)
+
+	unused, read := e.candidates(v), map[string]bool{}
+	for _, b := range v.Backups {
+		err := v.Needs(ctx, b, OnlyBackup, func(n Need) error {
+			delete(unused, n.Name)
+			if n.Role != PoolIndex {
+				return nil
+			}
+			read[n.Name] = true
+			if n.Lost {
+				return fault.New(fault.Unavailable, "backup.expire", b.Name, b.Name+" lacks its index "+n.Name+", or that is damaged, so no shared files were deleted; "+
+					"restore the index or the backup's original name, or save the backup with muster backup export and delete it")
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	// The other indexes belong to unfinished backups and to segments. Those beyond a gap count too: it may be repaired.
 	var indexes []Object
-	if err := s.List(ctx, path.Clean(p.indexes()), false, func(o Object) { indexes = append(indexes, o) }); err != nil {
+	if err := e.store.List(ctx, path.Clean(e.pool.indexes()), false, func(o Object) { indexes = append(indexes, o) }); err != nil {
 		return err
 	}
 	for _, index := range indexes {
 		switch keep, known := e.retained[index.Name]; {
-		case temporary(index):
-		case keep || !known && recent(index.Modified, now):
-			err := ReadIndex(ctx, s, index.Name, func(id string) {
-				delete(unused, p.Object(id))
-				e.LacksSSTable = e.LacksSSTable || keep && strings.HasSuffix(id, SSTableSuffix) && !stored[p.Object(id)]
-			})
-			if err != nil {
+		case temporary(index), read[index.Name]:
+		case keep || !known && recent(index.Modified, e.now):
+			if err := ReadIndex(ctx, e.store, index.Name, func(id string) { delete(unused, e.pool.Object(id)) }); err != nil {
 				return err
 			}
 		default:
 			unused[index.Name] = true
 		}
 	}
+
 	_, err = e.delete(ctx, slices.Sorted(maps.Keys(unused))...)
 	return err
+}
+
+// candidates returns the objects of the pool that may be deleted if no index lists them. Nothing shows the loss of a
+// segment's index, so that excludes the uploaded files that were stored during the retained log.
+func (e *expiry) candidates(v *Survey) map[string]bool {
+	first := slices.IndexFunc(v.Bases, func(b Base) bool { return b.Files && v.pools[b.Backup] == e.pool })
+	all := map[string]bool{}
+	for name, o := range v.Objects {
+		duringLog := first >= 0 && !o.Modified.Before(v.linked[v.Bases[first].Backup])
+		switch {
+		case !strings.HasPrefix(name, string(e.pool)+"/"):
+		case temporary(o):
+			if !recent(o.Modified, e.now) {
+				all[name] = true
+			}
+		case strings.HasPrefix(name, e.pool.indexes()):
+		case strings.HasSuffix(name, SSTableSuffix), !duringLog:
+			all[name] = true
+		}
+	}
+	return all
 }
 
 // IDSize is the length of a file's ID in a pool: hexadecimal digits.

@@ -1,6 +1,7 @@
 package backupstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -51,7 +52,7 @@ func (r Record) Write(ctx context.Context, s Store) error { return putEmpty(ctx,
 
 // Complete records that a backup is stored, and whether it has an index in the pool, so that the loss of either is noticed.
 func (r Record) Complete(ctx context.Context, s Store, pool Pool) error {
-	indexed, err := exists(ctx, s, pool.Index(r.Backup))
+	indexed, err := Exists(ctx, s, pool.Index(r.Backup))
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,8 @@ func (r Record) Complete(ctx context.Context, s Store, pool Pool) error {
 	return r.Write(ctx, s)
 }
 
-func exists(ctx context.Context, s Store, name string) (bool, error) {
+// Exists reports whether a store has an object.
+func Exists(ctx context.Context, s Store, name string) (bool, error) {
 	r, _, err := s.Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
@@ -73,20 +75,16 @@ func exists(ctx context.Context, s Store, name string) (bool, error) {
 }
 
 // Lost returns the cluster's scheduled backups from after a time that the catalog lists and the store lacks, the oldest first.
-func (o Owner) Lost(ctx context.Context, s Store, since time.Time) (names []string, err error) {
-	all, c, err := Inventory(ctx, s)
-	if err != nil {
-		return nil, err
-	}
+func (v *Survey) Lost(ctx context.Context, since time.Time) (names []string, err error) {
 	listed := map[string]bool{}
-	for _, b := range all {
+	for _, b := range v.Backups {
 		listed[b.Name] = true
 	}
-	for _, r := range c.records {
-		if listed[r.Backup] || !r.promised(since) || o.Foreign(backupfile.File{Owner: r.Owner}) {
+	for _, r := range v.records {
+		if listed[r.Backup] || !r.promised(since) || v.owner.Foreign(backupfile.File{Owner: r.Owner}) {
 			continue
 		}
-		if stored, err := exists(ctx, s, r.Backup); err != nil { // it may be newer than the listing
+		if stored, err := Exists(ctx, v.store, r.Backup); err != nil { // it may be newer than the listing
 			return nil, err
 		} else if !stored {
 			names = append(names, r.Backup)
@@ -108,7 +106,12 @@ func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error)
 	}
 	byBackup := map[string]Record{}
 	err = s.List(ctx, recordDir, false, func(o Object) {
+		if r, ok := parseReceipt(o.Name); ok {
+			c.receipts[r.Backup] = append(c.receipts[r.Backup], r)
+			c.pools[r.Backup] = cmp.Or(r.Pool, noPool)
+		}
 		if r, ok := parseRecord(o.Name); ok {
+			c.pools[r.Backup] = cmp.Or(c.pools[r.Backup], r.pool)
 			if c.records = append(c.records, r); byBackup[r.Backup].Kind != backupfile.Manual {
 				byBackup[r.Backup] = r
 			}
@@ -120,12 +123,18 @@ func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error)
 			r = c.guessRecord(b)
 		}
 		all[i].Kind, all[i].Owner, all[i].Taken = r.Kind, r.Owner, r.Taken
+
+		receipt, recorded := c.Receipt(b)
+		emptyIndex := recorded && receipt.IndexSum == IndexSum(nil)
+		if pool := c.pools[b.Name]; pool != noPool && !emptyIndex {
+			all[i].Needs = string(pool)
+		}
 	}
 	return all, c, err
 }
 
-// baseOf returns the link of a backup to the archived log.
-func (c Catalog) baseOf(backup string) (Base, bool) {
+// BaseOf returns the link of a backup to the archived log.
+func (c Catalog) BaseOf(backup string) (Base, bool) {
 	i := slices.IndexFunc(c.Bases, func(b Base) bool { return b.Backup == backup })
 	if i < 0 {
 		return Base{}, false

@@ -55,7 +55,7 @@ func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
 		}
 	}
 	for _, b := range all {
-		base, linked := c.baseOf(b.Name)
+		base, linked := c.BaseOf(b.Name)
 		inPeriod := b.Restorable != nil && p.within(b.Restorable.Until)
 		old, surplus := b.Taken.Before(horizon) && !inPeriod, false
 		if p.manual(b) {

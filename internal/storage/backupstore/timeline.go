@@ -161,13 +161,19 @@ func (t Timeline) parseSegment(name string) (Segment, bool) {
 	return g, err == nil && g.Name() == name
 }
 
-// Chain is a sequence of segments. Its reader must check that each continues the one before.
+// Chain is a sequence of segments. It may have gaps, which Needs finds.
 type Chain []Segment
 
 // Chain returns the segments that lead to a head, or for the zero Head to the last segment.
 func (t Timeline) Chain(ctx context.Context, s Store, h Head) (Chain, error) {
+	return t.listChain(ctx, s, h, func(Object) {})
+}
+
+// listChain is Chain that also passes on the listing.
+func (t Timeline) listChain(ctx context.Context, s Store, h Head, listed func(Object)) (Chain, error) {
 	var all []Segment
 	err := s.List(ctx, t.Dir(), false, func(o Object) {
+		listed(o)
 		if g, ok := t.parseSegment(o.Name); ok && (h.Written.IsZero() || g.Sequence <= h.Sequence) {
 			all = append(all, g)
 		}

@@ -13,7 +13,7 @@ import (
 // owner and the time come from the file name.
 
 func (c Catalog) guessRecord(b backupfile.File) Record {
-	base, _ := c.baseOf(b.Name)
+	base, _ := c.BaseOf(b.Name)
 	return Record{Backup: b.Name, Owner: cmp.Or(b.Owner, backupfile.Tag(base.Timeline.ClusterID())), Taken: backupfile.TimeOf(b.Name)}
 }
 
@@ -34,7 +34,7 @@ func (o Owner) Classify(all []backupfile.File, c Catalog) (missing []Record) {
 			continue
 		}
 		all[i].Kind = backupfile.Adopted
-		if _, linked := c.baseOf(b.Name); linked {
+		if _, linked := c.BaseOf(b.Name); linked {
 			all[i].Kind = backupfile.Scheduled
 		}
 		missing = append(missing, Record{Backup: b.Name, Kind: all[i].Kind, Owner: b.Owner, Taken: b.Taken})
@@ -57,10 +57,15 @@ func (o Owner) Adopt(ctx context.Context, s Store, catalogLost bool) error {
 	return err
 }
 
-// HasBackups reports whether a store holds a backup that a node of the cluster may have written.
-func (o Owner) HasBackups(ctx context.Context, s Store) (bool, error) {
+// HasBackups reports whether a store holds a backup that a node of the cluster may have written. Manual backups count
+// only in a repository, because they are also written where that is missing.
+func (o Owner) HasBackups(ctx context.Context, s Store, repository bool) (bool, error) {
 	all, _, err := Inventory(ctx, s)
-	return slices.ContainsFunc(all, o.claims(all)), err
+	ours := o.claims(all)
+	return slices.ContainsFunc(all, func(b backupfile.File) bool {
+		stray := !repository && b.Kind == backupfile.Manual
+		return ours(b) && !stray
+	}), err
 }
 
 // Thin implements muster backup --keep: it deletes all but the latest keep of the cluster's single files. The backups

@@ -246,6 +246,7 @@ func (s *Skipped) Add(err error) bool {
 var actions = map[string]string{
 	"put": "s3:PutObject", "get": "s3:GetObject", "stat": "s3:GetObject", "remove": "s3:DeleteObject", "list": "s3:ListBucket", "reach": "s3:ListBucket",
 	"list-uploads": "s3:ListBucketMultipartUploads", "abort": "s3:AbortMultipartUpload",
+	"get-retention": "s3:GetObjectRetention", "put-retention": "s3:PutObjectRetention",
 }
 
 // classOf classifies the server's error response to an operation.

@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"errors"
+	"net/http"
 	"regexp"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/security/fips"
 )
 
 // ErrLocked is in the error of Remove if a retention period or legal hold protects the object.
@@ -40,4 +42,46 @@ func (b *Bucket) locked(ctx context.Context, key string) bool {
 	}
 	until, _ := time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero: none
 	return until.After(time.Now()) || info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
+}
+
+// Lock is the Object Lock retention of an object. It is zero if the object has none.
+type Lock struct {
+	mode  minio.RetentionMode
+	until time.Time
+}
+
+// LockOf returns an object's lock. Only in a versioned bucket does that take the permission s3:GetObjectRetention.
+func (b *Bucket) LockOf(ctx context.Context, key string) (Lock, error) {
+	info, err := b.core.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
+	if err != nil || info.VersionID == "" || info.VersionID == "null" {
+		return Lock{}, b.failed("stat", err)
+	}
+	return b.retention(ctx, key)
+}
+
+func (b *Bucket) retention(ctx context.Context, key string) (Lock, error) {
+	mode, until, err := b.core.GetObjectRetention(ctx, b.name, key, "")
+	switch answer := minio.ToErrorResponse(err); {
+	case err == nil && mode != nil && until != nil:
+		return Lock{*mode, *until}, nil
+	case answer.Code == "InvalidRequest", answer.Code == "NoSuchObjectLockConfiguration",
+		answer.Code == "ObjectLockConfigurationNotFoundError", answer.StatusCode == http.StatusNotImplemented:
+		return Lock{}, nil // the bucket, the object or the server has no Object Lock
+	}
+	return Lock{}, b.failed("get-retention", err)
+}
+
+// Extend makes an object's lock last at least as long as another one. It never weakens a lock.
+func (b *Bucket) Extend(ctx context.Context, key string, to Lock) error {
+	have, err := b.retention(ctx, key)
+	if err != nil || !have.until.Before(to.until) {
+		return err
+	}
+
+	if have.mode == minio.Compliance && have.until.After(time.Now()) {
+		to.mode = have.mode
+	}
+	options := minio.PutObjectRetentionOptions{Mode: &to.mode, RetainUntilDate: &to.until}
+	fips.S3Checksum.Do(func() { err = b.core.PutObjectRetention(ctx, b.name, key, options) })
+	return b.failed("put-retention", err)
 }

@@ -13,6 +13,7 @@ type Proxy struct {
 
 	mu          sync.Mutex
 	bytes, cuts int64
+	sent        int64 // those of the bytes that went to the server
 	next        int64 // value of bytes at the next cut; negative: none
 	period      int64 // bytes between cuts
 }
@@ -32,8 +33,8 @@ func New(t testing.TB, server string) *Proxy {
 				in.Close()
 				continue
 			}
-			go p.forward(in, out)
-			go p.forward(out, in)
+			go p.forward(in, out, false)
+			go p.forward(out, in, true)
 		}
 	}()
 	return p
@@ -60,12 +61,19 @@ func (p *Proxy) Counts() (bytes, cuts int64) {
 	return p.bytes, p.cuts
 }
 
-func (p *Proxy) forward(to, from net.Conn) {
+// Sent returns the bytes forwarded to the server so far.
+func (p *Proxy) Sent() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sent
+}
+
+func (p *Proxy) forward(to, from net.Conn, toServer bool) {
 	defer to.Close()
 	defer from.Close()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := from.Read(buf)
-		passed := p.admit(int64(n))
+		passed := p.admit(int64(n), toServer)
 		if _, failed := to.Write(buf[:passed]); failed != nil || err != nil || passed < int64(n) {
 			return
 		}
@@ -73,7 +81,7 @@ func (p *Proxy) forward(to, from net.Conn) {
 }
 
 // admit returns how many of n bytes precede the next cut.
-func (p *Proxy) admit(n int64) int64 {
+func (p *Proxy) admit(n int64, toServer bool) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next >= 0 && p.bytes+n > p.next {
@@ -82,5 +90,8 @@ func (p *Proxy) admit(n int64) int64 {
 		p.cuts++
 	}
 	p.bytes += n
+	if toServer {
+		p.sent += n
+	}
 	return n
 }

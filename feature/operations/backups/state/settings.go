@@ -27,7 +27,7 @@ var (
 	retention = config.Duration("backup.retention", 14*day, 0, maxDays*day, config.Cluster,
 		"Retention period of scheduled backups and the archived log. Manual backups stay until they are deleted. 0: retain a number of backups instead (backup.keep), which also applies if you have set only backup.keep.").OnUpgrade(0)
 	keep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
-		"Number of scheduled full backups to retain. As many manual backups (muster backup write) are retained in addition. This number applies instead of the period in backup.retention if backup.retention is 0, or if you have set backup.keep and never set backup.retention.")
+		"Number of scheduled full backups to retain. As many manual backups (muster backup write) are retained in addition. This number applies instead of the period in backup.retention if backup.retention is 0, or if you have set backup.keep and never set backup.retention. Otherwise it has no effect, and manual backups never expire.")
 )
 
 var clockPattern = regexp.MustCompile(`^([01][0-9]|2[0-3]):[0-5][0-9]$`)

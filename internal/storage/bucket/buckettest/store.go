@@ -37,6 +37,9 @@ type Store struct {
 	broken  bool
 	deny    func(*http.Request) bool
 	largest int
+
+	lockPeriod time.Duration        // 0: no Object Lock
+	locks      map[string]time.Time // by key
 }
 
 type object struct {
@@ -144,6 +147,8 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer(w, `<LocationConstraint xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></LocationConstraint>`)
 	case key == "":
 		s.list(w, query.Get("prefix"), query.Has("uploads"))
+	case query.Has("retention"):
+		s.retention(w, r.Method, key, body)
 	case query.Has("uploads"):
 		id := strconv.Itoa(len(s.uploads) + 1)
 		s.uploads[key+"\x00"+id] = map[int][]byte{}
@@ -175,6 +180,13 @@ func contentMD5(b []byte) string {
 func tag(b []byte) string { return fmt.Sprintf(`"%x"`, md5Of(b)) }
 
 func (s *Store) object(w http.ResponseWriter, r *http.Request, key string, body []byte) {
+	if s.lockPeriod > 0 {
+		w.Header().Set("X-Amz-Version-Id", "1")
+		if r.Method == http.MethodPut {
+			s.locks[key] = time.Now().Add(s.lockPeriod)
+		}
+	}
+
 	o, there := s.objects[key]
 	switch {
 	case r.Method == http.MethodPut:
@@ -231,4 +243,35 @@ func (s *Store) list(w io.Writer, prefix string, uploads bool) {
 		}
 	}
 	answer(w, "<ListBucketResult><IsTruncated>false</IsTruncated>"+b.String()+"</ListBucketResult>")
+}
+
+// Lock sets the default retention period of Object Lock for objects that are uploaded in one part.
+func (s *Store) Lock(period time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lockPeriod = period
+	if s.locks == nil {
+		s.locks = map[string]time.Time{}
+	}
+}
+
+// LockedUntil returns the end of an object's lock.
+func (s *Store) LockedUntil(key string) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.locks[key]
+}
+
+func (s *Store) retention(w http.ResponseWriter, method, key string, body []byte) {
+	var wanted struct{ RetainUntilDate time.Time }
+	switch until := s.locks[key]; {
+	case method == http.MethodGet && until.IsZero():
+		refuse(w, http.StatusNotFound, "NoSuchObjectLockConfiguration")
+	case method == http.MethodGet:
+		answer(w, "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>"+until.Format(time.RFC3339Nano)+"</RetainUntilDate></Retention>")
+	case xml.Unmarshal(body, &wanted) != nil || wanted.RetainUntilDate.Before(until):
+		refuse(w, http.StatusForbidden, "AccessDenied")
+	default:
+		s.locks[key] = wanted.RetainUntilDate
+	}
 }

@@ -1,0 +1,63 @@
+package backups
+
+import (
+	"context"
+	"slices"
+
+	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
+	"muster/internal/storage/backupstore"
+)
+
+// A manual backup is written even where the repository is missing, as after a script has moved the directory's content
+// away. It creates no repository, because the cause may be a missing mount: the schedule stays suspended.
+
+// storeStray writes a single file, which no archived log continues. missing is the error of identify.
+func (f *Feature) storeStray(ctx context.Context, r backupstore.Record, passphrase string, missing error) error {
+	f.mu.Lock()
+	f.stray = continued(f.stray, alarmMissing, fault.Explain(missing))
+	f.mu.Unlock()
+
+	store, err := f.store()
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+
+	if err := f.prepare(ctx, repository{Store: store}, r); err != nil {
+		return err
+	}
+	if err := f.host.StoreBackup(ctx, store, r.Backup, passphrase, f.r.Live().Bool(setFiles), false, f.noteProgress); err != nil {
+		return err
+	}
+	return r.Complete(ctx, store, f.host.Pool())
+}
+
+func (f *Feature) hasStray() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.stray != nil
+}
+
+func (f *Feature) clearStray() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.stray = nil
+}
+
+// recheckStray ends the alarm when the repository is back. Without a schedule, nothing else opens it.
+func (f *Feature) recheckStray(ctx context.Context) {
+	if !f.hasStray() {
+		return
+	}
+	if repo, err := f.openRepository(ctx, f.identify); err == nil {
+		repo.Close()
+	}
+}
+
+// strayIn reports whether a backup is a manual one in a folder, or is being written. A script then awaits it in the
+// list, which must not fail for the missing repository.
+func strayIn(folder backupfile.Folder, b backupfile.File) bool {
+	listed := slices.ContainsFunc(folder.Backups, func(o backupfile.File) bool { return o.Name == b.Name })
+	return b.Kind == backupfile.Manual && (listed || b.Partial)
+}

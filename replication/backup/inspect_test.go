@@ -1,0 +1,177 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/internal/storage/backupfile"
+	"muster/internal/storage/backupstore"
+)
+
+func (h *history) inspect(s backupstore.Store) map[string]backupstore.Damage {
+	h.t.Helper()
+	ctx := h.t.Context()
+	v, err := backupstore.NewSurvey(ctx, s, backupstore.Owner{Name: "acme", ID: h.id.ClusterID}, PoolOf(h.id.ClusterKey))
+	h.check(err)
+	h.check(v.List(ctx))
+	found, err := h.a.Inspect(ctx, s, v, string(pass))
+	h.check(err)
+	_, err = v.RecordInspection(ctx, s, h.id.ClusterID, found)
+	h.check(err)
+	return found
+}
+
+func (h *history) remove(pattern string) {
+	h.t.Helper()
+	files, _ := filepath.Glob(filepath.Join(h.dir.Path, pattern))
+	if len(files) == 0 {
+		h.t.Fatalf("the repository has no %s", pattern)
+	}
+	for _, file := range files {
+		h.check(os.Remove(file))
+	}
+}
+
+// readCounter records the objects that are opened.
+type readCounter struct {
+	backupstore.Store
+	names []string
+}
+
+func (s *readCounter) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	s.names = append(s.names, name)
+	return s.Store.Get(ctx, name)
+}
+
+func TestInspectionReadsOnlyWhatIsNew(t *testing.T) {
+	h := newPooled(t)
+	h.backup(2)
+	h.backup(0)
+	h.inspect(h.dir)
+	h.segments(5)
+	s := &readCounter{Store: h.dir}
+	if found := h.inspect(s); len(found) > 0 || len(s.names) != 3 { // the head, the last segment and the verification result
+		t.Errorf("found %v by reading %v", found, s.names)
+	}
+}
+
+func TestInspectionShortensAndRestoresTheRange(t *testing.T) {
+	h := newHistory(t)
+	moments, files := h.segments(3), h.segmentFiles()
+	h.check(os.Rename(files[1], files[1]+".away"))
+	if found := h.inspect(h.dir); !h.listedUntil(h.first).Equal(moments[0]) {
+		t.Errorf("listed until %v: %v", h.listedUntil(h.first), found)
+	}
+
+	h.check(os.Rename(files[1]+".away", files[1]))
+	if found := h.inspect(h.dir); !h.listedUntil(h.first).Equal(moments[2]) {
+		t.Errorf("listed until %v: %v", h.listedUntil(h.first), found)
+	}
+}
+
+// TestInspectionWithoutReceipts: release 1.7 writes none.
+func TestInspectionWithoutReceipts(t *testing.T) {
+	h := newPooled(t)
+	h.src.OpenUpload = func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("its node is down") }
+	name := h.backup(2)
+	h.remove("muster-repository/catalog/receipt_*")
+	if found := h.inspect(h.dir); len(found) > 0 {
+		t.Errorf("an omitted file counts as damage: %v", found)
+	}
+
+	h.check(os.Truncate(filepath.Join(h.dir.Path, h.first), 200))
+	h.check(os.Remove(h.objects(true)[0]))
+	if found := h.inspect(h.dir); !found[h.first].Broken || !found[name].Broken {
+		t.Errorf("found %v", found)
+	}
+}
+
+// TestBackupEndsAtEachRequest: wherever a repairing backup ends, it leaves no backup that does not restore.
+func TestBackupEndsAtEachRequest(t *testing.T) {
+	h := newPooled(t)
+	earlier := h.backup(2)
+	h.check(flipByte(h.objects(true)[0]))
+	h.check(flipByte(h.objects(false)[0]))
+
+	for allowed := 0; ; allowed++ {
+		requests := 0
+		name, err := h.storeTo(hookedStore{h.dir, func(string, string) error {
+			requests++
+			if requests > allowed {
+				return errors.New("killed")
+			}
+			return nil
+		}})
+		if _, missing := os.Stat(filepath.Join(h.dir.Path, name)); (err == nil) != (missing == nil) {
+			t.Fatalf("after %d requests: %v, %v", allowed, err, missing)
+		}
+		if err == nil {
+			h.check(h.restore(t.TempDir(), h.input(name, h.dir), pass))
+			break
+		}
+	}
+
+	h.check(h.restore(t.TempDir(), h.input(earlier, h.dir), pass))
+	if found := h.inspect(h.dir); len(found) > 0 {
+		t.Errorf("found %v", found)
+	}
+}
+
+func TestBackupAndVerificationReadSSTablesOnce(t *testing.T) {
+	h := newPooled(t)
+	h.backup(2)
+	for _, file := range h.objects(true) {
+		h.check(os.Chtimes(file, time.Time{}, time.Now().Add(-time.Hour)))
+	}
+
+	s := &watched{Store: h.dir}
+	_, err := h.storeTo(s)
+	h.check(err)
+	h.check(h.a.VerifyRest(t.Context(), s, string(pass)))
+	if s.count != 2 {
+		t.Errorf("%d transfers of 2 SSTables", s.count)
+	}
+}
+
+func TestExpiryDistrustsAShortenedIndex(t *testing.T) {
+	h := newPooled(t)
+	name, pool := h.backup(2), PoolOf(h.id.ClusterKey)
+	h.check(os.Truncate(filepath.Join(h.dir.Path, pool.Index(name)), backupstore.IDSize+1))
+	if _, err := (backupstore.Plan{}).Apply(t.Context(), h.dir, pool, h.now); err == nil {
+		t.Error("the expiry reports nothing")
+	}
+	h.check(h.restore(t.TempDir(), h.input(name, h.dir), pass))
+}
+
+func TestExpirySparesTheLogOfALostLink(t *testing.T) {
+	h := newHistory(t)
+	record := backupstore.Record{Backup: h.first, Kind: backupfile.Scheduled, Owner: backupfile.Tag(h.id.ClusterID), Taken: h.now}
+	h.check(record.Write(t.Context(), h.dir))
+	at := h.segments(2)[0]
+	h.base()
+	h.segments(1)
+
+	h.remove("muster-log/bases/*" + strings.TrimSuffix(h.first, backupfile.Ending))
+	h.expire(2)
+	h.expect(h.first, at, 1, 1)
+	if found := h.inspect(h.dir); len(found) != 1 {
+		t.Errorf("found %v", found)
+	}
+}
+
+func TestExpirySparesTheUploadsOfALostIndex(t *testing.T) {
+	h := newPooled(t)
+	h.backup(2)
+	file := h.archiveUpload()
+	h.remove("muster-files-*/index/log-*")
+	h.expire(2)
+	if _, err := os.Stat(filepath.Join(h.dir.Path, file)); err != nil {
+		t.Error(err)
+	}
+}
