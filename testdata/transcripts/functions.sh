@@ -58,9 +58,19 @@ ready() { await "command curl -fsS https://node$1.example.com:8443/health/ready"
 # stop N [SIGNAL]
 stop() { kill "-${2:-TERM}" "$(cat "node$1.pid")" && await "[ ! -e node$1.pid ]"; }
 
+# original COMMAND...: runs a command with the programs of $ORIGIN, the release from which clusters are upgraded, if any.
+original() { PATH=${ORIGIN:+$ORIGIN:}$PATH "$@"; }
+
+# launch N: starts the first node of a cluster, and upgrades it if there is an $ORIGIN.
+launch() {
+	original start "$1" && ready "$1" || return
+	[ -n "${ORIGIN:-}" ] || return 0
+	stop "$1" && start "$1" && ready "$1" && await "on $1 muster cluster version raise"
+}
+
 # cluster N [DOMAIN [NODE-NAME]]: starts node N as a new cluster.
 cluster() {
-	configure "$1" "${3:-}" && on "$1" muster cluster init --name acme --domain "${2:-example.com}" && start "$1" && ready "$1"
+	configure "$1" "${3:-}" && original on "$1" muster cluster init --name acme --domain "${2:-example.com}" && launch "$1"
 }
 
 users() {

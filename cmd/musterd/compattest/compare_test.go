@@ -14,8 +14,9 @@ import (
 	"github.com/beevik/etree"
 )
 
-// check returns the differences from each release's result that are not accepted, and the stale acceptances.
-func (s *step) check(result string) (problems []string) {
+// check returns the differences from each release's result that are not accepted, and the stale acceptances. Only a
+// new cluster shows those, because an upgraded one keeps its defaults.
+func (s *step) check(result string, upgraded bool) (problems []string) {
 	got, used := flatten(result), map[acceptance]bool{}
 	for _, name := range slices.Sorted(maps.Keys(s.results)) {
 		want := flatten(s.results[name])
@@ -31,7 +32,7 @@ func (s *step) check(result string) (problems []string) {
 		}
 	}
 	for _, a := range s.accepted {
-		if !used[a] {
+		if !used[a] && !upgraded {
 			problems = append(problems, fmt.Sprintf("%s %s: does not differ; delete the stale entry", a.release, a.path))
 		}
 	}
@@ -138,7 +139,7 @@ func TestComparison(t *testing.T) {
 			if c.accepted != "" {
 				s.accepted = []acceptance{{release: "1.5.0", path: c.accepted}}
 			}
-			if problems := s.check(mask("exit 0\n"+c.is, []string{"id"})); (problems == nil) != c.compatible {
+			if problems := s.check(mask("exit 0\n"+c.is, []string{"id"}), false); (problems == nil) != c.compatible {
 				t.Errorf("problems: %q", problems)
 			}
 		})

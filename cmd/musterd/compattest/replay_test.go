@@ -31,24 +31,39 @@ func TestTranscripts(t *testing.T) {
 		bin = strings.TrimSpace(output(t, "testdata/release/build.sh", r.commit))
 		recordExamples(t, r)
 	}
+	origin := os.Getenv(originVariable)
+	if all := releases(t); work == "" && *record == "" {
+		origin = strings.TrimSpace(output(t, "testdata/release/build.sh", all[len(all)-1].commit))
+	}
 	bin, err := filepath.Abs(bin)
 	must(t, err)
 	if work == "" {
 		output(t, "bash", "-ec", `fail() { echo "$*" >&2; exit 1; }; . testdata/packages.sh; packages curl jq openssh-client openssl postgresql slapd`)
 	}
+
 	for _, file := range chapters(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			if work == "" {
-				t.Parallel()
-				rerunInSandbox(t, bin)
-				return
+			t.Parallel()
+			t.Run("new", func(t *testing.T) { testChapter(t, file, bin, "") })
+			if *record == "" {
+				t.Run("upgraded", func(t *testing.T) { testChapter(t, file, bin, origin) })
 			}
-			prepareSandbox(t, work)
-			sh := newShell(t, work+"/run", bin)
-			startMocks(t, sh.dir)
-			runChapter(t, sh, file)
 		})
 	}
+}
+
+// testChapter runs a chapter in a sandbox. If origin is not empty, the programs there create its clusters.
+func testChapter(t *testing.T, file, bin, origin string) {
+	work := os.Getenv(workVariable)
+	if work == "" {
+		rerunInSandbox(t, bin, origin)
+		return
+	}
+
+	prepareSandbox(t, work)
+	sh := newShell(t, work+"/run", bin, origin)
+	startMocks(t, sh.dir)
+	runChapter(t, sh, file)
 }
 
 func runChapter(t *testing.T, sh *shell, file string) {
@@ -98,7 +113,7 @@ func recordStep(t *testing.T, sh *shell, s *step) []string {
 
 func replayStep(t *testing.T, sh *shell, s *step) []string {
 	for deadline := pollDeadline(t); ; time.Sleep(pollInterval) {
-		if problems := s.check(sh.run(t, s)); problems == nil || s.prompt != polled || time.Now().After(deadline) {
+		if problems := s.check(sh.run(t, s), sh.upgraded); problems == nil || s.prompt != polled || time.Now().After(deadline) {
 			return problems
 		}
 	}
@@ -115,14 +130,16 @@ func pollDeadline(t *testing.T) time.Time {
 type shell struct {
 	dir        string
 	env        []string
+	upgraded   bool
 	uncompared string // the last step's text for humans
 }
 
-func newShell(t *testing.T, dir, bin string) *shell {
+func newShell(t *testing.T, dir, bin, origin string) *shell {
 	root, err := filepath.Abs(repository)
 	must(t, err)
-	return &shell{dir: dir, env: []string{
+	return &shell{dir: dir, upgraded: origin != "", env: []string{
 		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "REPOSITORY=" + root, "RELEASE=" + *record, "TZ=UTC", "LC_ALL=C.UTF-8",
+		originVariable + "=" + origin,
 		"GOGC=off", "GOMEMLIMIT=300MiB", // saves a third of each command's CPU time
 	}}
 }

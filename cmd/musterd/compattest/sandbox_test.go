@@ -16,15 +16,18 @@ import (
 // workVariable names the working directory of a chapter. It is set only inside a sandbox.
 const workVariable = "MUSTER_COMPAT_WORK"
 
+// originVariable names the directory of the release from which functions.sh upgrades each cluster. Empty: none.
+const originVariable = "ORIGIN"
+
 // rerunInSandbox runs the calling test again in new network, mount and process namespaces. There, the manual's host
 // names and ports can be used as they are, and neither an example nor a DNS lookup can leave the machine.
-func rerunInSandbox(t *testing.T, bin string) {
+func rerunInSandbox(t *testing.T, bin, origin string) {
 	work, err := os.MkdirTemp("", "compat") // t.TempDir is closed to the user postgres
 	must(t, err)
 	must(t, os.Chmod(work, 0o755))
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-record="+*record,
 		"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
-	cmd.Env = []string{workVariable + "=" + work, "MUSTER_BIN=" + bin, "PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{workVariable + "=" + work, originVariable + "=" + origin, "MUSTER_BIN=" + bin, "PATH=" + os.Getenv("PATH")}
 	attr := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC}
 	if uid, gid := os.Getuid(), os.Getgid(); uid != 0 {
 		attr.Cloneflags |= unix.CLONE_NEWUSER
