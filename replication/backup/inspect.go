@@ -129,11 +129,12 @@ func (in *inspection) backup(ctx context.Context, b backupfile.File) (d backupst
 			return nil
 		case !lost:
 			lost, err = in.spoiled(ctx, n)
-		case n.Role == backupstore.UploadedFile && n.Segment.Sequence == 0:
+		case n.Role == backupstore.UploadedFile && n.Segment.Sequence != 0:
+			lost, err = in.wasStored(ctx, n)
+		}
+		if lost && err == nil && n.Role == backupstore.UploadedFile && n.Segment.Sequence == 0 {
 			absent++
 			lost, err = in.exceedsOmitted(ctx, b, absent)
-		case n.Role == backupstore.UploadedFile:
-			lost, err = in.wasStored(ctx, n)
 		}
 		if !lost || err != nil {
 			return err

@@ -175,3 +175,35 @@ func TestExpirySparesTheUploadsOfALostIndex(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// unreadableSSTables is a store whose disk has bad sectors.
+type unreadableSSTables struct{ backupstore.Store }
+
+func (s unreadableSSTables) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	if strings.HasSuffix(name, backupstore.SSTableSuffix) {
+		return nil, 0, errors.New("input/output error")
+	}
+	return s.Store.Get(ctx, name)
+}
+
+func TestBackupReplacesAnUnreadableFile(t *testing.T) {
+	h := newPooled(t)
+	h.backup(2)
+	h.check(flipByte(h.objects(true)[0]))
+
+	name, err := h.storeTo(unreadableSSTables{h.dir})
+	h.check(err)
+	h.check(h.restore(t.TempDir(), h.input(name, h.dir), pass))
+}
+
+func TestDamagedCopyOfAnOmittedFile(t *testing.T) {
+	h := newPooled(t)
+	earlier := h.backup(2)
+	h.check(os.Truncate(h.objects(false)[0], 1))
+	h.src.OpenUpload = func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("its node is down") }
+
+	later := h.backup(0)
+	if found := h.inspect(h.dir); found[earlier].Problem == "" || found[later].Problem != "" {
+		t.Errorf("found %v", found)
+	}
+}

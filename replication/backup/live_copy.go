@@ -3,12 +3,16 @@ package backup
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/internal/storage/backupstore"
 )
 
 // A copy of a repository in use has each directory as of another moment. Its head may be ahead of its segments, and
 // its segments ahead of its pool.
+
+// longestCopy is the most that a restore leaves out without being asked to.
+const longestCopy = time.Hour
 
 // endOfCopy returns the last restore point that such a copy has completely, and the first object that it lacks. That is
 // "" if the log's end is complete. A gap before the end is damage, which the replay reports.

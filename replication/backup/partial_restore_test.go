@@ -147,3 +147,18 @@ func TestChangedPassphraseIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreDoesNotLeaveOutHours(t *testing.T) {
+	h := newPooled(t)
+	base := h.backup(2)
+	h.remove(h.archiveUpload())
+	h.remove("muster-files-*/index/log-*")
+	h.now = h.now.Add(2 * longestCopy)
+	h.grow()
+
+	r, err := h.restoreLatest(base, false)
+	h.check(err)
+	if r.Counts[1].Count != h.rows {
+		t.Errorf("restored %v, want %d: %+v", r.Counts, h.rows, r.Log)
+	}
+}

@@ -132,10 +132,8 @@ func (p *poolWriter) reusable(ctx context.Context, id string, size int64) (bool,
 	}
 
 	err := poolReader{store: p.store, key: p.key}.authenticate(ctx, id)
-	if lostObject(err) {
-		return false, nil
-	} else if err != nil {
-		return false, err
+	if err != nil { // also if it is only unreadable: that must not stop all later backups
+		return false, ctx.Err()
 	}
 
 	p.checked[id] = true

@@ -195,6 +195,10 @@ func (r *replayer) allowForCopy(ctx context.Context, in Input) error {
 		return err
 	}
 
+	if r.chain.head.Point.Time().Sub(later(end.Time(), time.Unix(r.chain.base.From, 0))) > longestCopy {
+		return nil // the replay reports what is missing
+	}
+
 	r.report.Lacks, r.report.Archived = lacks, r.chain.head.Point.Time()
 	r.target = target{until: end.Time(), floor: end, ceiling: end, bounded: true}
 	r.reached = end.From == 0 // only the full backup is complete

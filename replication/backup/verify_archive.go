@@ -173,7 +173,7 @@ func (v *verifier) files(ctx context.Context, ids []string, omitted int64) error
 		switch err := v.authenticate(ctx, id); {
 		case err == nil:
 			v.intact[id] = true
-		case fault.Is(err, fault.NotFound) && omitted > 0:
+		case lostObject(err) && omitted > 0: // the pool may have a damaged copy of a file that was left out
 			omitted--
 		case lostObject(err):
 			v.lost(name)

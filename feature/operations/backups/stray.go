@@ -12,7 +12,7 @@ import (
 // A manual backup is written even where the repository is missing, as after a script has moved the directory's content
 // away. It creates no repository, because the cause may be a missing mount: the schedule stays suspended.
 
-// storeStray writes a single file, which no archived log continues. missing is the error of identify.
+// storeStray writes a backup without deduplication, which no archived log continues. missing is the error of identify.
 func (f *Feature) storeStray(ctx context.Context, r backupstore.Record, passphrase string, missing error) error {
 	f.mu.Lock()
 	f.stray = continued(f.stray, alarmMissing, fault.Explain(missing))

@@ -84,7 +84,7 @@ func (e *expiry) candidates(v *Survey) map[string]bool {
 	first := slices.IndexFunc(v.Bases, func(b Base) bool { return b.Files && v.pools[b.Backup] == e.pool })
 	all := map[string]bool{}
 	for name, o := range v.Objects {
-		duringLog := first >= 0 && !o.Modified.Before(v.linked[v.Bases[first].Backup])
+		duringLog := first >= 0 && !o.Modified.Before(v.linked[v.Bases[first].Backup]) && !v.afterLog(o.Modified)
 		switch {
 		case !strings.HasPrefix(name, string(e.pool)+"/"):
 		case temporary(o):

@@ -3,6 +3,7 @@ package backupstore
 import (
 	"context"
 	"hash/crc32"
+	"time"
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
@@ -67,6 +68,16 @@ func (v *Survey) List(ctx context.Context) error {
 	}
 
 	return v.store.List(ctx, string(v.pool), true, v.add)
+}
+
+// afterLog reports whether log archiving is known to have ended well before a time.
+func (v *Survey) afterLog(t time.Time) bool {
+	for _, head := range v.heads {
+		if head.Written.IsZero() || recent(head.Written, t) {
+			return false
+		}
+	}
+	return len(v.heads) > 0
 }
 
 // readIndex returns the IDs in a listed index.
