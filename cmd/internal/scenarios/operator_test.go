@@ -5,6 +5,7 @@ import (
 
 	builtin "muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
+	"muster/internal/jid"
 )
 
 // registerBuiltins gives a node the account operations that XEP-0133 presents.
@@ -12,6 +13,10 @@ func (n *node) registerBuiltins() {
 	builtin.New(builtin.Parts{
 		Self: n.id, State: n.machine, Proposer: n.w, Replication: upToDate{}, Router: n.router, Presence: n.hot,
 		Logins: func(context.Context, adminapi.LoginQuery) adminapi.Logins { return adminapi.Logins{} },
+		EndSessions: func(ctx context.Context, who jid.JID) error {
+			_, err := n.router.TerminateSessions(ctx, who)
+			return err
+		},
 	}).Register(n.router.Executor())
 }
 
