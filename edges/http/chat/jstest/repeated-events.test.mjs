@@ -81,6 +81,7 @@ test("a resumption during the page's setup keeps the contacts' presence", async 
   s.stream.on.stanza(parse(`<presence xmlns='${ns.client}' from='${ben}/desk'/>`));
   s.talks.ready = false;
   s.stream.look = () => {};
+  s.stream.request = () => new Promise(() => {}); // otherwise the setup retries for ever
 
   void s.stream.on.online(false);
 
