@@ -67,13 +67,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	if err := r.awaitOnline(ctx, r.Users); err != nil {
 		return err
 	}
-
-	end := r.chatters.ledger.Count()
-	err := r.await(ctx, r.Timeout, func() (string, error) {
-		left := outstanding(r.chatters.ledger, r.last.messages, end)
-		return unless(left == 0, "%d messages outstanding", left), r.cluster.crashed()
-	})
-	if err != nil {
+	if err := r.awaitMessages(ctx, r.Timeout, r.last.messages); err != nil {
 		return err
 	}
 	return r.awaitHealthy(ctx)

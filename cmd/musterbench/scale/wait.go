@@ -88,12 +88,16 @@ func (r *run) awaitOnline(ctx context.Context, want int) error {
 
 // drain waits for the messages from number first up to now. Those that do not arrive appear in the report.
 func (r *run) drain(ctx context.Context, first int) error {
+	return ignoreTimeout(r.awaitMessages(ctx, r.Drain, first))
+}
+
+func (r *run) awaitMessages(ctx context.Context, timeout time.Duration, first int) error {
 	end := r.chatters.ledger.Count()
 	left := func() int { return outstanding(r.chatters.ledger, first, end) }
-	return ignoreTimeout(r.awaitProgress(ctx, r.Drain, left, func() (string, error) {
+	return r.awaitProgress(ctx, timeout, left, func() (string, error) {
 		n := left()
 		return unless(n == 0, "%d messages outstanding", n), r.cluster.crashed()
-	}))
+	})
 }
 
 // observe lets time pass, and ends early if a node has crashed or a client has received an invalid acknowledgement.

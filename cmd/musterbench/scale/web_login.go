@@ -26,6 +26,7 @@ type tab struct {
 	steps    []func()               // what is left of the login or resumption; each waits for the answers to the previous one
 	requests map[string]*webRequest // unanswered, by ID
 	serial   int
+	overdue  uint32 // the number of a request that timed out and holds back others until it is acknowledged; 0: none
 	conversations
 	keepalive
 	nextMarker time.Time
@@ -34,6 +35,7 @@ type tab struct {
 type webRequest struct {
 	stanza  string    // without an ID
 	due     time.Time // when it is repeated or given up
+	number  uint32    // in the stream; 0 until it is sent
 	refused bool      // since it was last sent
 	// Both may be nil.
 	result func(frame []byte) // takes each message that answers it
@@ -46,7 +48,7 @@ func namespaceOf(iq string) string {
 
 // beginLogin plans the requests of a new session.
 func (t *tab) beginLogin() {
-	t.steps, t.requests = nil, nil
+	t.steps, t.requests, t.overdue = nil, nil, 0
 	for _, round := range t.page.Login {
 		t.steps = append(t.steps, func() { t.sendAll(round) })
 	}
@@ -55,7 +57,7 @@ func (t *tab) beginLogin() {
 
 // beginResumption sends the requests of a resumed session. It repeats those whose answers may have been lost with a node.
 func (t *tab) beginResumption() {
-	_ = t.Write([]byte(`<active xmlns='urn:xmpp:csi:0'/>`)) // after a failure, the next resumption sends it
+	t.sayActive()
 	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
 		t.repeat(id)
 	}
@@ -63,6 +65,10 @@ func (t *tab) beginResumption() {
 		t.sendAll(t.page.Resumption)
 		t.checkMissed()
 	}
+}
+
+func (t *tab) sayActive() {
+	_ = t.Write([]byte(`<active xmlns='urn:xmpp:csi:0'/>`)) // after a failure, the next resumption sends it
 }
 
 // advance takes the steps that are due, and reports whether the login or resumption is complete.
@@ -116,9 +122,39 @@ func (t *tab) ask(r *webRequest) {
 	t.requests[id] = r
 	r.due = time.Now().Add(answerTimeout)
 	r.refused = false
+	r.number = 0
 
+	if t.overdue > t.Acknowledged() {
+		t.expectAck(time.Now())
+		t.RequestAck()
+		return
+	}
+	t.transmit(id, r)
+}
+
+func (t *tab) transmit(id string, r *webRequest) {
 	rest := strings.TrimPrefix(r.stanza, "<iq ")
 	t.send([]byte("<iq id='" + id + "' " + strings.Replace(rest, "$id", id, 1)))
+	r.number = t.Queued()
+}
+
+// sendHeld sends the requests that have waited for an overdue one.
+func (t *tab) sendHeld() {
+	if t.overdue == 0 || t.overdue > t.Acknowledged() {
+		return
+	}
+
+	t.overdue = 0
+	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
+		if r := t.requests[id]; r.number == 0 {
+			t.transmit(id, r)
+		}
+	}
+}
+
+func (t *tab) timedOut(r *webRequest) {
+	t.overdue = max(t.overdue, r.number)
+	t.pool.timedOut()
 }
 
 func (t *tab) repeat(id string) {
@@ -171,10 +207,10 @@ func (t *tab) expireRequests(now time.Time) {
 		case r.refused:
 			t.repeat(id)
 		case slices.Contains(t.page.Retried, namespaceOf(r.stanza)):
-			t.pool.timedOut()
+			t.timedOut(r)
 			t.repeat(id)
 		default:
-			t.pool.timedOut()
+			t.timedOut(r)
 			t.finish(id, nil)
 		}
 	}

@@ -80,6 +80,9 @@ export class ConversationSync {
     await this.refresh();
   }
 
+  /** Makes up for a refresh that became due while the page was offline. */
+  reschedule() { if (this.#listed < this.#outdated) this.schedule(); }
+
   schedule(delay = refreshDelay) {
     this.#outdated = tick();
     if (this.#scheduled) return;

@@ -182,12 +182,14 @@ export class Conversations {
     if (count === longReplay) this.#needed.add(talk);
   }
 
-  /** Catches up after a login or, with sameSession, a resumption. */
-  async resume(sameSession = false) {
+  /** Catches up after a login or, with sameSession, a resumption. A connection that was only slow has lost nothing. */
+  async resume(sameSession = false, sameConnection = false) {
     this.markers.resend();
-    this.renames.check();
+    if (!sameConnection || this.renames.failed) this.renames.check();
     for (const talk of this.all.values()) this.#load(talk);
-    this.#listing = sameSession ? this.sync.resumed() : this.sync.refresh();
+
+    if (sameConnection) this.sync.reschedule();
+    else this.#listing = sameSession ? this.sync.resumed() : this.sync.refresh();
     await this.#listing;
   }
 

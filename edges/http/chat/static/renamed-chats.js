@@ -38,6 +38,9 @@ export class RenamedChats {
     store.set(key, talk.draft && isChat(talk) ? store.get(key) ?? talk.messages.findLast((m) => m.sid)?.sid : undefined);
   }
 
+  /** Whether the latest check has failed. */
+  failed = false;
+
   get #storePrefix() { return `draft-after.${this.session.place}.`; }
 
   /** Finds the renames whose events the page has missed. Archive IDs do not change, so it asks which JID they have now. */
@@ -51,9 +54,11 @@ export class RenamedChats {
     });
     /** @type {Map<string, string | undefined>} */
     const found = new Map(), pending = [...new Set(chats.flatMap((chat) => chat.ids))];
+    this.failed = false;
     try {
       while (pending.length) await this.#locate(pending.splice(0, maxIDs), found);
     } catch (error) {
+      this.failed = true;
       if (error instanceof TypeError) reportError(error);
       else if (stream.online && !unsupported(error)) setTimeout(() => this.check(), retryDelay);
       return;

@@ -69,8 +69,9 @@ export class Session {
     s.shared.set('agent', s.userAgent);
     const tab = sso ? await place(s.userAgent) : s.place;
     s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
-      online: (fresh, moved) => s.#online(fresh, moved),
-      offline: () => { s.away = Date.now(); s.talks.interrupt(); s.changed(); },
+      online: (fresh, moved, sameConnection) => s.#online(fresh, moved, sameConnection),
+      offline: () => { s.away = Date.now(); s.changed(); },
+      disconnected: () => { s.talks.interrupt(); s.changed(); },
       canWait: () => document.visibilityState !== 'visible' && !s.calls.active && !s.talks.waiting.length && !s.uploads.all.size,
       retry: (at) => { s.next = at; s.changed(); },
       ended: (reason) => { s.#end(); on.ended(reason); },
@@ -125,7 +126,7 @@ export class Session {
     if (visible) this.stream.hurry();
   };
 
-  async #online(fresh, moved) {
+  async #online(fresh, moved, sameConnection) {
     const { stream, talks, people, rooms } = this;
     if (moved) this.log.moved = { at: Date.now(), took: Date.now() - (stream.since ?? Date.now()), fresh };
     this.calls.online();
@@ -134,7 +135,7 @@ export class Session {
     this.away = this.next = undefined;
     this.changed();
     if (!fresh || document.visibilityState !== 'visible') stream.look(document.visibilityState === 'visible');
-    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume(true)); people.lookup.flush(); return; } // else the setup below was interrupted
+    if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume(true, sameConnection)); people.lookup.flush(); return; } // else the setup below was interrupted
     this.me = bare(stream.jid) || this.me;
     if (fresh) talks.outbox.restart();
     rooms.disconnected();

@@ -31,7 +31,7 @@ export function refusal(el) {
 
 /**
  * who: {local, domain, password?, bearer?, token?, agent, tag}. on: functions that are told
- * of online(fresh, moved), offline(), retry(at), ended(reason), token(text), stanza(el), acked(id). on.canWait() says whether other clients may reconnect first.
+ * of online(fresh, moved, sameConnection), offline(), disconnected(), retry(at), ended(reason), token(text), stanza(el), acked(id). on.canWait() says whether other clients may reconnect first.
  */
 export class Stream {
   constructor(who, nodes, on) {
@@ -114,15 +114,31 @@ export class Stream {
   /** Sends a request and returns the answer. */
   request(type, body, to, time = answerTime, id = this.id()) {
     return new Promise((resolve, reject) => {
-      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(new Refused('offline', tr`Not connected to the server.`));
-      const timer = setTimeout(() => { this.requests.delete(id); reject(new Refused('timeout', tr`The server did not respond.`)); }, time);
-      this.requests.set(id, { resolve, reject, timer, to });
+      if (!this.online) return reject(new Refused('offline', tr`Not connected to the server.`));
+
+      const text = String(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`);
+      const timer = setTimeout(() => {
+        this.requests.delete(id);
+        this.overdue = this.unacked.find((sent) => sent.text === text) ?? this.overdue;
+        reject(new Refused('timeout', tr`The server did not respond.`));
+      }, time);
+      this.requests.set(id, { resolve, reject, timer, to, unsent: text });
+
+      if (!this.#sendRequests()) this.#ask();
     });
   }
   get(body, to) { return this.request('get', body, to); }
   set(body, to) { return this.request('set', body, to); }
 
   look(active) { if (this.online) this.#write(active ? xml`<active xmlns='${ns.csi}'/>` : xml`<inactive xmlns='${ns.csi}'/>`); }
+
+  /** Sends no request while one that has timed out is still queued at the server: retries would pile up behind it. */
+  #sendRequests() {
+    if (this.unacked.includes(this.overdue)) return false;
+
+    for (const r of this.requests.values()) if (r.unsent && this.send(r.unsent)) r.unsent = undefined;
+    return true;
+  }
 
   #write(what) { if (this.socket?.readyState === WebSocket.OPEN) this.socket.send(String(what)); }
 
@@ -154,8 +170,10 @@ export class Stream {
   }
 
   #closeSilent() {
-    this.silent?.close();
+    if (!this.silent) return;
+    this.silent.close();
     this.silent = undefined;
+    this.on.disconnected?.();
   }
 
   /** @param {Element} el has arrived on the silent connection */
@@ -171,7 +189,7 @@ export class Stream {
     clearTimeout(this.timer);
     this.dialer.close();
     this.#answered();
-    this.#stand(false);
+    this.#stand(false, true);
   }
 
   #end() {
@@ -188,6 +206,7 @@ export class Stream {
   #lost(socket, canWait = false) {
     if (socket !== this.socket || !this.online) return;
     this.#goOffline();
+    this.on.disconnected?.();
     socket.close();
     if (canWait) this.#pause(Math.random() * hiddenDelay);
     else this.#again();
@@ -323,6 +342,7 @@ export class Stream {
       this.#stand(false);
       for (const { text } of again) this.#write(text);
       if (again.length) this.#ask();
+      this.#sendRequests();
       return null;
     }
     const failed = child(el, 'failed', ns.sm);
@@ -342,11 +362,11 @@ export class Stream {
     };
   }
 
-  #stand(fresh) {
+  #stand(fresh, sameConnection = false) {
     Object.assign(this, { state: 'online', heard: Date.now(), asked: undefined, round: 0 });
     const moved = this.last && this.last !== this.node;
     this.last = this.node;
-    queueMicrotask(() => this.on.online(fresh, moved));
+    queueMicrotask(() => this.on.online(fresh, moved, sameConnection));
   }
 
   #acknowledge(h) {
@@ -362,7 +382,7 @@ export class Stream {
     this.heard = Date.now();
     if (el.namespaceURI === ns.sm) {
       if (el.localName === 'r') this.#write(xml`<a xmlns='${ns.sm}' h='${this.handled}'/>`);
-      if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); }
+      if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); this.#sendRequests(); }
       return;
     }
     if (el.localName === 'error') return this.#broken(el);
