@@ -73,8 +73,8 @@ type keptViews struct {
 
 type keptView struct {
 	claims      uint64
-	incarnation uint64 // this node's, when the copy began
-	began       time.Time
+	incarnation uint64    // this node's, when the copy began
+	checked     time.Time // when the copy began or was last found current; used only by expireCopies
 	partial     bool
 	entries     viewEntries // a slice, because a map takes twice the memory
 	copies      Copies
@@ -100,7 +100,7 @@ func (t *Table) storeCopies(body []byte) (unknown []byte, err error) {
 		case v != nil && v.claims > u.claims: // the sender is about to learn that the session has moved
 			continue
 		case u.replaces:
-			v = &keptView{claims: u.claims, incarnation: incarnation, began: time.Now()}
+			v = &keptView{claims: u.claims, incarnation: incarnation, checked: time.Now()}
 			t.kept.byID[u.session] = v
 		case v == nil || v.claims != u.claims || v.incarnation != incarnation:
 			unknown = wire.AppendUint64(unknown, u.session)
@@ -155,7 +155,11 @@ func (t *Table) expireCopies() {
 	t.kept.mu.Unlock()
 
 	for id, v := range all { // without the lock, because first presences wait for it
-		if time.Since(v.began) < recordLag || t.isCurrent(id, v.claims) {
+		if time.Since(v.checked) < recordLag {
+			continue
+		}
+		if t.isCurrent(id, v.claims) {
+			v.checked = time.Now()
 			continue
 		}
 

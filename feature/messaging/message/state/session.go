@@ -143,9 +143,18 @@ func Lost(r fsm.Reader, now time.Time, limit int, gone func(node uint32, incarna
 // input is remembered for nothing: they ended with their nodes, or have sent
 // nothing for long. What one of them sends later is remembered anew.
 func Idle(r fsm.Reader, limit int) []Ended {
+	listed := map[uint64]bool{} // saves a lookup for nearly every session
+	r.Scan(Sessions, nil, nil, func(k, _ []byte) bool {
+		listed[numberOf(k)] = true
+		return true
+	})
+
 	var out []Ended
 	r.Scan(inputs, nil, nil, func(k, _ []byte) bool {
 		id := numberOf(k)
+		if listed[id] {
+			return true
+		}
 		if _, recorded := r.Get(Sessions, k); !recorded && progressOf(r, id).isOld(r.Index()) && !isForgotten(r, id) {
 			out = append(out, Ended{id, AnyClaim})
 		}
