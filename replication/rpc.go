@@ -18,7 +18,7 @@ import (
 // Limits of requests between nodes.
 const (
 	maxRPC      = log.MaxBatch + 64<<10 // maximum size of one request or response, in bytes
-	maxIdleRPC  = 4                     // maximum number of idle pooled connections per peer
+	maxIdleRPC  = 2 * maxInFlight       // idle pooled connections per peer: enough for proposals, heartbeats and health requests
 	maxRPCConns = 256                   // maximum number of incoming connections, across all peers
 	rpcTimeout  = 10 * time.Second      // timeout for handling one request
 )
