@@ -485,6 +485,24 @@ func TestLaggingNode(t *testing.T) {
 	})
 }
 
+func TestCPUShortageExtendsTheIsolationGrace(t *testing.T) {
+	simulate(t, 1, func(g *rig) {
+		n, c := g.nodes[1], g.crowd(1, 1)[0]
+		n.r.SetPatience(4)
+		n.r.LeaderContact(time.Hour)
+
+		time.Sleep(4*settingGrace.Get(n.machine, 1) - time.Second)
+		if c.ended() != "" {
+			g.t.Errorf("the session ended early with %q", c.ended())
+		}
+
+		time.Sleep(3 * time.Second)
+		if c.ended() != stanza.StreamSystemShutdown {
+			g.t.Errorf("the session ended with %q", c.ended())
+		}
+	})
+}
+
 func TestIsolatedNode(t *testing.T) {
 	simulate(t, 3, func(g *rig) {
 		g.users(1, "alice")

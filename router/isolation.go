@@ -86,7 +86,8 @@ func (r *Router) updateIsolation() {
 	}
 	r.placeJobs()
 	for _, a := range r.actors.all() {
-		a.post(event{call: (*Actor).recheckHome})
+		_, where := r.locate(a.user)
+		a.post(event{background: where == here, call: (*Actor).recheckHome}) // a live event would promote all queued attachments
 	}
 	for _, s := range r.sessions.All() {
 		s.Follow()
@@ -97,15 +98,23 @@ func (r *Router) updateIsolation() {
 // allows. It closes the sessions that began before the isolation, so that their clients try other nodes. A client that
 // then reconnects here evidently cannot reach another node, so its new session stays open.
 func (r *Router) graceOver() {
-	switch {
-	case !r.isolated.Load() || r.ctx.Err() != nil:
-	case r.recovering.Load():
-		r.graceMu.Lock()
-		defer r.graceMu.Unlock()
-		r.grace.Reset(max(time.Second, r.live.Duration(settingGrace)-time.Since(r.isolatedSince)))
-	default:
+	if r.isolated.Load() && r.ctx.Err() == nil && !r.extendGrace() {
 		r.sessions.EndIsolated()
 	}
+}
+
+// extendGrace postpones graceOver while the node is recovering, and by SetPatience, because a severe CPU shortage looks
+// like a partition. It reports whether it did.
+func (r *Router) extendGrace() bool {
+	r.graceMu.Lock()
+	defer r.graceMu.Unlock()
+
+	grace, elapsed := r.live.Duration(settingGrace), time.Since(r.isolatedSince)
+	if !r.recovering.Load() && elapsed >= r.links.Patient(grace) {
+		return false
+	}
+	r.grace.Reset(max(time.Second, grace-elapsed))
+	return true
 }
 
 // Isolated reports whether this node is isolated, and since when. An isolated node is partitioned or declared down, and

@@ -29,6 +29,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/process/launch"
 	"muster/log"
 	"muster/router/homes"
 	"muster/router/jobs"
@@ -108,8 +109,9 @@ type Router struct {
 	calls       outboundCalls
 	order       order.Queue
 	writes      *writes
-	runnable    chan runner      // passes work to idle workers
-	overflow    runQueue[*Actor] // actors with normal-priority work that are waiting because all workers were busy
+	starts      *launch.Queue[runner] // normal-priority work that has no goroutine yet
+	runnable    chan runner           // passes work to idle workers
+	overflow    runQueue[*Actor]      // actors with normal-priority work that are waiting because all workers were busy
 	background  runQueue[backgroundTask]
 	bulk        runQueue[bulkFanout]
 	delayed     delayedFlushes
@@ -167,6 +169,7 @@ func New(o Options) (*Router, error) {
 	r.membersChanged = make(chan struct{}, 1)
 	r.ended = make(chan struct{})
 	r.writes, r.runnable = &writes{r: r}, make(chan runner)
+	r.starts = launch.NewQueue(r.assign)
 	cores := runtime.GOMAXPROCS(0)
 	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
 	r.bulk.limit = r.background.limit

@@ -10,7 +10,8 @@ import (
 
 // The Go scheduler has no priorities, so Raft's goroutines wait behind every other runnable goroutine. The router
 // therefore limits how many goroutines run actors, and has two priorities of its own:
-//   - Normal-priority ("live") work starts at once. Examples are stanzas, logins and the results of log writes.
+//   - Normal-priority ("live") work starts as soon as the run queues have room. Examples are stanzas, logins and
+//     the results of log writes.
 //   - Background work waits in a queue that at most half of the cores serve. Examples are taking over another node's
 //     users, broadcasting presence to contacts and expiring sessions.
 //
@@ -26,6 +27,8 @@ const (
 	// users.
 	congestionPause  = time.Millisecond
 	congestionPauses = 5 // maximum number of congestionPause sleeps before each background task
+
+	congestedLag = 20 * time.Millisecond // a longer Lag slows low-priority work too, which causes normal-priority work
 
 	// After another node fails, this node takes over that node's idle users at low priority. At full speed, this would
 	// delay reconnecting clients that have messages waiting. Low-priority workers therefore take regular breaks.
@@ -98,12 +101,17 @@ func (q *runQueue[T]) len() int {
 	return len(q.items)
 }
 
-// start runs work at normal priority. It prefers an idle worker goroutine, which avoids the cost of growing a new
-// goroutine's stack.
+// start runs work at normal priority.
+func (r *Router) start(work runner) { r.starts.Add(work) }
+
+// Lag returns how long normal-priority work waits before it starts.
+func (r *Router) Lag() time.Duration { return r.starts.Lag() }
+
+// assign gives work a goroutine. It prefers an idle worker, which avoids the cost of growing a new goroutine's stack.
 //
 // If all workers are busy, an actor waits in a queue (Router.overflow). Any other work gets a new goroutine, because
 // such work may block. Callers already limit how much of it they start.
-func (r *Router) start(work runner) {
+func (r *Router) assign(work runner) {
 	select {
 	case r.runnable <- work:
 		return
@@ -112,18 +120,25 @@ func (r *Router) start(work runner) {
 	a, isActor := work.(*Actor)
 	switch {
 	case !isActor:
-		go work.run()
+		go r.runAssigned(work)
 	case r.overflow.push(a):
 		go r.runOverflow()
+	default:
+		r.starts.Begun()
 	}
+}
+
+func (r *Router) runAssigned(work runner) {
+	r.starts.Begun()
+	work.run()
 }
 
 // work is the loop of a worker goroutine: it runs normal-priority work until the router stops.
 func (r *Router) work() {
 	for {
 		select {
-		case a := <-r.runnable:
-			a.run()
+		case work := <-r.runnable:
+			r.runAssigned(work)
 		case <-r.ctx.Done():
 			return
 		}
@@ -131,6 +146,7 @@ func (r *Router) work() {
 }
 
 func (r *Router) runOverflow() {
+	r.starts.Begun()
 	for a, ok := r.overflow.pop(); ok; a, ok = r.overflow.pop() {
 		a.runHere(nil)
 		runtime.Gosched() // yield after each actor, so that this loop does not keep other goroutines off the CPU
@@ -189,7 +205,7 @@ func (r *Router) runBackground(v *Fanout) bool {
 		}
 		v.yielded = time.Now()
 	}
-	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
+	for i := 0; i < congestionPauses && (r.links.Congested() || r.Lag() > congestedLag); i++ {
 		time.Sleep(congestionPause)
 	}
 	switch {

@@ -95,3 +95,21 @@ func TestStalledClientDoesNotBlockBackgroundWork(t *testing.T) {
 		}
 	})
 }
+
+func TestIsolationDoesNotPromoteBackgroundWork(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	simulate(t, 1, func(g *rig) {
+		r, user := g.nodes[1].r, g.crowd(1, 1)[0].s.JID()
+		release := make(chan struct{})
+		defer close(release)
+		r.Background(func() { <-release })
+
+		var ran atomic.Bool
+		r.ActiveBackground(user, func(*Ctx) { ran.Store(true) })
+		r.LeaderContact(2 * IsolationAfter)
+		synctest.Wait()
+		if isolated, _ := r.Isolated(); !isolated || ran.Load() {
+			g.t.Errorf("isolated: %v; the background work ran: %v", isolated, ran.Load())
+		}
+	})
+}

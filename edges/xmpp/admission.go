@@ -44,9 +44,10 @@ const (
 // admission is the state of a node's login queue. It outlasts a run, as the HTTPS port does.
 type admission struct {
 	srv     *Server
-	slots   turnstile // logins in progress; its queue is the login queue
-	turns   turnstile // of those, the ones that use a core
-	reserve turnstile // TLS handshakes of HTTPS connections that are not taken for logins
+	lag     func() time.Duration // workers.lag
+	slots   turnstile            // logins in progress; its queue is the login queue
+	turns   turnstile            // of those, the ones that use a core
+	reserve turnstile            // TLS handshakes of HTTPS connections that are not taken for logins
 	https   httpsSources
 	refused atomic.Int64 // when a client was last turned away through no fault of its own, in Unix nanoseconds
 
@@ -56,7 +57,7 @@ type admission struct {
 }
 
 func newAdmission(s *Server) *admission {
-	a := &admission{srv: s}
+	a := &admission{srv: s, lag: s.workers.lag}
 	a.slots.size = a.slotCount
 	a.turns.size = a.turnCount
 	a.reserve.size = a.turnCount
@@ -74,7 +75,7 @@ func (a *admission) slotCount() int {
 }
 
 func (a *admission) congestion() float64 {
-	own := max(1, float64(a.srv.workers.lag())/float64(congestedLag))
+	own := max(1, float64(a.lag())/float64(congestedLag))
 	if a.srv.o.Congestion == nil {
 		return own
 	}
@@ -84,7 +85,7 @@ func (a *admission) congestion() float64 {
 // grace follows the bind time, so that distant clients are not admitted faster than the cluster serves them.
 // The node's own lag is not held against a client.
 func (a *admission) grace() time.Duration {
-	return min(max(minGrace, a.recentBindTime()), maxGrace) + loginExchanges*a.srv.workers.lag()
+	return min(max(minGrace, a.recentBindTime()), maxGrace) + loginExchanges*a.lag()
 }
 
 func (a *admission) lease() time.Duration {

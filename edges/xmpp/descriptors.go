@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"errors"
 	"math"
 	"net"
 	"syscall"
@@ -22,15 +23,23 @@ func descriptorLimit() uint64 {
 // takesReserve reports whether a connection that was just accepted has one of the
 // last descriptors. Their numbers tell: the system gives out the lowest free one.
 func takesReserve(c net.Conn, limit uint64) bool {
+	takes := false
+	_ = withDescriptor(c, func(fd uintptr) { takes = limit < descriptorReserve || uint64(fd) >= limit-descriptorReserve })
+	return takes
+}
+
+var errNoDescriptor = errors.New("the connection has no file descriptor")
+
+// withDescriptor calls fn with a connection's file descriptor.
+func withDescriptor(c net.Conn, fn func(fd uintptr)) error {
 	s, ok := c.(syscall.Conn)
 	if !ok {
-		return false
+		return errNoDescriptor
 	}
+
 	raw, err := s.SyscallConn()
 	if err != nil {
-		return false
+		return err
 	}
-	takes := false
-	_ = raw.Control(func(fd uintptr) { takes = limit < descriptorReserve || uint64(fd) >= limit-descriptorReserve })
-	return takes
+	return raw.Control(fn)
 }

@@ -357,10 +357,7 @@ func TestLoginTimeoutEndsTheWaitToBind(t *testing.T) {
 
 func TestLoginsYieldToTheBacklogOfConnectedClients(t *testing.T) {
 	simulateStorm(t, func(t *testing.T, s *storm) {
-		w := s.srv.workers
-		w.mu.Lock()
-		w.backlog = []queuedTask{{since: time.Now().Add(-10 * time.Second)}}
-		w.mu.Unlock()
+		s.srv.admission.lag = func() time.Duration { return 20 * time.Second }
 
 		var all sync.WaitGroup
 		for range 10 {

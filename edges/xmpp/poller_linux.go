@@ -195,35 +195,21 @@ func (p *poller) closeFiles() {
 
 // hungUp reports whether the client has closed the connection, without reading from it.
 func (w *wire) hungUp() bool {
-	tcp, ok := w.Conn.(syscall.Conn)
-	if !ok {
-		return false
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return true
-	}
 	var n int
 	var got error
-	err = raw.Control(func(fd uintptr) {
+	err := withDescriptor(w.Conn, func(fd uintptr) {
 		var one [1]byte
 		n, _, got = unix.Recvfrom(int(fd), one[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
 	})
-	return err != nil || n <= 0 && got != unix.EAGAIN && got != unix.EINTR
+	if err != nil {
+		return err != errNoDescriptor
+	}
+	return n <= 0 && got != unix.EAGAIN && got != unix.EINTR
 }
 
 // inputAge returns how long ago the kernel last received data on the connection; 0 if that is unknown.
 func (w *wire) inputAge() (age time.Duration) {
-	tcp, ok := w.Conn.(syscall.Conn)
-	if !ok {
-		return 0
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return 0
-	}
-
-	_ = raw.Control(func(fd uintptr) {
+	_ = withDescriptor(w.Conn, func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			age = time.Duration(info.Last_data_recv) * time.Millisecond
 		}

@@ -43,7 +43,7 @@ func (n *Node) measureScheduling() {
 
 // congestion returns the factor by which this node admits fewer logins.
 func (n *Node) congestion() float64 {
-	commit := n.commits.delay()
+	commit := n.commits.delay() + n.router.Lag()
 
 	n.shortage.mu.Lock()
 	defer n.shortage.mu.Unlock()
