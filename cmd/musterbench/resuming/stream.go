@@ -24,9 +24,6 @@ type stream struct {
 	requested time.Time // of the unanswered <r/>; zero: none
 }
 
-// Queued returns the number of this session's stanzas, acknowledged or not.
-func (c *Client) Queued() uint32 { return c.acked + uint32(len(c.unacked)) }
-
 // Acknowledged returns the number of this session's stanzas that the server has acknowledged.
 func (c *Client) Acknowledged() uint32 { return c.acked }
 

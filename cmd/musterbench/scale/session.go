@@ -140,7 +140,6 @@ func (s *session) Connected(resumed bool) {
 func (s *session) Receive(frame []byte) {
 	if s.tab != nil {
 		s.tab.hear(frame)
-		s.tab.sendHeld()
 	}
 	s.handle(frame)
 	s.continueLogin()

@@ -26,7 +26,6 @@ type tab struct {
 	steps    []func()               // what is left of the login or resumption; each waits for the answers to the previous one
 	requests map[string]*webRequest // unanswered, by ID
 	serial   int
-	overdue  uint32 // the number of a request that timed out and holds back others until it is acknowledged; 0: none
 	conversations
 	keepalive
 	nextMarker time.Time
@@ -35,7 +34,6 @@ type tab struct {
 type webRequest struct {
 	stanza  string    // without an ID
 	due     time.Time // when it is repeated or given up
-	number  uint32    // in the stream; 0 until it is sent
 	refused bool      // since it was last sent
 	// Both may be nil.
 	result func(frame []byte) // takes each message that answers it
@@ -48,7 +46,7 @@ func namespaceOf(iq string) string {
 
 // beginLogin plans the requests of a new session.
 func (t *tab) beginLogin() {
-	t.steps, t.requests, t.overdue = nil, nil, 0
+	t.steps, t.requests = nil, nil
 	for _, round := range t.page.Login {
 		t.steps = append(t.steps, func() { t.sendAll(round) })
 	}
@@ -122,39 +120,9 @@ func (t *tab) ask(r *webRequest) {
 	t.requests[id] = r
 	r.due = time.Now().Add(answerTimeout)
 	r.refused = false
-	r.number = 0
 
-	if t.overdue > t.Acknowledged() {
-		t.expectAck(time.Now())
-		t.RequestAck()
-		return
-	}
-	t.transmit(id, r)
-}
-
-func (t *tab) transmit(id string, r *webRequest) {
 	rest := strings.TrimPrefix(r.stanza, "<iq ")
 	t.send([]byte("<iq id='" + id + "' " + strings.Replace(rest, "$id", id, 1)))
-	r.number = t.Queued()
-}
-
-// sendHeld sends the requests that have waited for an overdue one.
-func (t *tab) sendHeld() {
-	if t.overdue == 0 || t.overdue > t.Acknowledged() {
-		return
-	}
-
-	t.overdue = 0
-	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
-		if r := t.requests[id]; r.number == 0 {
-			t.transmit(id, r)
-		}
-	}
-}
-
-func (t *tab) timedOut(r *webRequest) {
-	t.overdue = max(t.overdue, r.number)
-	t.pool.timedOut()
 }
 
 func (t *tab) repeat(id string) {
@@ -207,10 +175,10 @@ func (t *tab) expireRequests(now time.Time) {
 		case r.refused:
 			t.repeat(id)
 		case slices.Contains(t.page.Retried, namespaceOf(r.stanza)):
-			t.timedOut(r)
+			t.pool.timedOut()
 			t.repeat(id)
 		default:
-			t.timedOut(r)
+			t.pool.timedOut()
 			t.finish(id, nil)
 		}
 	}

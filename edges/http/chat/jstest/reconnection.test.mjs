@@ -31,7 +31,6 @@ function logIn(t, nodes, hidden = false) {
     readyState = 1;
     /** Seconds until the node answers a keepalive. */
     delay = 0;
-    requests = [];
 
     constructor(url) {
       this.url = url;
@@ -41,7 +40,6 @@ function logIn(t, nodes, hidden = false) {
     close() { this.closed = true; }
     send(text) {
       if (text.startsWith('<r ')) setTimeout(() => this.onmessage({ data: "<a xmlns='urn:xmpp:sm:3' h='0'/>" }), this.delay * 1000);
-      else if (text.startsWith('<iq ')) this.requests.push(text);
       else for (const data of text.startsWith('<open') ? ['<open/>', features] : [success, '<features/>']) this.onmessage({ data });
     }
   };
@@ -176,20 +174,6 @@ test('a node that turns the client away is tried less and less often, unless the
   nodes.a = up;
   stream.hurry();
   assert.deepEqual(await outcome(), [0, 'a']);
-});
-
-test('retries wait until the server has reached the request that timed out', async (t) => {
-  const { stream, outcome, pass } = logIn(t, { a: up });
-  await outcome();
-
-  const retry = () => stream.get('').catch(retry);
-  retry();
-  await pass(200);
-  assert.equal(stream.socket.requests.length, 1);
-
-  stream.socket.onmessage({ data: "<a xmlns='urn:xmpp:sm:3' h='1'/>" });
-  await pass(1);
-  assert.equal(stream.socket.requests.length, 2);
 });
 
 for (const [name, other, want] of [['answers again', silent, [true]], ['is replaced', up, ['disconnected', false]]]) {

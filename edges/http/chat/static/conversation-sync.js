@@ -81,7 +81,7 @@ export class ConversationSync {
   }
 
   /** Makes up for a refresh that became due while the page was offline. */
-  reschedule() { if (this.#listed < this.#outdated) this.schedule(); }
+  reschedule() { if (!this.#running && this.#listed < this.#outdated) this.schedule(); }
 
   schedule(delay = refreshDelay) {
     this.#outdated = tick();

@@ -186,7 +186,12 @@ export class Conversations {
   async resume(sameSession = false, sameConnection = false) {
     this.markers.resend();
     if (!sameConnection || this.renames.failed) this.renames.check();
-    for (const talk of this.all.values()) this.#load(talk);
+
+    if (sameConnection) this.#paused = new WeakSet();
+    for (const talk of this.all.values()) {
+      if (sameConnection && talk.history.error) talk.history.interrupt(); // repeats the query
+      this.#load(talk);
+    }
 
     if (sameConnection) this.sync.reschedule();
     else this.#listing = sameSession ? this.sync.resumed() : this.sync.refresh();

@@ -114,31 +114,15 @@ export class Stream {
   /** Sends a request and returns the answer. */
   request(type, body, to, time = answerTime, id = this.id()) {
     return new Promise((resolve, reject) => {
-      if (!this.online) return reject(new Refused('offline', tr`Not connected to the server.`));
-
-      const text = String(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`);
-      const timer = setTimeout(() => {
-        this.requests.delete(id);
-        this.overdue = this.unacked.find((sent) => sent.text === text) ?? this.overdue;
-        reject(new Refused('timeout', tr`The server did not respond.`));
-      }, time);
-      this.requests.set(id, { resolve, reject, timer, to, unsent: text });
-
-      if (!this.#sendRequests()) this.#ask();
+      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(new Refused('offline', tr`Not connected to the server.`));
+      const timer = setTimeout(() => { this.requests.delete(id); reject(new Refused('timeout', tr`The server did not respond.`)); }, time);
+      this.requests.set(id, { resolve, reject, timer, to });
     });
   }
   get(body, to) { return this.request('get', body, to); }
   set(body, to) { return this.request('set', body, to); }
 
   look(active) { if (this.online) this.#write(active ? xml`<active xmlns='${ns.csi}'/>` : xml`<inactive xmlns='${ns.csi}'/>`); }
-
-  /** Sends no request while one that has timed out is still queued at the server: retries would pile up behind it. */
-  #sendRequests() {
-    if (this.unacked.includes(this.overdue)) return false;
-
-    for (const r of this.requests.values()) if (r.unsent && this.send(r.unsent)) r.unsent = undefined;
-    return true;
-  }
 
   #write(what) { if (this.socket?.readyState === WebSocket.OPEN) this.socket.send(String(what)); }
 
@@ -342,7 +326,6 @@ export class Stream {
       this.#stand(false);
       for (const { text } of again) this.#write(text);
       if (again.length) this.#ask();
-      this.#sendRequests();
       return null;
     }
     const failed = child(el, 'failed', ns.sm);
@@ -382,7 +365,7 @@ export class Stream {
     this.heard = Date.now();
     if (el.namespaceURI === ns.sm) {
       if (el.localName === 'r') this.#write(xml`<a xmlns='${ns.sm}' h='${this.handled}'/>`);
-      if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); this.#sendRequests(); }
+      if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); }
       return;
     }
     if (el.localName === 'error') return this.#broken(el);
