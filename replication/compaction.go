@@ -149,13 +149,13 @@ func (g *Group) boundLog() error {
 
 // trailingStart returns the first index that stays in the log after a snapshot, even if nobody has asked to retain
 // records. The snapshot's last record always stays, so that replication can continue from that record after the next
-// snapshot.
+// snapshot. Records that Scrub has expired do not stay.
 func (g *Group) trailingStart(snapshot uint64) uint64 {
 	last, trailing := g.raft.LastIndex(), g.cfg.Timing.TrailingLogs
 	if g.bounded.Load() {
 		trailing = min(uint64(g.log.sizes.newest(g.cfg.Timing.TrailingBytes)), maxTrailing)
 	}
-	return min(snapshot, last+1-min(trailing, last))
+	return min(snapshot, max(last+1-min(trailing, last), g.retention.expired.Load()+1))
 }
 
 func (g *Group) compactOrWarn(snapshot uint64) {

@@ -138,6 +138,8 @@ type Store interface {
 	Replace(dir string) error
 	// Flush makes all writes so far durable.
 	Flush() error
+	// Scrub removes deleted values from the store's files, and calls pace before each step.
+	Scrub(ctx context.Context, pace func() error) error
 }
 
 // Member holds the fields of a node table row that matter to Raft.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/internal/storage/smallfile"
@@ -73,6 +74,7 @@ type retention struct {
 	turn      chan struct{} // semaphore that is held during a compaction; guards the segments field
 	segments  []segment     // oldest first
 	restarted bool          // true if the log was in use before Open, so requests to keep records may have been lost in the restart
+	expired   atomic.Uint64 // the trailing log starts after this index
 
 	mu        sync.Mutex
 	external  map[string]uint64

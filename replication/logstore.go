@@ -39,7 +39,7 @@ type logStore interface {
 // callback receives Pebble's background errors (store.Options.Fatal).
 func openLogStore(files vfs.FS, dir, name string, logger *slog.Logger, fatal func(*fault.Error)) (logStore, error) {
 	if name == ControlLog {
-		return openBolt(files.PathJoin(dir, logFile))
+		return openBoltLog(files.PathJoin(dir, logFile))
 	}
 	return openJournal(files, files.PathJoin(dir, journalDir), logger, fatal)
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -71,6 +72,7 @@ type DB struct {
 	closed bool
 
 	retiring sync.WaitGroup // generations that were replaced and are still read
+	freshWAL atomic.Bool    // see walFS
 }
 
 var _ fsm.Store = (*DB)(nil)
@@ -170,7 +172,7 @@ func (d *DB) openAt(path string) (g *generation, err error) {
 	cache.resize(d.opts.CacheBytes)
 	defer cache.Unref()
 	po := &pebble.Options{
-		FS: d.opts.FS, Cache: cache.Cache, ReadOnly: d.opts.ReadOnly, Logger: d.quiet(), EventListener: d.listener(path),
+		FS: walFS{d.opts.FS, &d.freshWAL}, Cache: cache.Cache, ReadOnly: d.opts.ReadOnly, Logger: d.quiet(), EventListener: d.listener(path),
 		MemTableSize: d.opts.MemTable, MaxOpenFiles: maxOpenFiles,
 		FormatMajorVersion: format,
 	}

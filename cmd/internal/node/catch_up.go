@@ -21,7 +21,7 @@ var (
 )
 
 const (
-	controlLogBudget = 1 << 30 // bytes; the control log's file never shrinks
+	controlLogBudget = 1 << 30 // bytes; the control log's file shrinks only in a scrub
 	retentionReserve = 4       // multiples of disk.reserve that a retained log leaves free, so that it raises no disk alarm
 )
 

@@ -273,6 +273,7 @@ func (n *Node) start() (err error) {
 	if err = n.mesh.Start(); err != nil {
 		return err
 	}
+	n.router.Jobs().Add(n.scrubJob())
 	if err = n.openGroups(); err != nil {
 		return err
 	}
