@@ -125,4 +125,6 @@ var (
 	MovedTransfers     = gate(8, "A message that a peer cluster retransmits is not repeated after its recipient has moved to another cluster.")
 
 	RemovableDomains = gate(8, "An IM domain can be removed while its deleted users can still be restored.")
+
+	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")
 )

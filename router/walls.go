@@ -9,6 +9,8 @@ import (
 type Walls interface {
 	// Separates reports whether an ethical wall forbids communication between two JIDs. Their order does not matter.
 	Separates(a, b jid.JID) bool
+	// SeparatesDeleted is Separates for a deleted local account, which was in the user groups with these IDs.
+	SeparatesDeleted(j, deleted jid.JID, groups []string) bool
 	// Covers reports whether any ethical wall applies to j.
 	Covers(j jid.JID) bool
 	// Sides returns a key for j's positions at the walls. JIDs with the same key are separated from the same JIDs.

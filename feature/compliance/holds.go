@@ -80,13 +80,13 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 		if err != nil {
 			return nil, err
 		}
-		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Users(f.r.State(), g.ID)...)
+		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Custodians(f.r.State(), g.ID)...)
 	}
 	if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
 		return nil, err
 	}
 	if len(ids) > 0 { // later members are added by their own entries
-		if now := groups.Users(f.r.State(), ids[0]); !slices.Equal(now, all[len(in.JIDs):]) && len(now) > 0 {
+		if now := groups.Custodians(f.r.State(), ids[0]); !slices.Equal(now, all[len(in.JIDs):]) && len(now) > 0 {
 			if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, now)); err != nil {
 				return nil, err
 			}
@@ -104,7 +104,7 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 	switch {
 	case !groups.Unified(r):
 		return g, invalid("group", "a hold on a group requires cluster version 7; run muster cluster version raise")
-	case err == nil && len(groups.Users(r, g.ID)) == 0:
+	case err == nil && len(groups.Custodians(r, g.ID)) == 0:
 		return g, invalid("group", "the user group "+g.Name+" has no members on this cluster")
 	}
 	return g, err

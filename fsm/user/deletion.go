@@ -82,10 +82,23 @@ func DeletedWith(r fsm.Reader, name string) (all []Deleted) {
 
 // DeletedOwner returns the deleted account whose messages are stored under a JID or an alias.
 func DeletedOwner(r fsm.Reader, name string) (Deleted, bool) {
+	return GetDeleted(r, OwnerName(r, name))
+}
+
+// OwnerName returns the alias of the deleted account that stored messages still name by a JID, or else that JID.
+func OwnerName(r fsm.Reader, name string) string {
 	if id := VacatedBy(r, name); id != "" {
-		name = Alias(name, id)
+		return Alias(name, id)
 	}
-	return GetDeleted(r, name)
+	return name
+}
+
+// MessageName returns the name under which the account's messages are stored: its JID until that is reused.
+func (d Deleted) MessageName(r fsm.Reader) string {
+	if VacatedBy(r, d.Name) == d.ID() {
+		return d.Name
+	}
+	return d.Alias
 }
 
 func decodeDeleted(alias string, v []byte) Deleted {
@@ -195,11 +208,7 @@ func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 func (h Hooks) purge(tx *fsm.Tx, d Deleted, kind tombstoneKind) error {
 	tx.Delete(DeletedTable, []byte(d.Alias))
 	dropKept(tx, d.Alias)
-	if VacatedBy(tx, d.Name) == d.ID() {
-		putTombstone(tx, d.Name, kind)
-	} else {
-		putTombstone(tx, d.Alias, kind)
-	}
+	putTombstone(tx, d.MessageName(tx), kind)
 	return run(tx, d.Alias, slices.Concat(h.Deleting, h.Delete))
 }
 

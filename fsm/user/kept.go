@@ -35,6 +35,15 @@ func TakeKept(tx *fsm.Tx, alias, kind string) (all []Kept) {
 	return all
 }
 
+// KeptKeys returns the keys of an account's values of one kind, sorted.
+func KeptKeys(r fsm.Reader, alias, kind string) (all []string) {
+	prefix := fsm.Prefix(alias, kind)
+	for _, key := range fsm.Keys(r, kept, prefix) {
+		all = append(all, string(key[len(prefix):]))
+	}
+	return all
+}
+
 // PresentJID returns the JID, alias or placeholder of the account whose JID was the key when the value was set aside.
 func (k Kept) PresentJID(r fsm.Reader) string { return Follow(r, k.Key, k.tick) }
 

@@ -106,7 +106,7 @@ const (
 var restoredViews = map[string]restoredView{
 	"users":          {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
 	"renamed user":   {"user.names user.names-in-messages roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
-	"deleted user":   {"user.deleted user.kept", viaOperation("user.deleted", "{}"), "del@x.test"},
+	"deleted user":   {"user.deleted user.kept groups.former", viaOperation("user.deleted", "{}"), "del@x.test"},
 	"single sign-on": {"sso.config sso.bindings sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":  {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":        {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},

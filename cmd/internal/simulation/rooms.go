@@ -211,7 +211,7 @@ func (d *device) receiveOccupant(room string, e *element) {
 func (w *world) readable(reader *account, t *token, room string) bool {
 	id := fact{kind: roomFact, name: room}
 	return t.room == room && w.windowOf(t).all(func(f facts) bool { return f[id] == w.facts()[id] }) && !w.versions[t.first:].any(func(f facts) bool {
-		if f.name(t.from) == "" { // walls.md: a deleted user's messages are hidden from both sides
+		if f.name(t.from) == "" { // the model does not know the groups that a deleted user had
 			return slices.ContainsFunc(aKind.values, func(kind string) bool { return f.has(fact{kind: wallFact, name: kind}) })
 		}
 		return f.walled(reader, t.from)

@@ -196,8 +196,10 @@ func reportedMembers(r fsm.Reader) map[group][]string {
 
 // sidesOf returns a JID's positions. At each wall the most specific party counts: a group, then the domain, then its
 // parents. An IM domain stands for its users only, not for the server or the services below it.
-func (w *walls) sidesOf(j jid.JID) []side {
-	sides := slices.Clip(w.users[j.Bare()])
+func (w *walls) sidesOf(j jid.JID) []side { return w.withDomains(slices.Clip(w.users[j.Bare()]), j) }
+
+// withDomains adds the positions of a JID's domain at the walls where no group gives it one.
+func (w *walls) withDomains(sides []side, j jid.JID) []side {
 	for domain := j.Domain; domain != "" && len(w.domains) > 0; _, domain, _ = strings.Cut(domain, ".") {
 		own := w.imDomain(domain)
 		if own && (domain != j.Domain || j.Local == "") {
@@ -224,7 +226,12 @@ func (w *walls) between(a, b jid.JID) *wall {
 	if len(first) == 0 || a.Bare() == b.Bare() {
 		return nil
 	}
-	for _, y := range w.sidesOf(b) {
+	return w.dividing(first, w.sidesOf(b))
+}
+
+// dividing returns the first wall at which two sets of positions are on opposite sides; nil if there is none.
+func (w *walls) dividing(first, second []side) *wall {
+	for _, y := range second {
 		for _, x := range first {
 			if x.wall == y.wall && x.which|y.which == 3 {
 				return &w.all[x.wall]
@@ -236,6 +243,27 @@ func (w *walls) between(a, b jid.JID) *wall {
 
 // Separates implements router.Walls.
 func (w *walls) Separates(a, b jid.JID) bool { return w.between(a, b) != nil }
+
+// SeparatesDeleted implements router.Walls.
+func (w *walls) SeparatesDeleted(j, deleted jid.JID, groups []string) bool {
+	own := w.sidesOf(j)
+	var former []side
+	for _, at := range own {
+		wall := &w.all[at.wall]
+		for i, parties := range wall.Sides {
+			for _, p := range parties {
+				switch {
+				case p.Kind == state.Domain:
+				case !isLocalParty(wall, p): // a peer does not report who was in its wall groups
+					return true
+				case slices.Contains(groups, p.GroupID()):
+					former = join(former, side{at.wall, 1 << i})
+				}
+			}
+		}
+	}
+	return w.dividing(own, w.withDomains(former, deleted)) != nil
+}
 
 // Covers implements router.Walls.
 func (w *walls) Covers(j jid.JID) bool { return len(w.sidesOf(j)) > 0 }

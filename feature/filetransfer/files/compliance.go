@@ -32,8 +32,8 @@ func (f *Feature) recordUpload(ctx context.Context, file state.File, ip string) 
 	if !f.covered(file.Owner) {
 		return nil
 	}
-	return capture.Write(ctx, f.r, compliance.RecordEntry(compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
-		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}.Identified(f.r.State()), []byte("upload "+file.ID)))
+	return capture.Write(ctx, f.r, compliance.EventEntry(f.r.State(), compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
+		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}, []byte("upload "+file.ID)))
 }
 
 // recordDownloads records the downloads among the events. It can be repeated.
@@ -44,8 +44,8 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 			continue
 		}
 		file, _ := state.Get(f.r.State(), e.File)
-		entries = append(entries, compliance.RecordEntry(compliance.Record{Type: compliance.Download, From: e.Owner, To: e.Who, Files: []string{e.File},
-			Transfer: &compliance.Transfer{Name: e.Name, Size: e.Size, Digest: file.Digest, IP: e.From}}.Identified(f.r.State()), fmt.Appendf(nil, "download %d %d", e.Time.UnixNano(), e.Mark)))
+		entries = append(entries, compliance.EventEntry(f.r.State(), compliance.Record{Type: compliance.Download, From: e.Owner, To: e.Who, Files: []string{e.File},
+			Transfer: &compliance.Transfer{Name: e.Name, Size: e.Size, Digest: file.Digest, IP: e.From}}, fmt.Appendf(nil, "download %d %d", e.Time.UnixNano(), e.Mark)))
 	}
 	if len(entries) == 0 {
 		return nil

@@ -52,7 +52,7 @@ type DeletedUser struct {
 
 func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUsers, error) {
 	r, prefix := f.reg.Router().State(), strings.ToLower(strings.TrimSpace(in.Prefix))
-	out, held := &DeletedUsers{Users: []DeletedUser{}}, map[string]bool{}
+	out, held := &DeletedUsers{Users: []DeletedUser{}}, compliance.HeldJIDs{}
 	if operation.CallerOf(ctx).May(operation.Administrator) { // who would learn it from a refused purge
 		held = compliance.Held(r)
 	}
@@ -61,7 +61,7 @@ func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUs
 			return true
 		}
 		if out.More = len(out.Users) == listLimit; !out.More {
-			out.Users = append(out.Users, DeletedUser{d.Name, d.DisplayName, d.Alias, d.Time, d.Expires, held[d.Name] || held[d.Alias]})
+			out.Users = append(out.Users, DeletedUser{d.Name, d.DisplayName, d.Alias, d.Time, d.Expires, held.Covers(d.Name, d.Alias)})
 		}
 		return !out.More
 	})

@@ -3,6 +3,7 @@ package archive
 import (
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -15,24 +16,37 @@ import (
 const clockSkew = 10 * time.Second
 
 // WithinWalls narrows a match of room messages to those whose authors no ethical wall separates from a reader. match may be nil.
-// A room's archive keeps the JID that a renamed author had at the time. A deleted author's side is unknown, so those messages are hidden.
+// A room's archive keeps the JID that a renamed author had at the time.
 func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) bool) func(*message.Message) bool {
 	walls := r.Walls()
 	if walls == nil || !walls.Covers(reader) {
 		return match
 	}
 	return func(m *message.Message) bool {
-		names := possibleAuthors(r.State(), m)
-		unknown := !user.Exists(r.State(), names[0])
-		for _, name := range names {
-			author, err := jid.Parse(name)
-			deleted := author.Local != "" && r.IsLocal(author) && (unknown || user.IsStandIn(name))
-			if err == nil && (deleted || walls.Separates(reader, author)) {
+		for _, name := range possibleAuthors(r.State(), m) {
+			if separatedFromAuthor(r, walls, reader, name) {
 				return false
 			}
 		}
 		return match == nil || match(m)
 	}
+}
+
+// separatedFromAuthor judges a deleted author by the groups that the account had. If those are unknown, it may have been
+// on either side.
+func separatedFromAuthor(r *router.Router, walls router.Walls, reader jid.JID, name string) bool {
+	author, err := jid.Parse(name)
+	if err != nil {
+		return false
+	}
+	if author.Local == "" || user.Exists(r.State(), name) {
+		return walls.Separates(reader, author)
+	}
+
+	if ids, known := groups.OfDeleted(r.State(), name); known {
+		return walls.SeparatesDeleted(reader, author, ids)
+	}
+	return r.IsLocal(author) || walls.Separates(reader, author)
 }
 
 // possibleAuthors returns the present names of all accounts that had a message's JID within clockSkew of its time. The

@@ -31,7 +31,7 @@ func (l ImportLog) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Re
 	return results, err
 }
 
-func (l ImportLog) preserve(ctx context.Context, held map[string]bool, entries []*log.Entry) error {
+func (l ImportLog) preserve(ctx context.Context, held state.HeldJIDs, entries []*log.Entry) error {
 	if len(held) == 0 {
 		return nil
 	}
@@ -48,8 +48,8 @@ func (l ImportLog) preserve(ctx context.Context, held map[string]bool, entries [
 }
 
 // OfflineEntry returns the entry that stores an imported offline message, with its record if a party is in held.
-func OfflineEntry(held map[string]bool, put message.Put) *log.Entry {
-	if held[put.From] || held[put.To] {
+func OfflineEntry(held state.HeldJIDs, put message.Put) *log.Entry {
+	if held.Covers(put.From, put.To) {
 		if r, ok := fromArchive(&message.Message{From: put.From, To: put.To, XML: put.XML}); ok {
 			put.Record = state.Attachment(r)
 		}

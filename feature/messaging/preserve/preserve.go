@@ -32,7 +32,7 @@ const (
 const storeDelay = 10 * time.Second
 
 // History records the stored messages of the held JIDs from a place on, and returns the place behind them. It can be repeated.
-func History(ctx context.Context, r *router.Router, held map[string]bool, from message.Place) (message.Place, error) {
+func History(ctx context.Context, r *router.Router, held state.HeldJIDs, from message.Place) (message.Place, error) {
 	for {
 		batch, scanned := copies{r: r, held: held}, 0
 		next, more := message.EachStored(r.Messages(), from, func(m *message.Message) bool {
@@ -69,7 +69,7 @@ func Archive(ctx context.Context, r *router.Router, owner string) error {
 
 type copies struct {
 	r       *router.Router
-	held    map[string]bool
+	held    state.HeldJIDs
 	entries []*log.Entry
 	bytes   int
 }
@@ -77,7 +77,7 @@ type copies struct {
 // add takes a message if it is under a hold and has no record, and reports whether there is room for more.
 func (b *copies) add(m *message.Message) bool {
 	messages := b.r.Messages()
-	if !b.held[m.From] && !b.held[m.To] || m.Number != 0 && state.Has(messages, m.Number) {
+	if !b.held.Covers(m.From, m.To) || m.Number != 0 && state.Has(messages, m.Number) {
 		return true
 	}
 	if r, ok := fromArchive(m); ok && !recordedAlone(messages, &r) && !HasImportedRecord(messages, m) {

@@ -111,7 +111,7 @@ func (r *room) attachment(out *stanza.Packet, author jid.JID, key string) []byte
 	if !r.f.recorder.Covers(r.jid, author) {
 		return nil
 	}
-	return compliance.Attachment(r.describe(out, author, key).Identified(r.f.r.State()))
+	return compliance.EventAttachment(r.f.r.State(), r.describe(out, author, key))
 }
 
 // recordThen records a message that is not stored, if that is required, and then delivers it. to is the real JID of
@@ -134,7 +134,7 @@ func (r *room) recordThen(c *router.Ctx, q *question, out *stanza.Packet, to jid
 			deliver(c)
 		}
 		done(res.Err)
-	}, capture.Entry(rec.Identified(c.State()), out, q.session, q.input))
+	}, capture.Entry(c.State(), rec, out, q.session, q.input))
 }
 
 // recordPresence records that an occupant joined or left, with the reason of a removal.
@@ -193,7 +193,7 @@ func (r *room) reasonRecords(iq *stanza.Packet, items []*stanza.Element) (all []
 
 // recordAfter records an event that has taken place.
 func (r *room) recordAfter(c *router.Ctx, rec compliance.Record) {
-	r.insist(c, &rec, compliance.RecordEntry(rec.Identified(c.State()), []byte(rand.Text())), 1)
+	r.insist(c, &rec, compliance.EventEntry(c.State(), rec, []byte(rand.Text())), 1)
 }
 
 func (r *room) insist(c *router.Ctx, rec *compliance.Record, e *log.Entry, try int) {

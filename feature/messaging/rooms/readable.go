@@ -59,5 +59,5 @@ func (f *Feature) HistoryEntry(room, reader jid.JID, first, last time.Time) *log
 	if !f.recorder.Covers(room, reader) || !compliance.Extended(f.r.State()) {
 		return nil
 	}
-	return compliance.RecordEntry(compliance.HistoryRecord(room.String(), reader.String(), first, last).Identified(f.r.State()), []byte(rand.Text()))
+	return compliance.EventEntry(f.r.State(), compliance.HistoryRecord(room.String(), reader.String(), first, last), []byte(rand.Text()))
 }

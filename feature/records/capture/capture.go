@@ -20,7 +20,7 @@ import (
 // Recorder knows whose messages are recorded.
 type Recorder struct {
 	r      *router.Router
-	held   atomic.Pointer[map[string]bool]
+	held   atomic.Pointer[state.HeldJIDs]
 	losses losses
 }
 
@@ -57,7 +57,7 @@ func (rec *Recorder) Covers(parties ...jid.JID) bool {
 	}
 	held := *rec.held.Load()
 	for i := 0; i < len(parties) && len(held) > 0; i++ {
-		if held[parties[i].Bare().String()] {
+		if held.Covers(parties[i].Bare().String()) {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func (rec *Recorder) Attachment(c *router.Ctx, p *stanza.Packet) []byte {
 	if !rec.Covers(p.From, p.To) {
 		return nil
 	}
-	return state.Attachment(rec.walled(rec.describe(c, p), p).Identified(c.State()))
+	return state.EventAttachment(c.State(), rec.walled(rec.describe(c, p), p))
 }
 
 // Transient returns the entry that records a message that enters the cluster and is not stored; nil: none.
@@ -98,7 +98,7 @@ func inputEntry(c *router.Ctx, r state.Record, p *stanza.Packet) *log.Entry {
 	if c.Session != nil {
 		session, input = c.Session.ID, c.Session.Input()
 	}
-	return Entry(r.Identified(c.State()), p, session, input)
+	return Entry(c.State(), r, p, session, input)
 }
 
 func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/feature/records/state"
+	"muster/fsm"
 	"muster/internal/jid"
 	"muster/internal/storage/fileid"
 	"muster/log"
@@ -117,10 +118,10 @@ func linkedFiles(inner []byte) (keys []string) {
 
 // Entry records a stanza that is not stored. A session's input is recorded once, however often it is submitted; the content
 // is part of its identity, because a resumed session may reuse the number. session 0: it is never submitted again.
-func Entry(r state.Record, p *stanza.Packet, session, input uint64) *log.Entry {
+func Entry(control fsm.Reader, r state.Record, p *stanza.Packet, session, input uint64) *log.Entry {
 	r.XML = p.AppendTo(nil)
 	if session == 0 {
-		return state.RecordEntry(r, []byte(rand.Text()))
+		return state.EventEntry(control, r, []byte(rand.Text()))
 	}
-	return state.RecordEntry(r, append(fmt.Appendf(nil, "%x.%x.%s.", session, input, r.RealTo), r.XML...))
+	return state.EventEntry(control, r, append(fmt.Appendf(nil, "%x.%x.%s.", session, input, r.RealTo), r.XML...))
 }

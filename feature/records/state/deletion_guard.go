@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/fsm"
-	"muster/fsm/user"
 	"muster/log"
 )
 
@@ -67,7 +66,7 @@ type Guard struct {
 	now      time.Time
 
 	securing, adopting  func() bool
-	held                func() map[string]bool
+	held                func() HeldJIDs
 	limits              func() []Limit
 	policies            func() [2]*Policy
 	exported, journaled func() uint64
@@ -95,7 +94,7 @@ func newGuard(control, messages fsm.Reader, now time.Time, limits func() []Limit
 	return &Guard{messages: messages, now: now, limits: limits,
 		securing:  sync.OnceValue(func() bool { return Securing(control) }),
 		adopting:  sync.OnceValue(func() bool { return AwaitsAdoption(control) }),
-		held:      sync.OnceValue(func() map[string]bool { return Held(control) }),
+		held:      sync.OnceValue(func() HeldJIDs { return Held(control) }),
 		exported:  sync.OnceValue(func() uint64 { return ExportCursor(messages).Limit() }),
 		journaled: sync.OnceValue(func() uint64 { return JournalOf(messages).Limit() }),
 		policies: sync.OnceValue(func() [2]*Policy {
@@ -113,7 +112,7 @@ func (g *Guard) Keeps(it Item, why Cause) Reason {
 		return reason
 	}
 	switch {
-	case it.Kind != Archived && why != Offload && g.holds(it.Parties), it.Claim == OnHold:
+	case it.Kind != Archived && why != Offload && g.held().Covers(it.Parties...), it.Claim == OnHold:
 		return OnHold
 	case why == Age && !g.expired(it):
 		return Retained
@@ -139,11 +138,6 @@ func (g *Guard) Suspended(kind Kind, why Cause) Reason {
 	return Deletable
 }
 
-// holds reports whether a party is under a hold. A deleted user's files belong to their alias, which a hold need not list.
-func (g *Guard) holds(parties []string) bool {
-	return slices.ContainsFunc(parties, func(j string) bool { return g.held()[j] || g.held()[user.OriginalJID(j)] })
-}
-
 func (g *Guard) expired(it Item) bool {
 	if it.Kind == Recorded {
 		p := g.policies()
@@ -159,7 +153,7 @@ func (g *Guard) links(file string) (reason Reason) {
 		return Deletable
 	}
 	EachOfFile(g.messages, file, func(r *Record) bool {
-		if reason = Attached; g.holds(r.Parties()) {
+		if reason = Attached; g.held().Covers(r.Parties()...) {
 			reason = OnHold
 		}
 		return reason != OnHold && len(g.held()) > 0

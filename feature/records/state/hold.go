@@ -66,9 +66,18 @@ func Securing(control fsm.Reader) bool {
 	return slices.ContainsFunc(Holds(control), func(h Hold) bool { return !h.Secured })
 }
 
+// HeldJIDs are the bare JIDs that legal holds list.
+type HeldJIDs map[string]bool
+
+// Covers reports whether one of the parties is under a hold. A hold on a JID covers the aliases of its deleted holders,
+// which own their files, without listing them.
+func (h HeldJIDs) Covers(parties ...string) bool {
+	return len(h) > 0 && slices.ContainsFunc(parties, func(j string) bool { return h[j] || h[user.OriginalJID(j)] })
+}
+
 // Held returns the JIDs under a hold.
-func Held(control fsm.Reader) map[string]bool {
-	held := map[string]bool{}
+func Held(control fsm.Reader) HeldJIDs {
+	held := HeldJIDs{}
 	eachHold(control, func(h *compliancepb.Hold) {
 		for _, j := range h.Jids {
 			held[j] = true

@@ -104,11 +104,19 @@ func (r *Record) Sender() string { return realOf(r.RealFrom, r.From) }
 // Recipient returns the real bare JID of the recipient, which may be a room.
 func (r *Record) Recipient() string { return realOf(r.RealTo, r.To) }
 
-// Identified returns the record of a present event with the accounts that its JIDs name.
-func (r Record) Identified(control fsm.Reader) Record {
+// identified returns the record of a present event with the accounts that its JIDs name.
+func (r Record) identified(control fsm.Reader) Record {
 	r.SenderTick, r.RecipientTick = user.HolderTick(control, r.Sender()), user.HolderTick(control, r.Recipient())
 	return r
 }
+
+// EventEntry is RecordEntry for an event that happens now, so that its JIDs name their present holders.
+func EventEntry(control fsm.Reader, r Record, identity []byte) *log.Entry {
+	return RecordEntry(r.identified(control), identity)
+}
+
+// EventAttachment is Attachment for a message that is sent now.
+func EventAttachment(control fsm.Reader, r Record) []byte { return Attachment(r.identified(control)) }
 
 func realOf(real, shown string) string {
 	if real != "" {

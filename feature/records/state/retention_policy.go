@@ -69,7 +69,7 @@ const Forever time.Duration = math.MaxInt64
 
 // Policy is a set of retention periods and holds. A Guard consults two: the configured and the applied one.
 type Policy struct {
-	Held    map[string]bool // bare JIDs under a legal hold
+	Held    HeldJIDs
 	Periods []time.Duration // all that occur, shortest first; Forever is left out. Empty: nothing expires
 
 	usual    time.Duration // the shortest period of a record with a local party; 0: those do not expire
@@ -140,7 +140,7 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 // party counts only if its domain has a rule.
 func (p *Policy) Period(parties []string, at time.Time) (longest time.Duration) {
 	for _, j := range parties {
-		if p.Held[j] {
+		if p.Held.Covers(j) {
 			return Forever
 		}
 		longest = max(longest, p.periodOf(j, at))

@@ -46,7 +46,7 @@ func (f *Feature) record(call *state.Call) *log.Entry {
 		r.RealFrom, r.RealTo, r.From, r.To, r.Room = r.From, r.To, call.Caller.Occupant, call.Callee.Occupant, compliance.Bare(call.Caller.Occupant)
 	}
 	r.XML = stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "", shownJID(call.Caller), shownJID(call.Callee), details(call)).AppendTo(nil)
-	return compliance.RecordEntry(r.Identified(f.r.State()), fmt.Appendf(nil, "call %d %d", call.Number, call.Offered))
+	return compliance.EventEntry(f.r.State(), r, fmt.Appendf(nil, "call %d %d", call.Number, call.Offered))
 }
 
 // details returns a body for readers and an element for programs.

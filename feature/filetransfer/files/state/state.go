@@ -276,7 +276,11 @@ func remove(tx *fsm.Tx, body *filespb.Remove) error {
 	held := compliance.Held(tx)
 	for _, id := range body.Ids {
 		f, _ := Get(tx, id)
-		if heldAlias := user.IsReserved(tx, f.Owner) && held[user.OriginalJID(f.Owner)]; !held[f.Owner] && !heldAlias {
+		covered := held[f.Owner]
+		if user.IsReserved(tx, f.Owner) { // below cluster version 7, an alias is an ordinary JID
+			covered = held.Covers(f.Owner)
+		}
+		if !covered {
 			drop(tx, id)
 		}
 	}

@@ -34,9 +34,10 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/identity/groups/state",
-		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions},
+		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups},
 		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: fsm.Handle(update), log.UserGroupSource: fsm.Handle(setSource), log.DirectoryGroup: fsm.Handle(updateRoster)},
 		UserCreated:    createUser,
+		UserDeleting:   recordFormerGroups,
 		UserDeleted:    deleteUser,
 		UserDeparted:   departUser,
 		UserRenamed:    renameUser,
@@ -45,9 +46,14 @@ func Module() fsm.Module {
 		ContactRenamed: fsm.ForContacts(moveMemberships),
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 		RightsShelved:  shelveUser,
-		Upgraded:       migrate,
+		Upgraded:       upgrade,
 		Revoked:        laterRevocation,
 	}
+}
+
+func upgrade(tx *fsm.Tx, from log.ClusterVersion) {
+	migrate(tx, from)
+	migrateFormerGroups(tx, from)
 }
 
 // Unified reports whether the cluster has reached Since. Unlike Tx.Version, it does so within the record that raises the version.

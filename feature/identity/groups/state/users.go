@@ -8,6 +8,7 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/log"
 )
 
 // Memberships follow the account through renames, deletions and moves, so a member's JID always stands for one account.
@@ -116,6 +117,9 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 // restoreUser errs on the side of walls: it recreates a roster group that ended with its last other member, and
 // restricts the user in a new local group of the same name.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
+	if tx.Version() >= log.FormerGroups {
+		tx.Delete(formerGroups, user.ReleaseKey(alias))
+	}
 	dropPredecessor(tx, name)
 	for _, k := range user.TakeKept(tx, alias, keptGroups) {
 		var kept groupspb.Kept

@@ -52,7 +52,7 @@ func earlierMembers(r fsm.Reader, id string) (all []string) {
 	return all
 }
 
-// migrate is fsm.Module.Upgraded. The roster view stays as it is.
+// migrate moves the groups to the tables of Since. The roster view stays as it is.
 func migrate(tx *fsm.Tx, from log.ClusterVersion) {
 	if from >= Since || !Unified(tx) {
 		return

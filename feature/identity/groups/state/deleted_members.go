@@ -1,0 +1,63 @@
+package state
+
+import (
+	"slices"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/log"
+)
+
+// formerGroups outlives an account, as its room messages do, to which ethical walls still apply.
+var formerGroups = fsm.NewTable("groups.former").Since(log.FormerGroups) // user.ReleaseKey of the alias → fsm.Key of the IDs
+
+// recordFormerGroups is fsm.Module.UserDeleting.
+func recordFormerGroups(tx *fsm.Tx, name string) error {
+	if u, ok := user.Get(tx, name); ok && tx.Version() >= log.FormerGroups {
+		putFormerGroups(tx, user.Alias(name, u.ID()), Of(tx, name))
+	}
+	return nil
+}
+
+func putFormerGroups(tx *fsm.Tx, alias string, ids []string) {
+	tx.Put(formerGroups, user.ReleaseKey(alias), fsm.Key(ids...))
+}
+
+func migrateFormerGroups(tx *fsm.Tx, from log.ClusterVersion) {
+	if from >= log.FormerGroups || !cluster.AtLeast(tx, log.FormerGroups) {
+		return
+	}
+	for _, alias := range fsm.Keys(tx, user.DeletedTable, nil) {
+		putFormerGroups(tx, string(alias), user.KeptKeys(tx, string(alias), keptGroups))
+	}
+}
+
+// OfDeleted returns the IDs of the groups that a deleted local account had, by the JID or alias of its stored messages.
+// They are unknown if the account was erased below log.FormerGroups.
+func OfDeleted(r fsm.Reader, name string) (ids []string, known bool) {
+	alias := user.OwnerName(r, name)
+	if row, ok := r.Get(formerGroups, user.ReleaseKey(alias)); ok {
+		return slices.DeleteFunc(fsm.SplitKey(row), func(id string) bool { return id == "" }), true
+	}
+
+	ids = user.KeptKeys(r, alias, keptGroups)
+	_, known = user.GetDeleted(r, alias) // last, so that a concurrent purge does not look like a user without groups
+	return ids, known
+}
+
+// Custodians returns those whom a legal hold on a group covers: its Users, and the deleted members who can be restored.
+func Custodians(r fsm.Reader, id string) []string {
+	if g, _ := Get(r, id); g.Gone {
+		return nil
+	}
+
+	all := Users(r, id)
+	user.ScanDeleted(r, func(d user.Deleted) bool {
+		if slices.Contains(user.KeptKeys(r, d.Alias, keptGroups), id) {
+			all = append(all, d.MessageName(r))
+		}
+		return true
+	})
+	return all
+}
