@@ -95,6 +95,8 @@ type Module struct {
 	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module
 	// that stores credentials or roles sets it, so that a restore does not revive them.
 	Revoked func(h History, c Change) Revocation
+	// RevokedBy lists the tables of other modules whose changes Revoked gets too, because they grant this module's rights.
+	RevokedBy []*Table
 
 	// Redate is called before the replicated time is set back to now. It moves a bounded number of later timestamps to
 	// now and reports whether more remain, or returns why the time cannot be set back. It is nil if later timestamps in

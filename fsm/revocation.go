@@ -23,14 +23,17 @@ type Revocation struct {
 	Subject, Change string       // for administrators; an empty Change is not listed
 }
 
-// Revocation returns the revocation that a change has made, or the zero value.
-func (m *Machine) Revocation(h History, c Change) Revocation {
+// Revocations returns the revocations that a change has made.
+func (m *Machine) Revocations(h History, c Change) (all []Revocation) {
 	for _, module := range m.modules {
-		if module.Revoked != nil && slices.Contains(module.Tables, c.Table) {
-			return module.Revoked(h, c)
+		if module.Revoked == nil || !slices.Contains(module.Tables, c.Table) && !slices.Contains(module.RevokedBy, c.Table) {
+			continue
+		}
+		if r := module.Revoked(h, c); len(r.Entries) > 0 || r.Change != "" {
+			all = append(all, r)
 		}
 	}
-	return Revocation{}
+	return all
 }
 
 // Revokes returns a Revocation.

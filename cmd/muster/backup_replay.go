@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"muster/internal/fault"
 	"muster/internal/format/plural"
@@ -54,11 +56,36 @@ func printChanges(w io.Writer, heading string, all []backup.Undone, repeated boo
 		return nil
 	}
 	fmt.Fprintf(w, "\n%s:\n", heading)
-	t := newTable(w, "TIME", "SUBJECT", "CHANGE")
+	t := newTable(w, "TIME", "SUBJECT", "CHANGE", "BY")
 	for _, u := range all {
-		t.row(clock(u.Time), u.Subject, u.Change)
+		lines := wrapSubject(u.Subject)
+		t.row(clock(u.Time), lines[0], withoutControls(u.Change), cmp.Or(withoutControls(u.By), "-"))
+		for _, line := range lines[1:] {
+			t.row("", line, "", "")
+		}
 	}
 	return t.flush()
+}
+
+// wrapSubject breaks a subject into lines, so that one bulk change does not widen the whole table.
+func wrapSubject(subject string) (lines []string) {
+	const width = 60
+	for _, word := range strings.Fields(withoutControls(subject)) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	if lines == nil {
+		return []string{"-"}
+	}
+	return lines
+}
+
+// withoutControls keeps users' text from steering the terminal.
+func withoutControls(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
 }
 
 // printUndone lists the later changes that a restore has repeated or undone.
@@ -67,7 +94,7 @@ func printUndone(w io.Writer, r *backup.Report) error {
 	if l := r.Log; l != nil {
 		known = l.UndoneUntil
 		if err := errors.Join(printChanges(w, "Later revocations that were applied again; to undo them too, restore with --undo-revocations", l.Undone, true),
-			printChanges(w, "Undone revocations, legal holds and settings; repeat those that must stay in force", l.Undone, false)); err != nil {
+			printChanges(w, "Undone changes, apart from any revocations above; repeat those that must stay in force", l.Undone, false)); err != nil {
 			return err
 		}
 		if l.Problem != "" {

@@ -17,7 +17,7 @@ type restoreCmd struct {
 	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
 	NoMessages        bool   `help:"Restore without message archives, offline messages and compliance records, for example if their files in the backup are damaged."`
 	NewKey            bool   `help:"Replace the cluster key (the master secret from which other keys are derived), for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
-	UndoRevocations   bool   `help:"Also roll back password changes, disabled accounts and revoked roles and tokens to the restored time. By default, later ones stay in force."`
+	UndoRevocations   bool   `help:"Also roll back password changes, disabled and purged accounts, revoked roles and tokens, new members of ethical walls and removals from the groups of MUC rooms to the restored time. By default, later ones stay in force."`
 	Quiet             bool   `short:"q" help:"Do not show progress."`
 }
 

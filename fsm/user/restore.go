@@ -44,10 +44,18 @@ func (m RestoredJIDs) Follow(later fsm.Reader, changes []fsm.Change) {
 
 // revoked is fsm.Module.Revoked. The account takes its later password, but no right that the restored state lacks.
 func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
+	if c.Table == DeletedTable && c.After == nil {
+		return revokedByPurge(h, decodeDeleted(string(c.Key), c.Before).User, c.Index)
+	}
+
 	later, before, after, ok := DecodeChange(c)
-	if !ok || before == nil || after == nil {
+	if !ok || before == nil {
 		return r
 	}
+	if after == nil || after.ID() != before.ID() {
+		return revokedByPurge(h, *before, c.Index)
+	}
+
 	restored, exists := Get(h.Restored, h.JID(later))
 	if !exists {
 		return r
@@ -60,10 +68,7 @@ func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
 		before.Directory.Status == after.Directory.Status && bytes.Equal(before.PasswordKey(), after.PasswordKey()) {
 		return r
 	}
-	after.Name, after.IM, after.Admin = restored.Name, after.IM && restored.IM, after.Admin && restored.Admin
-	if restored.Directory.Suspension() != "" { // whatever lifted that may be the mistake
-		after.Directory, after.SHA256, after.SHA1 = restored.Directory, Verifier{}, Verifier{}
-	}
+	after.limitTo(restored)
 	if lost, _ := RevocationOf(c); after.Live() && !before.Live() {
 		r.Change = "the account was enabled again"
 	} else if lost.Rights != 0 {
@@ -73,6 +78,39 @@ func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
 	}
 	r.Entries = append(r.Entries, RevokeEntry(*after))
 	return r
+}
+
+// limitTo takes from a later state of an account the rights that its restored state lacks.
+func (u *User) limitTo(restored User) {
+	u.Name, u.IM, u.Admin = restored.Name, u.IM && restored.IM, u.Admin && restored.Admin
+	if restored.Directory.Suspension() != "" { // whatever lifted that may be the mistake
+		u.Directory, u.SHA256, u.SHA1 = restored.Directory, Verifier{}, Verifier{}
+	}
+}
+
+// revokedByPurge disables an account if the record at an index has purged it. Erasing it again would leave no way to
+// undo a mistaken purge.
+func revokedByPurge(h fsm.History, last User, index uint64) (none fsm.Revocation) {
+	alias := Alias(last.Name, last.ID())
+	if !purgedAt(h.Later, last.Name, index) && !purgedAt(h.Later, alias, index) {
+		return none
+	}
+
+	if d, ok := GetDeleted(h.Restored, h.JID(alias)); ok {
+		return fsm.Revokes(d.Name, "the account was purged, and is back as a deleted user; erase it with muster user purge")
+	}
+	restored, ok := Get(h.Restored, h.JID(alias))
+	if !ok {
+		return none
+	}
+
+	last.limitTo(restored)
+	last.IM = false
+	last.Epochs.Login++
+	last.Epochs.SIP++
+	last.Epochs.Role++
+	return fsm.Revokes(restored.Name, "the account was disabled by a purge; its data is back until muster user delete --purge",
+		RevokeEntry(last))
 }
 
 // RevokeEntry gives an account the login right, administrator role, password, LDAP state and epochs of a later state of it.

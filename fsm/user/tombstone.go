@@ -73,6 +73,12 @@ func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
 	return all
 }
 
+// purgedAt reports whether the record at an index has left a tombstone with Final.
+func purgedAt(r fsm.Reader, name string, index uint64) bool {
+	v, ok := r.Get(TombstoneTable, []byte(name))
+	return ok && binary.BigEndian.Uint64(v) == index && tombstoneKind(v[8:]) == finalTombstone
+}
+
 // Purging reports whether a JID's queue may still hold offline messages of a deleted account.
 func Purging(r fsm.Reader, name string) bool {
 	v, ok := r.Get(TombstoneTable, []byte(name))

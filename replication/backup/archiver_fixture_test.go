@@ -43,7 +43,6 @@ var (
 			return fsm.New(s, log.Message, cluster.MessageModule(), rowModule(testMessages, log.MessagePut, log.MessagePurge, log.PastPut))
 		},
 		Counted: []Counted{{"users", testUsers}, {"messages", testMessages}},
-		Undone:  func(_ fsm.Reader, c fsm.Change) (string, string) { return string(c.Key), "changed" },
 	}
 )
 

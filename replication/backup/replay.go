@@ -49,6 +49,7 @@ type Undone struct {
 	Subject  string    `json:"subject"`
 	Change   string    `json:"change"`
 	Repeated bool      `json:"repeated,omitempty"`
+	By       string    `json:"by,omitempty"` // who made the change; empty for a revocation and for a total
 }
 
 func replayFault(text string) error { return fault.New(fault.BadRequest, "backup.replay", "", text) }
@@ -135,9 +136,9 @@ type replayer struct {
 	report   LogReport
 	files    *verifier // checks each segment's uploaded files; if nil, only files that exist at the restored time are read, after the replay
 
-	restored *fsm.View // the control log's state at the requested time; nil until the replay passes that time
-	record   []byte    // the record that is currently being applied
-	reached  bool      // all segments up to the requested time are applied
+	restored *fsm.View     // the control log's state at the requested time; nil until the replay passes that time
+	later    *laterChanges // of the records after that time
+	reached  bool          // all segments up to the requested time are applied
 }
 
 // replay applies the archived log to the unpacked state machines and updates their manifest. The result is the state at
@@ -166,7 +167,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 			return err
 		}
 	}
-	r.watchLaterChanges()
+	r.later = watchLaterChanges(r.states[controlLog].machine, machines, b.repeats)
 	err = r.run(ctx, in.Until.IsZero() && r.report.Lacks == "")
 	if broken, ok := errors.AsType[*brokenChain](err); ok {
 		return &partialDamage{error: broken.Unwrap(), until: broken.until}
@@ -175,6 +176,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 	}
 	r.report.Until = later(r.target.until.UTC(), b.m.Created)
 	r.report.UndoneUntil, r.report.Estimated = later(b.chain.until, r.report.Until), !r.target.floor.Cut.Covers(r.target.ceiling.Cut)
+	r.report.Undone, b.revocations = r.later.list(), r.later.revocations
 	b.replayed = &r.report
 	for _, s := range r.states[:len(b.m.parts())] {
 		err = errors.Join(err, s.save())
@@ -302,6 +304,10 @@ func (r *replayer) apply(log int, index uint64, record []byte) error {
 	if s.saved && log == messageLog {
 		return nil
 	}
-	r.record = record
-	return s.apply(index, record)
+
+	results, err := s.apply(index, record)
+	if err == nil && s.saved {
+		err = r.later.observe(r.restored, entriesOf(record), results)
+	}
+	return err
 }

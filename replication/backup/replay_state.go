@@ -45,18 +45,18 @@ func openReplayState(dir string, open OpenMachine, manifest *State) (s *replaySt
 	return s, err
 }
 
-func (s *replayState) apply(index uint64, record []byte) (err error) {
+func (s *replayState) apply(index uint64, record []byte) (results []fsm.Result, err error) {
 	defer panics.Recover(slog.Default(), "backup_replay_panicked", func(p error) { err = p }) // the machine panics when its store fails
 	if len(record) == 0 {
 		s.machine.Skip(index)
 	} else {
-		s.machine.Apply(index, record)
+		results = s.machine.Apply(index, record)
 	}
 	if cause := s.machine.Halted(); cause != nil || s.machine.Version() > log.NewestVersion {
-		return &fault.Error{Code: fault.NotSupported, Op: "backup.replay", Err: cause,
+		return nil, &fault.Error{Code: fault.NotSupported, Op: "backup.replay", Err: cause,
 			Text: fmt.Sprintf("this release cannot apply record %d of the archived log; use the release that wrote it, or a newer one", index)}
 	}
-	return nil
+	return results, nil
 }
 
 // save writes the current state to s.dir as the result of the replay, and updates the manifest. Only the first call has

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"muster/cmd/internal/modules"
 	"muster/feature/filetransfer/files"
 	filestate "muster/feature/filetransfer/files/state"
 	"muster/feature/filetransfer/files/state/filespb"
@@ -31,6 +33,15 @@ func adoptBackup(control fsm.Reader, r *backup.Report) []*log.Entry {
 	subject := fmt.Sprintf("cluster %s (%s), backup of %s", r.ClusterName, r.ClusterID, r.Moment().Format(time.RFC3339))
 	return []*log.Entry{restore.RecordEntry(source), audit.Entry(audit.Event{Operation: "backup.restore", Subject: subject})}
 }
+
+// readOperations returns the names of the features' operations that change nothing.
+var readOperations = sync.OnceValue(func() map[string]bool {
+	reads := map[string]bool{}
+	for _, o := range modules.Operations(modules.Features("")) {
+		reads[o.Name] = !o.Changes
+	}
+	return reads
+})
 
 // nodeSettings returns the names of the settings that are overridden for a node.
 func nodeSettings(r fsm.Reader, node uint32) (names []string) {

@@ -50,6 +50,8 @@ func Module() fsm.Module {
 		MessagesSetAside: moveAllowances,
 		RightsShelved:    shelveWalls,
 		ContactRenamed:   fsm.ForContacts(renameUser),
+		Revoked:          laterWallMembers,
+		RevokedBy:        []*fsm.Table{groups.Members, groups.Rosters},
 	}
 }
 

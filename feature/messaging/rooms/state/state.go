@@ -67,6 +67,8 @@ func Module() fsm.Module {
 		ContactRenamed: fsm.ForContacts(renameUser),
 		RightsShelved:  shelveUser,
 		Redate:         redate,
+		Revoked:        laterRemoval,
+		RevokedBy:      []*fsm.Table{groups.Members},
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 	}
 }
