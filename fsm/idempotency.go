@@ -6,7 +6,13 @@ import (
 	"math"
 
 	"muster/internal/fault"
+	"muster/log"
 )
+
+// ResultOf returns the result of an applied entry, for as long as its idempotency key is stored.
+func (m *Machine) ResultOf(e *log.Entry) (Result, bool) {
+	return (&Tx{m: m, rows: &overlay{}}).storedResult(m.key(e))
+}
 
 // storedResult returns the result of an earlier entry with the same idempotency key.
 func (tx *Tx) storedResult(key string) (Result, bool) {

@@ -317,7 +317,7 @@ func (m *Machine) Apply(index uint64, record []byte) []Result {
 	defer m.batch.reset()
 	results := make([]Result, len(entries))
 	for i, e := range entries {
-		results[i] = m.applyEntry(index, i, e)
+		results[i] = m.applyEntry(index, results[:i], e)
 	}
 	m.commit(index, &m.batch)
 	return results
@@ -341,10 +341,11 @@ func (m *Machine) checkKindsKnown(entries []*log.Entry) error {
 }
 
 // applyEntry applies one entry and buffers its writes in m.batch.
-func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
+func (m *Machine) applyEntry(index uint64, earlier []Result, e *log.Entry) Result {
+	ordinal := len(earlier)
 	m.advanceClock(e)
 	defer m.batch.accept()
-	tx := &Tx{m: m, index: index, ordinal: ordinal, time: time.Unix(0, m.now.Load()).UTC(), rows: &m.batch}
+	tx := &Tx{m: m, index: index, ordinal: ordinal, earlier: earlier, time: time.Unix(0, m.now.Load()).UTC(), rows: &m.batch}
 	key := m.key(e)
 	if previous, ok := tx.storedResult(key); ok {
 		previous.Err = fault.Reword(previous.Err)

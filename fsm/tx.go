@@ -15,7 +15,8 @@ import (
 type Tx struct {
 	m       *Machine
 	index   uint64
-	ordinal int // position of the entry within its Raft record (a batch of entries)
+	ordinal int      // position of the entry within its Raft record (a batch of entries)
+	earlier []Result // of the entries before it in the record
 	time    time.Time
 	rows    *overlay // read cache and write buffer, shared by all entries of the Raft record
 	result  []byte
@@ -48,6 +49,21 @@ func (tx *Tx) Number() uint64 {
 		panic(fault.New(fault.Internal, "fsm.number", "", "a record has too many entries"))
 	}
 	return tx.index<<OrdinalBits | uint64(tx.ordinal)
+}
+
+// Accepted returns how many of n consecutive entries of the record were accepted. The first of them is distance
+// entries before the current one. It returns 0 unless all of them precede it.
+func (tx *Tx) Accepted(distance, n int) (accepted int) {
+	if n < 0 || n > distance || distance > len(tx.earlier) {
+		return 0
+	}
+
+	for _, r := range tx.earlier[len(tx.earlier)-distance:][:n] {
+		if r.Err == nil {
+			accepted++
+		}
+	}
+	return accepted
 }
 
 // Time returns the state machine's deterministic clock: the latest timestamp of any entry up to and including this one.

@@ -124,6 +124,8 @@ var (
 	SubscriptionOutbox = gate(8, "A presence subscription request or answer reaches the contact even if the sender's node fails.")
 	MovedTransfers     = gate(8, "A message that a peer cluster retransmits is not repeated after its recipient has moved to another cluster.")
 
+	AtomicAudit = gate(8, "An administrative change and its audit entry are one commit, and an operation of several steps also records its start.")
+
 	RemovableDomains = gate(8, "An IM domain can be removed while its deleted users can still be restored.")
 
 	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")

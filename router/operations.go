@@ -55,7 +55,7 @@ func (r *Router) Do(ctx context.Context, o operation.Operation, in any) (any, er
 	return r.executor.Do(ctx, o, in)
 }
 
-// Audit writes an audit entry for the result of background work or of a frequent operation.
+// Audit writes an audit entry for an event that commits nothing to the control log. For a change, see Executor.Attach.
 func (r *Router) Audit(ctx context.Context, what, subject string, outcome error) {
 	_ = r.executor.Audit(ctx, what, subject, outcome) // the executor logs failures
 }

@@ -113,7 +113,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Sensitive("compliance.context", officer, "Show a record with the conversation around it.", f.context),
 		operation.New("compliance.holds", officer, "List legal holds.", f.listHolds),
 		operation.Change("compliance.hold", officer, "Place a legal hold on users, a user group or MUC rooms, or add them to an existing hold.", f.placeHold),
-		operation.Change("compliance.release", officer, "Release a legal hold. Its records and files then expire normally.", f.releaseHold),
+		operation.Commit("compliance.release", officer, "Release a legal hold. Its records and files then expire normally.", f.releaseHold),
 		operation.New("compliance.rules", officer, "List the retention rules of the compliance record.", f.listRules),
 		operation.Change("compliance.retain", officer, "Set the retention period of a domain's or group's compliance records.", f.retain),
 		operation.New("compliance.exports", officer, "List export requests.", f.listExports),

@@ -59,6 +59,9 @@ func (h *NewHold) AuditSubject() string {
 	return strings.TrimSpace(h.Name + " " + strings.Join(h.JIDs, " ") + " " + strings.TrimSpace(h.Group+" "+h.Reason))
 }
 
+// ListsTargets implements operation.Bulk.
+func (*NewHold) ListsTargets() bool { return true }
+
 func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 	var all, unknown []string
 	for _, text := range strings.FieldsFunc(strings.Join(in.JIDs, " "), func(r rune) bool { return strings.ContainsRune(" ,;，；、\t\r\n", r) }) {

@@ -21,7 +21,7 @@ func checkAddress(value string) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("peer.invite", operation.Administrator, "Create a one-time token with which another cluster becomes a peer.", f.invite),
+		operation.Commit("peer.invite", operation.Administrator, "Create a one-time token with which another cluster becomes a peer.", f.invite),
 		operation.Change("peer.add", operation.Administrator, "Pair with the cluster that created a peering token. The CLI prompts for the token, or reads it from standard input.", f.add),
 		operation.Change("peer.remove", operation.Administrator, "Remove a peer cluster, close its connections and delete this cluster's copy of its user list.", f.remove),
 		operation.Change("peer.sync", operation.Administrator, "Fetch a peer's complete user directory again.", f.resync),

@@ -204,8 +204,9 @@ func (f *Feature) servePair(c *conn, payload []byte) (reply []byte, err error) {
 		return nil, fault.New(fault.Conflict, "peer.add", self.Name, "cluster "+req.Cluster.Name+" already has another peer named "+self.Name+"; remove that peer, or create a token with another --local-name")
 	}
 	ctx = operation.As(ctx, operation.Caller{Name: "peer " + req.Cluster.Name, Surface: "peer", From: c.RemoteAddr().String()})
+	ctx, done := f.router.Executor().Attach(ctx, "peer.accept", req.Cluster.Name)
 	err = f.router.Propose(ctx, state.AddEntry(req.Cluster, self.Name, hash[:]))
-	f.router.Audit(ctx, "peer.accept", req.Cluster.Name, err)
+	done(err)
 	f.refresh()
 	return fsm.Encode(self), err
 }

@@ -39,13 +39,13 @@ var (
 
 // Module returns the state machine module that stores the audit log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable},
+	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable, RunningTable, endedTable},
 		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: fsm.HandleEntry(add), log.AuditBatch: fsm.Handle(addBatch), log.AuditProgress: fsm.Handle(progress)}}
 }
 
 // Event is an audit entry: one action and its outcome.
 type Event struct {
-	Number    uint64
+	Number    uint64 // 0 while the action is running
 	Time      time.Time
 	Actor     string // who performed the action
 	Surface   string // interface through which the action was requested, such as "cli"
@@ -55,6 +55,11 @@ type Event struct {
 	Subject   string
 	Code      fault.Code // error code; 0: success
 	Text      string     // error message
+
+	ID          string // of the action; "" for reads, refused requests and before log.AtomicAudit
+	Applied     bool   // the action has changed the control log, even if it failed later
+	Interrupted bool   // its node stopped or gave up waiting, so that only Applied is certain
+	Bulk        bool   // for writing: the subject lists targets, and is not shortened
 }
 
 // Entry returns the Raft log entry that appends an event to the audit log. The event's Time, Actor, Surface and Node
@@ -64,25 +69,41 @@ func Entry(n Event) *log.Entry {
 }
 
 // truncate cuts s to maxText bytes and replaces invalid UTF-8.
-func truncate(s string) string {
-	if len(s) > maxText {
-		s = s[:maxText-3] + "..."
+func truncate(s string) string { return truncateTo(s, maxText) }
+
+func truncateTo(s string, limit int) string {
+	if len(s) > limit {
+		s = s[:limit-3] + "..."
 	}
 	return fsm.Text(s)
 }
 
 func add(tx *fsm.Tx, e *log.Entry, body *auditpb.Note) error {
+	if body.Id != "" && tx.Version() >= log.AtomicAudit {
+		advance(tx, e, body)
+		return nil
+	}
+
 	if body.Operation == "" || len(body.Operation) > 2*maxText || len(body.Subject) > 2*maxText || len(body.Text) > 2*maxText {
 		return fault.New(fault.BadRequest, "audit.note", "", "a note names what was done, in few words")
 	}
+	appendRow(tx, newRow(tx, e, body))
+	return nil
+}
+
+func newRow(tx *fsm.Tx, e *log.Entry, note *auditpb.Note) *auditpb.NoteRow {
+	return &auditpb.NoteRow{Note: note, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node}
+}
+
+// appendRow stores an audit entry, queues it for the SIEM, and returns its sequence number.
+func appendRow(tx *fsm.Tx, row *auditpb.NoteRow) uint64 {
 	var count auditpb.CountRow
 	fsm.Load(tx, countTable, nil, &count)
 	count.Notes, count.Last = count.Notes+1, count.Last+1
-	row := &auditpb.NoteRow{Note: body, Actor: e.Actor, Surface: e.Surface, Time: tx.Time().UnixNano(), Node: e.Node}
 	if most := uint64(MaxEntries.Get(tx, 0)); tx.Version() < 7 {
 		prune(tx, &count, most)
 	} else {
-		if body.Code != 0 {
+		if row.Note.Code != 0 {
 			count.Refusals++
 			tx.Put(refusalTable, key(count.Last), nil)
 		}
@@ -91,7 +112,7 @@ func add(tx *fsm.Tx, e *log.Entry, body *auditpb.Note) error {
 	}
 	tx.Save(Table, key(count.Last), row)
 	tx.Save(countTable, nil, &count)
-	return nil
+	return count.Last
 }
 
 func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
@@ -115,6 +136,7 @@ func decode(number uint64, row *auditpb.NoteRow) Event {
 		Number: number, Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
 		Operation: row.Note.GetOperation(), Subject: row.Note.GetSubject(), Code: fault.Code(row.Note.GetCode()),
 		Text: row.Note.GetText(), From: row.Note.GetFrom(),
+		ID: row.Note.GetId(), Applied: row.Applied, Interrupted: row.Note.GetInterrupted(),
 	}
 }
 

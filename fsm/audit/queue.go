@@ -113,6 +113,9 @@ func ForQueue(n Event) *auditpb.Queued {
 	if n.Code != 0 {
 		e.Class, e.Reason = auditpb.Queued_REFUSAL, truncate(n.Text)
 	}
+	if n.Interrupted {
+		e.Reason = truncate("interrupted: " + n.Text)
+	}
 	return e
 }
 
@@ -129,11 +132,17 @@ func AcceptLossEntry(lost uint64) *log.Entry {
 	return log.New(log.AuditProgress, &auditpb.Progress{Accepted: lost})
 }
 
-// forward queues a new audit entry.
+// forward queues a new audit entry. A long list of targets takes several events, because receivers limit their size.
 func forward(tx *fsm.Tx, n Event) {
 	if row := loadQueue(tx); row.Server != "" {
 		row.Draining = Server.Get(tx, 0) == ""
-		enqueue(tx, row, ForQueue(n))
+		parts := []string{n.Subject}
+		if n.ID != "" && tx.Version() >= log.AtomicAudit {
+			parts = Split(n.Subject)
+		}
+		for _, n.Subject = range parts {
+			enqueue(tx, row, ForQueue(n))
+		}
 		saveQueue(tx, row)
 	}
 }

@@ -1,22 +1,47 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 )
 
-// deferredAudits are the audit entries of the operations inside Atomically, which wait for the outcome of the commit.
-type deferredAudits []func(ctx context.Context, commit error)
+// transaction holds the operations inside Atomically, whose audit entries are part of its commit.
+type transaction struct {
+	staged     []stagedAction
+	committing []*Action // those that succeeded, once all have run
+}
 
-type deferredKey struct{}
+type stagedAction struct {
+	*Action
+	outcome error
+}
+
+type transactionKey struct{}
 
 // Atomically calls run, which executes operations one after another, and commits their changes together.
 // If run fails, nothing is written. An operation sees the changes of earlier ones only through Pending.
 func (x *Executor) Atomically(ctx context.Context, run func(ctx context.Context) error) error {
-	var audits deferredAudits
-	err := x.Transaction(context.WithValue(ctx, deferredKey{}, &audits), run)
-	for _, audit := range audits {
-		audit(ctx, err)
+	ctx, cancel := outlast(ctx)
+	defer cancel()
+
+	var tx transaction
+	err := x.Transaction(context.WithValue(ctx, transactionKey{}, &tx), func(inside context.Context) error {
+		if err := run(inside); err != nil {
+			return err
+		}
+
+		for _, s := range tx.staged {
+			if s.outcome == nil {
+				tx.committing = append(tx.committing, s.Action)
+			}
+		}
+		x.begin(ctx, tx.committing...)
+		return nil
+	})
+
+	for _, s := range tx.staged {
+		_ = x.end(ctx, s.Action, s.Subject, cmp.Or(s.outcome, err)) // logged there
 	}
 	return err
 }
@@ -25,7 +50,7 @@ var errDryRun = errors.New("dry run")
 
 // DryRun is like Atomically, but it neither commits nor audits the changes.
 func (x *Executor) DryRun(ctx context.Context, run func(ctx context.Context) error) (err error) {
-	_ = x.Transaction(context.WithValue(ctx, deferredKey{}, new(deferredAudits)), func(ctx context.Context) error {
+	_ = x.Transaction(context.WithValue(ctx, transactionKey{}, new(transaction)), func(ctx context.Context) error {
 		err = run(ctx)
 		return errDryRun
 	})

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,8 +15,6 @@ import (
 	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/process/panics"
-	"muster/internal/security/certs"
-	"muster/internal/storage/fileid"
 )
 
 // Executor is the only path by which an interface runs an operation. It normalizes the target
@@ -32,6 +29,8 @@ type Executor struct {
 	Barrier func(ctx context.Context) error
 	// Record appends an entry to the audit log in the name of the context's caller.
 	Record func(ctx context.Context, what, subject string, outcome error) error
+	// Trail audits changes. If it is nil, Record does so afterwards.
+	Trail Trail
 	// Transaction collects the writes of run and commits them together.
 	Transaction func(ctx context.Context, run func(ctx context.Context) error) error
 	// PeerOf returns the name of the peer cluster that has a user, or "". Nil if there are no peers.
@@ -52,6 +51,8 @@ type (
 	Auditable interface{ Audited() bool }
 	// Described is an input that provides its own audit subject, which must not contain secrets.
 	Described interface{ AuditSubject() string }
+	// Bulk is a Described input whose subject can list any number of targets.
+	Bulk interface{ ListsTargets() bool }
 	// Batch is an output whose items fail individually. The detail is appended to the audit
 	// subject; an error marks the entry as refused.
 	Batch interface {
@@ -84,26 +85,43 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 	if a, ok := in.(Auditable); ok && a.Audited() || draft.In(ctx) {
 		o.Sensitive = true
 	}
-	out, err := x.run(ctx, o, in)
+	err := x.guard(o, func() error { return x.authorize(ctx, o, in) })
+
+	action := &Action{What: cmp.Or(o.AuditName, o.Name), Form: o.Form, Bulk: o.isBulk(in)}
+	tx, staged := ctx.Value(transactionKey{}).(*transaction)
+	if err == nil && o.Audited() && o.Changes && !staged {
+		var cancel context.CancelFunc
+		ctx, cancel = outlast(ctx)
+		defer cancel()
+
+		action.Subject = subjectOf(ctx, o, in)
+		ctx = x.begin(ctx, action)
+	}
+
+	var out any
+	if err == nil {
+		err = x.guard(o, func() (err error) {
+			out, err = o.Do(ctx, in)
+			return x.locate(explain(ctx, err))
+		})
+	}
 	if !o.Audited() {
 		return out, err
 	}
-	subject, outcome := o.Subject(in), err
-	if draft.In(ctx) {
-		subject = strings.TrimSpace(subject + " with unsaved " + strings.Join(draft.Describe(ctx), " "))
-	}
+
+	subject, outcome := subjectOf(ctx, o, in), err
 	if b, ok := out.(Batch); ok {
 		var detail string
 		detail, outcome = b.AuditOutcome()
 		subject += detail
 	}
-	if audits, ok := ctx.Value(deferredKey{}).(*deferredAudits); ok && o.Changes {
-		*audits = append(*audits, func(ctx context.Context, commit error) {
-			_ = x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, cmp.Or(outcome, commit)) // logged there
-		})
+	if staged && o.Changes {
+		action.Subject, action.Form = subject, Attached
+		tx.staged = append(tx.staged, stagedAction{action, outcome})
 		return out, err
 	}
-	lost := x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, outcome)
+
+	lost := x.end(ctx, action, subject, outcome)
 	// Administrators must be able to rescue data from a cluster without quorum; the node's log has the entry.
 	if lost != nil && err == nil && o.Sensitive && !CallerOf(ctx).May(Administrator) {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: o.Name, Err: lost,
@@ -112,13 +130,17 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 	return out, err
 }
 
-func (x *Executor) run(ctx context.Context, o Operation, in any) (out any, err error) {
-	defer panics.Recover(x.Logger, "operation_panicked", func(error) { out, err = nil, fault.New(fault.Internal, o.Name, "", "") }, "operation", o.Name)
-	if err := x.authorize(ctx, o, in); err != nil {
-		return nil, err
+// guard turns a panic in a part of an operation into an error.
+func (x *Executor) guard(o Operation, part func() error) (err error) {
+	defer panics.Recover(x.Logger, "operation_panicked", func(error) { err = fault.New(fault.Internal, o.Name, "", "") }, "operation", o.Name)
+	return part()
+}
+
+func subjectOf(ctx context.Context, o Operation, in any) string {
+	if draft.In(ctx) {
+		return strings.TrimSpace(o.Subject(in) + " with unsaved " + strings.Join(draft.Describe(ctx), " "))
 	}
-	out, err = o.Do(ctx, in)
-	return out, x.locate(explain(ctx, err))
+	return o.Subject(in)
 }
 
 // explain adds the operating system's reason to an error for a caller who has a role.
@@ -195,26 +217,6 @@ func (x *Executor) Reject(ctx context.Context, o Operation, subject string, caus
 	err := cmp.Or(requireRole(by, o.Role), cause)
 	if o.Audited() && by.Role != "" { // ordinary users must not be able to fill the audit log
 		_ = x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, err) // logged there
-	}
-	return err
-}
-
-// urlPassword matches the credentials in a URL. Settings refuse them, and the refusal must not record them.
-var urlPassword = regexp.MustCompile(`(://[^\s:/]*):\S*@`)
-
-// Audit writes an entry to the node's log and to the audit log. Do calls it; others call it only
-// to record the result of background work.
-func (x *Executor) Audit(ctx context.Context, what, subject string, outcome error) error {
-	subject = certs.HideKeys(fileid.RedactAudit(what, subject))
-	by, result := CallerOf(ctx), "done"
-	if outcome != nil {
-		result = fault.CodeOf(outcome).String()
-		subject = urlPassword.ReplaceAllString(subject, "$1:***@")
-	}
-	x.Logger.Info("operation", "what", what, "subject", subject, "by", by.Name, "through", by.Surface, "outcome", result, "from", by.IP())
-	err := x.Record(ctx, what, subject, outcome)
-	if err != nil {
-		x.Logger.Warn("audit_note_lost", "what", what, "subject", subject, "by", by.Name, "error", err)
 	}
 	return err
 }

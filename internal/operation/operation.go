@@ -48,6 +48,7 @@ type Operation struct {
 	Help    string // a sentence
 	Role    Role
 	Changes bool // it is written to the audit log
+	Form    Form // of a change
 	Often   bool // programs run it all the time, and the feature itself notes what of it is worth a line there
 
 	Sensitive bool   // it reveals content, credentials or who communicated, so every call is audited
@@ -135,10 +136,18 @@ func Sensitive[In, Out any](name string, role Role, help string, run func(ctx co
 // Audited reports whether every call is written to the audit log.
 func (o Operation) Audited() bool { return o.Changes && !o.Often || o.Sensitive }
 
-// Change declares an operation that changes something.
+// Change declares an operation that changes something in any number of steps. Its start and its outcome are audited.
 func Change[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
 	o := New(name, role, help, run)
 	o.Changes = true
+	return o
+}
+
+// Commit declares a change that consists of one proposal to the control log, made with the context that run receives.
+// Its audit entry is part of that proposal.
+func Commit[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
+	o := Change(name, role, help, run)
+	o.Form = Single
 	return o
 }
 
@@ -285,7 +294,18 @@ func (o Operation) Fill(values map[string][]string) (any, error) {
 	return in.Interface(), nil
 }
 
-// maxNamed is how many values of a list the audit log names; of a longer one it has their number.
+// isBulk reports whether an input's subject lists targets.
+func (o Operation) isBulk(in any) bool {
+	if _, ok := in.(Described); ok {
+		b, ok := in.(Bulk)
+		return ok && b.ListsTargets()
+	}
+	return slices.ContainsFunc(o.Fields(), func(f Field) bool {
+		return f.Type == "list" && !f.Secret && reflect.ValueOf(in).Elem().Field(f.index).Len() > 0
+	})
+}
+
+// maxNamed is how many values of a list the audit entry of a read names; of a longer one it has their number.
 const maxNamed = 10
 
 // Subject says in a line what an input is about, without secrets: for the audit log.
@@ -301,7 +321,7 @@ func (o Operation) Subject(in any) string {
 		case value.IsZero():
 		case f.Secret:
 			parts = append(parts, f.Name+"=…")
-		case f.Type == "list" && value.Len() > maxNamed:
+		case f.Type == "list" && value.Len() > maxNamed && !o.Changes:
 			parts = append(parts, fmt.Sprintf("%d %s", value.Len(), f.Name))
 		case f.Positional:
 			parts = append(parts, fmt.Sprint(value.Interface()))

@@ -36,7 +36,7 @@ func Operations[Out ~result](d *Declaration, owner func(which string) Owner) []o
 			r := d.request(in)
 			return new(Out(result{a.Done})), run(ctx, owner(r.which), r)
 		})
-		o.Changes = true
+		o.Changes, o.Form = true, operation.Single
 		return o
 	}
 	ops := []operation.Operation{change(d.Set, d.setFields(), store)}

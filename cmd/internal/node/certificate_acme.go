@@ -61,9 +61,15 @@ func (s acmeStore) InstalledCertificate() (c acme.Installed, err error) {
 func (s acmeStore) InstallCertificate(ctx context.Context, chainAndKey []byte, replaces acme.Installed) error {
 	ctx = operation.As(ctx, operation.Caller{Name: acmeActor})
 	unchanged := fsm.Condition{Table: cluster.SecretTable, Key: []byte(operate.GivenName("")), Tag: replaces.Tag}
-	checked, err := s.n.Operator().InstallCertificate(http.WithCondition(ctx, unchanged), adminapi.NewCertificate{File: "ACME certificate", Certificate: chainAndKey})
-	if err == nil {
-		s.n.router.Audit(ctx, "certs.install", "SHA-256 fingerprint "+checked.Fingerprint, nil)
+	certificate := adminapi.NewCertificate{File: "ACME certificate", Certificate: chainAndKey}
+	checked, err := s.n.Operator().CheckCertificate(ctx, certificate)
+	if err != nil {
+		return err
+	}
+
+	ctx, done := s.n.router.Executor().Attach(ctx, "certs.install", "SHA-256 fingerprint "+checked.Fingerprint)
+	if _, err = s.n.Operator().InstallCertificate(http.WithCondition(ctx, unchanged), certificate); err == nil {
+		done(nil)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/internal/node/audittrail"
 	"muster/cmd/internal/node/operate"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -28,7 +29,11 @@ func (p proposer) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Res
 	if staged, err := operate.Stage(ctx, entries); staged {
 		return make([]fsm.Result, len(entries)), err
 	}
-	return p.n.proposeTo(ctx, p.n.group, entries)
+	return audittrail.Carry(ctx, p.n.proposeControl, entries)
+}
+
+func (n *Node) proposeControl(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	return n.proposeTo(ctx, n.group, entries)
 }
 
 // keeper is proposer for the message log.

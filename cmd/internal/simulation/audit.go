@@ -20,7 +20,7 @@ func (w *world) audit([]string) bool {
 
 	w.eventually(w.checkReachability)
 	w.closeTokens()
-	w.eventually(w.checkViews, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkBackups, w.checkHolders, w.checkReplicas)
+	w.eventually(w.checkViews, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkBackups, w.checkHolders, w.checkReplicas, w.checkAuditLog)
 	w.tryRevoked()
 	w.judgeSightings()
 	return true

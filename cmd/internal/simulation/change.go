@@ -56,7 +56,9 @@ func (w *world) do(c *cluster, operation string, in input, out any) error {
 	if m.CatchUp() != nil { // or a refusal could come from outdated state
 		return errNotTried
 	}
-	err := m.Do(operation, in, out)
+	by, cmd := w.newCommand(c, operation)
+	err := m.DoAs(by, operation, in, out)
+	cmd.err = err
 	w.notef("%s on %s: %.200s: %v", operation, m.Name, fmt.Sprint(in), err)
 	return err
 }

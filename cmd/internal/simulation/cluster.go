@@ -20,12 +20,13 @@ const controlLog, messageLog = 0, 1
 
 type cluster struct {
 	name      string
-	machines  []*machine // its members, in order of joining
-	installed int        // machines, including former members
-	committed [2]uint64  // the highest commit indexes seen
-	counted   [2]uint64  // the last records in Result.Kinds
-	history   int        // the first version since the last recovery or restore
-	quorate   time.Time  // when it last had a quorum
+	machines  []*machine          // its members, in order of joining
+	installed int                 // machines, including former members
+	committed [2]uint64           // the highest commit indexes seen
+	counted   [2]uint64           // the last records in Result.Kinds
+	history   int                 // the first version since the last recovery or restore
+	quorate   time.Time           // when it last had a quorum
+	commands  map[string]*command // by caller
 	homes     map[string]*machine
 	led       [2]time.Time // when each log last had a leader, or could not have one
 }

@@ -108,6 +108,9 @@ func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
 		// The error says that a snapshot has replaced the records, which are then not counted.
 		_ = g.ReadCommitted(max(c.counted[i]+1, g.Status().FirstLog), m.applied[i], func(r replication.Record) bool {
 			w.countKinds(r.Data)
+			if i == controlLog {
+				c.noteApplied(n.State(), r.Data)
+			}
 			return true
 		})
 		c.counted[i] = m.applied[i]

@@ -66,6 +66,7 @@ type world struct {
 	backup     *backup
 	repository repository
 	uploads    []*upload
+	commands   int // operations called so far
 	register   register
 }
 

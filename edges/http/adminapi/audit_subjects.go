@@ -13,19 +13,19 @@ type Outcomes []Outcome
 
 // AuditOutcome implements operation.Batch. A batch is refused if all its items are.
 func (all Outcomes) AuditOutcome() (detail string, err error) {
-	refused := 0
+	var refused []string
 	for _, o := range all {
 		if o.Code != "" {
-			refused++
+			refused = append(refused, o.Subject)
 		}
 	}
-	switch refused {
+	switch len(refused) {
 	case 0:
 		return "", nil
 	case len(all):
 		return "", fault.New(operation.FaultCode(all[0].Code), "admin.batch", all[0].Subject, all[0].Text)
 	}
-	return fmt.Sprintf(" (%d refused)", refused), nil
+	return fmt.Sprintf(" (%d refused: %s)", len(refused), strings.Join(refused, ", ")), nil
 }
 
 // labeled returns " label value", or nothing for an empty value.
@@ -36,19 +36,12 @@ func labeled(label, value string) string {
 	return " " + label + " " + value
 }
 
-// named is how many of a batch's subjects are named.
-const named = 3
-
 func several[T any](list []T, name func(T) string) string {
-	var names []string
-	for _, one := range list[:min(named, len(list))] {
-		names = append(names, name(one))
+	names := make([]string, len(list))
+	for i, one := range list {
+		names[i] = name(one)
 	}
-	text := strings.Join(names, ", ")
-	if more := len(list) - named; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return strings.Join(names, ", ")
 }
 
 // changes names what is changed of a user, with the value where it is a right.

@@ -107,6 +107,9 @@ func (in *Body[T]) AuditSubject() string {
 	return ""
 }
 
+// ListsTargets implements operation.Bulk.
+func (*Body[T]) ListsTargets() bool { return true }
+
 // ChangeUser modifies an account.
 type ChangeUser struct {
 	User string     `json:"user" path:"user" account:""`

@@ -22,12 +22,12 @@ func (q *request) auditEntries(operation string) auditPage {
 	page := auditPage{Nodes: q.nodeNames()}
 	before, _ := strconv.ParseUint(q.FormValue("before"), 10, 64) // 0: from the latest
 	wanted := q.search()
-	audit.ScanBack(q.c.o.State, before, func(n audit.Event) bool {
+	audit.ScanAll(q.c.o.State, before, func(n audit.Event) bool {
 		if operation != "" && n.Operation != operation || wanted != "" && !hasWords(wanted, n.Actor, n.Operation, n.Subject, n.Text, n.From) {
 			return true
 		}
-		if len(page.Notes) == notesPerPage {
-			page.Next = page.Notes[notesPerPage-1].Number
+		if len(page.Notes) >= notesPerPage && n.Number != 0 {
+			page.Next = n.Number + 1
 			return false
 		}
 		page.Notes = append(page.Notes, n)

@@ -140,10 +140,11 @@ func startImport(q *request) error {
 	}
 	if j.advance(importReady, importRunning, nil) {
 		q.c.tasks.start(q.Context(), func(ctx context.Context) { // not while the node stops
+			ctx, end := q.c.o.Executor.Start(ctx, j.Kind.audit, j.File)
 			err := j.file.Run(ctx)
 			j.advance(importRunning, importEnded, err)
 			s := j.file.Status()
-			_ = q.c.o.Executor.Audit(ctx, j.Kind.audit, fmt.Sprintf("%s: %d created, %d existed, %d refused", j.File, s.Accepted, s.Existed, s.Rejected), err) // logged there
+			end(fmt.Sprintf("%s: %d created, %d existed, %d refused", j.File, s.Accepted, s.Existed, s.Rejected), err)
 		})
 	}
 	return q.leave(Root + j.Kind.jobs + j.ID)

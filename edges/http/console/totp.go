@@ -103,8 +103,9 @@ func loginWithCode(q *request, ticket string) error {
 // enrollAtLogin enrolls the key of a pending session, and moves the session to the new generation.
 func (q *request) enrollAtLogin(s *session) error {
 	ctx := operation.As(q.Context(), operation.Caller{Name: s.User, Surface: "web", From: q.RemoteAddr})
+	ctx, done := q.c.o.Executor.Attach(ctx, "totp.enroll", s.User)
 	err := q.c.o.TOTP.EnrollTOTP(ctx, s.User, q.c.totpSeed(*s, ""), q.PostFormValue("code"))
-	_ = q.c.o.Executor.Audit(ctx, "totp.enroll", s.User, err) // a failure is logged there
+	done(err)
 	if err == nil {
 		s.Factor, _ = q.c.totpStatus(s.User)
 	}
@@ -170,21 +171,25 @@ func qrCode(key *otp.Key) template.URL {
 func enrollTOTP(q *request) error {
 	name, domain, _ := strings.Cut(q.who.User, "@")
 	_, err := q.c.o.People.CheckPassword(q.Context(), domain, name, q.PostFormValue("password"), q.from(), clientName)
+	ctx, done := q.c.o.Executor.Attach(q.Context(), "totp.enroll", q.who.User)
 	if err == nil {
-		err = q.c.o.TOTP.EnrollTOTP(q.Context(), q.who.User, q.c.totpSeed(q.who, q.PostFormValue("nonce")), q.PostFormValue("code"))
+		err = q.c.o.TOTP.EnrollTOTP(ctx, q.who.User, q.c.totpSeed(q.who, q.PostFormValue("nonce")), q.PostFormValue("code"))
 	} else if fault.Is(err, fault.Unauthorized) {
 		err = fault.New(fault.Unauthorized, "totp.enroll", q.who.User, q.texts.say("totp.wrongpassword"))
 	}
-	return q.totpChanged("totp.enroll", "totp.enrolled", err)
+	done(err)
+	return q.totpChanged("totp.enrolled", err)
 }
 
 func removeTOTP(q *request) error {
-	return q.totpChanged("totp.remove", "totp.removed", q.c.o.TOTP.RemoveTOTP(q.Context(), q.who.User, q.PostFormValue("code")))
+	ctx, done := q.c.o.Executor.Attach(q.Context(), "totp.remove", q.who.User)
+	err := q.c.o.TOTP.RemoveTOTP(ctx, q.who.User, q.PostFormValue("code"))
+	done(err)
+	return q.totpChanged("totp.removed", err)
 }
 
-// totpChanged audits a change, and moves this session alone to the new generation.
-func (q *request) totpChanged(what, done string, err error) error {
-	_ = q.c.o.Executor.Audit(q.Context(), what, q.who.User, err) // a failure is logged there
+// totpChanged moves this session alone to the new generation.
+func (q *request) totpChanged(done string, err error) error {
 	if err != nil {
 		return q.again(showTOTP, err)
 	}

@@ -21,7 +21,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("profile.show", operation.Reader, "Show the servers of a local service profile.", f.showProfile),
 		operation.Change("profile.create", operation.Administrator, "Create a local service profile for Cisco Jabber.", f.createProfile),
 		operation.Change("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile),
-		operation.Change("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile),
+		operation.Commit("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile),
 		operation.Change("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign),
 		operation.Change("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign),
 		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user.", f.showUser),

@@ -45,7 +45,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Sensitive("report.list", operation.Administrator, "List users' spam and abuse reports with the reported messages.", f.list),
-		operation.Change("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close),
+		operation.Commit("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close),
 	}
 }
 

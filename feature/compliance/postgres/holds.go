@@ -86,8 +86,11 @@ func containsAll(sorted, wanted []string) bool {
 func (e *exporter) adoptHold(ctx context.Context, h compliance.Hold) error {
 	all := h.JIDs
 	for h.JIDs = range slices.Chunk(all, adoptedJIDs) {
-		note := audit.Entry(audit.Event{Operation: "compliance.adopt", Subject: h.Name + " " + strings.Join(h.JIDs[:min(len(h.JIDs), 20)], " ")})
-		if err := e.proposeControl(ctx, compliance.AdoptHoldEntry(h), note); err != nil {
+		entries := []*log.Entry{compliance.AdoptHoldEntry(h)}
+		for _, part := range audit.Split(h.Name + " " + strings.Join(h.JIDs, " ")) {
+			entries = append(entries, audit.Entry(audit.Event{Operation: "compliance.adopt", Subject: part}))
+		}
+		if err := e.proposeControl(ctx, entries...); err != nil {
 			return err
 		}
 	}

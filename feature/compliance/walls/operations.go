@@ -19,12 +19,12 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
-		operation.Change("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
+		operation.Commit("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
 		operation.Change("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall),
 		operation.New("wall.members", operation.Compliance, "List the members of a group that is used in ethical walls.", f.listMembers),
-		operation.Change("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers),
-		operation.Change("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers),
-		operation.Change("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup),
+		operation.Commit("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers),
+		operation.Commit("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers),
+		operation.Commit("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup),
 		operation.Sensitive("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check),
 		operation.New("wall.status", operation.Reader, "Check that no side of an ethical wall is empty or incomplete.", f.wallStatus),
 	}

@@ -104,8 +104,9 @@ func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte)
 	}
 	if len(entries) > 0 {
 		ctx = operation.As(ctx, operation.Caller{Name: "peer " + f.importPeers.PeerName(peerID), Surface: "system"})
-		results, err := r.Proposer().Propose(ctx, entries...)
-		if r.Audit(ctx, importMethod, fmt.Sprintf("%d subscriptions", len(entries)/2), err); err != nil {
+		audited, done := r.Executor().Attach(ctx, importMethod, fmt.Sprintf("%d subscriptions", len(entries)/2))
+		results, err := r.Proposer().Propose(audited, entries...)
+		if done(err); err != nil {
 			return nil, err
 		}
 		for i, res := range results {

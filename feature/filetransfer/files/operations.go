@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +33,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("file.verify", operation.Administrator, "Verify the checksums of one file or of all files, and repair damaged replicas.", f.opVerify),
 		operation.New("file.drains", operation.Reader, "Show the progress of moving uploaded files off nodes that are being removed. Run it on the node where the removal was started.", f.opDrains),
 		operation.Sensitive("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog),
-		operation.Change("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
+		operation.Commit("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
 		operation.Change("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest),
 		operation.New("file.key", operation.Administrator, "Show the SSH public key with which the cluster logs in to the SFTP server.", f.opKey),
 		operation.Change("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete),
@@ -189,6 +190,9 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	}
 	if id, reason := doomed.decide(ctx, f.newClaims()); reason != compliance.Deletable {
 		return nil, mustStay(id, reason, " on this or a peer cluster")
+	}
+	if in.User != "" {
+		operation.NameTargets(ctx, slices.Sorted(maps.Keys(ids)))
 	}
 	if err := doomed.commit(ctx); err != nil {
 		return nil, err

@@ -176,20 +176,27 @@ func (f *Feature) expiryJob() router.Job {
 func (f *Feature) expire(ctx context.Context) (more bool, err error) {
 	r := f.reg.Router()
 	guard := compliance.NewGuard(r.State(), nil, time.Now())
-	var expired []user.Deleted
+	var expired []string
 	var entries []*log.Entry
 	user.ScanDeleted(r.State(), func(d user.Deleted) bool {
 		if d.Expires.Before(guard.Now()) && protection(guard, d.Name, d.Alias) == compliance.Deletable {
-			expired, entries = append(expired, d), append(entries, user.EraseEntry(d.Alias))
+			expired, entries = append(expired, d.Alias), append(entries, user.EraseEntry(d.Alias))
 		}
 		return len(entries) < expiryStep
 	})
 	if len(entries) == 0 || compliance.JustRestored(r.State(), guard.Now()) { // the backup may have been restored for one of them
 		return false, nil
 	}
-	err = r.Propose(ctx, entries...)
-	for _, d := range expired {
-		r.Audit(ctx, "user.purge", d.Alias, err)
+
+	audited, done := r.Executor().AttachEach(ctx, "user.purge", expired)
+	results, err := r.Proposer().Propose(audited, entries...)
+	if err != nil {
+		return false, err
+	}
+
+	for i, result := range results {
+		done(i, result.Err)
+		err = cmp.Or(err, result.Err)
 	}
 	return len(entries) == expiryStep, err
 }

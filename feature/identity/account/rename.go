@@ -29,7 +29,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("user.rename", operation.Administrator, "Change a user's JID and keep the roster, rooms, message archive and all other data.", f.rename),
 		operation.New("user.deleted", operation.HelpDesk, "List the deleted users that can be restored.", f.listDeleted),
 		operation.Change("user.restore", operation.Administrator, "Undo the deletion of a user, with the roster, message archive, rooms, files and ethical walls.", f.restore),
-		operation.Change("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge),
+		operation.Commit("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge),
 	}
 }
 

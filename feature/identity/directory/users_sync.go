@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/feature/identity/directory/state"
@@ -116,7 +117,7 @@ func (s *syncRun) apply(ctx context.Context) error {
 		}
 	}
 	for batch := range slices.Chunk(pl.updates, recordBatch) {
-		done, err := s.write(ctx, batch, func(u user.User) *log.Entry {
+		done, err := s.writeAudited(ctx, "directory.update-users", batch, func(u user.User) *log.Entry {
 			return user.UpdateEntry(u.Name, user.Update{DisplayName: &u.DisplayName, Email: &u.Email, EmailOrigin: u.EmailOrigin})
 		})
 		if s.counts.Updated += len(done); err != nil {
@@ -149,13 +150,17 @@ func (s *syncRun) renameAll(ctx context.Context) (*userPlan, error) {
 
 func (s *syncRun) rename(ctx context.Context, pl *userPlan, batch []usersync.Rename) error {
 	var users []user.User
+	var subjects []string
 	to := map[string]string{}
 	for _, r := range batch {
+		subjects = append(subjects, r.From+" "+r.To)
 		users, to[r.From] = append(users, pl.accounts[r.From]), r.To
 	}
+
+	ctx, renamed := s.router.Executor().AttachEach(ctx, "user.rename", subjects)
 	done, err := s.write(ctx, users, func(u user.User) *log.Entry { return user.RenameEntry(u.Name, to[u.Name]) })
 	for _, u := range done {
-		s.router.Audit(ctx, "user.rename", u.Name+" "+to[u.Name], nil)
+		renamed(slices.Index(subjects, u.Name+" "+to[u.Name]), nil)
 		if to[u.Name] == pl.targets[u.Name] {
 			s.counts.Renamed++
 		}
@@ -165,7 +170,7 @@ func (s *syncRun) rename(ctx context.Context, pl *userPlan, batch []usersync.Ren
 
 // create creates accounts and records their entry IDs. If the node fails in between, the next poll records them.
 func (s *syncRun) create(ctx context.Context, batch []user.User) error {
-	done, err := s.write(ctx, batch, user.CreateEntry)
+	done, err := s.writeAudited(ctx, "directory.create-users", batch, user.CreateEntry)
 	if s.counts.Created += len(done); len(done) > 0 {
 		_, err = s.write(ctx, done, func(u user.User) *log.Entry { return user.DirectoryEntry(u, u.Directory) })
 	}
@@ -197,4 +202,19 @@ func (s *syncRun) write(ctx context.Context, users []user.User, entry func(user.
 		done = append(done, u)
 	}
 	return done, nil
+}
+
+// writeAudited is write with one audit entry that names the users.
+func (s *syncRun) writeAudited(ctx context.Context, what string, users []user.User, entry func(user.User) *log.Entry) ([]user.User, error) {
+	names := make([]string, len(users))
+	for i, u := range users {
+		names[i] = u.Name
+	}
+
+	ctx, done := s.router.Executor().Attach(ctx, what, strings.Join(names, ", "))
+	written, err := s.write(ctx, users, entry)
+	if len(written) > 0 {
+		done(nil)
+	}
+	return written, err
 }

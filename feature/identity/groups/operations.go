@@ -19,7 +19,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("usergroup.of", operation.HelpDesk, "List a user's groups, and explain why the user is in each.", f.of),
 		operation.Change("usergroup.add", operation.Administrator, "Add users to a local user group, and create the group if it is new.", f.add),
 		operation.Change("usergroup.remove", operation.Administrator, "Remove users from a local user group, or confirm that they have left a group that is synchronized from LDAP or CUCM.", f.remove),
-		operation.Change("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set),
+		operation.Commit("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set),
 		operation.Change("usergroup.delete", operation.Administrator, "Delete a user group that is not in use.", f.delete),
 		operation.New("roster.groups", operation.HelpDesk, "List the shared roster groups, or the members of one.", f.sharedGroups),
 		operation.Change("roster.group-add", operation.Administrator, "Add users to a local shared roster group, and create the group if necessary.", f.addToRoster),

@@ -70,9 +70,9 @@ func (f *Feature) Ended(session []byte, until time.Time) bool {
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.tokenOperations(),
 		operation.New("role.list", operation.Auditor, "List users who have an administrative role.", f.list),
-		operation.Change("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set),
+		operation.Commit("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set),
 		operation.New("totp.list", operation.Administrator, "List users who have a role, and whether they have enrolled a TOTP second factor.", f.listTOTP),
-		operation.Change("totp.reset", operation.Administrator, "Remove a user's TOTP second factor and its lockout. Available only in the local CLI.", f.resetTOTP),
+		operation.Commit("totp.reset", operation.Administrator, "Remove a user's TOTP second factor and its lockout. Available only in the local CLI.", f.resetTOTP),
 	)
 }
 

@@ -40,8 +40,8 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 func (f *Feature) tokenOperations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("token.list", operation.Administrator, "List REST API tokens.", f.listTokens),
-		operation.Change("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken),
-		operation.Change("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken),
+		operation.Commit("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken),
+		operation.Commit("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken),
 	}
 }
 

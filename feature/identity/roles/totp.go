@@ -106,7 +106,7 @@ func (f *Feature) CheckTOTP(ctx context.Context, name, code string) error {
 		return locked()
 	}
 	step := matchStep(f.totpSecret(t.Seed), code, time.Now())
-	switch err := f.router.Propose(ctx, state.AttemptEntry(name, t.Seed, step)); {
+	switch err := f.router.Propose(operation.Aside(ctx), state.AttemptEntry(name, t.Seed, step)); {
 	case fault.Is(err, fault.Forbidden):
 		return locked()
 	case fault.Is(err, fault.Conflict):

@@ -34,7 +34,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("scheme.status", operation.HelpDesk, "Show the IM address scheme and the progress of its latest change.", f.status),
 		operation.New("scheme.preview", operation.Administrator, "List the new JIDs, conflicts and new domains of an IM address scheme, without changing anything.", f.preview),
 		operation.Change("scheme.change", operation.Administrator, "Change the IM address scheme and rename the users. They keep all data and must log in again with the new JID.", f.change),
-		operation.Change("scheme.bind", operation.Administrator, "Set the user ID by which single sign-on and Jabber find an account. The JID is unchanged.", f.bind),
+		operation.Commit("scheme.bind", operation.Administrator, "Set the user ID by which single sign-on and Jabber find an account. The JID is unchanged.", f.bind),
 	}
 }
 
@@ -143,10 +143,11 @@ func (f *Feature) addDomains(ctx context.Context, p *plan) error {
 	for _, domain := range p.domains {
 		entries = append(entries, config.AddDomainEntry(domain))
 	}
+	ctx, done := f.r.Executor().Attach(ctx, "domain.add", strings.Join(p.domains, " "))
 	if err := f.r.Propose(ctx, entries...); err != nil {
 		return err
 	}
-	f.r.Audit(ctx, "domain.add", strings.Join(p.domains, " "), nil)
+	done(nil)
 	return nil
 }
 

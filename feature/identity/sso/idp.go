@@ -201,7 +201,8 @@ func (f *Feature) refreshFrom(ctx context.Context, address string) error {
 	case proto.Equal(p, stored):
 		return nil
 	}
+	ctx, done := f.router.Executor().Attach(ctx, "sso.refresh", address)
 	err = f.router.Propose(ctx, state.ConfigureEntry(&ssopb.Configure{Provider: p, Refresh: true}))
-	f.router.Audit(ctx, "sso.refresh", address, err)
+	done(err)
 	return err
 }

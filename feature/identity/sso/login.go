@@ -328,8 +328,9 @@ func (f *Feature) passTest(ctx context.Context, login auth.SAMLLogin) error {
 		return nil
 	}
 	ctx = operation.As(ctx, operation.Caller{Name: login.Tester, Surface: "web"})
+	ctx, done := f.router.Executor().Attach(ctx, "sso.test-passed", login.User.String())
 	err := f.router.Propose(ctx, state.ConfigureEntry(&ssopb.Configure{Tested: fingerprint}))
-	f.router.Audit(ctx, "sso.test-passed", login.User.String(), err)
+	done(err)
 	return err
 }
 

@@ -26,9 +26,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("sso.metadata", operation.Administrator, "Export the cluster's SAML SP metadata for the IdP. The first call creates the SP's key.", f.metadata),
 		operation.Change("sso.import", operation.Administrator, "Import the SAML IdP's metadata from a file or a URL.", f.importMetadata),
 		operation.Change("sso.test-login", operation.Administrator, "Create a URL for a SAML test login, which must pass before single sign-on can be enabled.", f.testLogin),
-		operation.Change("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable),
-		operation.Change("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable),
-		operation.Change("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery),
+		operation.Commit("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable),
+		operation.Commit("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable),
+		operation.Commit("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery),
 		operation.Change("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind),
 		operation.Change("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove),
 	}

@@ -33,7 +33,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		send,
 		operation.New("announcement.list", operation.Administrator, "List the announcements that are stored for offline users.", f.list),
-		operation.Change("announcement.withdraw", operation.Administrator, "Stop delivering a stored announcement. Users who have received it keep it.", f.withdraw),
+		operation.Commit("announcement.withdraw", operation.Administrator, "Stop delivering a stored announcement. Users who have received it keep it.", f.withdraw),
 	}
 }
 

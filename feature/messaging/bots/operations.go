@@ -32,14 +32,14 @@ var (
 func (f *Feature) Operations() []operation.Operation {
 	const admin = operation.Administrator
 	return []operation.Operation{
-		operation.Change("bot.create", admin, "Create a bot account, which sends messages and cannot log in. Disable or delete it like a user.", f.createBot),
+		operation.Commit("bot.create", admin, "Create a bot account, which sends messages and cannot log in. Disable or delete it like a user.", f.createBot),
 		operation.New("bot.list", admin, "List bot accounts with the last use and last error of their tokens.", f.listBots),
-		operation.Change("bot.token", admin, "Create a bot's token for POST /api/messages, and revoke its previous one.", f.createToken),
-		operation.Change("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken),
+		operation.Commit("bot.token", admin, "Create a bot's token for POST /api/messages, and revoke its previous one.", f.createToken),
+		operation.Commit("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken),
 		operation.Change("message.send", admin, "Send a message from a bot to a user or a room.", f.sendAsBot),
-		operation.Change("webhook.create", admin, "Create an incoming webhook URL that posts Slack and Mattermost payloads to a room or a user.", f.createWebhook),
+		operation.Commit("webhook.create", admin, "Create an incoming webhook URL that posts Slack and Mattermost payloads to a room or a user.", f.createWebhook),
 		operation.New("webhook.list", admin, "List incoming webhooks with their last use and last error.", f.listWebhooks),
-		operation.Change("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook),
+		operation.Commit("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook),
 	}
 }
 
@@ -180,7 +180,17 @@ func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webho
 	if room, ok := roomstate.Get(f.r.State(), target); ok && !rooms.ModeratorsMentionAll(room.Config) {
 		out.Warning = textNoMentions.Text()
 	}
-	return out, f.r.Propose(ctx, state.GrantEntry(c))
+	if !c.ByOwner {
+		return out, f.r.Propose(ctx, state.GrantEntry(c))
+	}
+
+	// The executor does not audit room owners, whose refusals could fill the log.
+	ctx, done := f.r.Executor().Attach(ctx, "webhook.create", c.Name+" to="+c.Target+" id="+c.Id)
+	if err := f.r.Propose(ctx, state.GrantEntry(c)); err != nil {
+		return nil, err
+	}
+	done(nil)
+	return out, nil
 }
 
 // WebhookID selects a webhook.

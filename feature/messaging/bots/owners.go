@@ -45,20 +45,17 @@ func (f *Feature) ownerCreate(ctx context.Context, in *roomWebhook) (*Webhook, e
 	if err != nil {
 		return nil, err
 	}
-	out, err := f.grantWebhook(ctx, &state.Credential{Name: in.Name, Account: operation.CallerOf(ctx).Name, Target: room, ByOwner: true})
-	if err == nil {
-		f.r.Audit(ctx, "webhook.create", in.Name+" to="+room+" id="+out.ID, nil)
-	}
-	return out, err
+	return f.grantWebhook(ctx, &state.Credential{Name: in.Name, Account: operation.CallerOf(ctx).Name, Target: room, ByOwner: true})
 }
 
 func (f *Feature) ownerRevoke(ctx context.Context, in *WebhookID) (*Done, error) {
 	if _, err := f.ownedRoom(ctx, state.Get(f.r.State(), in.AuditSubject()).GetTarget()); err != nil {
 		return nil, err
 	}
+	ctx, done := f.r.Executor().Attach(ctx, "webhook.revoke", in.AuditSubject())
 	out, err := f.revokeWebhook(ctx, in)
 	if err == nil {
-		f.r.Audit(ctx, "webhook.revoke", in.AuditSubject(), nil)
+		done(nil)
 	}
 	return out, err
 }

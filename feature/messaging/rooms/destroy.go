@@ -11,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 )
 
@@ -30,7 +31,7 @@ func (r *room) emptied(c *router.Ctx) {
 }
 
 // destroyRow deletes the room from the control log. It waits for writes in flight, which would otherwise reach the next room of this name.
-func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error)) {
+func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error), audit ...*log.Entry) {
 	if !r.row && r.writing+r.recording == 0 {
 		done(c, nil)
 		return
@@ -45,7 +46,7 @@ func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error)) {
 			r.row, r.ending = r.row && res.Err != nil, false
 			done(c, res.Err)
 			r.release(c)
-		}, state.DestroyEntry(r.jid))
+		}, append([]*log.Entry{state.DestroyEntry(r.jid)}, audit...)...)
 	}
 	r.written(c)
 }

@@ -41,6 +41,20 @@ type RoomsImported struct {
 	Outcomes []RoomOutcome `json:"outcomes"`
 }
 
+// AuditOutcome implements operation.Batch.
+func (r *RoomsImported) AuditOutcome() (detail string, err error) {
+	var refused []string
+	for _, o := range r.Outcomes {
+		if o.Code != "" {
+			refused = append(refused, o.Subject)
+		}
+	}
+	if len(refused) > 0 {
+		detail = fmt.Sprintf(" (%d refused: %s)", len(refused), strings.Join(refused, ", "))
+	}
+	return detail, nil
+}
+
 // RoomOutcome is what became of a row: "" is done, "conflict" that all of it was there.
 type RoomOutcome struct {
 	Subject string `json:"subject"`

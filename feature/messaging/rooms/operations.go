@@ -3,6 +3,7 @@ package rooms
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/log"
 	"muster/router"
 )
 
@@ -26,10 +28,10 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("room.configure", operation.Administrator, "Change a room's configuration. Options that are left out keep their values.", f.opConfigure),
 		operation.Change("room.create", operation.Administrator, "Create a persistent MUC room.", f.opCreate),
 		operation.Change("room.destroy", operation.Administrator, "Delete a room and its message archive permanently.", f.opDestroy),
-		operation.Change("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
-		operation.Change("room.add-group", operation.Administrator, "Make the present and future members of a user group members of a room.", f.opAddGroup),
-		operation.Change("room.remove-group", operation.Administrator, "Remove a user group from the members of a room.", f.opRemoveGroup),
-		operation.Change("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
+		operation.Commit("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
+		operation.Commit("room.add-group", operation.Administrator, "Make the present and future members of a user group members of a room.", f.opAddGroup),
+		operation.Commit("room.remove-group", operation.Administrator, "Remove a user group from the members of a room.", f.opRemoveGroup),
+		operation.Commit("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
 	}
 }
 
@@ -257,12 +259,15 @@ func (f *Feature) opDestroy(ctx context.Context, q *RoomName) (*Done, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, err = f.r.Call(ctx, room, askEnd, nil)
+	_, err = f.r.Call(ctx, room, askEnd, operation.Delegate(ctx))
 	return &Done{}, err
 }
 
 // endRoom ends a room for an administrator.
-func (f *Feature) endRoom(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func([]byte, error)) {
+	audit, _ := log.Decode(delegated) // empty before log.AtomicAudit
+	audit = slices.DeleteFunc(audit, func(e *log.Entry) bool { return e.Kind != log.AuditEntry })
+
 	f.in(c, func(c *router.Ctx, r *room) {
 		if !r.exists() {
 			reply(nil, fault.New(fault.NotFound, "room.destroy", r.jid.String(), "there is no such room"))
@@ -273,7 +278,7 @@ func (f *Feature) endRoom(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 				r.end(c, event{extra: destroyElement("", "", "")})
 			}
 			reply(nil, err)
-		})
+		}, audit...)
 	})
 }
 

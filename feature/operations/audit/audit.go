@@ -82,14 +82,11 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 		names[n.ID] = n.Name
 	}
 	out := &List{Notes: []Note{}}
-	audit.ScanBack(f.router.State(), 0, func(n audit.Event) bool {
+	audit.ScanAll(f.router.State(), 0, func(n audit.Event) bool {
 		if n.Time.Before(since) {
-			return false
+			return n.Number == 0 // a running operation can be older than the entries that follow
 		}
-		one := Note{Time: n.Time, Who: n.Actor, Through: n.Surface, Node: names[n.Node], Operation: n.Operation, Subject: n.Subject, Outcome: "done", From: n.From}
-		if n.Code != 0 {
-			one.Outcome = "refused: " + n.Text
-		}
+		one := Note{Time: n.Time, Who: n.Actor, Through: n.Surface, Node: names[n.Node], Operation: n.Operation, Subject: n.Subject, Outcome: outcome(n), From: n.From}
 		if q.Text == "" || strings.Contains(strings.ToLower(strings.Join([]string{one.Who, one.Operation, one.Subject, one.Outcome, one.From}, "\n")), strings.ToLower(q.Text)) {
 			if out.More = len(out.Notes) == limit; out.More {
 				return false
@@ -99,6 +96,18 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 		return true
 	})
 	return out, nil
+}
+
+func outcome(n audit.Event) string {
+	switch {
+	case n.Number == 0:
+		return "started"
+	case n.Interrupted:
+		return "interrupted: " + n.Text
+	case n.Code != 0:
+		return "refused: " + n.Text
+	}
+	return "done"
 }
 
 // moment reads a time as people write it: how long ago, or a day, or a time of a day.

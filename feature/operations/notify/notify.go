@@ -282,7 +282,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 		if err != nil {
 			failed++
 		}
-		f.recordTest(ctx, name, target, err == nil)
+		f.recordTest(operation.Aside(ctx), name, target, err == nil)
 		out.Steps = append(out.Steps, t.steps...)
 	}
 	switch {

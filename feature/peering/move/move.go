@@ -164,6 +164,11 @@ func (f *Feature) update(ctx context.Context, m *state.Move, change func(*state.
 
 // enter moves on to a phase. problem says why, if that is a failure.
 func (f *Feature) enter(ctx context.Context, m *state.Move, phase uint32, problem string) error {
+	finish := func(outcome error) { f.r.Audit(ctx, "move.finish", label(m), outcome) }
+	if phase == state.Done {
+		ctx, finish = f.r.Executor().Attach(ctx, "move.finish", label(m))
+	}
+
 	if err := f.update(ctx, m, func(m *state.Move) { m.Phase, m.Problem = phase, problem }); err != nil {
 		return err
 	}
@@ -173,7 +178,7 @@ func (f *Feature) enter(ctx context.Context, m *state.Move, phase uint32, proble
 			outcome = fault.New(fault.Gone, "move.finish", m.User, problem)
 		}
 		f.r.Logger().Info("move_ended", "user", m.User, "peer", m.PeerName, "incoming", m.Incoming, "phase", phaseNames[phase], "problem", problem)
-		f.r.Audit(ctx, "move.finish", label(m), outcome)
+		finish(outcome)
 	}
 	return nil
 }

@@ -167,6 +167,7 @@ func (f *Feature) cancel(ctx context.Context, in *Cancellation) (*Result, error)
 	}
 	if in.All {
 		state.EachActive(f.r.State(), func(m *state.Move) { names = append(names, m.User) })
+		operation.NameTargets(ctx, names)
 	}
 	out := &Result{Users: []string{}}
 	for _, name := range names {

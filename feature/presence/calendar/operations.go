@@ -26,7 +26,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](accountPassword, f.secretOwner),
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
-		operation.Change("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
+		operation.Commit("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
 	)
 }
 

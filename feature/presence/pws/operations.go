@@ -18,10 +18,10 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("application.list", operation.Reader, "List the application users of the Presence Web Service.", f.listApplications),
-		operation.Change("application.create", operation.Administrator, "Create an application user and show its generated password once. It can log in on behalf of any user.", f.createApplication),
-		operation.Change("application.password", operation.Administrator, "Replace an application user's password with a generated one, and end its sessions.", f.rotatePassword),
-		operation.Change("application.logout", operation.Administrator, "End an application's session, with its user sessions, endpoints and subscriptions.", f.logoutApplication),
-		operation.Change("application.delete", operation.Administrator, "Delete an application user and end its sessions.", f.deleteApplication),
+		operation.Commit("application.create", operation.Administrator, "Create an application user and show its generated password once. It can log in on behalf of any user.", f.createApplication),
+		operation.Commit("application.password", operation.Administrator, "Replace an application user's password with a generated one, and end its sessions.", f.rotatePassword),
+		operation.Commit("application.logout", operation.Administrator, "End an application's session, with its user sessions, endpoints and subscriptions.", f.logoutApplication),
+		operation.Commit("application.delete", operation.Administrator, "Delete an application user and end its sessions.", f.deleteApplication),
 		operation.New("pws.status", operation.Reader, "Show the callback endpoints of the Presence Web Service and their delivery errors.", f.status),
 		operation.New("pws.sessions", operation.HelpDesk, "List the sessions of the Presence Web Service.", f.listSessions),
 		operation.New("pws.subscriptions", operation.HelpDesk, "List the subscriptions of the Presence Web Service.", f.listSubscriptions),

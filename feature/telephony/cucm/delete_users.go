@@ -10,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/log"
 )
 
@@ -60,6 +61,12 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	users, more := former(f.r.State(), compliance.DeletionTime(f.r.State(), time.Now()).AddDate(0, 0, -in.Days))
 	out := &Forgotten{Users: users}
 	if in.Delete {
+		names := make([]string, len(users))
+		for i, u := range users {
+			names[i] = u.User
+		}
+		operation.NameTargets(ctx, names)
+
 		for done := 0; done < len(out.Users); done += forgetStep {
 			var entries []*log.Entry
 			for _, u := range out.Users[done:min(done+forgetStep, len(out.Users))] {

@@ -92,11 +92,12 @@ func (f *follower) applyGroups(ctx context.Context, stored, now []*state.Group) 
 			continue
 		}
 		if entries := groupEntries(f.r.State(), want); len(entries) > 0 {
-			if err := f.propose(ctx, entries...); err != nil {
+			audited, done := f.r.Executor().Attach(ctx, "group.put", want.Name)
+			if err := f.propose(audited, entries...); err != nil {
 				problems = append(problems, "the presence redundancy group "+g.Name+" cannot be applied: "+fault.Public(err))
 				continue
 			}
-			f.r.Audit(ctx, "group.put", want.Name, nil)
+			done(nil)
 		}
 		if !want.HA {
 			problems = append(problems, "high availability is off for the presence redundancy group "+g.Name+" in CUCM, so its users do not fail over")

@@ -27,7 +27,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sync.config", operation.Reader, "Show the service profiles, LDAP hosts and presence redundancy groups read from CUCM.", f.showConfig),
 		operation.New("sync.profile", operation.HelpDesk, "Show the CUCM service profile that applies to a user.", f.showProfile),
 		operation.Change("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now),
-		operation.Change("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
+		operation.Commit("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
 		operation.Change("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve),
 		operation.Change("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget),
 		operation.Change("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect),

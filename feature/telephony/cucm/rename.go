@@ -113,10 +113,14 @@ func (f *follower) decideAfterRenames(ctx context.Context, domain string, c cens
 func (f *follower) rename(ctx context.Context, all []rename) (done []rename, refused []refusal, err error) {
 	for part := range slices.Chunk(all, usersync.RenamesInRecord) {
 		var entries []*log.Entry
+		var subjects []string
 		for _, r := range part {
 			entries = append(entries, user.RenameEntry(r.From, r.To))
+			subjects = append(subjects, r.From+" "+r.To)
 		}
-		try, cancel := context.WithTimeout(ctx, writeTime)
+
+		audited, renamed := f.r.Executor().AttachEach(ctx, "user.rename", subjects)
+		try, cancel := context.WithTimeout(audited, writeTime)
 		results, err := f.r.Proposer().Propose(try, entries...)
 		cancel()
 		if err != nil {
@@ -128,7 +132,7 @@ func (f *follower) rename(ctx context.Context, all []rename) (done []rename, ref
 				continue
 			}
 			done = append(done, r)
-			f.r.Audit(ctx, "user.rename", r.From+" "+r.To, nil)
+			renamed(i, nil)
 		}
 		f.step(len(done))
 	}

@@ -90,8 +90,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sip.status", operation.Reader, "Show the state of SIP trunks and presence gateways on each node.", f.peers),
 		operation.New("sip.test", operation.HelpDesk, "Check this node's SIP listeners and send OPTIONS to each presence gateway.", f.testPeers),
 		operation.Change("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show),
-		operation.Change("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
-		operation.Change("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line),
+		operation.Commit("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
+		operation.Commit("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line),
 	}
 }
 

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// From cluster version 8:
+type Note_Phase int32
+
+const (
+	Note_END    Note_Phase = 0
+	Note_START  Note_Phase = 1
+	Note_COMMIT Note_Phase = 2
+)
+
+// Enum value maps for Note_Phase.
+var (
+	Note_Phase_name = map[int32]string{
+		0: "END",
+		1: "START",
+		2: "COMMIT",
+	}
+	Note_Phase_value = map[string]int32{
+		"END":    0,
+		"START":  1,
+		"COMMIT": 2,
+	}
+)
+
+func (x Note_Phase) Enum() *Note_Phase {
+	p := new(Note_Phase)
+	*p = x
+	return p
+}
+
+func (x Note_Phase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Note_Phase) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_audit_auditpb_audit_proto_enumTypes[0].Descriptor()
+}
+
+func (Note_Phase) Type() protoreflect.EnumType {
+	return &file_fsm_audit_auditpb_audit_proto_enumTypes[0]
+}
+
+func (x Note_Phase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Note_Phase.Descriptor instead.
+func (Note_Phase) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_audit_auditpb_audit_proto_rawDescGZIP(), []int{0, 0}
+}
+
 type Queued_Class int32
 
 const (
@@ -62,11 +112,11 @@ func (x Queued_Class) String() string {
 }
 
 func (Queued_Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_audit_auditpb_audit_proto_enumTypes[0].Descriptor()
+	return file_fsm_audit_auditpb_audit_proto_enumTypes[1].Descriptor()
 }
 
 func (Queued_Class) Type() protoreflect.EnumType {
-	return &file_fsm_audit_auditpb_audit_proto_enumTypes[0]
+	return &file_fsm_audit_auditpb_audit_proto_enumTypes[1]
 }
 
 func (x Queued_Class) Number() protoreflect.EnumNumber {
@@ -86,6 +136,12 @@ type Note struct {
 	Code          uint32                 `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`          // fault code; 0: success
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`           // error message
 	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`           // client IP address; written from cluster version 5
+	Id            string                 `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`               // of the action; empty: the note is a whole audit entry
+	Phase         Note_Phase             `protobuf:"varint,7,opt,name=phase,proto3,enum=muster.fsm.audit.Note_Phase" json:"phase,omitempty"`
+	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // the proposer does not know the outcome
+	Distance      uint32                 `protobuf:"varint,9,opt,name=distance,proto3" json:"distance,omitempty"`       // this and the next two: see audit.Commit
+	Entries       uint32                 `protobuf:"varint,10,opt,name=entries,proto3" json:"entries,omitempty"`
+	Enough        uint32                 `protobuf:"varint,11,opt,name=enough,proto3" json:"enough,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,13 +211,56 @@ func (x *Note) GetFrom() string {
 	return ""
 }
 
+func (x *Note) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Note) GetPhase() Note_Phase {
+	if x != nil {
+		return x.Phase
+	}
+	return Note_END
+}
+
+func (x *Note) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
+}
+
+func (x *Note) GetDistance() uint32 {
+	if x != nil {
+		return x.Distance
+	}
+	return 0
+}
+
+func (x *Note) GetEntries() uint32 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *Note) GetEnough() uint32 {
+	if x != nil {
+		return x.Enough
+	}
+	return 0
+}
+
 type NoteRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Note          *Note                  `protobuf:"bytes,1,opt,name=note,proto3" json:"note,omitempty"`
 	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	Surface       string                 `protobuf:"bytes,3,opt,name=surface,proto3" json:"surface,omitempty"`
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
-	Node          uint32                 `protobuf:"varint,5,opt,name=node,proto3" json:"node,omitempty"` // node that received the request
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`       // Unix nanoseconds
+	Node          uint32                 `protobuf:"varint,5,opt,name=node,proto3" json:"node,omitempty"`       // node that received the request
+	Applied       bool                   `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"` // a log entry of the action was accepted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -229,6 +328,13 @@ func (x *NoteRow) GetNode() uint32 {
 		return x.Node
 	}
 	return 0
+}
+
+func (x *NoteRow) GetApplied() bool {
+	if x != nil {
+		return x.Applied
+	}
+	return false
 }
 
 type CountRow struct {
@@ -666,19 +772,32 @@ var File_fsm_audit_auditpb_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"z\n" +
+	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"\xd7\x02\n" +
 	"\x04Note\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x12\n" +
-	"\x04from\x18\x05 \x01(\tR\x04from\"\x8d\x01\n" +
+	"\x04from\x18\x05 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\x122\n" +
+	"\x05phase\x18\a \x01(\x0e2\x1c.muster.fsm.audit.Note.PhaseR\x05phase\x12 \n" +
+	"\vinterrupted\x18\b \x01(\bR\vinterrupted\x12\x1a\n" +
+	"\bdistance\x18\t \x01(\rR\bdistance\x12\x18\n" +
+	"\aentries\x18\n" +
+	" \x01(\rR\aentries\x12\x16\n" +
+	"\x06enough\x18\v \x01(\rR\x06enough\"'\n" +
+	"\x05Phase\x12\a\n" +
+	"\x03END\x10\x00\x12\t\n" +
+	"\x05START\x10\x01\x12\n" +
+	"\n" +
+	"\x06COMMIT\x10\x02\"\xa7\x01\n" +
 	"\aNoteRow\x12*\n" +
 	"\x04note\x18\x01 \x01(\v2\x16.muster.fsm.audit.NoteR\x04note\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x18\n" +
 	"\asurface\x18\x03 \x01(\tR\asurface\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\rR\x04node\"\x9a\x01\n" +
+	"\x04node\x18\x05 \x01(\rR\x04node\x12\x18\n" +
+	"\aapplied\x18\x06 \x01(\bR\aapplied\"\x9a\x01\n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05notes\x18\x01 \x01(\x04R\x05notes\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
@@ -735,27 +854,29 @@ func file_fsm_audit_auditpb_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_audit_auditpb_audit_proto_rawDescData
 }
 
-var file_fsm_audit_auditpb_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_fsm_audit_auditpb_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_fsm_audit_auditpb_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_fsm_audit_auditpb_audit_proto_goTypes = []any{
-	(Queued_Class)(0), // 0: muster.fsm.audit.Queued.Class
-	(*Note)(nil),      // 1: muster.fsm.audit.Note
-	(*NoteRow)(nil),   // 2: muster.fsm.audit.NoteRow
-	(*CountRow)(nil),  // 3: muster.fsm.audit.CountRow
-	(*Queued)(nil),    // 4: muster.fsm.audit.Queued
-	(*QueueRow)(nil),  // 5: muster.fsm.audit.QueueRow
-	(*Batch)(nil),     // 6: muster.fsm.audit.Batch
-	(*Progress)(nil),  // 7: muster.fsm.audit.Progress
+	(Note_Phase)(0),   // 0: muster.fsm.audit.Note.Phase
+	(Queued_Class)(0), // 1: muster.fsm.audit.Queued.Class
+	(*Note)(nil),      // 2: muster.fsm.audit.Note
+	(*NoteRow)(nil),   // 3: muster.fsm.audit.NoteRow
+	(*CountRow)(nil),  // 4: muster.fsm.audit.CountRow
+	(*Queued)(nil),    // 5: muster.fsm.audit.Queued
+	(*QueueRow)(nil),  // 6: muster.fsm.audit.QueueRow
+	(*Batch)(nil),     // 7: muster.fsm.audit.Batch
+	(*Progress)(nil),  // 8: muster.fsm.audit.Progress
 }
 var file_fsm_audit_auditpb_audit_proto_depIdxs = []int32{
-	1, // 0: muster.fsm.audit.NoteRow.note:type_name -> muster.fsm.audit.Note
-	0, // 1: muster.fsm.audit.Queued.class:type_name -> muster.fsm.audit.Queued.Class
-	4, // 2: muster.fsm.audit.Batch.events:type_name -> muster.fsm.audit.Queued
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0, // 0: muster.fsm.audit.Note.phase:type_name -> muster.fsm.audit.Note.Phase
+	2, // 1: muster.fsm.audit.NoteRow.note:type_name -> muster.fsm.audit.Note
+	1, // 2: muster.fsm.audit.Queued.class:type_name -> muster.fsm.audit.Queued.Class
+	5, // 3: muster.fsm.audit.Batch.events:type_name -> muster.fsm.audit.Queued
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_audit_auditpb_audit_proto_init() }
@@ -768,7 +889,7 @@ func file_fsm_audit_auditpb_audit_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_audit_auditpb_audit_proto_rawDesc), len(file_fsm_audit_auditpb_audit_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,

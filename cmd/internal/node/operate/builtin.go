@@ -70,6 +70,9 @@ type trait func(*declaration)
 func changes(d *declaration)   { d.Changes = true }
 func sensitive(d *declaration) { d.Sensitive = true }
 
+// commits marks a change of one proposal, like operation.Commit.
+func commits(d *declaration) { d.Changes, d.Form = true, operation.Single }
+
 func auditedAs(name string) trait     { return func(d *declaration) { d.AuditName = name } }
 func produces(mediaType string) trait { return func(d *declaration) { d.MediaType = mediaType } }
 

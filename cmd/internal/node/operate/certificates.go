@@ -33,9 +33,9 @@ var (
 	CertsCheck = declare("certs.check", "POST /certificates/check", operation.Administrator, "Validate a certificate without installing it.",
 		withBody((*Operator).CheckCertificate))
 	CertsInstall = declare("certs.install", "POST /certificates", operation.Administrator, "Install a server certificate on one node or all nodes. Connections stay open.",
-		withBody((*Operator).InstallCertificate), changes)
+		withBody((*Operator).InstallCertificate), commits)
 	CertsForget = declare("certs.forget", "DELETE /certificates", operation.Administrator, "Revert to the certificate files named in musterd.yaml.",
-		(*Operator).forgetCertificate, changes)
+		(*Operator).forgetCertificate, commits)
 	CertsReload = declare("certs.reload", "POST /certificates/reload", operation.Administrator, "Reload this node's certificate files.",
 		plain((*Operator).ReloadCertificates), changes)
 )

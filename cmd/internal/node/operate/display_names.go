@@ -12,7 +12,7 @@ import (
 
 // UserName changes the names of existing users.
 var UserName = declare("user.name", "POST /users/names", operation.Administrator, "Change display names and email addresses in bulk.",
-	withBatch((*Operator).setNames), changes)
+	withBatch((*Operator).setNames), commits)
 
 // setNames writes all changes in one record.
 func (o *Operator) setNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {

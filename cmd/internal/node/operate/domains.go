@@ -15,12 +15,12 @@ var (
 	DomainList = declare("domain.list", "GET /domains", operation.Reader, "List the IM domains.",
 		plain((*Operator).domains))
 	DomainAdd = declare("domain.add", "PUT /domains/{name}", operation.Administrator, "Add an IM domain.",
-		(*Operator).addDomain, changes, command(Command{
+		(*Operator).addDomain, commits, command(Command{
 			Parameters: []Parameter{{Name: "domain", Help: "Domain name."}},
 			Done:       "%[1]s was added; the server certificate must cover it",
 		}))
 	DomainRemove = declare("domain.remove", "DELETE /domains/{name}", operation.Administrator, "Remove an IM domain that has no users.",
-		(*Operator).removeDomain, changes, command(Command{
+		(*Operator).removeDomain, commits, command(Command{
 			Parameters: []Parameter{{Name: "domain", Help: "Domain name."}},
 			Done:       "%[1]s was removed",
 		}))

@@ -16,9 +16,9 @@ var (
 	GroupShow = declare("group.show", "GET /groups/{name}", operation.Reader, "Show a redundancy group.",
 		(*Operator).showGroup)
 	GroupPut = declare("group.put", "PUT /groups/{name}", operation.Administrator, "Create or change a redundancy group.",
-		(*Operator).putGroup, changes)
+		(*Operator).putGroup, commits)
 	GroupRemove = declare("group.remove", "DELETE /groups/{name}", operation.Administrator, "Remove a redundancy group.",
-		(*Operator).removeGroup, changes, command(Command{
+		(*Operator).removeGroup, commits, command(Command{
 			Help:       "Remove an empty redundancy group.",
 			Parameters: []Parameter{{Name: "name", Help: "Name of the group."}},
 			Done:       "group %[1]s removed",

@@ -17,7 +17,7 @@ var (
 	HAStatus = declare("ha.status", "GET /ha", operation.Reader, "Show failover states, reasons and history.",
 		plain((*Operator).HA))
 	HAFailover = declare("ha.failover", "POST /ha/{node}/failover", operation.Administrator, "Fail a node's users over to their backup nodes.",
-		(*Operator).failover, changes, command(Command{
+		(*Operator).failover, commits, command(Command{
 			Help:       "Fail over a node's users to their backup nodes. They stay there until you run muster ha fallback.",
 			Parameters: []Parameter{{Name: "node", Help: "Name of the node."}},
 			Done:       "%[1]s is failed over; muster ha fallback %[1]s brings its users back",

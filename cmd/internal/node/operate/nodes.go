@@ -19,13 +19,13 @@ var (
 	NodeList = declare("node.list", "GET /nodes", operation.Reader, "List the nodes.",
 		plain((*Operator).Nodes))
 	NodeToken = declare("node.token", "POST /tokens", operation.Administrator, "Create a join token for a new node.",
-		(*Operator).NewToken, changes)
+		(*Operator).NewToken, commits)
 	NodeRemove = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Drain a node's uploaded files and remove it permanently. While the drain is running, the answer is 429: repeat the request.",
 		(*Operator).RemoveNode, changes)
 	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites.",
-		(*Operator).setSite, changes)
+		(*Operator).setSite, commits)
 	PublisherMove = declare("publisher.move", "PUT /publisher/{name}", operation.Administrator, "Make a node the publisher.",
-		(*Operator).movePublisher, changes, command(Command{
+		(*Operator).movePublisher, commits, command(Command{
 			Help:       "Make another node the publisher.",
 			Parameters: []Parameter{{Name: "node", Help: "Name of the new publisher."}},
 			Done:       "%[1]s is the publisher",

@@ -27,9 +27,9 @@ var (
 			Done:       "%[1]s: stop requested",
 		}))
 	OverrideSet = declare("override.set", "POST /override", operation.Administrator, "Start a node's services although their startup gates are closed.",
-		(*Operator).override, changes)
+		(*Operator).override, commits)
 	OverrideEnd = declare("override.end", "DELETE /override", operation.Administrator, "End the override of a node's startup gates.",
-		(*Operator).endOverride, changes)
+		(*Operator).endOverride, commits)
 )
 
 var serviceParameters = []Parameter{{Name: "name", Help: "Name of the service."}, {Name: "node", Help: "Name of the node (default: this node)."}}

@@ -20,9 +20,9 @@ var (
 	SettingsGet = declare("settings.get", "GET /settings/{name}", operation.Reader, "Show a setting. The ETag is that of the cluster value, or of the given node's value.",
 		(*Operator).getSetting)
 	SettingsSet = declare("settings.set", "PUT /settings/{name}", operation.Administrator, "Change a setting.",
-		(*Operator).setSetting, changes)
+		(*Operator).setSetting, commits)
 	SettingsReset = declare("settings.reset", "DELETE /settings/{name}", operation.Administrator, "Reset a setting to its default.",
-		(*Operator).resetSetting, changes)
+		(*Operator).resetSetting, commits)
 )
 
 func (o *Operator) listSettings(ctx context.Context, in *adminapi.OnNode) ([]adminapi.Setting, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/auth"
+	"muster/cmd/internal/node/audittrail"
 	"muster/edges/http/adminapi"
 	roster "muster/feature/contacts/roster/state"
 	bots "muster/feature/identity/bots/state"
@@ -30,11 +31,11 @@ var (
 	UserShow = declare("user.show", "GET /users/{user}", operation.HelpDesk, "Show a user with sessions and logins.",
 		(*Operator).showUser)
 	UserCreate = declare("user.create", "POST /users", operation.Administrator, "Create users.",
-		withBatch((*Operator).CreateUsers), changes)
+		withBatch((*Operator).CreateUsers), commits)
 	UserChange = declare("user.change", "PATCH /users/{user}", operation.HelpDesk, "Change a user. The fields admin and directory require the administrator role.",
-		(*Operator).changeUser, changes)
+		(*Operator).changeUser, commits)
 	UserDelete = declare("user.delete", "DELETE /users/{user}", operation.Administrator, "Delete a user. The account can be restored for account.deleted_retention.",
-		(*Operator).deleteUser, changes)
+		(*Operator).deleteUser, commits)
 	RosterImport = declare("roster.import", "POST /contacts", operation.Administrator, "Create mutual roster subscriptions.",
 		withBatch((*Operator).ImportPairs), changes)
 )
@@ -340,7 +341,8 @@ func (b *batch) add(i int, entries ...*log.Entry) {
 // run proposes the entries and returns what became of each subject: its first error.
 func (b *batch) run(ctx context.Context, o *Operator) ([]adminapi.Outcome, error) {
 	if len(b.entries) > 0 {
-		res, err := o.propose(ctx, b.entries...)
+		refusals, _ := b.outcomes().AuditOutcome()
+		res, err := o.propose(audittrail.WithRefusals(ctx, refusals), b.entries...)
 		if err != nil {
 			return nil, err
 		}
@@ -350,6 +352,10 @@ func (b *batch) run(ctx context.Context, o *Operator) ([]adminapi.Outcome, error
 			}
 		}
 	}
+	return b.outcomes(), nil
+}
+
+func (b *batch) outcomes() adminapi.Outcomes {
 	out := make([]adminapi.Outcome, len(b.subjects))
 	for i, s := range b.subjects {
 		out[i].Subject = s
@@ -357,5 +363,5 @@ func (b *batch) run(ctx context.Context, o *Operator) ([]adminapi.Outcome, error
 			out[i].Code, out[i].Text = fault.CodeOf(err).String(), fault.Public(err)
 		}
 	}
-	return out, nil
+	return out
 }
