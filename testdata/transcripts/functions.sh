@@ -65,8 +65,11 @@ original() { PATH=${ORIGIN:+$ORIGIN:}$PATH "$@"; }
 launch() {
 	original start "$1" && ready "$1" || return
 	[ -n "${ORIGIN:-}" ] || return 0
-	stop "$1" && start "$1" && ready "$1" && await "on $1 muster cluster version raise"
+	stop "$1" && start "$1" && ready "$1" && await "on $1 newest"
 }
+
+# newest: raises the cluster version, unless $ORIGIN already has the newest one.
+newest() { muster cluster version raise || muster cluster version --json | jq -e '.version == .newest'; }
 
 # cluster N [DOMAIN [NODE-NAME]]: starts node N as a new cluster.
 cluster() {
