@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -102,12 +103,16 @@ func (c *backupCreateCmd) tidy(a *app, status adminapi.Status) error {
 		return fault.New(fault.Forbidden, "backup", dir.Path, "the backup was written, but old backups remain: "+fault.Explain(err))
 	}
 
-	left, err := backupstore.Backups(a.ctx, dir)
-	if len(left) > c.Keep {
-		fmt.Fprintf(a.errs, "%d backups remain in %s: --keep deletes only this cluster's files from muster backup DIRECTORY. "+
+	explainRemaining(a.ctx, a.errs, dir, c.Keep)
+	return nil
+}
+
+// explainRemaining says why a directory has more backups than --keep. That is only advice, so it cannot fail.
+func explainRemaining(ctx context.Context, w io.Writer, dir backupstore.Directory, keep int) {
+	if left, err := backupstore.Backups(ctx, dir); err == nil && len(left) > keep {
+		fmt.Fprintf(w, "%d backups remain in %s: --keep deletes only this cluster's files from muster backup DIRECTORY. "+
 			"muster backup list says why stored backups are retained, and muster backup delete deletes one\n", len(left), dir.Path)
 	}
-	return err
 }
 
 // checkComplete fails if the backup that the node has just written lacks uploaded files.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"muster/internal/fault"
 	"muster/internal/outside"
@@ -91,11 +90,11 @@ func (c *uploadCopier) attach(ctx context.Context, to backupstore.Store, name ba
 // copyAll copies uploaded files to the backup store, and lists each in s.Stored or s.Omitted. It first stores a list of
 // their IDs (the index), so that the retention policy does not delete them as unreferenced.
 func (c *uploadCopier) copyAll(ctx context.Context, to backupstore.Store, index string, all []Upload, s *segment) error {
-	var ids strings.Builder
+	var ids []string
 	for _, u := range all {
-		ids.WriteString(poolID(c.key, u) + "\n")
+		ids = append(ids, poolID(c.key, u))
 	}
-	if err := to.Put(ctx, PoolOf(c.key).Index(index), int64(ids.Len()), strings.NewReader(ids.String())); err != nil {
+	if err := backupstore.WriteIndex(ctx, to, PoolOf(c.key).Index(index), ids); err != nil {
 		return err
 	}
 	for _, u := range all {

@@ -55,12 +55,13 @@ func (c chainReader) from(b backupstore.Base) *chainReader {
 	return &c
 }
 
-func (c *chainReader) broken(name string) error {
+// brokenAt returns the error for a lost part of the log after a backup, which is restorable until a time.
+func brokenAt(name string, b backupstore.Base, until time.Time) error {
 	defect := textChainLost.Text(name)
-	if c.until.IsZero() {
-		defect = textChainAfterBase.Text(defect, moment(time.Unix(c.base.From-1, 0)))
+	if until.IsZero() {
+		defect = textChainAfterBase.Text(defect, moment(time.Unix(b.From-1, 0)))
 	}
-	return &brokenChain{defect, c.until}
+	return &brokenChain{defect, until}
 }
 
 // next returns the next archive segment, or nil after the last one. If part of the archive is missing or damaged, the
@@ -72,13 +73,13 @@ func (c *chainReader) next(ctx context.Context) (*segment, error) {
 	case len(c.needs) == 0:
 		return nil, nil
 	case c.needs[0].Lost:
-		return nil, c.broken(c.needs[0].Name)
+		return nil, brokenAt(c.needs[0].Name, c.base, c.until)
 	}
 
 	g := c.needs[0].Segment
 	s, err := readSegment(ctx, c.store, c.key, g)
 	if lostObject(err) {
-		return nil, c.broken(g.Name())
+		return nil, brokenAt(g.Name(), c.base, c.until)
 	} else if err != nil {
 		return nil, err
 	}

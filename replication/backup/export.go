@@ -147,10 +147,18 @@ func (e *exporter) writeWithUploads(to io.Writer, in Input, machines Machines) (
 	set := &UploadSet{Count: original.Count, Bytes: original.Bytes}
 	e.m.Format, e.m.Uploads = formatUploads, set
 	return e.write(to, func(w io.Writer) error {
+		lost, omitted := 0, in.omissions(e.meter.ctx, &original)
 		err := inspect(e.control, machines.Control, func(control *fsm.Machine) error {
-			return machines.Uploads.each(control, func(u Upload) error { return e.embed(w, u) })
+			return machines.Uploads.each(control, func(u Upload) error {
+				before := set.Omitted
+				err := e.embed(w, u)
+				if set.Omitted > before && !omitted.Excuse(poolID(e.pool.key, u)) {
+					lost++
+				}
+				return err
+			})
 		})
-		if lost := set.Omitted - original.Omitted; err == nil && lost > 0 && !in.AllowMissing {
+		if err == nil && lost > 0 && !in.AllowMissing {
 			return fault.New(fault.BadRequest, "backup.export", in.Path, fmt.Sprintf(
 				"%d of %d uploaded files are missing or damaged in the directory %s; --allow-missing-files exports everything else", lost, set.Count, original.Pool))
 		}

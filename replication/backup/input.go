@@ -7,9 +7,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
@@ -90,4 +92,25 @@ func (in Input) decrypt(ctx context.Context, r io.Reader, passphrase pki.Secret)
 		return nil, nil, nil, errNeedsPool
 	}
 	return o, m, clusterKey, nil
+}
+
+// omissions returns the uploaded files that a stored backup has left out. A restore must work without the catalog, and
+// then has only their number.
+func (in Input) omissions(ctx context.Context, set *UploadSet) backupstore.Omissions {
+	counted := backupstore.Omissions{Count: set.Omitted}
+	if set.Omitted == 0 || in.pool() == nil {
+		return counted
+	}
+	files, catalog, err := backupstore.Inventory(ctx, in.pool())
+	i := slices.IndexFunc(files, func(b backupfile.File) bool { return b.Name == filepath.Base(in.Path) })
+	if err != nil || i < 0 {
+		return counted
+	}
+
+	receipt, _ := catalog.Receipt(files[i])
+	listed, err := receipt.Omissions(ctx, in.pool())
+	if err != nil || listed.Count != set.Omitted {
+		return counted
+	}
+	return listed
 }

@@ -16,13 +16,18 @@ import (
 
 func (h *history) inspect(s backupstore.Store) map[string]backupstore.Damage {
 	h.t.Helper()
+	found := h.findings(s, string(pass))
+	h.check(found.Failure)
+	return found.Damaged
+}
+
+func (h *history) findings(s backupstore.Store, passphrase string) backupstore.Findings {
+	h.t.Helper()
 	ctx := h.t.Context()
 	v, err := backupstore.NewSurvey(ctx, s, backupstore.Owner{Name: "acme", ID: h.id.ClusterID}, PoolOf(h.id.ClusterKey))
 	h.check(err)
-	h.check(v.List(ctx))
-	found, err := h.a.Inspect(ctx, s, v, string(pass))
-	h.check(err)
-	_, err = v.RecordInspection(ctx, s, h.id.ClusterID, found)
+	found := h.a.Inspect(ctx, s, v, passphrase)
+	_, _, err = v.RecordInspection(ctx, s, h.id.ClusterID, found)
 	h.check(err)
 	return found
 }
@@ -131,9 +136,9 @@ func TestBackupAndVerificationReadSSTablesOnce(t *testing.T) {
 	}
 
 	s := &watched{Store: h.dir}
-	_, err := h.storeTo(s)
+	name, err := h.storeTo(s)
 	h.check(err)
-	h.check(h.a.VerifyRest(t.Context(), s, string(pass)))
+	h.check(h.a.VerifyRest(t.Context(), s, string(pass), name))
 	if s.count != 2 {
 		t.Errorf("%d transfers of 2 SSTables", s.count)
 	}

@@ -9,28 +9,31 @@ import (
 )
 
 // A copy of a repository in use has each directory as of another moment. Its head may be ahead of its segments, and
-// its segments ahead of its pool.
+// its segments ahead of its pool. Only the modification time of a directory tells that from the loss of a file, so in
+// any other kind of store, whatever is missing is lost.
 
 // longestCopy is the most that a restore leaves out without being asked to.
 const longestCopy = time.Hour
 
 // endOfCopy returns the last restore point that such a copy has completely, and the first object that it lacks. That is
-// "" if the log's end is complete. A gap before the end is damage, which the replay reports.
+// "" if the log's end is complete. Any other gap is damage, which the replay reports.
 func (c *chainReader) endOfCopy(ctx context.Context, uploads bool) (end backupstore.Point, lacks string, err error) {
-	if len(c.needs) == 0 {
+	dir, local := c.store.(backupstore.Directory)
+	if !local || len(c.needs) == 0 {
 		return end, "", nil
 	}
 
 	complete := c.needs
 	if last := c.needs[len(c.needs)-1]; last.Lost {
-		if last.Role != backupstore.LogSegment || len(c.chain) == 0 || last.Before != c.chain[len(c.chain)-1] {
+		atEnd := last.Role == backupstore.LogSegment && len(c.chain) > 0 && last.Before == c.chain[len(c.chain)-1]
+		if !atEnd || !dir.Predates(last.Name, c.head.Written) {
 			return end, "", nil
 		}
 		complete, lacks = c.needs[:len(c.needs)-1], last.Name
 	}
 
 	if uploads {
-		i, file, err := c.firstUncopiedUpload(ctx, complete)
+		i, file, err := c.firstUncopiedUpload(ctx, dir, complete)
 		if err != nil {
 			return end, "", err
 		}
@@ -54,30 +57,26 @@ func (c *chainReader) endOfCopy(ctx context.Context, uploads bool) (end backupst
 	return end, lacks, nil
 }
 
-// firstUncopiedUpload returns the first segment that lacks an uploaded file, if the pool is older than the log: it
-// then also lacks the index of the last segment with files. A file that is missing otherwise must not cost the
-// messages after it.
-func (c *chainReader) firstUncopiedUpload(ctx context.Context, log []backupstore.Need) (first int, file string, _ error) {
-	pool, older := PoolOf(c.key), false
-	for i, n := range slices.Backward(log) {
-		s, err := readSegment(ctx, c.store, c.key, n.Segment)
+// firstUncopiedUpload returns the first segment within longestCopy of the log's end that is newer than the copy of the
+// pool, and the uploaded file that shows it. A file that is missing otherwise must not cost the messages after it.
+func (c *chainReader) firstUncopiedUpload(ctx context.Context, dir backupstore.Directory, log []backupstore.Need) (int, string, error) {
+	oldest := c.head.Point.Time().Add(-longestCopy).Unix()
+	for i, n := range log {
+		if max(n.Segment.After, c.base.From) < oldest {
+			continue
+		}
+		s, err := readSegment(ctx, dir, c.key, n.Segment)
 		if err != nil {
 			return 0, "", err
 		}
-		if len(s.Stored) > 0 && !older {
-			if indexed, err := backupstore.Exists(ctx, c.store, pool.Index(n.Segment.IndexName())); indexed || err != nil {
-				return 0, "", err
-			}
-			older = true
-		}
 
+		archived := time.Unix(max(s.lastPoint().To, n.Segment.After)+1, 0)
 		for _, id := range s.Stored {
-			if copied, err := backupstore.Exists(ctx, c.store, pool.Object(id)); err != nil {
-				return 0, "", err
-			} else if !copied {
-				first, file = i, pool.Object(id)
+			file := PoolOf(c.key).Object(id)
+			if copied, err := backupstore.Exists(ctx, dir, file); err != nil || !copied && dir.Predates(file, archived) {
+				return i, file, err
 			}
 		}
 	}
-	return first, file, nil
+	return 0, "", nil
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -42,6 +43,7 @@ func TestRestoreOfALiveCopy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		segments      []int // that the copy lacks, counted from the end
 		upload, index bool  // whether it lacks those of the third from the end
+		deleted       bool  // they are missing because they were deleted afterwards
 		lost          int   // seconds; negative: the restore fails
 	}{
 		"complete":                  {},
@@ -49,7 +51,9 @@ func TestRestoreOfALiveCopy(t *testing.T) {
 		"only the backup":           {segments: []int{1, 2, 3, 4}, lost: 4},
 		"the pool is behind":        {upload: true, index: true, lost: 3},
 		"both":                      {segments: []int{1}, upload: true, index: true, lost: 3},
-		"a lost file costs nothing": {upload: true},
+		"a lost file costs nothing": {upload: true, index: true, deleted: true},
+		"the index is ahead":        {upload: true, lost: 3},
+		"the end was deleted":       {segments: []int{1}, deleted: true, lost: -1},
 		"a gap":                     {segments: []int{2}, lost: -1},
 		"a gap before the end":      {segments: []int{1, 3}, lost: -1},
 	} {
@@ -69,6 +73,11 @@ func TestRestoreOfALiveCopy(t *testing.T) {
 			}
 			if tc.index {
 				h.remove("muster-files-*/index/log-*")
+			}
+			if tc.deleted { // the test's clock is ahead of the file system's
+				for _, file := range []string{files[0], filepath.Join(h.dir.Path, upload)} {
+					h.check(os.Chtimes(filepath.Dir(file), time.Time{}, h.now.Add(time.Second)))
+				}
 			}
 
 			r, err := h.restoreLatest(base, false)

@@ -15,6 +15,9 @@ var (
 	textOlderPassphrase = phrase.New("backup.older-passphrase", "%s was written with an older passphrase than this one, which opens %s; use the passphrase that was stored at the time")
 	textNewerPassphrase = phrase.New("backup.newer-passphrase", "%s was written after the passphrase was changed; this older passphrase opens %s. Use the newer passphrase, or name that file and pass --until")
 
+	textPostponed    = phrase.New("backup.postponed", "files that have changed in the repository are still being read")
+	textUnverifiable = phrase.New("backup.unverifiable", "the stored passphrase does not open this backup; run muster backup write")
+
 	textChainLost      = phrase.New("backup.chain.lost", "%s is missing or damaged")
 	textChainAfterBase = phrase.New("backup.chain.after-base", "%s, directly after the full backup of %s")
 	textChainBroken    = phrase.New("backup.chain.broken", "%s; the last restorable moment is %s")

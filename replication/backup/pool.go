@@ -1,14 +1,13 @@
 package backup
 
 import (
-	"bufio"
 	"context"
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"strings"
 
@@ -80,10 +79,7 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 	}
 	size, err := j.finalizeManifest()
 	if err == nil {
-		err = j.writeReceipt(to, name, size)
-	}
-	if err == nil {
-		err = backupstore.Write(ctx, to, name, size, j.write)
+		err = j.storeFile(to, name, size)
 	}
 	return &j.m.Manifest, writeFault(err)
 }
@@ -91,17 +87,25 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 // receiptsSince is the cluster version from which the nodes of a shared directory never write the same name.
 const receiptsSince log.ClusterVersion = 7
 
-func (j *job) writeReceipt(to backupstore.Store, backup string, size int64) error {
+// storeFile stores the backup's receipt, its file and its checksum.
+func (j *job) storeFile(to backupstore.Store, backup string, size int64) error {
+	ctx := j.meter.ctx
 	if j.version < receiptsSince {
-		return nil
+		return backupstore.Write(ctx, to, backup, size, j.write)
 	}
 
 	r := j.receipt
 	r.Backup, r.Size, r.Linked = backup, size, j.m.Continued != nil
-	if j.m.Uploads != nil {
-		r.Omitted = j.m.Uploads.Omitted
+	if err := r.Write(ctx, to, j.omitted); err != nil {
+		return err
 	}
-	return r.Write(j.meter.ctx, to)
+
+	sum := crc32.NewIEEE()
+	err := backupstore.Write(ctx, to, backup, size, func(w io.Writer) error { return j.write(io.MultiWriter(w, sum)) })
+	if err == nil {
+		_ = backupstore.WriteChecksum(ctx, to, backup, sum.Sum32()) // the backup exists, and its passphrase can verify it
+	}
+	return err
 }
 
 // fillPool stores the backup's SSTables and uploaded files. The index comes first: it protects them from expiry, also
@@ -138,11 +142,7 @@ func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) 
 		}
 	}
 
-	err = to.ExtendLocks(ctx, j.receipt.Pool.Index(backup), pool.reused)
-	if errors.Is(err, backupstore.ErrUnlocked) { // a backup with a shorter lock is better than none
-		j.receipt.Unlocked = true
-		return nil
-	}
+	j.receipt.Lock, err = to.ExtendLocks(ctx, j.receipt.Pool.Index(backup), pool.reused)
 	return err
 }
 
@@ -160,13 +160,7 @@ func (j *job) writeIndex(to backupstore.Store, backup string, control fsm.Reader
 	}
 
 	j.receipt.Pool, j.receipt.IndexSum = PoolOf(key), backupstore.IndexSum(ids)
-	return backupstore.Write(j.meter.ctx, to, PoolOf(key).Index(backup), int64(len(ids))*(backupstore.IDSize+1), func(w io.Writer) error {
-		out := bufio.NewWriter(w) // Flush returns the first write error
-		for _, id := range ids {
-			fmt.Fprintln(out, id)
-		}
-		return out.Flush()
-	})
+	return backupstore.WriteIndex(j.meter.ctx, to, PoolOf(key).Index(backup), ids)
 }
 
 func (j *job) storeUploads(pool *poolWriter, control fsm.Reader) error {
@@ -176,13 +170,14 @@ func (j *job) storeUploads(pool *poolWriter, control fsm.Reader) error {
 	}
 	set.Pool = string(PoolOf(pool.key))
 	return j.src.Machines.Uploads.each(control, func(u Upload) error {
-		done := j.meter.done + u.Size
-		err := pool.ensure(ctx, poolID(pool.key, u), u.Size, func(w io.Writer) error {
+		id, done := poolID(pool.key, u), j.meter.done+u.Size
+		err := pool.ensure(ctx, id, u.Size, func(w io.Writer) error {
 			_, err := j.src.OpenUpload.fetch(ctx, io.MultiWriter(w, j.meter), u)
 			return err
 		})
 		if unreadable(err) {
 			set.omit(err)
+			j.omitted = append(j.omitted, id)
 		} else if err != nil {
 			return err
 		}
@@ -196,7 +191,7 @@ func (b *unpacked) readPool(in Input, control fsm.Reader, uploads Uploads) error
 	pool, from := PoolOf(b.key), in.pool()
 	var lost []string // names of the first few missing or damaged files, for the error message
 	set := b.m.Uploads
-	missing := -set.Omitted
+	missing, omitted := 0, in.omissions(b.meter.ctx, set)
 	b.meter.total -= set.Bytes
 	set.Count, set.Bytes = 0, 0 // count again, because replaying the archived log may have added or deleted files
 	_ = uploads.each(control, func(u Upload) error { set.Count, set.Bytes = set.Count+1, set.Bytes+u.Size; return nil })
@@ -210,7 +205,7 @@ func (b *unpacked) readPool(in Input, control fsm.Reader, uploads Uploads) error
 			err = b.poolReader(in).read(b.meter.ctx, id, func(r io.Reader) error { return b.sink.put(io.TeeReader(r, b.meter), u) })
 		}
 		switch {
-		case lostObject(err) && b.omitted[id]:
+		case lostObject(err) && (b.omitted[id] || omitted.Excuse(id)):
 		case lostObject(err):
 			if missing++; len(lost) < 3 {
 				lost = append(lost, pool.Object(id))

@@ -83,9 +83,6 @@ func openPool(ctx context.Context, s backupstore.Store, id *pki.Identity, receip
 func (p *poolWriter) survey(ctx context.Context, clusterID string) error {
 	pool := PoolOf(p.key)
 	v, err := backupstore.NewSurvey(ctx, p.store, backupstore.Owner{ID: clusterID}, pool)
-	if err == nil {
-		err = v.List(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -100,8 +97,9 @@ func (p *poolWriter) survey(ctx context.Context, clusterID string) error {
 		return nil
 	}
 	receipt, recorded := v.Receipt(v.Backups[i])
+	omitted, _ := receipt.Omissions(ctx, p.store) // without their IDs, no uploaded file counts as lost
 	return v.Needs(ctx, v.Backups[i], backupstore.OnlyBackup, func(n backupstore.Need) error {
-		storedUpload := n.Role == backupstore.UploadedFile && recorded && receipt.Omitted == 0
+		storedUpload := n.Role == backupstore.UploadedFile && recorded && omitted.IDs != nil && !omitted.Excuse(path.Base(n.Name))
 		if n.Lost && (n.Role == backupstore.SSTable || storedUpload) {
 			p.lost[path.Base(n.Name)] = true
 		}
@@ -125,20 +123,21 @@ func (p *poolWriter) has(id string, size int64) bool {
 	return p.sizes[id] == sealedSize(size) && !p.damaged[id]
 }
 
-// reusable reports whether the pool has an intact object. It reads the object: no listing shows a changed bit.
-func (p *poolWriter) reusable(ctx context.Context, id string, size int64) (bool, error) {
-	if listed := p.has(id, size); !listed || p.checked[id] {
-		return listed, nil
+// examine returns the verdict on the pool's copy of an object. It reads the object: no listing shows a changed bit.
+func (p *poolWriter) examine(ctx context.Context, id string, size int64) verdict {
+	switch {
+	case !p.has(id, size):
+		return damaged
+	case p.checked[id]:
+		return intact
 	}
 
-	err := poolReader{store: p.store, key: p.key}.authenticate(ctx, id)
-	if err != nil { // also if it is only unreadable: that must not stop all later backups
-		return false, ctx.Err()
+	v := verdictOf(poolReader{store: p.store, key: p.key}.authenticate(ctx, id))
+	if v == intact {
+		p.checked[id] = true
+		p.reused = append(p.reused, PoolOf(p.key).Object(id))
 	}
-
-	p.checked[id] = true
-	p.reused = append(p.reused, PoolOf(p.key).Object(id))
-	return true, nil
+	return v
 }
 
 // checkRoom refuses SSTables that do not all fit into a directory. A part of them would only take the archived log's space.
@@ -157,10 +156,11 @@ func (p *poolWriter) checkRoom(tables []sstable) error {
 }
 
 // ensure stores the size bytes that content writes, unless the pool has them. Replacing a lost object also repairs the
-// earlier backups that share it.
+// earlier backups that share it. An unreadable one is stored again too, but does not count as a repair.
 func (p *poolWriter) ensure(ctx context.Context, id string, size int64, content func(io.Writer) error) error {
-	if ok, err := p.reusable(ctx, id, size); ok || err != nil {
-		return err
+	found := p.examine(ctx, id, size)
+	if found == intact || ctx.Err() != nil {
+		return ctx.Err()
 	}
 
 	err := backupstore.Write(ctx, p.store, PoolOf(p.key).Object(id), sealedSize(size), func(w io.Writer) error { return sealObject(w, p.key, id, content) })
@@ -168,7 +168,7 @@ func (p *poolWriter) ensure(ctx context.Context, id string, size int64, content 
 		return err
 	}
 
-	if _, existed := p.sizes[id]; existed || p.lost[id] {
+	if _, existed := p.sizes[id]; found == damaged && (existed || p.lost[id]) {
 		p.receipt.Replaced++
 	}
 	p.receipt.Added += sealedSize(size)

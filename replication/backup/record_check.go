@@ -34,9 +34,13 @@ func filesDamage(err error) error {
 func (a *Archiver) RecordCheck(ctx context.Context, s backupstore.Store, name, passphrase string, outcome error) (shown bool, err error) {
 	_, catalog, err := backupstore.Inventory(ctx, s)
 	i := slices.IndexFunc(catalog.Bases, func(b backupstore.Base) bool { return b.Backup == name })
-	if err != nil || i < 0 {
+	if err != nil || i < 0 && outcome != nil {
 		return false, err
 	}
+	if i < 0 {
+		return false, a.clearUnlinked(ctx, s, catalog, name)
+	}
+
 	base, result := catalog.Bases[i], Classify(outcome)
 	if result == backupfile.Unchecked || result == backupfile.Locked && base.Passphrase != a.Fingerprint(passphrase) {
 		return false, nil
@@ -67,4 +71,15 @@ func (a *Archiver) RecordCheck(ctx context.Context, s backupstore.Store, name, p
 	v.Damaged = damaged
 	err = v.Write(ctx, s, base.Timeline.ClusterID())
 	return err == nil && base.Timeline.Of(a.identity.ClusterID) && a.Status().Store == s.String(), err
+}
+
+// clearUnlinked deletes the recorded damage of a backup that no archived log continues.
+func (a *Archiver) clearUnlinked(ctx context.Context, s backupstore.Store, catalog backupstore.Catalog, name string) error {
+	v, err := catalog.ReadVerification(ctx, s, a.identity.ClusterID)
+	if _, known := v.Damaged[name]; err != nil || !known {
+		return err
+	}
+
+	delete(v.Damaged, name)
+	return v.Write(ctx, s, a.identity.ClusterID)
 }

@@ -134,7 +134,7 @@ type replayer struct {
 	target   target
 	states   [2]*replayState
 	report   LogReport
-	files    *verifier // checks each segment's uploaded files; if nil, only files that exist at the restored time are read, after the replay
+	files    *poolReader // checks each segment's uploaded files; if nil, only files that exist at the restored time are read, after the replay
 
 	restored *fsm.View     // the control log's state at the requested time; nil until the replay passes that time
 	later    *laterChanges // of the records after that time
@@ -159,7 +159,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 		}
 	}
 	if b.omitted = map[string]bool{}; allFiles {
-		r.files = &verifier{poolReader: b.poolReader(in), intact: map[string]bool{}}
+		r.files = new(b.poolReader(in))
 	}
 	defer r.close()
 	for i, open := range []OpenMachine{machines.Control, machines.Message}[:len(b.m.parts())] {
@@ -184,8 +184,8 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 	return err
 }
 
-// allowForCopy moves the target of a restore back to the last complete second. A verification stays strict, because it
-// cannot tell a copy from a repository that has lost its last segments.
+// allowForCopy moves the target of a restore back to the last complete second. A verification stays strict: its
+// caller can still repeat the copy.
 func (r *replayer) allowForCopy(ctx context.Context, in Input) error {
 	if !r.restoring() {
 		return nil
@@ -274,10 +274,16 @@ func (r *replayer) noteFiles(ctx context.Context, s *segment) error {
 	if r.files == nil {
 		return nil
 	}
-	if err := r.files.files(ctx, s.Stored, 0); err != nil || r.files.damage.Problem == "" {
-		return err
+
+	for _, id := range s.Stored {
+		if err := r.files.authenticate(ctx, id); lostObject(err) {
+			problem := textChainLost.Text(PoolOf(r.key).Object(id))
+			return filesDamage(replayFault("the uploaded file " + problem + "; muster restore --allow-missing-files restores everything else"))
+		} else if err != nil {
+			return err
+		}
 	}
-	return filesDamage(replayFault("the uploaded file " + r.files.damage.Problem + "; muster restore --allow-missing-files restores everything else"))
+	return nil
 }
 
 // apply applies one archived record. Before a log's first record after the requested time, it saves that log's state as

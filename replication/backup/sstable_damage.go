@@ -45,10 +45,3 @@ func (a *Archiver) spreadDamage(ctx context.Context, s backupstore.Store, bases 
 		}
 	}
 }
-
-func lostIndex(err error) bool { return lostObject(err) || errors.Is(err, backupstore.ErrBadIndex) }
-
-// indexDamage describes a deduplicated backup without a valid index. Nothing shows that its SSTables exist.
-func indexDamage(clusterKey pki.Secret, backup string) backupstore.Damage {
-	return backupstore.Damage{Problem: textChainLost.Text(PoolOf(clusterKey).Index(backup)), Broken: true}
-}

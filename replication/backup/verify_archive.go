@@ -1,286 +1,106 @@
 package backup
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"io"
-	"path"
 	"slices"
 
-	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/replication/pki"
 )
 
-// Bounds of the earlier backup files that a verification reads, from the latest back. Each of them may be a whole copy
-// of the database.
-const (
-	earlierBytes = 1 << 30  // after which it opens no further file
-	openingCost  = 16 << 20 // bytes that a file counts in addition, for deriving its key
-)
-
-// Verify checks the integrity of this cluster's retained log archive, its latest full backups, their uploaded files, and
-// the SSTables of all backups that the log continues.
-// It unpacks nothing, so it needs no disk space.
+// Verify reads everything that the restores from this cluster's backups need. It unpacks nothing, so it needs no disk
+// space.
 //
-// It writes the result, including any damage found, to the backup store. An error means that no result was stored.
+// It writes the result, including any damage found, to the backup store. After an error, the verification stays due.
 func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase string) error {
-	return a.verify(ctx, s, passphrase, map[string]bool{})
+	return a.VerifyRest(ctx, s, passphrase, "")
 }
 
-// VerifyRest is Verify right after a full backup. It leaves out the shared files that the backup has read.
-func (a *Archiver) VerifyRest(ctx context.Context, s backupstore.Store, passphrase string) error {
-	pool, base := PoolOf(a.identity.ClusterKey), a.Status().Base.Backup
-	v, err := backupstore.NewSurvey(ctx, s, backupstore.Owner{ID: a.identity.ClusterID}, pool)
-	if err == nil {
-		err = v.List(ctx)
-	}
-	if err != nil {
-		return err
-	}
-
-	reused, begun := map[string]bool{}, v.Objects[pool.Index(base)].Modified
-	for _, b := range v.Backups {
-		receipt, recorded := v.Receipt(b) // a release that writes none reads nothing
-		if b.Name != base || !recorded || receipt.Omitted > 0 {
-			continue
-		}
-		err = v.Needs(ctx, b, backupstore.OnlyBackup, func(n backupstore.Need) error {
-			if !n.Lost && v.Objects[n.Name].Modified.Before(begun) {
-				reused[path.Base(n.Name)] = true
-			}
-			return nil
-		})
-	}
-	if err != nil {
-		return err
-	}
-	return a.verify(ctx, s, passphrase, reused)
-}
-
-// filesToRead selects the latest base backup, and earlier ones within earlierBytes.
-func (a *Archiver) filesToRead(latestFirst []backupfile.File, catalog backupstore.Catalog, latest string) map[string]bool {
-	selected, bytes := map[string]bool{latest: true}, int64(0)
-	for _, b := range latestFirst {
-		base, _ := catalog.BaseOf(b.Name)
-		if base.Timeline.Of(a.identity.ClusterID) && !selected[b.Name] && bytes < earlierBytes {
-			selected[b.Name] = true
-			bytes += b.Bytes + openingCost
-		}
-	}
-	return selected
-}
-
-// verify takes the IDs of pooled objects that are known to be intact.
-func (a *Archiver) verify(ctx context.Context, s backupstore.Store, passphrase string, intact map[string]bool) error {
-	key, status := a.identity.ClusterKey, a.Status()
-	backups, catalog, err := backupstore.Inventory(ctx, s)
-	if err != nil {
-		return err
-	}
-	before, err := catalog.ReadVerification(ctx, s, a.identity.ClusterID)
-	if err != nil {
-		return err
-	}
+// VerifyRest is Verify right after the full backup written. It leaves out the shared files that this backup has read.
+func (a *Archiver) VerifyRest(ctx context.Context, s backupstore.Store, passphrase, written string) error {
 	now, err := a.now()
 	if err != nil {
 		return err
 	}
-	result := backupstore.Verification{Time: now, Base: status.Base.Backup, Damaged: map[string]backupstore.Damage{}}
-	selected := a.filesToRead(backups, catalog, status.Base.Backup)
-	for _, t := range catalog.Timelines(a.identity.ClusterID) {
-		chain, err := openChain(ctx, s, key, t)
-		if err != nil {
-			return err
-		}
-		bases := catalog.BasesOf(t, chain.head)
-		for i, b := range bases {
-			v := verifier{poolReader: poolReader{s, key, true}, intact: intact}
-			if err := v.segments(ctx, chain.from(b), bases[i+1:]); err != nil {
-				return err
-			}
-			earlier, suspect := before.Damaged[b.Backup]
-			if earlier.Unpacked || b.Passphrase != a.Fingerprint(passphrase) { // it cannot be checked again
-				if earlier.Broken && earlier.Until.IsZero() {
-					v.damage = earlier
-				}
-			} else if suspect || selected[b.Backup] {
-				if err := v.base(ctx, b, passphrase); err != nil {
-					return err
-				}
-			}
-			if err := v.sstables(ctx, b.Backup); err != nil {
-				return err
-			}
-			if v.damage.Problem != "" {
-				result.Damaged[b.Backup] = v.damage
-			}
-		}
-	}
-	if _, catalog, err = backupstore.Inventory(ctx, s); err != nil {
-		return err
-	}
-	current, err := catalog.ReadVerification(ctx, s, a.identity.ClusterID)
+	pool, latest := PoolOf(a.identity.ClusterKey), a.Status().Base.Backup
+	v, err := backupstore.NewSurvey(ctx, s, backupstore.Owner{ID: a.identity.ClusterID}, pool)
 	if err != nil {
 		return err
 	}
-	for name, d := range current.Damaged {
-		_, found := result.Damaged[name]
-		checked := !d.Listed && d.Found.After(before.Damaged[name].Found) // manually, meanwhile
-		onlyListed := d.Listed && !found
-		if checked || onlyListed {
-			result.Damaged[name] = d
-		}
+	before, err := v.ReadVerification(ctx, s, a.identity.ClusterID)
+	if err != nil {
+		return err
 	}
-	return result.Write(ctx, s, a.identity.ClusterID)
-}
-
-// verifier looks for damage in one full backup and in the log that was archived after that backup.
-type verifier struct {
-	poolReader
-	intact map[string]bool // results by ID: backups share files, and each is read once
-	damage backupstore.Damage
-}
-
-// segments checks the archive segments after a full backup, and their uploaded files. It stops at the time of the next
-// full backup, later[0], if there is one.
-func (v *verifier) segments(ctx context.Context, chain *chainReader, later []backupstore.Base) error {
-	for len(later) == 0 || chain.until.Unix() < later[0].From {
-		s, err := chain.next(ctx)
-		if broken, ok := errors.AsType[*brokenChain](err); ok {
-			v.damage = backupstore.Damage{Problem: broken.Error(), Broken: true, Until: broken.until}
-			return nil
-		}
-		if s == nil {
-			return err
-		}
-		if err := v.files(ctx, s.Stored, 0); err != nil {
-			return err
-		}
+	reused, err := reusedBy(ctx, v, pool, written)
+	if err != nil {
+		return err
 	}
-	return nil
-}
 
-// files checks the integrity of the backed-up uploaded files with the given IDs. The last argument is the number of
-// files that the backup left out; that many may be missing without counting as damage.
-func (v *verifier) files(ctx context.Context, ids []string, omitted int64) error {
-	for _, id := range ids {
-		if v.intact[id] {
-			continue
-		}
-		name := PoolOf(v.key).Object(id)
-		switch err := v.authenticate(ctx, id); {
-		case err == nil:
-			v.intact[id] = true
-		case lostObject(err) && omitted > 0: // the pool may have a damaged copy of a file that was left out
-			omitted--
-		case lostObject(err):
-			v.lost(name)
-		default:
-			return err
-		}
+	j := a.newJudge(s, v, passphrase)
+	j.pool.mark = true
+	j.doubts = func(n backupstore.Need) bool { return !reused[n.Name] }
+	found := j.run(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	return nil
+
+	if own := v.Own(); latest == "" && len(own) > 0 { // no log is archived
+		latest = own[0].Name
+	}
+	result := backupstore.Verification{Time: now, Base: latest, Damaged: found.Damaged}
+	if found.Failure != nil {
+		result.Time, result.Base = before.Time, before.Base
+	}
+	for name, d := range result.Damaged {
+		d.Found = cmp.Or(before.Damaged[name].Found, now)
+		result.Damaged[name] = d
+	}
+
+	err = a.addStandingDamage(ctx, s, before, found)
+	if err == nil {
+		err = result.Write(ctx, s, a.identity.ClusterID)
+	}
+	return cmp.Or(found.Failure, err)
 }
 
-// index returns the IDs in a backup's index that belong to SSTables, or else the others.
-func (v *verifier) index(ctx context.Context, backup string, sstables bool) (ids []string, err error) {
-	err = backupstore.ReadIndex(ctx, v.store, PoolOf(v.key).Index(backup), func(id string) {
-		if isSSTableID(id) == sstables {
-			ids = append(ids, id)
-		}
+// reusedBy returns the names of the shared files that a backup has read instead of storing them.
+func reusedBy(ctx context.Context, v *backupstore.Survey, pool backupstore.Pool, backup string) (map[string]bool, error) {
+	reused, begun := map[string]bool{}, v.Objects[pool.Index(backup)].Modified
+	i := slices.IndexFunc(v.Backups, func(b backupfile.File) bool { return b.Name == backup })
+	if i < 0 {
+		return reused, nil
+	}
+	receipt, recorded := v.Receipt(v.Backups[i])
+	if !recorded { // a release that writes none reads nothing
+		return reused, nil
+	}
+
+	return reused, v.Needs(ctx, v.Backups[i], backupstore.OnlyBackup, func(n backupstore.Need) error {
+		checked := n.Role == backupstore.SSTable || n.Role == backupstore.UploadedFile && receipt.Omitted == 0
+		reused[n.Name] = checked && v.Objects[n.Name].Modified.Before(begun)
+		return nil
 	})
-	return ids, err
 }
 
-// sstables checks the pooled SSTables of a backup, whatever its passphrase.
-func (v *verifier) sstables(ctx context.Context, backup string) error {
-	if pooled, err := backupstore.Deduplicated(ctx, v.store, backup); err != nil || !pooled {
-		return err
-	}
-	ids, err := v.index(ctx, backup, true)
-	if lostIndex(err) || err == nil && len(ids) == 0 {
-		v.damage = indexDamage(v.key, backup)
-		return nil
-	} else if err != nil {
-		return err
-	}
-	var lost []string
-	for _, id := range ids {
-		if _, known := v.intact[id]; !known {
-			err := v.authenticate(ctx, id)
-			if err != nil && !lostObject(err) {
-				return err
-			}
-			v.intact[id] = err == nil
-		}
-		if !v.intact[id] {
-			lost = append(lost, id)
-		}
-	}
-	if err := lostSSTables(v.key, lost...); err != nil && !v.damage.Unpacked {
-		v.damage = backupstore.Damage{Problem: fault.Explain(err), Broken: true}
-	}
-	return nil
-}
-
-func (v *verifier) lost(name string) {
-	if v.damage.Problem == "" {
-		v.damage.Problem = textChainLost.Text(name)
-	}
-}
-
-func (v *verifier) base(ctx context.Context, b backupstore.Base, passphrase string) error {
-	m, err := authenticate(ctx, v.store, b.Backup, passphrase)
-	if lostObject(err) || fault.Is(err, fault.BadRequest) {
-		v.damage = backupstore.Damage{Problem: fault.Explain(err), Broken: true}
-		return nil
-	}
+// addStandingDamage adds to found the recorded damage that a verification has not disproved. before is the record from
+// its start.
+func (a *Archiver) addStandingDamage(ctx context.Context, s backupstore.Store, before backupstore.Verification, found backupstore.Findings) error {
+	_, catalog, err := backupstore.Inventory(ctx, s)
 	if err != nil {
 		return err
 	}
-	if m.Deduplicated() { // the index is not authenticated, but expiry and verification rely on it
-		listed, err := v.index(ctx, b.Backup, true)
-		if err != nil && !lostIndex(err) {
-			return err
-		}
-		if !slices.EqualFunc(m.sstables(folders{}), listed, func(t sstable, id string) bool { return t.id == id }) {
-			v.damage = indexDamage(v.key, b.Backup)
-		}
-	}
-	if m.Uploads == nil {
-		return nil
-	}
-	ids, err := v.index(ctx, b.Backup, false)
-	if lostIndex(err) {
-		v.lost(PoolOf(v.key).Index(b.Backup))
-	} else if err != nil {
-		return err
-	}
-	return v.files(ctx, ids, m.Uploads.Omitted)
-}
 
-// authenticate checks a backup's integrity by decrypting all of it, and returns its manifest. It writes nothing to
-// disk.
-func authenticate(ctx context.Context, s backupstore.Store, name, passphrase string) (*sealedManifest, error) {
-	r, _, err := s.Get(ctx, name)
-	if err != nil {
-		return nil, err
+	current, err := catalog.ReadVerification(ctx, s, a.identity.ClusterID)
+	for name, d := range current.Damaged {
+		meanwhile := d.Found.After(before.Damaged[name].Found)
+		inUnopenedFile := found.Unknown[name] != nil && d.Broken && d.Until.IsZero()
+		switch {
+		case d.Unpacked:
+			found.Damaged[name] = d.Worse(found.Damaged[name])
+		case d.Listed, meanwhile, inUnopenedFile, found.Unfinished(name):
+			found.Damaged[name] = found.Damaged[name].Worse(d)
+		}
 	}
-	defer r.Close()
-	o, err := newOpener(r, pki.Secret(passphrase))
-	if err != nil {
-		return nil, err
-	}
-	m, err := readManifest(o)
-	if err != nil {
-		return nil, err
-	}
-	return m, drain(ctx, o)
-}
-
-func drain(ctx context.Context, r io.Reader) error {
-	_, err := io.Copy(&meter{ctx: ctx}, r)
 	return err
 }

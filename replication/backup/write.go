@@ -88,6 +88,7 @@ type job struct {
 	meter      *meter
 	version    log.ClusterVersion
 	receipt    backupstore.Receipt // of a stored backup
+	omitted    []string            // pool IDs of the uploaded files that it has left out
 }
 
 // start creates a backup job and checkpoints the state stores. The caller must close the job even if start fails.

@@ -41,6 +41,7 @@ var repositoryObjects = []struct {
 	{"verification", "muster-log/verified/*", false},
 	{"link", "muster-log/bases/*", true},
 	{"receipt", "muster-repository/catalog/receipt_*", true},
+	{"checksum", "muster-repository/catalog/checksum_*", true},
 	{"record", "muster-repository/catalog/*", true},
 	{"ID", "muster-repository/id/*", true},
 }
@@ -236,9 +237,8 @@ func TestLostSSTableFailsTheCheck(t *testing.T) {
 	})
 }
 
-func TestBucketRefusesBackupRequests(t *testing.T) { nodetest.Run(t, testBucketRefusesBackupRequests) }
-
-func testBucketRefusesBackupRequests(t *testing.T) {
+// newBucketLab backs up to a bucket with Object Lock.
+func newBucketLab(t *testing.T) (*damageLab, *buckettest.Store) {
 	l, s3 := newLab(t, "local"), buckettest.New(t)
 	s3.Lock(time.Hour)
 	l.admin("POST", "/operations/backup.secret", `{"secret":"secret"}`)
@@ -246,12 +246,25 @@ func testBucketRefusesBackupRequests(t *testing.T) {
 	l.set("backup.destination", s3.Address)
 	store, err := backupstore.Open(backupstore.Remote{URL: s3.Address, AccessKey: s3.Key, Secret: "secret"})
 	l.check(err)
-	defer store.Close()
-	d := newDamageLab(l, store)
-	defer d.Kill()
+	t.Cleanup(store.Close)
+	return newDamageLab(l, store), s3
+}
+
+func TestBucketRefusesBackupRequests(t *testing.T) { nodetest.Run(t, testBucketRefusesBackupRequests) }
+
+func testBucketRefusesBackupRequests(t *testing.T) {
+	d, s3 := newBucketLab(t)
+	defer func() { d.Kill() }()
 	d.work()
 
 	s3.Deny(func(r *nethttp.Request) bool { return r.URL.Query().Has("retention") })
+	d.storeBackup()
+	list := d.admin("POST", "/operations/backup.list", "{}")
+	if alarms := d.backups().Alarms(); len(alarms) > 0 || !strings.Contains(list, "s3:GetObjectRetention") {
+		t.Errorf("with a key that cannot tell whether the bucket has locks: %v, %s", alarms, list)
+	}
+
+	s3.Deny(func(r *nethttp.Request) bool { return r.URL.Query().Has("retention") && r.Method == nethttp.MethodPut })
 	d.storeBackup()
 	d.awaitBackupAlarm("backup-unlocked")
 
@@ -266,10 +279,44 @@ func testBucketRefusesBackupRequests(t *testing.T) {
 	d.await("the alarm stays", func() bool { return len(d.backups().Alarms()) == 0 })
 
 	s3.Deny(func(r *nethttp.Request) bool { return strings.HasPrefix(r.URL.Query().Get("prefix"), "muster-files") })
+	time.Sleep(70 * time.Second)
+	if !d.backupsCurrent() {
+		t.Error("a failed listing fails the check at once")
+	}
+	d.Kill()
+	d.restart(d.o.Config)
+	time.Sleep(15 * time.Second)
+	if !d.backupsCurrent() {
+		t.Error("the check fails before the first inspection has ended")
+	}
+
+	time.Sleep(10 * time.Minute)
 	d.await("a pool that cannot be listed counts as intact", func() bool { return !d.backupsCurrent() })
 	if d.told(0) {
 		t.Errorf("a refusal counts as damage: %v", d.backups().Alarms())
 	}
 	s3.Deny(nil)
 	d.await("the check does not recover", d.backupsCurrent)
+}
+
+func TestListingFailsAfterABackup(t *testing.T) { nodetest.Run(t, testListingFailsAfterABackup) }
+
+func testListingFailsAfterABackup(t *testing.T) {
+	d, s3 := newBucketLab(t)
+	defer d.Kill()
+	d.work()
+
+	written := false
+	s3.Deny(func(r *nethttp.Request) bool {
+		written = written || r.Method == nethttp.MethodPut && strings.HasSuffix(r.URL.Path, ".mbk")
+		return written && strings.HasPrefix(r.URL.Query().Get("prefix"), "muster-repository/catalog")
+	})
+	d.check(d.backups().WriteNow(""))
+	d.awaitBackupAlarm("cannot be deleted") // a failure of the backup itself would take precedence
+
+	s3.Deny(nil)
+	if stored := d.objects()["backup"]; len(stored) != 2 {
+		t.Errorf("stored %v", stored)
+	}
+	d.check(d.restores(time.Time{}, 1))
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -151,5 +152,33 @@ func TestBackupVolumeWarnsBeforeItIsFull(t *testing.T) {
 		if alarms := r.backups().Alarms(); len(alarms) > 0 {
 			t.Errorf("the advice does not help: %v", alarms)
 		}
+	})
+}
+
+func TestChangedBitWithoutLogArchiving(t *testing.T) {
+	withLossRig(t, func(t *testing.T, r lossRig) {
+		r.must(config.SetEntry("backup.log_interval", "0s", 0))
+		time.Sleep(5 * time.Second)
+		r.command("backup.write", map[string]any{"passphrase": "not the stored one"})
+		time.Sleep(10 * time.Second)
+		awaitBackupHealth(t, "", r.machine)
+
+		name := backupfile.Latest(r.backups().Folders(t.Context()))[0].Name
+		file := filepath.Join(r.folder, name)
+		flip := func() {
+			info, _ := os.Stat(file)
+			content, _ := os.ReadFile(file)
+			content[len(content)/2] ^= 1
+			if err := errors.Join(os.WriteFile(file, content, 0o600), os.Chtimes(file, time.Time{}, info.ModTime())); err != nil {
+				t.Fatal(err)
+			}
+		}
+		flip()
+		r.command("backup.write", nil)
+		r.awaitAlarm(name + " is missing or damaged")
+
+		flip()
+		r.command("backup.check", map[string]any{"name": name, "passphrase": "not the stored one"})
+		awaitBackupHealth(t, "", r.machine)
 	})
 }

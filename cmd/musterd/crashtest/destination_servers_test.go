@@ -63,7 +63,7 @@ func (g *growth) minioDestination(n *node) destination {
 	}
 	proxy := cutproxy.New(g.t, address)
 	return destination{proxy, "http://" + proxy.Address + "/" + bucket + "/muster", []string{"--s3-key", key, "--secret-file", g.file("secret", secret)}, func() {
-		locks, index := map[string]time.Time{}, ""
+		locks, written, index := map[string]time.Time{}, map[string]time.Time{}, ""
 		for o := range s3.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{Recursive: true}) {
 			g.check(o.Err)
 			mode, until, err := s3.GetObjectRetention(ctx, bucket, o.Key, "")
@@ -71,6 +71,7 @@ func (g *growth) minioDestination(n *node) destination {
 				g.t.Fatalf("%s is not locked: %v", o.Key, err)
 			}
 			locks[path.Base(o.Key)] = *until
+			written[path.Base(o.Key)] = o.LastModified
 			if strings.HasSuffix(o.Key, ".mbk.txt") {
 				index = max(index, o.Key)
 			}
@@ -82,10 +83,18 @@ func (g *growth) minioDestination(n *node) destination {
 		defer object.Close()
 		ids, err := io.ReadAll(object)
 		g.check(err)
+		extended := 0
 		for id := range strings.FieldsSeq(string(ids)) {
+			if written[id].Before(written[path.Base(index)].Truncate(time.Second)) {
+				extended++
+			}
 			if want := locks[path.Base(index)].Truncate(time.Second); locks[id].Before(want) {
 				g.t.Errorf("%s is locked until %v, and its backup until %v", id, locks[id], want)
 			}
+		}
+		g.t.Logf("%d SSTables are older than their backup", extended)
+		if extended == 0 {
+			g.t.Error("no lock needed an extension")
 		}
 	}}
 }

@@ -32,8 +32,8 @@ var (
 		"A full backup found shared files missing or damaged, and stored them again from the running node. The alarm clears after 24 hours.",
 		"Check the backup storage, its lifecycle rules and cleanup scripts. `backup-damaged` reports any backup that is still affected.")
 	alarmUnlocked = monitor.DeclareAlarm("backup-unlocked", monitor.Warning,
-		"The S3 bucket is versioned, and the server refused to show or extend the Object Lock of the shared files that the latest backup reuses. The backup restores, but these files may lose their lock before it does.",
-		"Grant the access key `s3:GetObjectRetention` and, with Object Lock, `s3:PutObjectRetention`. The next full backup clears the alarm.")
+		"The S3 bucket has Object Lock, and the server refused to extend the lock of the shared files that the latest backup reuses. The backup restores, but these files may lose their lock before it does.",
+		"Grant the access key `s3:GetObjectRetention` and `s3:PutObjectRetention`. The next full backup clears the alarm.")
 	alarmSpace = monitor.DeclareAlarm("backup-space", monitor.Warning,
 		"The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
 		"`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume.")
@@ -56,7 +56,7 @@ var (
 	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so a restore to an earlier time may be impossible. Copy them back, or accept each loss with muster backup delete")
 	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no scheduled backups there. Mount the storage or, if the repository is lost, run muster backup init")
 	reasonRepaired    = phrase.New("alarm.backup-repaired", "%s has replaced missing or damaged shared files (%d) in %s. Check the storage, which may lose others")
-	reasonUnlocked    = phrase.New("alarm.backup-unlocked", "the Object Lock of the files that %s reuses in %s could not be read or extended. Grant s3:GetObjectRetention and s3:PutObjectRetention")
+	reasonUnlocked    = phrase.New("alarm.backup-unlocked", "the Object Lock of the files that %s reuses in %s could not be extended. Grant s3:GetObjectRetention and s3:PutObjectRetention")
 	reasonSpace       = phrase.New("alarm.backup-space", "%s has %d MB left for backups, and each takes about %d MB. Delete manual backups with muster backup delete, or lower backup.retention for scheduled ones; muster backup list says what is retained")
 	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
 	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+

@@ -92,7 +92,8 @@ type Feature struct {
 	wakeInspect              jobs.Signal
 	reinspect                atomic.Bool // an inspection is due ahead of its time
 	inspected                atomic.Pointer[inspection]
-	registering              chan struct{} // a lock that is held while waiting for quorum
+	verdictDue               atomic.Pointer[time.Time] // from when the latest backup needs a new verdict; nil: not from this node
+	registering              chan struct{}             // a lock that is held while waiting for quorum
 
 	mu     sync.Mutex
 	ctx    context.Context // of the job; nil: it does not run

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/storage/backupstore"
 )
 
 // TestLatest: a backup is due since the clock showed its time, today or yesterday.
@@ -42,6 +43,24 @@ func TestDestinations(t *testing.T) {
 	} {
 		if err := checkDestination(text); (err == nil) != ok {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestWorseDamagePrevails(t *testing.T) {
+	ascending := []backupstore.Damage{
+		{Problem: "an uploaded file"},
+		{Problem: "a late segment", Broken: true, Until: time.Unix(2, 0)},
+		{Problem: "an early segment", Broken: true, Until: time.Unix(1, 0)},
+		{Problem: "an SSTable", Broken: true},
+	}
+	for i, found := range ascending {
+		for j, recorded := range ascending {
+			known := map[string]backupstore.Damage{"a.mbk": found}
+			addDamage(known, backupstore.Verification{Damaged: map[string]backupstore.Damage{"a.mbk": recorded}})
+			if got := known["a.mbk"].Problem; got != ascending[max(i, j)].Problem {
+				t.Errorf("%s and %s: got %s", found.Problem, recorded.Problem, got)
+			}
 		}
 	}
 }

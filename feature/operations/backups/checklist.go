@@ -32,14 +32,18 @@ type evidence struct {
 // Unfinished returns what the installation checklist lacks: "" if backups are scheduled, current and include uploads,
 // every scheduled node answers without a backup alarm, and a backup that is still stored has passed verification.
 func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
-	switch s, expected := f.freshness(); {
+	switch {
 	case len(state.Scheduled(f.r.State())) == 0:
 		return textUnscheduled.Text(), nil
 	case f.guarded():
 		return textUnconfirmed.Text(), nil
-	case expected && (s.stopped != "" || f.overdue(s) || f.unsound() != ""):
-		return reasonStale.Text(s.location, f.cause(s)), nil
 	}
+	if s, expected := f.freshness(); expected {
+		if why := f.problem(s); why != "" {
+			return reasonStale.Text(s.location, why), nil
+		}
+	}
+
 	answers, verified := f.r.CallNodes(ctx, askVerified, nil), false
 	for _, n := range state.Scheduled(f.r.State()) {
 		if f.storesUploads() && !setFiles.Get(f.r.State(), n.ID) {
@@ -83,7 +87,7 @@ func (f *Feature) answerVerified([]byte) []byte {
 }
 
 // anyVerified reports whether one of this cluster's backups has passed a manual or a scheduled verification. The latter
-// covers the backup that was the latest at its time, which expires after all earlier ones. It skips a backup with another passphrase.
+// covers the backup that was the latest at its time, which expires after all earlier ones. It does not decrypt one with another passphrase.
 func (f *Feature) anyVerified(files []backupfile.File) bool {
 	var scheduled time.Time
 	var fingerprint uint32

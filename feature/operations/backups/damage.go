@@ -71,9 +71,20 @@ func (f *Feature) saveDamage() {
 
 // unrecordedDamage returns the damage that this node has found, whether or not the repository records it.
 func (f *Feature) unrecordedDamage() map[string]backupstore.Damage {
-	damaged := f.checkedDamage()
-	maps.Copy(damaged, f.lastInspection().damaged)
+	damaged, last := f.checkedDamage(), f.lastInspection()
+	addDamage(damaged, backupstore.Verification{Damaged: last.Damaged})
+	if f.logState().since.IsZero() { // no archiver reads the result of the verification
+		addDamage(damaged, last.recorded)
+	}
 	return damaged
+}
+
+// addDamage adds a result's findings, except where a worse one is known.
+func addDamage(known map[string]backupstore.Damage, v backupstore.Verification) {
+	for name, d := range v.Damaged {
+		d.Found = cmp.Or(d.Found, v.Time)
+		known[name] = d.Worse(known[name])
+	}
 }
 
 func (f *Feature) checkedDamage() map[string]backupstore.Damage {
@@ -99,14 +110,8 @@ func (f *Feature) forgetDeleted(ctx context.Context) {
 // knownDamage adds what the repository records.
 func (f *Feature) knownDamage() map[string]backupstore.Damage {
 	damaged := f.unrecordedDamage()
-	if f.logState().since.IsZero() {
-		return damaged
-	}
-
-	v := f.host.Archiver().Status().Verification
-	for name, d := range v.Damaged {
-		d.Found = cmp.Or(d.Found, v.Time)
-		damaged[name] = d
+	if !f.logState().since.IsZero() {
+		addDamage(damaged, f.host.Archiver().Status().Verification)
 	}
 	return damaged
 }

@@ -83,7 +83,6 @@ func (f *Feature) noteExpiry(ctx context.Context, out backupstore.Outcome, err e
 		return
 	}
 	f.reinspect.Store(true)
-	f.checkSpace(ctx)
 	if f.listing.invalidate(); len(out.Deleted) > 0 {
 		f.r.Logger().Info("backups_expired", "backups", out.Deleted, "locked", out.Locked)
 		f.reprobe.Store(true)
@@ -102,7 +101,7 @@ func (f *Feature) expireScheduled(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	backupstore.Sweep(ctx, f.directory())
-	f.checkSpace(ctx)
+	defer f.checkSpace(ctx)
 	f.recheckStray(ctx)
 	f.mu.Lock()
 	last := f.expiry
@@ -168,11 +167,11 @@ func (f *Feature) deleteBackup(ctx context.Context, in *Deletion) (*Expired, err
 		if err != nil {
 			return plan, err
 		}
-		v, err := backupstore.NewSurvey(ctx, repo, owner, f.host.Pool())
+		_, catalog, err := backupstore.Inventory(ctx, repo)
 		if err != nil {
 			return plan, err
 		}
-		if lost, err := v.Lost(ctx, time.Time{}); err != nil || slices.Contains(lost, in.Name) {
+		if lost, err := catalog.Lost(ctx, repo, owner, time.Time{}); err != nil || slices.Contains(lost, in.Name) {
 			return backupstore.Plan{Owner: owner, Backups: []backupfile.File{{Name: in.Name}}}, err
 		}
 		all, err := backupstore.BackupsWithRanges(ctx, repo)
@@ -228,6 +227,7 @@ func (f *Feature) runExpiry(ctx context.Context, decide planner, dryRun bool) (*
 	started := f.background(func(ctx context.Context) {
 		var err error
 		outcome, err = f.expire(ctx, decide)
+		f.checkSpace(ctx)
 		done <- err
 	})
 	if !started {

@@ -79,15 +79,20 @@ func (f *Feature) overdue(s freshness) bool {
 	return time.Since(s.restorable).Abs() > allowed
 }
 
-// cause explains why the backups are not current.
-func (f *Feature) cause(s freshness) string {
+// problem says why the backups are not current; "" if they are.
+func (f *Feature) problem(s freshness) string {
+	unsound := f.unsound()
+	if s.stopped == "" && unsound == "" && !f.overdue(s) && f.missingAlarms() == nil {
+		return ""
+	}
+
 	switch err := cmp.Or(f.r.Jobs().Status(jobRepository).Failure(), f.logState().err); {
 	case s.stopped != "":
 		return s.stopped
 	case err != nil:
 		return fault.Explain(err)
-	case f.unsound() != "":
-		return f.unsound()
+	case unsound != "":
+		return unsound
 	case s.restorable.IsZero():
 		return textNoFullBackup.Text()
 	}
@@ -122,7 +127,7 @@ func (f *Feature) staleAlarms(others []monitor.Alarm) []monitor.Alarm {
 	if !stale || time.Since(since) < delay || slices.ContainsFunc(others, func(a monitor.Alarm) bool { return a.Name == alarmLogBehind || a.Name == alarmMissing }) {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmStale, Severity: monitor.Warning, Since: since, Reason: reasonStale.Text(s.location, f.cause(s))}}
+	return []monitor.Alarm{{Name: alarmStale, Severity: monitor.Warning, Since: since, Reason: reasonStale.Text(s.location, f.problem(s))}}
 }
 
 func (f *Feature) freshnessMetrics() []metric.Sample {
@@ -144,7 +149,7 @@ func (f *Feature) Checks() []health.Check {
 		if !expected {
 			return nil, nil
 		}
-		current := s.stopped == "" && !f.overdue(s) && f.missingAlarms() == nil && f.unsound() == ""
-		return []health.Result{ruleRestorable.Result(current, s.location).Because(f.cause(s)).Explaining(alarmStale, alarmMissing)}, nil
+		problem := f.problem(s)
+		return []health.Result{ruleRestorable.Result(problem == "", s.location).Because(problem).Explaining(alarmStale, alarmMissing)}, nil
 	}}}
 }

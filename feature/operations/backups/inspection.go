@@ -19,18 +19,19 @@ const (
 
 	inspectEvery = time.Minute      // least time between two inspections of a repository that this node has not changed
 	listingPause = 5                // a large repository is left alone for that many times the duration of its listing
-	inspectTime  = 10 * time.Minute // by which an inspection may be late before its last result counts as unknown
+	inspectTime  = 10 * time.Minute // for which the latest backup may lack a verdict before the health check fails
 )
 
-// inspection is the latest comparison of this node's repository with what restores need. Its map is never changed.
+// inspection is the latest comparison of this node's repository with what restores need. Its maps are never changed.
 type inspection struct {
 	location   string
 	repository string
 	done, next time.Time
 
-	damaged map[string]backupstore.Damage // by backup
-	latest  string                        // the backup that restores the last moment
-	lost    []monitor.Alarm               // about scheduled backups whose file is gone
+	backupstore.Findings
+	recorded backupstore.Verification // in the repository
+	latest   backupfile.File
+	lost     []monitor.Alarm // about scheduled backups whose file is gone
 }
 
 // lastInspection is zero unless this node has inspected its present repository.
@@ -49,8 +50,11 @@ func (f *Feature) lastInspection() inspection {
 func (f *Feature) inspectScheduled(ctx context.Context) (bool, error) {
 	if !f.runsSchedule() {
 		f.inspected.Store(nil)
+		f.verdictDue.Store(nil)
 		return false, nil
 	}
+	f.verdictDue.CompareAndSwap(nil, new(time.Now()))
+
 	last := f.lastInspection()
 	if !f.reinspect.Swap(false) && time.Now().Before(last.next) {
 		return false, jobs.ErrSkipped
@@ -72,12 +76,12 @@ func (f *Feature) inspect(ctx context.Context, last inspection) error {
 	defer repo.Close()
 
 	v, err := f.survey(ctx, repo, &now)
-	if first := now.damaged; err == nil && lacksAny(last.damaged, first) { // it may be the work of an expiry
+	if first := now.Findings; err == nil && lacksAny(last.Damaged, first.Damaged) { // it may be the work of an expiry
 		v, err = f.survey(ctx, repo, &now)
-		maps.DeleteFunc(now.damaged, func(name string, _ backupstore.Damage) bool { return first[name].Problem == "" })
+		now.confirm(first)
 	}
 	if err == nil {
-		now.lost, err = f.lostBackups(ctx, v, last.lost)
+		now.lost, err = f.lostBackups(ctx, repo, v.Catalog, last.lost)
 	}
 	if err == nil {
 		_, err = f.identify(ctx, repo) // the mount may have vanished meanwhile
@@ -86,25 +90,52 @@ func (f *Feature) inspect(ctx context.Context, last inspection) error {
 		return err
 	}
 
-	now.done, now.latest = time.Now(), f.latestOwn(v.Backups).Name
-	for name, d := range now.damaged {
-		d.Found = cmp.Or(last.damaged[name].Found, now.done)
-		now.damaged[name] = d
+	now.succeed(last, v)
+	recorded, changed, err := v.RecordInspection(ctx, repo, f.owner().ID, now.Findings)
+	if err == nil {
+		now.recorded = recorded
 	}
 	f.inspected.Store(&now)
 	f.noteReceipts(v.Backups, v.Catalog)
+	if now.Unknown[f.latestBackup(now)] == nil {
+		f.verdictDue.Store(&now.next)
+	}
 
-	for name := range last.damaged {
-		if _, stored := v.Objects[name]; stored && now.damaged[name].Problem == "" {
+	for name := range last.Damaged {
+		if _, stored := v.Objects[name]; stored && now.Damaged[name].Problem == "" {
 			f.updateLog(func(s *logState) { s.repaired = now.done })
 		}
 	}
-	changed, err := v.RecordInspection(ctx, repo, f.owner().ID, now.damaged)
 	if changed {
 		f.listing.invalidate()
 		f.updateLog(func(s *logState) { s.stale = true })
 	}
-	return err
+	return cmp.Or(now.Failure, err)
+}
+
+// confirm drops the damage of backups that the preceding survey found intact.
+func (in *inspection) confirm(first backupstore.Findings) {
+	maps.DeleteFunc(in.Damaged, func(name string, _ backupstore.Damage) bool {
+		return first.Damaged[name].Problem == "" && !first.Unfinished(name)
+	})
+}
+
+// succeed completes an inspection with what still holds of the last one.
+func (in *inspection) succeed(last inspection, v *backupstore.Survey) {
+	in.done, in.recorded = time.Now(), last.recorded
+	if own := v.Own(); len(own) > 0 {
+		in.latest = own[0]
+	}
+
+	for name, d := range last.Damaged {
+		if in.Unfinished(name) {
+			in.Damaged[name] = in.Damaged[name].Worse(d)
+		}
+	}
+	for name, d := range in.Damaged {
+		d.Found = cmp.Or(last.Damaged[name].Found, in.done)
+		in.Damaged[name] = d
+	}
 }
 
 // lacksAny reports whether found has a backup that known lacks.
@@ -117,33 +148,36 @@ func lacksAny(known, found map[string]backupstore.Damage) bool {
 	return false
 }
 
-// survey lists the repository, and sets an inspection's damage and the time of the next one.
+// survey lists the repository, and sets an inspection's findings and the time of the next one.
 func (f *Feature) survey(ctx context.Context, repo repository, in *inspection) (*backupstore.Survey, error) {
 	begun := time.Now()
 	v, err := backupstore.NewSurvey(ctx, repo, f.owner(), f.host.Pool())
-	if err == nil {
-		err = v.List(ctx)
-	}
 	if err != nil {
 		return nil, err
 	}
-	in.next = time.Now().Add(max(inspectEvery, listingPause*time.Since(begun)))
-
+	listed := time.Now()
 	passphrase, err := f.vault.Open(secretName)
-	if err == nil {
-		in.damaged, err = f.host.Archiver().Inspect(ctx, repo, v, passphrase)
+	if err != nil {
+		return nil, err
 	}
-	return v, err
+
+	in.Findings = f.host.Archiver().Inspect(ctx, repo, v, passphrase)
+	pause := listingPause * listed.Sub(begun)
+	if !in.Postponed {
+		pause = max(pause, inspectEvery)
+	}
+	in.next = listed.Add(pause)
+	return v, ctx.Err()
 }
 
 // lostBackups returns the alarm about vanished backups. A new full backup makes the backups current again, so nothing
 // else would report them.
-func (f *Feature) lostBackups(ctx context.Context, v *backupstore.Survey, before []monitor.Alarm) ([]monitor.Alarm, error) {
+func (f *Feature) lostBackups(ctx context.Context, repo repository, c backupstore.Catalog, before []monitor.Alarm) ([]monitor.Alarm, error) {
 	if !f.usesIDs() { // an earlier release expires backups without their records
 		return nil, nil
 	}
 	period, _ := state.Retention(f.r.State(), f.r.Node())
-	lost, err := v.Lost(ctx, time.Now().Add(-period))
+	lost, err := c.Lost(ctx, repo, f.owner(), time.Now().Add(-period))
 	if len(lost) == 0 {
 		return nil, err
 	}
@@ -172,21 +206,28 @@ func (f *Feature) latestOwn(files []backupfile.File) (latest backupfile.File) {
 	return latest
 }
 
-// unsound says why a restore of the last moment fails, or why this node cannot tell. It is "" if neither is the case.
+// latestBackup returns the backup that restores the last moment.
+func (f *Feature) latestBackup(in inspection) string {
+	if f.archives() {
+		return f.host.Archiver().Status().Base.Backup
+	}
+	return in.latest.Name
+}
+
+// unsound says why a restore of the last moment fails, or why this node has not been able to tell for inspectTime. It
+// is "" if neither is the case. After a restart or a failed listing, the earlier verdict thus stands for that long.
 func (f *Feature) unsound() string {
 	last := f.lastInspection()
-	if f.archives() {
-		last.latest = f.host.Archiver().Status().Base.Backup
+	latest := f.latestBackup(last)
+	if d := f.knownDamage()[latest]; d.Problem != "" {
+		return d.Problem
+	}
+	if due := f.verdictDue.Load(); due == nil || time.Since(*due) <= inspectTime {
+		return ""
 	}
 
-	switch d, err := f.knownDamage()[last.latest], f.r.Jobs().Status(jobInspect).Failure(); {
-	case d.Problem != "":
-		return d.Problem
-	case !f.runsSchedule():
-	case err != nil:
-		return textBackupUnlisted.Text(f.location(), fault.Explain(err))
-	case time.Since(last.next) > inspectTime:
-		return textUninspected.Text()
+	if why := cmp.Or(f.r.Jobs().Status(jobInspect).Failure(), last.Unknown[latest]); why != nil {
+		return textNoVerdict.Text(fault.Explain(why))
 	}
-	return ""
+	return textUninspected.Text()
 }

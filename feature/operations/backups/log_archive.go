@@ -19,7 +19,7 @@ var (
 	setLogInterval = config.Duration("backup.log_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Recovery point objective (RPO) of continuous backup: the maximum time until a change is written to the archived log at the backup location. Requires backup.daily. 0: no log archiving or point-in-time restore.")
 	setVerifyInterval = config.Duration("backup.verify_interval", 7*24*time.Hour, 0, 365*24*time.Hour, config.Cluster,
-		"Maximum interval between automatic integrity checks of the latest full backups and the archived log. One also follows each full backup. 0: no such checks.")
+		"Maximum interval between automatic integrity checks of the stored full backups and the archived log. One also follows each full backup. 0: no such checks.")
 )
 
 // archiveSince is the cluster version from which the logs are archived. Retention by an earlier release would delete
@@ -43,8 +43,8 @@ type Archiver interface {
 	Archive(ctx context.Context, to backupstore.Store, takeover time.Duration, files bool) error
 	CopyUploads(ctx context.Context, open func() (backupstore.Store, error)) error
 	Verify(ctx context.Context, s backupstore.Store, passphrase string) error
-	VerifyRest(ctx context.Context, s backupstore.Store, passphrase string) error
-	Inspect(ctx context.Context, s backupstore.Store, v *backupstore.Survey, passphrase string) (map[string]backupstore.Damage, error)
+	VerifyRest(ctx context.Context, s backupstore.Store, passphrase, written string) error
+	Inspect(ctx context.Context, s backupstore.Store, v *backupstore.Survey, passphrase string) backupstore.Findings
 	RecordCheck(ctx context.Context, s backupstore.Store, name, passphrase string, outcome error) (shown bool, err error)
 	Fingerprint(passphrase string) uint32
 	Status() backupstore.LogStatus
@@ -181,66 +181,4 @@ func (f *Feature) baseDue(stored []backupfile.File) bool {
 	reason, s := f.baseReason(), f.logState()
 	return reason != "" && (reason != s.baseReason || time.Since(s.base.Taken) > baseRepeat ||
 		!slices.ContainsFunc(stored, func(b backupfile.File) bool { return b.Name == s.base.Backup }))
-}
-
-// verifyDue reports whether this node must run the scheduled verification. ran is when it last completed one.
-func (f *Feature) verifyDue(ran time.Time) bool {
-	status, interval := f.host.Archiver().Status(), f.r.Live().Duration(setVerifyInterval)
-	if len(status.Verification.Damaged) > 0 {
-		interval = min(interval, damagedCheck)
-	}
-	if interval == 0 || status.Base.Backup == "" || !f.runsSchedule() || f.baseReason() != "" {
-		return false
-	}
-	// A gap may come from deleted segments, which the restorable ranges reflect only after a verification.
-	gap := status.Head.Gap != "" && status.Verification.Time.Before(status.Head.Started) && ran.Before(status.Head.Started) && time.Since(status.Head.Started) > 0
-	return gap || f.baseUnverified(status) || !f.logState().repaired.IsZero() || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
-}
-
-// baseUnverified reports whether no verification has followed the latest base backup.
-func (f *Feature) baseUnverified(status backupstore.LogStatus) bool {
-	return status.Base.Backup != status.Verification.Base && status.Base.Backup != f.logState().verifiedBase
-}
-
-// verifyScheduled runs the scheduled verification if it is due.
-func (f *Feature) verifyScheduled(ctx context.Context) (bool, error) {
-	switch s := f.logState(); {
-	case s.location == "" || !f.verifyDue(s.verified):
-		return false, nil
-	case s.err != nil:
-		return false, jobs.ErrSkipped
-	}
-
-	status, repaired := f.host.Archiver().Status(), f.logState().repaired
-	err := f.verify(ctx, f.baseUnverified(status) && time.Since(time.Unix(status.Base.From, 0)) < fullBackupTime)
-	f.reinspect.Store(true)
-	f.listing.invalidate()
-	f.updateLog(func(s *logState) {
-		s.stale = true
-		if err != nil {
-			return
-		}
-		s.verified, s.verifiedBase = time.Now(), status.Base.Backup
-		if s.repaired.Equal(repaired) {
-			s.repaired = time.Time{}
-		}
-	})
-	return false, err
-}
-
-func (f *Feature) verify(ctx context.Context, afterBackup bool) error {
-	passphrase, err := f.orDaily("")
-	if err != nil {
-		return err
-	}
-	repo, err := f.openRepository(ctx, f.identify)
-	if err != nil {
-		return err
-	}
-	defer repo.Close()
-
-	if afterBackup {
-		return f.host.Archiver().VerifyRest(ctx, repo.Store, passphrase)
-	}
-	return f.host.Archiver().Verify(ctx, repo.Store, passphrase)
 }

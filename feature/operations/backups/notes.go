@@ -11,11 +11,15 @@ import (
 // notes explains a folder's backups: which rule retains them, and which files do not restore on their own.
 func notes(folder backupfile.Folder) (all []string) {
 	kinds, dependent, pool := map[backupfile.Kind]int{}, 0, ""
+	var latest backupfile.File
 	for _, b := range folder.Backups {
 		if b.Partial || b.Handed || b.Foreign {
 			continue
 		}
 		kinds[b.Kind]++
+		if b.Taken.After(latest.Taken) {
+			latest = b
+		}
 		if b.Needs != "" {
 			dependent++
 			pool = b.Needs
@@ -36,8 +40,14 @@ func notes(folder backupfile.Folder) (all []string) {
 	}
 	say(kinds[""], "other file", "retained until you or muster backup --keep delete them")
 	say(dependent, "backup file", "not restorable alone, only with the directory "+pool+"; copy the whole repository, or use muster backup export")
+	if latest.LockUnknown {
+		all = append(all, folder.Path+": "+lockUnknown+".")
+	}
 	return all
 }
+
+const lockUnknown = "the access key may not read Object Lock settings. If the bucket has Object Lock, the files that backups " +
+	"reuse lose their lock early; grant s3:GetObjectRetention and s3:PutObjectRetention"
 
 const manualRule = "retained until you run muster backup delete; backup.keep applies only if you set it and not backup.retention"
 

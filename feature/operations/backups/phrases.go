@@ -9,6 +9,7 @@ var (
 	textBackupWriting      = phrase.New("backup.writing", "this node is already writing a backup; retry when it has finished")
 	textBackupUnlisted     = phrase.New("backup.unlisted", "cannot list %s: %s")
 	textUninspected        = phrase.New("backup.uninspected", "this node has not finished comparing the repository with what a restore needs; check muster job list")
+	textNoVerdict          = phrase.New("backup.no-verdict", "this node cannot tell whether the latest backup restores: %s")
 	textLogSlow            = phrase.New("backup.log-slow", "the transfer is slow or stalled")
 	textNoFullBackup       = phrase.New("backup.no-full-backup", "no usable scheduled full backup is complete yet")
 	textLastMoment         = phrase.New("backup.last-moment", "the last restorable moment is %s")

@@ -19,7 +19,7 @@ func (f *Feature) noteReceipts(files []backupfile.File, catalog backupstore.Cata
 	}
 
 	latest := f.latestOwn(files)
-	if r, _ := catalog.Receipt(latest); r.Unlocked {
+	if r, _ := catalog.Receipt(latest); r.Lock == backupstore.LockShort {
 		raise(alarmUnlocked, latest, reasonUnlocked.Text(latest.Name, f.location()))
 	}
 	for _, b := range files {

@@ -19,7 +19,17 @@ const (
 
 // checkSpace raises backup-space while the backup directory's volume is too full for the next backups.
 func (f *Feature) checkSpace(ctx context.Context) {
-	reason := f.spaceShortage(ctx)
+	var files []backupfile.File
+	var catalog backupstore.Catalog
+	if f.destination() == "" {
+		files, catalog, _ = backupstore.Inventory(ctx, f.directory()) // an unreadable directory fails the backup itself
+	}
+	f.noteSpace(files, catalog)
+}
+
+// noteSpace is checkSpace for a caller that has the inventory.
+func (f *Feature) noteSpace(files []backupfile.File, catalog backupstore.Catalog) {
+	reason := f.spaceShortage(files, catalog)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var alarms []monitor.Alarm
@@ -29,15 +39,14 @@ func (f *Feature) checkSpace(ctx context.Context) {
 	f.space = alarms
 }
 
-func (f *Feature) spaceShortage(ctx context.Context) (reason string) {
+func (f *Feature) spaceShortage(files []backupfile.File, catalog backupstore.Catalog) (reason string) {
 	if f.destination() != "" {
 		return ""
 	}
 	dir := f.directory()
-	files, catalog, err := backupstore.Inventory(ctx, dir)
 	latest := f.latestOwn(files)
 	expected := f.scheduled() || time.Since(latest.Taken) < lastUseTime
-	if err != nil || latest.Name == "" || !expected { // an unreadable directory fails the backup itself
+	if latest.Name == "" || !expected {
 		return ""
 	}
 

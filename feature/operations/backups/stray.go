@@ -6,31 +6,20 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
-	"muster/internal/storage/backupstore"
 )
 
 // A manual backup is written even where the repository is missing, as after a script has moved the directory's content
-// away. It creates no repository, because the cause may be a missing mount: the schedule stays suspended.
+// away. It creates no repository, because the cause may be a missing mount: the schedule stays suspended. Such
+// a backup is not deduplicated, and no archived log continues it.
 
-// storeStray writes a backup without deduplication, which no archived log continues. missing is the error of identify.
-func (f *Feature) storeStray(ctx context.Context, r backupstore.Record, passphrase string, missing error) error {
+// openStray opens a location that lacks its repository, and raises the alarm. missing is the error of identify.
+func (f *Feature) openStray(missing error) (repository, error) {
 	f.mu.Lock()
 	f.stray = continued(f.stray, alarmMissing, fault.Explain(missing))
 	f.mu.Unlock()
 
 	store, err := f.store()
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-
-	if err := f.prepare(ctx, repository{Store: store}, r); err != nil {
-		return err
-	}
-	if err := f.host.StoreBackup(ctx, store, r.Backup, passphrase, f.r.Live().Bool(setFiles), false, f.noteProgress); err != nil {
-		return err
-	}
-	return r.Complete(ctx, store, f.host.Pool())
+	return repository{Store: store}, err
 }
 
 func (f *Feature) hasStray() bool {

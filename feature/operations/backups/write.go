@@ -66,8 +66,28 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 		f.reinspect.Store(true)
 		f.wakeSchedule.Send()
 	}
-	f.checkSpace(ctx)
+
+	if err == nil {
+		f.reviewStored(ctx)
+	} else {
+		f.checkSpace(ctx)
+	}
 	return err
+}
+
+// reviewStored updates the alarms that follow from the inventory. Its failure is not that of the backup, which is
+// complete: the inspection and the expiry job read the inventory again.
+func (f *Feature) reviewStored(ctx context.Context) {
+	store, err := f.store()
+	if err != nil {
+		return
+	}
+	defer store.Close()
+
+	if files, catalog, err := backupstore.Inventory(ctx, store); err == nil {
+		f.noteReceipts(files, catalog)
+		f.noteSpace(files, catalog)
+	}
 }
 
 func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphrase string) error {
@@ -88,8 +108,9 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if _, unrecorded := errors.AsType[unrecordedError](err); unrecorded { // without quorum, save what this node has
 		repo, err = f.openRepository(ctx, f.identify)
 	}
-	if isMissing(err) && r.Kind == backupfile.Manual {
-		return f.storeStray(ctx, r, passphrase, err)
+	stray := isMissing(err) && r.Kind == backupfile.Manual
+	if stray {
+		repo, err = f.openStray(err)
 	}
 	if err != nil {
 		return err
@@ -103,26 +124,18 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if err := f.prepare(ctx, repo, r); err != nil {
 		return err
 	}
-	base, reason := passphrase == stored, f.baseReason()
+	base, reason := passphrase == stored && !stray, f.baseReason()
 	err = f.host.StoreBackup(ctx, repo.Store, r.Backup, passphrase, f.r.Live().Bool(setFiles), base, f.noteProgress)
 	if err != nil {
 		return err
 	}
-	if _, err := f.identify(ctx, repo); err != nil { // the mount may have vanished meanwhile
+	if _, err := f.identify(ctx, repo); err != nil && !stray { // the mount may have vanished meanwhile
 		return err
 	}
 	if base {
 		f.updateLog(func(s *logState) { s.baseReason, s.base = reason, r })
 	}
-	if err := r.Complete(ctx, repo, f.host.Pool()); err != nil {
-		return err
-	}
-
-	files, catalog, err := backupstore.Inventory(ctx, repo)
-	if err == nil {
-		f.noteReceipts(files, catalog)
-	}
-	return nil // the backup is complete, and an inspection reads the receipts too
+	return r.Complete(ctx, repo, f.host.Pool())
 }
 
 func (f *Feature) noteProgress(done, _ int64) {

@@ -134,6 +134,9 @@ type File struct {
 
 	Needs string `json:"needs,omitempty"` // the directory of shared files without which it does not restore; "": none
 
+	// LockUnknown is set if the S3 server did not say whether the shared files that it reuses are under Object Lock.
+	LockUnknown bool `json:"lock_unknown,omitempty"`
+
 	Kind  Kind      `json:"kind,omitempty"` // "": not in the repository's catalog
 	Taken time.Time `json:"taken,omitzero"` // when it was started; unlike Written, it survives copying
 

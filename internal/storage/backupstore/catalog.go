@@ -52,10 +52,12 @@ type Catalog struct {
 	Bases []Base // whose backup exists, the oldest first
 
 	records   []Record
+	stored    map[string]bool        // the backups that exist
+	checksums map[string][]uint32    // by backup
 	receipts  map[string][]Receipt   // by backup
 	pools     map[string]Pool        // by backup: where its index is, or noPool; "": unknown
 	linked    map[string]time.Time   // by base backup: when its link was written
-	broken    map[string]bool        // by base backup; set with the ranges
+	broken    map[string]bool        // by backup; set with the ranges
 	timelines map[Timeline]time.Time // when the head was written
 	dangling  map[Base]time.Time     // links without a backup, and when they were written
 }
@@ -63,6 +65,8 @@ type Catalog struct {
 // readCatalog reads the catalog of a store that holds the given backups.
 func readCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catalog, error) {
 	c := Catalog{
+		stored:    map[string]bool{},
+		checksums: map[string][]uint32{},
 		receipts:  map[string][]Receipt{},
 		pools:     map[string]Pool{},
 		linked:    map[string]time.Time{},
@@ -70,16 +74,15 @@ func readCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catal
 		timelines: map[Timeline]time.Time{},
 		dangling:  map[Base]time.Time{},
 	}
-	exists := map[string]bool{}
 	for _, b := range backups {
-		exists[b.Name] = true
+		c.stored[b.Name] = true
 	}
 	err := s.List(ctx, baseDir, false, func(o Object) {
 		b, ok := parseBase(o.Name)
 		if !ok {
 			return
 		}
-		if c.timelines[b.Timeline] = (time.Time{}); exists[b.Backup] {
+		if c.timelines[b.Timeline] = (time.Time{}); c.stored[b.Backup] {
 			c.Bases = append(c.Bases, b)
 			c.linked[b.Backup] = o.Modified
 		} else {
@@ -114,72 +117,6 @@ func (c Catalog) BasesOf(t Timeline, h Head) []Base {
 	return slices.DeleteFunc(slices.Clone(c.Bases), func(b Base) bool { return b.Timeline != t || early[b.Backup] })
 }
 
-// Verification is the result of a scheduled verification, amended by manual ones and by inspections.
-type Verification struct {
-	Time    time.Time         `json:"time"`
-	Base    string            `json:"base,omitempty"`    // the latest base backup at that time
-	Damaged map[string]Damage `json:"damaged,omitempty"` // by base backup
-}
-
-// Damage is a defect of a base backup or of the segments and files between it and the next one.
-type Damage struct {
-	Problem string    `json:"problem"`
-	Broken  bool      `json:"broken,omitempty"` // more than uploaded files is affected
-	Until   time.Time `json:"until,omitzero"`   // if Broken: the last restorable moment
-
-	Found    time.Time `json:"found,omitzero"`     // by muster backup check or an inspection
-	Listed   bool      `json:"listed,omitempty"`   // an inspection of the listing has found it, and clears it
-	Unpacked bool      `json:"unpacked,omitempty"` // only unpacking reveals it, so a scheduled verification cannot clear it
-}
-
-// ReadVerification returns a cluster's latest result, without backups that were deleted since. It is zero if there is none.
-func (c Catalog) ReadVerification(ctx context.Context, s Store, clusterID string) (v Verification, err error) {
-	if err = readDocument(ctx, s, verifiedDir+"/"+clusterID, &v); fault.Is(err, fault.NotFound) {
-		return Verification{}, nil
-	}
-	maps.DeleteFunc(v.Damaged, func(name string, _ Damage) bool {
-		return !slices.ContainsFunc(c.Bases, func(b Base) bool { return b.Backup == name })
-	})
-	return v, err
-}
-
-// Write stores the result for all nodes that use the store.
-func (v Verification) Write(ctx context.Context, s Store, clusterID string) error {
-	return writeDocument(ctx, s, verifiedDir+"/"+clusterID, v)
-}
-
-// RecordInspection replaces the findings of the previous inspection in a cluster's verification result, from which
-// all nodes take the restorable ranges. It reports whether that has changed the result.
-func (c Catalog) RecordInspection(ctx context.Context, s Store, clusterID string, found map[string]Damage) (bool, error) {
-	v, err := c.ReadVerification(ctx, s, clusterID)
-	if err != nil {
-		return false, err
-	}
-
-	damaged := map[string]Damage{}
-	for name, d := range v.Damaged {
-		if !d.Listed {
-			damaged[name] = d
-		}
-	}
-	for name, d := range found {
-		verified, known := damaged[name]
-		worse := d.Broken && (!verified.Broken || d.Until.Before(verified.Until))
-		if _, linked := c.BaseOf(name); linked && (!known || worse) {
-			damaged[name] = d
-		}
-	}
-
-	same := func(a, b Damage) bool {
-		return a.Problem == b.Problem && a.Listed == b.Listed && a.Until.Equal(b.Until)
-	}
-	if maps.EqualFunc(v.Damaged, damaged, same) {
-		return false, nil
-	}
-	v.Damaged = damaged
-	return true, v.Write(ctx, s, clusterID)
-}
-
 // BackupsWithRanges is Backups with the restorable time ranges. A range ends at the next base backup, at the end of
 // the timeline, or at damage that a verification or an inspection has found.
 func BackupsWithRanges(ctx context.Context, s Store) ([]backupfile.File, error) {
@@ -212,11 +149,15 @@ func (c Catalog) addRanges(ctx context.Context, s Store, t Timeline, ranges map[
 		return err
 	}
 	verified, err := c.ReadVerification(ctx, s, t.ClusterID())
+	for name, d := range verified.Damaged {
+		c.broken[name] = d.Broken
+	}
+
 	end := h.Point.From
 	for _, b := range slices.Backward(c.BasesOf(t, h)) {
 		until := end
 		if d := verified.Damaged[b.Backup]; d.Broken {
-			until, c.broken[b.Backup] = min(until, d.Until.Unix()), true
+			until = min(until, d.Until.Unix())
 		}
 		if until >= b.From && ranges[b.Backup] == nil {
 			ranges[b.Backup] = &backupfile.Range{From: time.Unix(b.From, 0).UTC(), Until: time.Unix(until, 0).UTC()}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -101,6 +102,17 @@ func (d Directory) readDir(dir string) (all []fs.FileInfo, err error) {
 		}
 	}
 	return all, nil
+}
+
+// Predates reports whether the directory of a missing object is unchanged since before a time. If the object existed at
+// that time, this is a copy that was made earlier, because a deletion would have changed the directory.
+func (d Directory) Predates(name string, t time.Time) bool {
+	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+		if info, err := os.Stat(filepath.Join(d.Path, dir)); !errors.Is(err, fs.ErrNotExist) {
+			return err == nil && info.ModTime().Before(t)
+		}
+	}
+	return false
 }
 
 // Delete implements Store.

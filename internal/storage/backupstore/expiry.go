@@ -50,39 +50,53 @@ func (e *expiry) run(ctx context.Context, p Plan) error {
 			return err
 		}
 	}
-	backups, c, err := Inventory(ctx, e.store)
+
+	v, err := NewSurvey(ctx, e.store, p.Owner, e.pool)
 	if err != nil {
 		return err
 	}
-	for _, b := range backups {
+	for _, b := range v.Backups {
 		e.retained[e.pool.Index(b.Name)] = true
 	}
-	if err := e.pruneLog(ctx, backups, c); err != nil {
+	if err := e.pruneLog(ctx, v.Backups, v.Catalog); err != nil {
 		return err
 	}
-	for _, r := range c.records {
+	for _, r := range v.records {
 		if !e.retained[e.pool.Index(r.Backup)] && (e.deleted(r.Backup) || !recent(r.Taken, e.now) && !r.promised(p.Since)) {
 			if _, err := e.delete(ctx, r.name()); err != nil {
 				return err
 			}
 		}
 	}
-	if err := e.pruneReceipts(ctx, c); err != nil {
+	if err := e.pruneReceipts(ctx, v.Catalog); err != nil {
 		return err
 	}
-	return e.collect(ctx, p.Owner)
+	return e.collect(ctx, v)
 }
 
-// pruneReceipts deletes the receipts of backups that are gone, unless those may still be written.
+// pruneReceipts deletes the receipts and checksums of backups that are gone, unless those may still be written.
 func (e *expiry) pruneReceipts(ctx context.Context, c Catalog) error {
+	needed := func(backup string) bool {
+		unfinished := !e.deleted(backup) && recent(backupfile.TimeOf(backup), e.now)
+		return e.retained[e.pool.Index(backup)] || unfinished
+	}
+
 	var obsolete []string
 	for backup, receipts := range c.receipts {
-		unfinished := !e.deleted(backup) && recent(backupfile.TimeOf(backup), e.now)
-		if e.retained[e.pool.Index(backup)] || unfinished {
+		if needed(backup) {
 			continue
 		}
 		for _, r := range receipts {
 			obsolete = append(obsolete, r.name())
+		}
+	}
+
+	for backup, sums := range c.checksums {
+		if needed(backup) {
+			continue
+		}
+		for _, sum := range sums {
+			obsolete = append(obsolete, checksumName(backup, sum))
 		}
 	}
 

@@ -40,6 +40,9 @@ type Need struct {
 	Referenced time.Time
 }
 
+// InLog reports whether only the replay of the archived log needs the object.
+func (n Need) InLog() bool { return n.Role >= LogLink || n.Segment.Sequence != 0 }
+
 // Moments for Needs, besides Unix times.
 const (
 	OnlyBackup int64 = 0
@@ -47,7 +50,7 @@ const (
 )
 
 // Needs calls visit for everything that a restore from a backup to a moment needs, up to the first gap in the archived log.
-// Call List first. It needs no key, so it cannot tell a lost uploaded file from one that no node could supply.
+// It includes the uploaded files that no node could supply, which Omissions and the segments name.
 func (v *Survey) Needs(ctx context.Context, b backupfile.File, until int64, visit func(Need) error) error {
 	receipt, recorded := v.Receipt(b)
 	err := visit(Need{Name: b.Name, Role: FullBackup, Lost: recorded && receipt.Size != b.Bytes, Referenced: b.Written})
@@ -106,7 +109,7 @@ func (v *Survey) Reach(b backupfile.File) int64 {
 	return EndOfLog
 }
 
-func lostIndex(err error) bool { return fault.Is(err, fault.NotFound) || errors.Is(err, ErrBadIndex) }
+func lostIndex(err error) bool { return fault.Is(err, fault.NotFound) || errors.Is(err, errBadIndex) }
 
 // visitShared visits a full backup's index and the files that it lists.
 func (v *Survey) visitShared(ctx context.Context, b backupfile.File, visit func(Need) error) (err error) {

@@ -27,17 +27,9 @@ func (p Pool) indexes() string { return string(p) + "/index/" }
 
 const indexEnding = ".txt"
 
-// collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
-// meanwhile is either not seen, or seen together with its index.
-func (e *expiry) collect(ctx context.Context, owner Owner) error {
-	v, err := NewSurvey(ctx, e.store, owner, e.pool)
-	if err == nil {
-		err = v.List(ctx)
-	}
-	if err != nil {
-		return err
-	}
-
+// collect deletes unreferenced files. The survey has listed them before the indexes are, so a file which another node
+// stores meanwhile is either not seen, or seen together with its index.
+func (e *expiry) collect(ctx context.Context, v *Survey) error {
 	unused, read := e.candidates(v), map[string]bool{}
 	for _, b := range v.Backups {
 		err := v.Needs(ctx, b, OnlyBackup, func(n Need) error {
@@ -74,7 +66,7 @@ func (e *expiry) collect(ctx context.Context, owner Owner) error {
 		}
 	}
 
-	_, err = e.delete(ctx, slices.Sorted(maps.Keys(unused))...)
+	_, err := e.delete(ctx, slices.Sorted(maps.Keys(unused))...)
 	return err
 }
 
@@ -105,8 +97,18 @@ const IDSize = 32
 // SSTableSuffix ends the pool ID of every SSTable, so that a backup's index shows them without its passphrase.
 const SSTableSuffix = "55ab1e00"
 
-// ErrBadIndex is in the error of ReadIndex if the index was transferred, but is malformed.
-var ErrBadIndex = errors.New("malformed index")
+// errBadIndex is in the error of ReadIndex if the index was transferred, but is malformed.
+var errBadIndex = errors.New("malformed index")
+
+// WriteIndex stores a list of file IDs.
+func WriteIndex(ctx context.Context, s Store, name string, ids []string) error {
+	var lines strings.Builder
+	lines.Grow(len(ids) * (IDSize + 1))
+	for _, id := range ids {
+		lines.WriteString(id + "\n")
+	}
+	return s.Put(ctx, name, int64(lines.Len()), strings.NewReader(lines.String()))
+}
 
 // ReadIndex calls fn for the file IDs in an index of a pool.
 func ReadIndex(ctx context.Context, s Store, name string, fn func(id string)) error {
@@ -125,7 +127,7 @@ func ReadIndex(ctx context.Context, s Store, name string, fn func(id string)) er
 		}
 		id := string(line[:IDSize])
 		if err != nil || line[IDSize] != '\n' || strings.Trim(id, "0123456789abcdef") != "" {
-			return &fault.Error{Code: fault.Unavailable, Op: "backup.prune", Subject: name, Err: ErrBadIndex,
+			return &fault.Error{Code: fault.Unavailable, Op: "backup.prune", Subject: name, Err: errBadIndex,
 				Text: "the index " + name + " is unreadable, so no shared files were deleted"}
 		}
 		fn(id)

@@ -75,16 +75,12 @@ func Exists(ctx context.Context, s Store, name string) (bool, error) {
 }
 
 // Lost returns the cluster's scheduled backups from after a time that the catalog lists and the store lacks, the oldest first.
-func (v *Survey) Lost(ctx context.Context, since time.Time) (names []string, err error) {
-	listed := map[string]bool{}
-	for _, b := range v.Backups {
-		listed[b.Name] = true
-	}
-	for _, r := range v.records {
-		if listed[r.Backup] || !r.promised(since) || v.owner.Foreign(backupfile.File{Owner: r.Owner}) {
+func (c Catalog) Lost(ctx context.Context, s Store, owner Owner, since time.Time) (names []string, err error) {
+	for _, r := range c.records {
+		if c.stored[r.Backup] || !r.promised(since) || owner.Foreign(backupfile.File{Owner: r.Owner}) {
 			continue
 		}
-		if stored, err := Exists(ctx, v.store, r.Backup); err != nil { // it may be newer than the listing
+		if stored, err := Exists(ctx, s, r.Backup); err != nil { // it may be newer than the listing
 			return nil, err
 		} else if !stored {
 			names = append(names, r.Backup)
@@ -110,6 +106,9 @@ func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error)
 			c.receipts[r.Backup] = append(c.receipts[r.Backup], r)
 			c.pools[r.Backup] = cmp.Or(r.Pool, noPool)
 		}
+		if backup, sum, ok := parseChecksum(o.Name); ok {
+			c.checksums[backup] = append(c.checksums[backup], sum)
+		}
 		if r, ok := parseRecord(o.Name); ok {
 			c.pools[r.Backup] = cmp.Or(c.pools[r.Backup], r.pool)
 			if c.records = append(c.records, r); byBackup[r.Backup].Kind != backupfile.Manual {
@@ -125,6 +124,7 @@ func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error)
 		all[i].Kind, all[i].Owner, all[i].Taken = r.Kind, r.Owner, r.Taken
 
 		receipt, recorded := c.Receipt(b)
+		all[i].LockUnknown = receipt.Lock == LockUnknown
 		emptyIndex := recorded && receipt.IndexSum == IndexSum(nil)
 		if pool := c.pools[b.Name]; pool != noPool && !emptyIndex {
 			all[i].Needs = string(pool)

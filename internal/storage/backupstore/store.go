@@ -35,9 +35,9 @@ type Store interface {
 	List(ctx context.Context, dir string, deep bool, fn func(Object)) error
 	// Delete deletes an object. The error wraps ErrLocked if that is not possible yet.
 	Delete(ctx context.Context, name string) error
-	// ExtendLocks makes the Object Lock of objects last as long as that of the object like, if that has one. The error
-	// wraps ErrUnlocked if the server refuses.
-	ExtendLocks(ctx context.Context, like string, names []string) error
+	// ExtendLocks makes the Object Lock of objects last as long as that of the object like, if that has one. A refusal
+	// by the server is a result, not an error.
+	ExtendLocks(ctx context.Context, like string, names []string) (Lock, error)
 	// Close releases connections.
 	Close()
 	// String returns the path or URL.

@@ -3,6 +3,7 @@ package backupstore
 import (
 	"context"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -13,7 +14,7 @@ import (
 type Survey struct {
 	Catalog
 	Backups []backupfile.File // the latest first
-	Objects map[string]Object // the backups, and after List the pool and the cluster's segments; by name
+	Objects map[string]Object // the backups, the pool and the cluster's segments; by name
 
 	// Indexes, if not nil, retains the content of small indexes from one survey to the next.
 	Indexes map[Object][]string
@@ -30,7 +31,7 @@ type Survey struct {
 // smallIndex is the largest index that Survey.Indexes retains, in bytes. It admits those of segments, which are many.
 const smallIndex = 16 << 10
 
-// NewSurvey reads the backups and the catalog of a repository.
+// NewSurvey lists the backups and the catalog of a repository, the archived log of the owner's ID, and the pool.
 func NewSurvey(ctx context.Context, s Store, owner Owner, pool Pool) (v *Survey, err error) {
 	v = &Survey{
 		Objects: map[string]Object{},
@@ -41,10 +42,14 @@ func NewSurvey(ctx context.Context, s Store, owner Owner, pool Pool) (v *Survey,
 		chains:  map[Timeline]Chain{},
 	}
 	v.Backups, v.Catalog, err = Inventory(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+
 	for _, b := range v.Backups {
 		v.add(Object{b.Name, b.Bytes, b.Written})
 	}
-	return v, err
+	return v, v.list(ctx)
 }
 
 func (v *Survey) add(o Object) {
@@ -52,9 +57,9 @@ func (v *Survey) add(o Object) {
 	v.Objects[o.Name] = o
 }
 
-// List adds the archived log of the owner's ID, and the pool. Writers store an object before whatever refers to it,
+// list adds the archived log and the pool. Writers store an object before whatever refers to it,
 // and a survey reads in the opposite order, so a backup in progress never looks like a loss.
-func (v *Survey) List(ctx context.Context) error {
+func (v *Survey) list(ctx context.Context) error {
 	for _, t := range v.Timelines(v.owner.ID) {
 		head, err := t.ReadHead(ctx, v.store)
 		if err != nil && !fault.Is(err, fault.NotFound) {
@@ -100,4 +105,14 @@ func IndexSum(ids []string) (sum uint32) {
 		sum = crc32.Update(sum, crc32.IEEETable, []byte(id))
 	}
 	return sum
+}
+
+// Own returns the backups that nodes with the owner's ID have stored or adopted, the latest first.
+func (v *Survey) Own() []backupfile.File {
+	own := slices.DeleteFunc(slices.Clone(v.Backups), func(b backupfile.File) bool {
+		_, linked := v.BaseOf(b.Name)
+		return !linked && b.Kind == "" || b.Owner != backupfile.Tag(v.owner.ID)
+	})
+	slices.SortStableFunc(own, func(a, b backupfile.File) int { return b.Taken.Compare(a.Taken) })
+	return own
 }
