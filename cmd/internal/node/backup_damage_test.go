@@ -177,6 +177,9 @@ func testRepositoryDamage(t *testing.T, kind, how string) {
 	d.work()
 	d.storeBackup()
 	d.work()
+	if len(d.objects()[kind]) == 0 { // an upload that coincides with a round of archiving gets no early index
+		d.work()
+	}
 	time.Sleep(5500 * time.Millisecond) // past the verification, and between two rounds of archiving
 	if !d.backupsCurrent() || len(d.backups().Alarms()) > 0 {
 		t.Fatalf("before the damage: %v", d.backups().Alarms())
