@@ -99,6 +99,8 @@ func (c *demoCallManagerCmd) describe(a *app, s *callmanager.Server, file, muste
 	order := "curl -k -X POST https://" + s.Address + "/simulation/"
 	say("\nSimulate changes in CUCM (%s … apply to users):", "add, remove, disable, enable, phone, nophone, assign")
 	say("  %sdisable/user00001", order)
+	say("\nIssue an access token for the Jabber login:")
+	say("  %stoken/user00001", order)
 	say("\nTurn faults on and off:")
 	for _, f := range callmanager.Faults {
 		say("  %s%s/on%s %s", order, f[0], strings.Repeat(" ", 10-len(f[0])), f[1])

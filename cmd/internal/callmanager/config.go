@@ -16,6 +16,8 @@ type Config struct {
 	Groups     []Group
 	UserGroups map[string][]string // access control groups: user IDs by name
 
+	VoicemailPilot string // of the default voicemail profile, which all lines use
+
 	BrokenUser string // getUser fails for this user ID, and listUser omits it
 }
 
@@ -25,6 +27,8 @@ type Profile struct {
 	Default  bool
 	Services []Service // up to three of a type
 	Broken   bool      // getServiceProfile fails
+
+	SearchBases []string
 }
 
 // Service is a UC service.
@@ -169,4 +173,22 @@ func (s *Simulation) getLDAP() string {
 	}
 	return fmt.Sprintf("<return><ldapAuthentication><authenticateEndUsers>%t</authenticateEndUsers><distinguishedName>cn=cucm,dc=example,dc=test</distinguishedName><ldapPassword/>"+
 		"<userSearchBase>ou=people,dc=example,dc=test</userSearchBase><servers>%s</servers></ldapAuthentication></return>", servers != "", servers)
+}
+
+func (s *Simulation) voicemailProfiles() []map[string]string {
+	if s.config.VoicemailPilot == "" {
+		return nil
+	}
+	return []map[string]string{{"pkid": uuidOf("voicemail"), "directorynumber": s.config.VoicemailPilot, "isdefault": "t"}}
+}
+
+func (s *Simulation) profileDetails() (rows []map[string]string) {
+	for _, p := range s.config.Profiles {
+		options := "<UseUserCredential>true</UseUserCredential>"
+		for i, base := range p.SearchBases {
+			options += fmt.Sprintf("<SearchContext%d>%s</SearchContext%[1]d>", i+1, xmltree.Escape(base))
+		}
+		rows = append(rows, map[string]string{"pkid": uuidOf("detail" + p.Name), "fkucserviceprofile": uuidOf("profile" + p.Name), "xml": options})
+	}
+	return rows
 }

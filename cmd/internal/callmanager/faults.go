@@ -1,10 +1,12 @@
 package callmanager
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Faults are what can be switched on, each with what it does.
@@ -16,6 +18,9 @@ var Faults = [][2]string{
 	{"role", "nobody may use the interface"},
 	{"readonly", "the application user may read but not write (401)"},
 	{"sql", "no query in SQL is answered"},
+	{"uds-open", "UDS is permissive: any valid access token reads every user"},
+	{"uds-slow", "UDS takes 30 seconds to answer"},
+	{"uds-busy", "UDS is overloaded (503)"},
 }
 
 // Set switches a fault on or off; it reports whether there is such a fault.
@@ -91,7 +96,7 @@ func (s *Simulation) Change(what string, userids ...string) (n int, known bool) 
 }
 
 // control answers POST /simulation/ORDER/NAME: a fault with on or off, restart, or a change of somebody. dnd/USERID returns
-// whether do not disturb is on.
+// whether do not disturb is on, and token/USERID an access token, which lasts an hour or ?lifetime=DURATION.
 func (s *Simulation) control(w http.ResponseWriter, r *http.Request, path string) {
 	if r.Method != http.MethodPost {
 		http.Error(w, "orders are posted", http.StatusMethodNotAllowed)
@@ -101,6 +106,15 @@ func (s *Simulation) control(w http.ResponseWriter, r *http.Request, path string
 	if order == "restart" {
 		s.Restart()
 		fmt.Fprintln(w, "the interface was restarted")
+		return
+	}
+	if order == "token" {
+		lifetime, err := time.ParseDuration(cmp.Or(r.FormValue("lifetime"), "1h"))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		fmt.Fprintln(w, s.IssueToken(name, lifetime))
 		return
 	}
 	if order == "dnd" {

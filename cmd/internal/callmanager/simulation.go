@@ -1,5 +1,5 @@
 // Package callmanager simulates the AXL API (SOAP over TLS) of Cisco Unified CM (CUCM), with users, phones, lines, a
-// change queue and fault injection.
+// change queue and fault injection, and the part of the User Data Services (UDS) that verifies access tokens.
 //
 // Callers: `muster demo cucm` and the tests of CUCM synchronization. Invariants: the simulator shares no code
 // with the client in edges/axl and enforces the element order and namespaces of Cisco's schema, so it exposes the
@@ -83,8 +83,9 @@ type Simulation struct {
 	first    int64 // id of the oldest change that is kept
 	changes  []change
 	sessions map[string]time.Time
+	grants   map[string]grant // by access token
 	faults   map[string]bool
-	requests map[string]int // by operation, and "login"
+	requests map[string]int // by operation, and "login" and "uds"
 	config   Config
 
 	dropped string // a column that the database lacks, as SQL queries spell it
@@ -102,6 +103,7 @@ func New(o Options) *Simulation {
 		o.Versions = []string{"15.0", "14.0", "12.5", "12.0"}
 	}
 	s := &Simulation{o: o, byUUID: map[string]*Person{}, queue: token(4), first: 1, sessions: map[string]time.Time{}, faults: map[string]bool{}, requests: map[string]int{}}
+	s.grants = map[string]grant{}
 	s.config = defaultConfig()
 	for i, id := range o.Named {
 		s.insert(named(i, id))

@@ -75,6 +75,14 @@ func (s *Simulation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.control(w, r, order)
 		return
 	}
+	if userid, ok := strings.CutPrefix(r.URL.Path, udsUsers); ok {
+		s.serveUser(w, r, userid)
+		return
+	}
+	if r.URL.Path == "/ssosp/ws/public/singleSignOn" {
+		fmt.Fprint(w, singleSignOn)
+		return
+	}
 	if r.URL.Path != "/axl/" {
 		http.NotFound(w, r)
 		return

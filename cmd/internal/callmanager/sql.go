@@ -58,8 +58,13 @@ func (s *Simulation) query(sql string) (string, error) {
 	if _, name, ok := strings.Cut(s.dropped, "."); ok && strings.Contains(sql, s.dropped+" ") {
 		return "", refused{-noColumn, "Column (" + name + ") not found in any table in the query (or SLV is undefined)."}
 	}
-	if table, _, _ := strings.Cut(m[4], " "); table == "dirgroup" || table == "enduserdirgroupmap" {
+	switch table, _, _ := strings.Cut(m[4], " "); table {
+	case "dirgroup", "enduserdirgroupmap":
 		return s.queryUserGroups(table, m)
+	case "voicemessagingprofile":
+		return s.selectFrom(s.voicemailProfiles(), m)
+	case "ucserviceprofiledetail":
+		return s.selectFrom(s.profileDetails(), m)
 	}
 	q := &query{tables: map[string]string{}}
 	if err := q.from(m[4]); err != nil {
@@ -224,7 +229,7 @@ func (p *Person) columns(ph *phone) map[string]map[string]string {
 		"enduser": {"pkid": p.uuid, "userid": p.userid, "firstname": p.first, "lastname": p.last, "displayname": p.first + " " + p.last, "mailid": p.mail, "department": p.department,
 			"telephonenumber": p.phone, "status": map[bool]string{true: "1", false: "0"}[p.active], "islocaluser": flag[p.home], "enablecups": flag[p.im]},
 		"device":                     {"pkid": ph.id, "name": ph.name, "description": ph.description, "tkmodel": "503"},
-		"numplan":                    {"pkid": ph.numberID, "dnorpattern": ph.number, "allowcticontrolflag": "t", "fkroutepartition": ph.partitionID()},
+		"numplan":                    {"pkid": ph.numberID, "dnorpattern": ph.number, "allowcticontrolflag": "t", "fkvoicemessagingprofile": "", "fkroutepartition": ph.partitionID()},
 		"routepartition":             {"pkid": ph.partitionID(), "name": ph.partition},
 		"devicenumplanmap":           {"pkid": ph.id, "label": p.first, "display": ph.description, "numplanindex": "1", "fkdevice": ph.id, "fknumplan": ph.numberID},
 		"devicenumplanmapendusermap": {"fkenduser": p.uuid, "fkdevicenumplanmap": ph.id},

@@ -26,6 +26,11 @@ func (s *Simulation) queryUserGroups(table string, m []string) (string, error) {
 			}
 		}
 	}
+	return s.selectFrom(rows, m)
+}
+
+// selectFrom answers a query from rows that are already joined and filtered. m is the match of selectForm.
+func (s *Simulation) selectFrom(rows []map[string]string, m []string) (string, error) {
 	var out []string
 	for _, row := range rows {
 		text := ""
