@@ -1,8 +1,9 @@
 // Package axl is the client for the administrative API of Cisco Unified CM (AXL: SOAP over HTTPS). It reads users,
-// lines and configuration, and writes node assignments and do-not-disturb state.
+// lines and configuration, and writes node assignments and do-not-disturb state. It also verifies access tokens with
+// the User Data Services (UDS) of the same servers.
 //
 // Callers: package node passes a Manager to CUCM synchronization. Invariants: the password is sent only over TLS with a
-// verified certificate, and appears in no error; one request is in flight at a time, because AXL serializes large
+// verified certificate, and appears in no error; one AXL request is in flight at a time, because AXL serializes large
 // requests; failures follow the policy of package outside, and are returned as faults that state the remedy.
 package axl
 
@@ -45,12 +46,13 @@ type Client struct {
 	page           int
 	missing        map[string]string // status messages, by column or query
 	partitions     map[string]string // names, by UUID
+	pilots         map[string]string // voicemail pilot numbers, by the voicemail profile's UUID
 }
 
 // newClient returns a client that has not asked anything yet.
 func (m *Manager) newClient(user, password string, busy func(string)) *Client {
 	return &Client{manager: m, user: user, password: password, cookies: map[string]*http.Cookie{}, busy: busy, page: firstPage,
-		missing: map[string]string{}, partitions: map[string]string{},
+		missing: map[string]string{}, partitions: map[string]string{}, pilots: map[string]string{},
 		http: &http.Client{
 			Transport:     m.hub.Transport(nil),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the password is for this server

@@ -28,7 +28,7 @@ var joins = []struct {
 		map[string]string{ByPerson: "u.fkenduser", ByDevice: "d.pkid", ByNumber: "n.pkid"}, true, "line appearances"},
 	{"u.fkenduser as person, d.pkid as deviceid, d.name as device, d.description as description",
 		"enduserdevicemap u, device d", "u.fkdevice = d.pkid", map[string]string{ByPerson: "u.fkenduser", ByDevice: "d.pkid"}, false, "controlled devices"},
-	{"u.fkenduser as person, n.pkid as numberid, n.dnorpattern as number, u.tkdnusage as dnusage, n.allowcticontrolflag as cti, n.fkroutepartition as partitionid",
+	{"u.fkenduser as person, n.pkid as numberid, n.dnorpattern as number, u.tkdnusage as dnusage, n.allowcticontrolflag as cti, n.fkroutepartition as partitionid, n.fkvoicemessagingprofile as voicemail",
 		"endusernumplanmap u, numplan n", "u.fknumplan = n.pkid", map[string]string{ByPerson: "u.fkenduser", ByNumber: "n.pkid"}, false, "primary extensions"},
 }
 
@@ -42,6 +42,7 @@ type lineRow struct {
 	PartitionID string `xml:"partitionid"`
 	Usage       string `xml:"dnusage"` // 1: primary extension
 	CTI         string `xml:"cti"`
+	Voicemail   string `xml:"voicemail"` // UUID of the voicemail profile; "": the default one
 }
 
 // named is how many UUIDs are in one query.
@@ -53,6 +54,7 @@ func (c *Client) Lines(ctx context.Context, by string, ids []string, fn func([]c
 	if by == "" {
 		clear(c.missing) // CUCM may have been upgraded
 		clear(c.partitions)
+		clear(c.pilots)
 		return c.lines(ctx, "", "", fn)
 	}
 	for len(ids) > 0 {
@@ -89,8 +91,12 @@ func (c *Client) lines(ctx context.Context, by, ids string, fn func([]cucm.Line)
 				if err != nil {
 					return err
 				}
+				pilot, err := c.voicemailPilot(ctx, r)
+				if err != nil {
+					return err
+				}
 				page[i] = cucm.Line{Person: bare(r.Person), DeviceID: bare(r.DeviceID), Device: strings.TrimSpace(r.Device), Description: strings.TrimSpace(r.Description),
-					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Partition: partition, Presence: j.presence,
+					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Partition: partition, Presence: j.presence, VoicemailPilot: pilot,
 					Primary: strings.TrimSpace(r.Usage) == "1" || r.DeviceID == "" && c.missing[columnUsage] != "", NoCTI: r.CTI != "" && !truth(r.CTI)}
 			}
 			return fn(page)

@@ -23,6 +23,7 @@ const (
 	columnPartition   = "fkroutepartition"
 	columnUsage       = "tkdnusage"
 	columnCTI         = "allowcticontrolflag"
+	columnVoicemail   = "fkvoicemessagingprofile"
 )
 
 // optionalColumns has the status message for the lack of each.
@@ -31,6 +32,7 @@ var optionalColumns = map[string]string{
 	columnPartition:   "CUCM lacks the column numplan.fkroutepartition, so dial rules with a partition do not apply",
 	columnUsage:       "CUCM lacks the column endusernumplanmap.tkdnusage, so an IPCC extension may be taken for the primary extension",
 	columnCTI:         "CUCM lacks the column numplan.allowcticontrolflag, so CTI control is allowed for every line",
+	columnVoicemail:   "CUCM lacks the column numplan.fkvoicemessagingprofile, so Jabber receives no voicemail pilot",
 }
 
 // Missing describes the columns and tables that CUCM has lacked since all lines were last read, with the effect of each.

@@ -106,7 +106,9 @@ func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state
 		}
 	})
 	if ok("service profiles", err) {
-		c.Profiles = slices.SortedFunc(slices.Values(append(profileRows(profiles), kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
+		rows := profileRows(profiles)
+		ok("the search bases of service profiles", addSearchBases(ctx, src, rows, stored.Profiles))
+		c.Profiles = slices.SortedFunc(slices.Values(append(rows, kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
 	}
 	if failure == nil {
 		if ldap, err := src.LDAP(ctx); ok("LDAP authentication", err) {
@@ -125,6 +127,26 @@ func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state
 		}
 	}
 	return c, problems, failure
+}
+
+// addSearchBases completes profiles with their search bases, or with the stored ones if it returns an error.
+func addSearchBases(ctx context.Context, src Source, profiles, stored []*state.Profile) error {
+	if len(profiles) == 0 {
+		return nil
+	}
+
+	bases, err := src.SearchBases(ctx)
+	if err != nil {
+		bases = map[string][]string{}
+		for _, p := range stored {
+			bases[p.Uuid] = p.SearchBases
+		}
+	}
+
+	for _, p := range profiles {
+		p.SearchBases = bases[p.Uuid]
+	}
+	return err
 }
 
 func profileRows(profiles []cucm.Profile) (all []*state.Profile) {

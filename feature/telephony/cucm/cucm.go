@@ -73,6 +73,7 @@ type Source interface {
 	Assign(ctx context.Context, userid, server string) error
 	// Profiles returns the service profiles, except those that it passes to refused.
 	Profiles(ctx context.Context, refused func(uuid, name string, err error)) ([]cucm.Profile, error)
+	SearchBases(ctx context.Context) (map[string][]string, error) // by the profile's UUID
 	LDAP(ctx context.Context) (cucm.LDAP, error)
 	Groups(ctx context.Context) ([]cucm.Group, error)
 	UserGroups(ctx context.Context, names []string) ([]cucm.UserGroup, error)

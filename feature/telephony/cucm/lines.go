@@ -164,6 +164,9 @@ func kept(source string, all []Line) (out []state.Line) {
 			isPrimary := l.Number != "" && l.Number == primary.Number && l.Partition == primary.Partition
 			out = append(out, state.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: source,
 				Primary: isPrimary, NoCTI: isPrimary && primary.NoCTI, Partition: fsm.Text(l.Partition)})
+			if isPrimary {
+				out[len(out)-1].VoicemailPilot = fsm.Text(primary.VoicemailPilot)
+			}
 		}
 	}
 	return out

@@ -48,6 +48,8 @@ type Line struct {
 	Presence    bool   // it tells of the person's presence
 	Primary     bool   // the primary extension
 	NoCTI       bool   // CTI control of the number is not allowed
+
+	VoicemailPilot string // of a primary extension
 }
 
 // Profile is a service profile.

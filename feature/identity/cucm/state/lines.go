@@ -32,6 +32,8 @@ type Line struct {
 	Primary     bool   // the user's primary extension
 	NoCTI       bool   // CUCM does not allow CTI control of the primary extension
 	Partition   string // of the number; "" for none
+
+	VoicemailPilot string // of the primary extension
 }
 
 // Holder is a user with all lines.
@@ -46,7 +48,8 @@ func LinesEntry(holders []Holder) *log.Entry {
 	for _, h := range holders {
 		row := &syncpb.Holder{Address: h.Address}
 		for _, l := range h.Lines {
-			row.Lines = append(row.Lines, &syncpb.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: l.Source, Primary: l.Primary, NoCti: l.NoCTI, Partition: fsm.Text(l.Partition)})
+			row.Lines = append(row.Lines, &syncpb.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: l.Source, Primary: l.Primary, NoCti: l.NoCTI, Partition: fsm.Text(l.Partition),
+				VoicemailPilot: fsm.Text(l.VoicemailPilot)})
 		}
 		body.Holders = append(body.Holders, row)
 	}
@@ -66,7 +69,7 @@ func decodeLines(b []byte) (all []Line) {
 	var row syncpb.Holder
 	fsm.Decode(lines, b, &row)
 	for _, l := range row.Lines {
-		all = append(all, Line{l.Device, l.Description, l.Number, l.Presence, l.Source, l.Primary, l.NoCti, l.Partition})
+		all = append(all, Line{l.Device, l.Description, l.Number, l.Presence, l.Source, l.Primary, l.NoCti, l.Partition, l.VoicemailPilot})
 	}
 	return all
 }

@@ -133,6 +133,21 @@ func Each(r fsm.Reader, fn func(address string, p Person)) {
 	})
 }
 
+// Next returns the first matching user from a JID on. After the last user, it continues with the first.
+func Next(r fsm.Reader, address string, matches func(Person) bool) (p Person, found bool) {
+	for _, from := range [][]byte{[]byte(address), nil} {
+		r.Scan(people, nil, from, func(_, v []byte) bool {
+			p = decode(v)
+			found = matches(p)
+			return !found
+		})
+		if found {
+			return p, true
+		}
+	}
+	return Person{}, false
+}
+
 func decode(b []byte) Person {
 	var row syncpb.Person
 	fsm.Decode(people, b, &row)

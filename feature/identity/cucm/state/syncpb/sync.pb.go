@@ -630,17 +630,18 @@ func (x *Holder) GetLines() []*Line {
 }
 
 type Line struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`             // its name; empty: a number without a device
-	Description   string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`   // of the device
-	Number        string                 `protobuf:"bytes,3,opt,name=number,proto3" json:"number,omitempty"`             // empty: a device without a line of the user's
-	Presence      bool                   `protobuf:"varint,4,opt,name=presence,proto3" json:"presence,omitempty"`        // the call manager says that it tells of the user's presence
-	Source        string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`             // call manager; empty: that of the settings
-	Primary       bool                   `protobuf:"varint,6,opt,name=primary,proto3" json:"primary,omitempty"`          // the user's primary extension
-	NoCti         bool                   `protobuf:"varint,7,opt,name=no_cti,json=noCti,proto3" json:"no_cti,omitempty"` // CUCM does not allow CTI control of the primary extension
-	Partition     string                 `protobuf:"bytes,8,opt,name=partition,proto3" json:"partition,omitempty"`       // of the number; empty: none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Device         string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`                                       // its name; empty: a number without a device
+	Description    string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`                             // of the device
+	Number         string                 `protobuf:"bytes,3,opt,name=number,proto3" json:"number,omitempty"`                                       // empty: a device without a line of the user's
+	Presence       bool                   `protobuf:"varint,4,opt,name=presence,proto3" json:"presence,omitempty"`                                  // the call manager says that it tells of the user's presence
+	Source         string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`                                       // call manager; empty: that of the settings
+	Primary        bool                   `protobuf:"varint,6,opt,name=primary,proto3" json:"primary,omitempty"`                                    // the user's primary extension
+	NoCti          bool                   `protobuf:"varint,7,opt,name=no_cti,json=noCti,proto3" json:"no_cti,omitempty"`                           // CUCM does not allow CTI control of the primary extension
+	Partition      string                 `protobuf:"bytes,8,opt,name=partition,proto3" json:"partition,omitempty"`                                 // of the number; empty: none
+	VoicemailPilot string                 `protobuf:"bytes,9,opt,name=voicemail_pilot,json=voicemailPilot,proto3" json:"voicemail_pilot,omitempty"` // of the primary extension
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Line) Reset() {
@@ -725,6 +726,13 @@ func (x *Line) GetNoCti() bool {
 func (x *Line) GetPartition() string {
 	if x != nil {
 		return x.Partition
+	}
+	return ""
+}
+
+func (x *Line) GetVoicemailPilot() string {
+	if x != nil {
+		return x.VoicemailPilot
 	}
 	return ""
 }
@@ -882,7 +890,8 @@ type Profile struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	IsDefault     bool                   `protobuf:"varint,4,opt,name=is_default,json=isDefault,proto3" json:"is_default,omitempty"`
-	Services      []*Service             `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"` // by kind; within a kind primary, secondary, tertiary
+	Services      []*Service             `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`                          // by kind; within a kind primary, secondary, tertiary
+	SearchBases   []string               `protobuf:"bytes,6,rep,name=search_bases,json=searchBases,proto3" json:"search_bases,omitempty"` // of the LDAP directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -948,6 +957,13 @@ func (x *Profile) GetIsDefault() bool {
 func (x *Profile) GetServices() []*Service {
 	if x != nil {
 		return x.Services
+	}
+	return nil
+}
+
+func (x *Profile) GetSearchBases() []string {
+	if x != nil {
+		return x.SearchBases
 	}
 	return nil
 }
@@ -1350,7 +1366,7 @@ const file_feature_identity_cucm_state_syncpb_sync_proto_rawDesc = "" +
 	"\aholders\x18\x01 \x03(\v2\x1b.muster.feature.sync.HolderR\aholders\"S\n" +
 	"\x06Holder\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12/\n" +
-	"\x05lines\x18\x02 \x03(\v2\x19.muster.feature.sync.LineR\x05lines\"\xdb\x01\n" +
+	"\x05lines\x18\x02 \x03(\v2\x19.muster.feature.sync.LineR\x05lines\"\x84\x02\n" +
 	"\x04Line\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x16\n" +
@@ -1359,7 +1375,8 @@ const file_feature_identity_cucm_state_syncpb_sync_proto_rawDesc = "" +
 	"\x06source\x18\x05 \x01(\tR\x06source\x12\x18\n" +
 	"\aprimary\x18\x06 \x01(\bR\aprimary\x12\x15\n" +
 	"\x06no_cti\x18\a \x01(\bR\x05noCti\x12\x1c\n" +
-	"\tpartition\x18\b \x01(\tR\tpartition\"m\n" +
+	"\tpartition\x18\b \x01(\tR\tpartition\x12'\n" +
+	"\x0fvoicemail_pilot\x18\t \x01(\tR\x0evoicemailPilot\"m\n" +
 	"\aManager\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x01(\tR\aservers\x12\x12\n" +
@@ -1370,14 +1387,15 @@ const file_feature_identity_cucm_state_syncpb_sync_proto_rawDesc = "" +
 	"\bprofiles\x18\x02 \x03(\v2\x1c.muster.feature.sync.ProfileR\bprofiles\x12'\n" +
 	"\x0fdefault_profile\x18\x03 \x01(\tR\x0edefaultProfile\x12-\n" +
 	"\x04ldap\x18\x04 \x01(\v2\x19.muster.feature.sync.LDAPR\x04ldap\x122\n" +
-	"\x06groups\x18\x05 \x03(\v2\x1a.muster.feature.sync.GroupR\x06groups\"\xac\x01\n" +
+	"\x06groups\x18\x05 \x03(\v2\x1a.muster.feature.sync.GroupR\x06groups\"\xcf\x01\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04uuid\x18\x01 \x01(\tR\x04uuid\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1d\n" +
 	"\n" +
 	"is_default\x18\x04 \x01(\bR\tisDefault\x128\n" +
-	"\bservices\x18\x05 \x03(\v2\x1c.muster.feature.sync.ServiceR\bservices\"\xb3\x01\n" +
+	"\bservices\x18\x05 \x03(\v2\x1c.muster.feature.sync.ServiceR\bservices\x12!\n" +
+	"\fsearch_bases\x18\x06 \x03(\tR\vsearchBases\"\xb3\x01\n" +
 	"\aService\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\tR\aproduct\x12\x12\n" +
