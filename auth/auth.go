@@ -41,6 +41,8 @@ type Options struct {
 	Events     Events                // nil: logins are not forwarded
 	Aliases    names.Index           // nil: accounts are found only by JID
 	SSO        Bearers               // nil: no single sign-on
+	CUCM       CUCMTokens            // nil: CUCM's access tokens are refused
+	Jabber     JabberTrace           // nil: Jabber's logins are not traced
 	Peers      Peers                 // nil: no login is forwarded
 	LDAP       LDAPStatus            // nil: no LDAP directory
 	Alarms     *monitor.Alarms       // nil: no lockout alarms

@@ -26,6 +26,7 @@ type History interface {
 type Events interface{ LoginEvent(v history.Visit) }
 
 func (s *Service) emit(v history.Visit) {
+	s.traceSOAPLogin(v)
 	if s.o.Events != nil {
 		s.o.Events.LoginEvent(v)
 	}

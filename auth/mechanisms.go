@@ -13,7 +13,7 @@ import (
 // Mechanisms returns the mechanisms to offer to a peer. from is the bare JID that it claims, if any.
 func (s *Service) Mechanisms(p sasl.Peer, from jid.JID) []string {
 	names := s.passwordMechanisms(p, from)
-	if s.BearersOffered() {
+	if s.BearersOffered() || s.cucmTokensOffered() {
 		names = append(names, sasl.OAuthBearer)
 	}
 	return names

@@ -34,6 +34,8 @@ type Bearers interface {
 	RequiredForChat() bool
 	// Discovery says where clients get a token.
 	Discovery() sasl.Discovery
+	// Recognizes reports whether a token has the form of those that VerifyToken takes.
+	Recognizes(token string) bool
 	// VerifyToken returns the active user of a token. wait, if not nil, is called before a request to another server.
 	// Its faults are those of sasl.BearerCheck.
 	VerifyToken(ctx context.Context, token string, wait func()) (Identity, error)
@@ -102,7 +104,13 @@ func (s *Service) refuseSSO(ctx context.Context, who jid.JID, v history.Visit, e
 }
 
 // checkBearer implements sasl.BearerCheck.
-func (s *Service) checkBearer(ctx context.Context, token string, p sasl.Peer) (sasl.Account, sasl.Discovery, error) {
+func (s *Service) checkBearer(ctx context.Context, authzid, token string, p sasl.Peer) (sasl.Account, sasl.Discovery, error) {
+	asksForDiscovery := token == "" && s.BearersOffered()
+	if s.cucmTokensOffered() && !asksForDiscovery && !s.isSSOToken(token) {
+		account, err := s.checkCUCMBearer(ctx, authzid, token, p)
+		return account, sasl.Discovery{}, err
+	}
+
 	if !s.BearersOffered() {
 		return sasl.Account{}, sasl.Discovery{}, fault.New(fault.NotSupported, "auth.token", "", "single sign-on is not configured")
 	}

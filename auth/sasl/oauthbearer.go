@@ -16,7 +16,7 @@ const OAuthBearer = "OAUTHBEARER"
 // BearerCheck verifies a bearer token and records a failure. An empty token asks only for the discovery data.
 // Faults: NotSupported if no provider is configured, Unauthorized for an invalid token, Gone for an expired
 // or revoked one, Forbidden for an account that may not log in, others if the token cannot be verified now.
-type BearerCheck func(ctx context.Context, token string, p Peer) (Account, Discovery, error)
+type BearerCheck func(ctx context.Context, authzid, token string, p Peer) (Account, Discovery, error)
 
 // Discovery tells a client where to get a token (RFC 7628 section 3.2.2).
 type Discovery struct {
@@ -36,7 +36,7 @@ func (e *Exchange) checkBearer(ctx context.Context, msg []byte) Step {
 	if !ok {
 		return failure(MalformedRequest, "malformed OAUTHBEARER message (RFC 7628)")
 	}
-	account, discovery, err := e.a.o.Bearer(ctx, token, e.peer)
+	account, discovery, err := e.a.o.Bearer(ctx, authzid, token, e.peer)
 	if fault.Is(err, fault.NotSupported) {
 		return failure(InvalidMechanism, "this mechanism is not offered")
 	}

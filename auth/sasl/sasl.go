@@ -69,6 +69,11 @@ type Account struct {
 
 	Bearer  bool   // it logged in with a bearer token, which no FAST token may outlive
 	Session string // the single sign-on session behind that token; "": none
+
+	CUCMToken bool // CUCM issued that token
+
+	// Confirm, if not nil, must succeed before the login gets a new session. Until then it may only resume one.
+	Confirm func(ctx context.Context) error
 }
 
 // Lacks reports whether the account has a local password without a verifier for h, as after a migration.
@@ -156,6 +161,9 @@ type Peer struct {
 	Agent   token.Agent                      // the client's installation, whose tokens count; zero: none do
 	Client  string                           // as it calls itself, for the history
 	Wait    func()                           // called before the exchange waits for another server; may be nil
+
+	From      jid.JID // whom the stream header claims; may be zero
+	MayResume bool    // the client may resume a session next, and the caller obeys Account.Confirm
 }
 
 // Exchange is one attempt to log in. Use it from one goroutine.

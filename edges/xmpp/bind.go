@@ -1,9 +1,11 @@
 package xmpp
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
+	"muster/auth"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -71,6 +73,9 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 		resource = full.Resource
 	}
 	st.neg.client = resource
+	if !st.confirmLogin() {
+		return
+	}
 	if !st.mayBind() {
 		st.tooManyLogins()
 		return
@@ -91,6 +96,24 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 	result.From, result.To = jid.JID{}, jid.JID{}
 	st.live(s)
 	s.attach(st, bound, beginning{first: result.AppendTo(nil)})
+}
+
+// confirmLogin reports whether the stream may have a new session. It ends a stream whose credential was good only for resumption.
+func (st *stream) confirmLogin() bool {
+	if st.neg.confirm == nil {
+		return true
+	}
+
+	err := st.neg.confirm(st.run.ctx)
+	switch {
+	case err == nil:
+		st.neg.confirm = nil
+	case fault.Is(err, fault.Unauthorized):
+		st.end(stanza.StreamNotAuthorized, fault.Public(err), nil)
+	default:
+		st.end(stanza.StreamResourceConstraint, fault.Public(err), nil)
+	}
+	return err == nil
 }
 
 // live makes s the stream's session.
@@ -121,6 +144,7 @@ func bindError(err error) *stanza.Error {
 }
 
 func (st *stream) refuseBind(p *stanza.Packet, e *stanza.Error) {
+	st.traceStep(auth.JabberSession, st.user.String(), "resource binding failed: "+cmp.Or(e.Text, string(e.Condition)))
 	st.write(p.ErrorReply(e).AppendTo(nil))
 	if st.neg.binds++; st.neg.binds >= maxBinds {
 		st.end(stanza.StreamPolicyViolation, "too many bind requests failed", nil)
@@ -177,6 +201,7 @@ func (st *stream) handleStanza(s *session, item *xmltok.Item) {
 	if p.Kind == stanza.KindIQ && !p.IsRequest() {
 		s.answered(p)
 	}
+	s.iqWatch.Load().sent(p)
 	s.receive(st, stanza.StripForged(p, st.run.serves))
 }
 

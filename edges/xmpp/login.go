@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/auth"
 	"muster/auth/sasl"
 	"muster/fsm/user"
 	"muster/router/stanza"
@@ -141,6 +142,9 @@ func (st *stream) enter(a sasl.Account) {
 	st.noteGrant(a.Incarnation, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
 	st.grant.sso = a.Session
 	st.neg.exchange, st.neg.request, st.neg.accepted = nil, nil, time.Now()
+	st.neg.confirm = a.Confirm
+	st.neg.jabber = st.neg.jabber || a.CUCMToken
+	st.traceStep(auth.JabberSASL, a.User.String(), "")
 	st.admitted()
 	if !st.unlimited && !a.Admin {
 		st.throttle = newThrottle(st.run.srv.o.Live, st.wire.in.Load())

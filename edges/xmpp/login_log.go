@@ -15,11 +15,12 @@ func (st *stream) visit(name string) history.Visit {
 // noteRefusal tells the log and the history why a login was refused: the client may hear less.
 func (st *stream) noteRefusal(step sasl.Step) {
 	st.run.srv.o.Auth.RecordFailure(st.visit(step.Name), step)
+	st.traceRefusal(step)
 }
 
 // noteUnbound records the login of a stream that ends after SASL, without a session. Otherwise a password could be verified unnoticed.
 func (st *stream) noteUnbound() {
-	if st.neg != nil && !st.neg.accepted.IsZero() {
+	if st.neg != nil && !st.neg.accepted.IsZero() && st.neg.confirm == nil {
 		v := st.visit(st.user.String())
 		v.At = st.neg.accepted
 		st.run.srv.o.Auth.RecordLogin(v)
@@ -39,5 +40,6 @@ func (st *stream) noteLogin(s *session) {
 		v.Client = s.full.Resource // of a session that goes on; a new one's is what its client asked for
 	}
 	st.run.srv.o.Auth.RecordLogin(v)
+	st.traceSession(s, v)
 	st.run.srv.o.Live.TLS().Identify(st.remote(), v.User+" ("+v.Client+")")
 }

@@ -35,6 +35,9 @@ type negotiation struct {
 	rounds    int            // messages of the attempt under way
 	binds     int            // bind requests that failed
 
+	confirm func(context.Context) error // see sasl.Account.Confirm
+	jabber  bool                        // the client appears to be Cisco Jabber
+
 	registrations int // requests for an account
 	bytes         int // read before login
 	bearerBytes   int // allowed beyond maxBytesBefore, for a second large token

@@ -81,6 +81,7 @@ func (st *stream) beginAuthentication(item *xmltok.Item) {
 	}
 	p := st.peer()
 	p.Client = q.client
+	p.MayResume = q.resume != nil
 	if st.run.srv.tokens.offered() && q.token {
 		p.Agent = q.agent
 	}
@@ -177,6 +178,9 @@ func (st *stream) settleTokens(q *loginRequest, step sasl.Step) (given []byte, o
 // bindAtLogin makes the session that the client asked for with its login (XEP-0386 section 3.2). False if it gets
 // none: the client may then ask for one as RFC 6120 says, and learns what is wrong.
 func (st *stream) bindAtLogin(q *loginRequest, w welcome) bool {
+	if !st.confirmLogin() {
+		return true // the stream error is the answer
+	}
 	if !st.mayBind() {
 		st.tooManyLogins()
 		return true // the stream error is the answer

@@ -31,6 +31,8 @@ type session struct {
 
 	client atomic.Pointer[string] // the name that its client gave; nil: none
 
+	iqWatch atomic.Pointer[requestWatch] // nil: its client is not Cisco Jabber
+
 	input sync.Mutex // held while a stanza of the client is handed to the router
 
 	confirming sync.Mutex // held from taking an acknowledgement until the router has it; before mu
@@ -128,6 +130,7 @@ func (s *session) take(p *stanza.Packet) error {
 		s.overflow()
 		return fault.New(fault.Overloaded, "xmpp.deliver", s.full.String(), "the session's outbound queue overflowed because the client is not reading")
 	}
+	s.iqWatch.Load().delivered(p)
 	if s.holds(p) {
 		s.hold(p)
 		return nil

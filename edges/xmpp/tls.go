@@ -63,7 +63,7 @@ func leafOf(c *tls.Certificate) *x509.Certificate {
 
 // peer returns what SASL needs to know of the connection.
 func (st *stream) peer() sasl.Peer {
-	p := sasl.Peer{Domain: st.domain, Address: st.lockAddress(), Binding: st.binding, Wait: st.yield}
+	p := sasl.Peer{Domain: st.domain, Address: st.lockAddress(), Binding: st.binding, Wait: st.yield, From: st.neg.from, MayResume: true}
 	if t, ok := st.conn.(*tls.Conn); ok && t.ConnectionState().Version >= tls.VersionTLS13 {
 		p.Kinds = append(p.Kinds, bindExporter)
 	}

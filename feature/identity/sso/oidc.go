@@ -44,6 +44,17 @@ func (f *Feature) Discovery() sasl.Discovery {
 	return sasl.Discovery{Scope: live.String(setScope), Configuration: discoveryURL(live.String(setIssuer))}
 }
 
+// Recognizes implements auth.Bearers.
+func (f *Feature) Recognizes(token string) bool {
+	if strings.HasPrefix(token, chatTokenPrefix) || len(token) > maxToken {
+		return true
+	}
+
+	_, claims, _ := peekToken(token)
+	issuer, _ := claims["iss"].(string)
+	return strings.Contains(issuer, "://") // OpenID Connect requires a URL
+}
+
 // VerifyToken implements auth.Bearers.
 func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (who auth.Identity, err error) {
 	if wait != nil {
