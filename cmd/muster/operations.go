@@ -68,7 +68,7 @@ var groupHelp = map[string]string{
 	"tls":         "Show the TLS profile and whom it locks out, and reload certificate revocation lists (CRLs).",
 	"job":         "Show the status of background jobs.",
 	"integration": "Resume an integration, such as LDAP or CUCM, whose credentials were rejected.",
-	"jabber":      "Show what Cisco Jabber receives at login.",
+	"jabber":      "Diagnose Cisco Jabber logins and show what Jabber receives.",
 	"profile":     "Manage local service profiles for Cisco Jabber.",
 	"pws":         "Show the sessions and subscriptions of the Presence Web Service.",
 	"peer":        "Manage intercluster peering.",

@@ -164,7 +164,7 @@ func Features(release string) []router.Feature {
 		jingleCalls,
 		softphones,
 		meetingLinks,
-		jabber.New(),
+		jabber.New(people),
 		pws.New(presences),
 		messages,
 		carbons.New(),

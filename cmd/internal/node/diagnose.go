@@ -16,6 +16,7 @@ import (
 
 	"muster/cmd/internal/diagnosis"
 	"muster/edges/http/adminapi"
+	"muster/feature/clients/jabber"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -95,6 +96,9 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
 		}
 	}
 	f.JSON("settings", changed, err)
+	if j := part[*jabber.Feature](n); j != nil {
+		f.JSON("jabber-unsupported", j.Unsupported(), nil)
+	}
 	for name, m := range map[string]*fsm.Machine{n.controlProgress.name: n.machine, n.messageProgress.name: n.messageMachine} {
 		index, digests, err := m.Digests()
 		f.JSON("digests-"+name, map[string]any{"index": index, "tables": digests}, err)

@@ -29,6 +29,7 @@ func (n *Node) openAuth() {
 	}
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
+		CUCM: part[auth.CUCMTokens](n), Jabber: part[auth.JabberTrace](n),
 		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Alarms: n.alarms, Propose: proposer{n}.Propose})
 }
 

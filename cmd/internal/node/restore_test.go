@@ -130,7 +130,7 @@ var restoredViews = map[string]restoredView{
 	"rooms":            {"rooms.rooms rooms.counts rooms.affiliations rooms.users rooms.nicks", viaOperation("room.show", `{"room":"`+labRoom+`"}`), "bob@x.test"},
 	"node room names":  {"", (*lab).nodeRoomService, "conference"},
 	"file list":        {"files.owned files.usages", only(`"(id|name|size|bytes|owner)": ?[^,]*`, viaOperation("file.list", `{"user":"lea@x.test"}`)), "contract.txt"},
-	"service profiles": {"jabber.profiles jabber.assignments", viaOperation("jabber.user", `{"user":"lea@x.test"}`), "cucm1.x.test"},
+	"service profiles": {"jabber.profiles jabber.assignments", (*lab).jabberProfile, "cucm1.x.test"},
 	"Jabber contacts":  {"jabber.contacts jabber.logouts", func(l *lab) string { return l.epas(l.jabberKey("lea", ""), "<get-non-presence-aware-contacts/>") }, "Taxi"},
 	"Jabber settings":  {"jabber.user-config", func(l *lab) string { return l.epas(l.jabberKey("lea", ""), "<get-user-config/>") }, "deskphone"},
 	"PWS":              {"pws.applications pws.sessions pws.endpoints pws.subscriptions", viaOperation("pws.subscriptions", "{}"), "lea@x.test"},

@@ -66,12 +66,14 @@ func testJabberUserConfig(t *testing.T) {
 	l.enable("pws.enabled")
 	l.enable("jabber.enabled")
 	app, key := l.application("crm"), l.jabberKey("bob", "")
-	property := func(name, value string) string { return `<property name="` + name + `">` + value + "</property>" }
+	property := func(name, value string) string {
+		return `<property name="` + name + `" is-public="false">` + value + "</property>"
+	}
 	set := func(properties string) string {
 		return l.epas(key, "<set-user-config>"+properties+"</set-user-config>")
 	}
 	stored := func(name string) string {
-		return submatch(`"User.ServiceProfile"/>(.*</get-user-config-resp>)`, l.epas(l.pwsLogin(name, app, ""), "<get-user-config/>"))
+		return submatch(`"User.ServiceProfile" is-public="false"/>(.*</get-user-config-resp>)`, l.epas(l.pwsLogin(name, app, ""), "<get-user-config/>"))
 	}
 	expect := func(name, want string) {
 		t.Helper()
@@ -80,11 +82,11 @@ func testJabberUserConfig(t *testing.T) {
 		}
 	}
 	large := strings.Repeat("x", 40<<10)
-	l.contains("first change", set(property("A", "R&amp;D")+property("B", large)+property("User.JID", "bob@x.test")), "<success/>")
+	l.contains("first change", set(property("A", "R&amp;D")+property("B", large)+property("User.JID", "bob@x.test")), `name="A" status-code="0"`)
 	l.contains("total size", set(property("A", "lost")+property("C", large)), "64 KiB")
 	l.contains("read-only", set(property("user.jid", "lea@x.test")), "read-only")
 	l.contains("no name", set(property("", "x")), "needs a name")
-	l.contains("deletion", set(property("B", "")), "<success/>")
+	l.contains("deletion", set(property("B", "")), `name="B" status-code="0"`)
 	expect("bob", property("A", "R&amp;D"))
 	expect("lea", "")
 	l.commit(user.EraseEntry("bob@x.test"), user.CreateEntry(user.User{Name: "bob@x.test", IM: true, Presence: true}))

@@ -151,7 +151,7 @@ func testJabberLogin(t *testing.T) {
 	l.contains("CUCM's profile", l.epas(key, "<get-all-config><system-config/></get-all-config>"), `"Presence.Domain">x.test<`,
 		`"CallControl.Backup1.Address">cucm2.example.test<`, `"VoiceMail.Primary.Port">443<`, `<property name="VoiceMail.PilotNumber"/>`)
 	l.await("lea has no primary line", func() bool {
-		return submatch(`"User.PrimaryLine">(.+?)<`, l.epas(key, "<get-user-config/>")) != ""
+		return submatch(`"User.PrimaryLine" is-public="false">(.+?)<`, l.epas(key, "<get-user-config/>")) != ""
 	})
 	l.admin("POST", "/operations/profile.create", `{"profile":"Lab","cti":["tls://CTI.x.test"],"voicemail_pilot":"<5000>","search_bases":"ou=a,dc=x; ou=b,dc=x"}`)
 	l.admin("POST", "/operations/profile.set", `{"profile":"Lab","directory":["ldaps://[::1]"]}`)
@@ -213,7 +213,7 @@ func testJabberLogin(t *testing.T) {
 
 func (l *lab) testJabberContacts(key string) {
 	change := func(verb, group string) {
-		l.contains(verb, l.epas(key, "<"+verb+`><group name="`+group+`"><persona-id domain="x.test">bob</persona-id></group></`+verb+">"), "<success/>")
+		l.contains(verb, l.epas(key, "<"+verb+`><group name="`+group+`"><persona-id domain="x.test">bob</persona-id></group></`+verb+">"), statusOK)
 	}
 	change("add-contact", "Team")
 	change("add-contact", "R&amp;D")
@@ -223,12 +223,12 @@ func (l *lab) testJabberContacts(key string) {
 	}
 	id := submatch(`id="(\w+)"`, l.epas(key, "<add-non-presence-aware-contact><contact><display-name>Taxi</display-name></contact></add-non-presence-aware-contact>"))
 	l.epas(key, `<modify-non-presence-aware-contact><contact id="`+id+`"><work-phone>555</work-phone></contact></modify-non-presence-aware-contact>`)
-	l.contains("contacts", l.epas(key, "<get-all-config/>"), `<group name="R&amp;D"><persona-id domain="x.test"`, `<contact id="`+id+`"><work-phone>555</work-phone></contact>`)
+	l.contains("contacts", l.epas(key, "<get-contact-info/>"), `persona-id="bob"`, "CATEGORIES:R&amp;D", `persona-id="`+id, "TEL;TYPE=WORK:555")
 	remove := `<delete-non-presence-aware-contact><contact id="` + id + `"/></delete-non-presence-aware-contact>`
 	l.contains("another user's contact", l.epas(l.jabberKey("bob", ""), remove), "<failure>")
 	l.contains("deletion", l.epas(key, remove), "<success/>")
 	change("delete-contact", "R&amp;D")
-	if got := l.epas(key, "<get-all-config/>"); strings.Contains(got, "persona-id") || strings.Contains(got, id) {
+	if got := l.epas(key, "<get-contact-info/>"); strings.Contains(got, "persona-id") || strings.Contains(got, id) {
 		l.t.Errorf("contacts remain: %s", got)
 	}
 }

@@ -104,8 +104,9 @@ var integrations = []integration{
 	},
 	{
 		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
-		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.default_profile", "jabber.min_versions"}}},
-		status:   "profile.list",
+		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.cucm_tokens", "jabber.default_profile", "jabber.min_versions"}}},
+		system:   "uds",
+		status:   "jabber.status",
 		tasks:    []string{"profile.create", "jabber.user", "jabber.check", "federation.dns"},
 		forms:    []string{"features/jabber", "do/jabber."},
 	},

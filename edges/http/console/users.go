@@ -159,6 +159,9 @@ type userPage struct {
 type jabberUser struct {
 	Profile     string `json:"profile"`
 	PrimaryLine string `json:"primary_line"`
+	Reached     string `json:"last_login_step"`
+	Stopped     string `json:"login_stopped"`
+	Unanswered  string `json:"nodes_not_answering"`
 }
 
 // openSession is a session with what it shows, if it shows something.

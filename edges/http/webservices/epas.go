@@ -4,16 +4,18 @@ import (
 	"context"
 	_ "embed"
 	"errors"
+	"net"
 	"net/http"
+	"slices"
 	"strings"
 
+	"muster/auth"
 	"muster/auth/sasl"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/soap"
 	"muster/internal/format/xmltree"
-	"muster/internal/jid"
 	"muster/internal/model/pwsapi"
 )
 
@@ -21,6 +23,9 @@ const (
 	epasRoot      = "/EPASSoap/"
 	epasNamespace = "urn:cisco:epas:soap"
 	sessionHeader = "session-key"
+
+	// cupVersion is the release of Cisco's server whose schema this service follows.
+	cupVersion = "10.5.1"
 )
 
 // epasVersions are the interface versions in the URL. All behave alike.
@@ -32,7 +37,20 @@ var epasSchema []byte
 var epasService = soap.Service{Name: "EpasSoapService", Namespace: epasNamespace, Schema: epasSchema, Header: sessionHeader, Response: "-resp", Binding: "EpasSoapServiceBinding",
 	Versions: []soap.Version{soap.V12}, Operations: strings.Fields(`login logout get-onetime-password get-all-config get-system-config
 		get-user-config set-user-config get-federated-domains get-contact-info add-contact modify-contact delete-contact get-non-presence-aware-contacts
+		get-im-domains get-cluster-info modify-group set-contact-nickname modify-contact-info delete-contact-info
+		lookup-contact search-profile get-user-login-info add-acl get-acl delete-acl get-privacy-policy set-privacy-policy
+		get-calendaring set-calendaring get-phone-preference set-phone-preference
 		add-non-presence-aware-contact modify-non-presence-aware-contact delete-non-presence-aware-contact`)}
+
+// withFailure are the operations whose response can be a <failure/>. The others fail with a SOAP fault.
+var withFailure = strings.Fields(`login logout get-onetime-password
+	add-non-presence-aware-contact modify-non-presence-aware-contact delete-non-presence-aware-contact`)
+
+// loginSteps are the operations that follow the SOAP login in Jabber's login sequence.
+var loginSteps = map[string]auth.JabberStep{
+	"get-all-config": auth.JabberConfiguration, "get-system-config": auth.JabberConfiguration,
+	"get-onetime-password": auth.JabberOneTimePassword,
+}
 
 func (s *service) epasHandler() http.Handler {
 	mux := http.NewServeMux()
@@ -47,7 +65,27 @@ func (s *service) epasHandler() http.Handler {
 		})
 	}
 	mux.HandleFunc("GET "+epasRoot+"epas-soap-interface.xsd", func(w http.ResponseWriter, _ *http.Request) { writeXML(w, http.StatusOK, xmlType, epasSchema) })
+	mux.HandleFunc("POST "+epasRoot+"service/{version}", func(w http.ResponseWriter, r *http.Request) {
+		s.jabber.NoteUnsupported(soapVariant, r.URL.Path)
+		http.NotFound(w, r)
+	})
 	return s.guarded(setJabber, mux)
+}
+
+// soapVariant is the kind of the unsupported requests that precede authentication.
+const soapVariant = "SOAP variant"
+
+// serveSingleSignOn tells Jabber, before it logs in, that this node takes the same credentials as CUCM.
+func (s *service) serveSingleSignOn(w http.ResponseWriter, r *http.Request) {
+	switch document, err := s.jabber.SingleSignOn(r.Context()); {
+	case fault.Is(err, fault.NotFound):
+		http.Error(w, fault.Public(err), http.StatusNotFound)
+	case err != nil:
+		http.Error(w, "CUCM's login methods cannot be read now: try again in a moment", http.StatusServiceUnavailable)
+	default:
+		w.Header().Set("Content-Security-Policy", "sandbox") // another server's document on the console's origin
+		writeXML(w, http.StatusOK, "application/xml", document)
+	}
 }
 
 // serveEPAS dispatches by the body element: clients send various media types and action names, or none.
@@ -59,13 +97,15 @@ func (s *service) serveEPAS(w http.ResponseWriter, r *http.Request) {
 	}
 	env, f := readEnvelope(r)
 	if f == nil && env.Version != soap.V12 {
+		s.jabber.NoteUnsupported(soapVariant, "SOAP 1.1")
 		f = &soap.Fault{Code: soap.VersionMismatch, Reason: "this service requires SOAP 1.2"}
 	}
 	if f != nil {
 		invalid(f)
 		return
 	}
-	content, err := s.answerEPAS(r, env)
+	name := env.Operation.Name
+	res, err := s.answerEPAS(r, env)
 	status := http.StatusOK
 	if to := redirectTarget(err); to != "" { // the body is for clients that do not follow it
 		status = http.StatusTemporaryRedirect
@@ -81,10 +121,18 @@ func (s *service) serveEPAS(w http.ResponseWriter, r *http.Request) {
 		e := s.asError(err)
 		writeXML(w, restStatus(e.Code), soap.V12.ContentType(), soap.V12.Fault(&soap.Fault{Code: soap.Receiver, Reason: e.Text}))
 		return
+	case slices.Contains(withFailure, name):
+		primary, _, _ := net.SplitHostPort(redirectTarget(err))
+		res = xmltree.New(name+"-resp", failure(fault.Public(err)).Set("server.primary", primary))
 	default:
-		content = failure(fault.Public(err))
+		invalid(&soap.Fault{Code: soap.Sender, Reason: fault.Public(err)})
+		return
 	}
-	writeXML(w, status, soap.V12.ContentType(), soap.V12.Wrap(xmltree.New(env.Operation.Name+"-resp", content...).In(epasNamespace)))
+
+	if name == "login" {
+		res.Set("cup-version", cupVersion)
+	}
+	writeXML(w, status, soap.V12.ContentType(), soap.V12.Wrap(res.In(epasNamespace)))
 }
 
 // readEnvelope reads a SOAP request. With a fault, the envelope has only the version in which to answer.
@@ -103,15 +151,16 @@ func readEnvelope(r *http.Request) (env soap.Envelope, f *soap.Fault) {
 	return env, f
 }
 
-func failure(reason string) []*xmltree.Element {
-	return []*xmltree.Element{xmltree.New("failure", xmltree.Text("reason", reason))}
+func failure(reason string) *xmltree.Element {
+	return xmltree.New("failure", xmltree.Text("reason", reason))
 }
 
-func success(children ...*xmltree.Element) []*xmltree.Element {
-	return []*xmltree.Element{xmltree.New("success", children...)}
+// success returns the response to a request that succeeded.
+func success(req *xmltree.Element, children ...*xmltree.Element) *xmltree.Element {
+	return xmltree.New(req.Name+"-resp", xmltree.New("success", children...))
 }
 
-func (s *service) answerEPAS(r *http.Request, env soap.Envelope) ([]*xmltree.Element, error) {
+func (s *service) answerEPAS(r *http.Request, env soap.Envelope) (*xmltree.Element, error) {
 	req, key := env.Operation, env.Header.Child(sessionHeader).Value()
 	if !s.running.Load() {
 		return nil, errStopped
@@ -119,22 +168,39 @@ func (s *service) answerEPAS(r *http.Request, env soap.Envelope) ([]*xmltree.Ele
 	if req.Name == "login" {
 		return s.loginEPAS(r, req)
 	}
+
 	c, err := s.admit(key)
+	s.traceRequest(r, req.Name, key, err)
 	switch {
 	case err != nil:
 		return nil, err
 	case req.Name == "logout" && c.Application == "":
-		return success(), s.logoutUser(r.Context(), c)
+		return success(req), s.logoutUser(r.Context(), c)
 	case req.Name == "logout":
-		return success(), s.pws.LogoutSession(r.Context(), c.Session)
+		return success(req), s.pws.LogoutSession(r.Context(), c.Session)
 	case c.User.IsZero():
 		return nil, pwsapi.OnlyUsers.Err("this operation needs a user's session key")
 	case req.Name != "get-onetime-password":
 		return s.jabber.Answer(r.Context(), c.User, r.RemoteAddr, req)
 	case c.Application != "": // it would give the application the user's messages and administrative rights
-		return failure("a session opened by an application cannot get a one-time password"), nil
+		return nil, fault.New(fault.Forbidden, "jabber.request", c.User.String(), "a session opened by an application cannot get a one-time password")
 	}
-	return success(xmltree.Text("password", s.oneTimePassword(c))), nil
+	return success(req, xmltree.Text("password", s.oneTimePassword(c))), nil
+}
+
+// traceRequest records a step of the login sequence for the user whom the session key names.
+func (s *service) traceRequest(r *http.Request, name, key string, refusal error) {
+	step, isStep := loginSteps[name]
+	session, _, _, ok := decodeToken(key)
+	if !isStep || !ok || session.Application != "" {
+		return
+	}
+
+	v := visit(r, session.User.String(), "", "")
+	if refusal != nil {
+		v.Reason = s.asError(refusal).Text
+	}
+	s.jabber.NoteStep(step, v)
 }
 
 // logoutUser ends the session key of a direct login, and the presence that the user set through the Presence Web Service.
@@ -146,8 +212,8 @@ func (s *service) logoutUser(ctx context.Context, c caller) error {
 	return err
 }
 
-func (s *service) loginEPAS(r *http.Request, req *xmltree.Element) ([]*xmltree.Element, error) {
-	key, u, err := s.openEPAS(r, req)
+func (s *service) loginEPAS(r *http.Request, req *xmltree.Element) (*xmltree.Element, error) {
+	key, err := s.openEPAS(r, req)
 	if _, redirected := errors.AsType[*sasl.Redirect](err); redirected {
 		return nil, err
 	}
@@ -160,29 +226,21 @@ func (s *service) loginEPAS(r *http.Request, req *xmltree.Element) ([]*xmltree.E
 		if fault.CodeOf(err).Retryable() { // a failure would make the client ask for another password
 			return nil, err
 		}
-		return failure(s.asError(err).Text), nil
+		return xmltree.New("login-resp", failure(s.asError(err).Text)), nil
 	}
 	s.count.logins.Add(1)
-	node := func(name string, n cluster.Node) *xmltree.Element {
-		host, port := hostPort(n, "https")
-		_, xmpp := hostPort(n, "client")
-		if host == "" {
-			return nil
-		}
-		return xmltree.Text(name, host).Set("node", n.Name).Set("https-port", port).Set("xmpp-port", xmpp)
-	}
-	primary, backup := s.nodesFor(u)
+
 	versions := xmltree.New("service-versions")
 	for _, v := range epasVersions {
 		versions.Add(xmltree.Text("version", v))
 	}
-	return success(xmltree.Text(sessionHeader, key), node("primary-server", primary), node("backup-server", backup), versions), nil // clients expect the key first
+	return success(req, xmltree.Text(sessionHeader, key), versions), nil
 }
 
 var errOutdated = fault.New(fault.NotAcceptable, "jabber.login", "", "The client does not meet the minimal version requirement")
 
 // openEPAS logs in a user, an application, or a user on behalf of an application.
-func (s *service) openEPAS(r *http.Request, req *xmltree.Element) (key string, u jid.JID, err error) {
+func (s *service) openEPAS(r *http.Request, req *xmltree.Element) (key string, err error) {
 	name, clientType, version := req.Child("username").Value(), req.Attr("client-type"), req.Attr("client-version")
 	force, _ := soap.Bool(req.Attr("force"))
 	appKey, password := req.Child("app-session-id").Value(), req.Child("password")
@@ -191,24 +249,40 @@ func (s *service) openEPAS(r *http.Request, req *xmltree.Element) (key string, u
 		if appKey != "" {
 			session, err = s.loginOnBehalf(r, appKey, name, force)
 		} else {
-			session, err = s.loginApplication(r, name, password.Value(), "EPAS SOAP", force)
+			session, err = s.loginApplication(r, name, password.Value(), auth.SOAPClient, force)
 		}
-		return s.sign(purposeSession, session, user.User{}), session.User, err
+		return s.sign(purposeSession, session, user.User{}), err
 	}
-	if u = s.resolve(r, name, "EPAS SOAP"); u.IsZero() || password == nil {
-		return "", u, fault.New(fault.Unauthorized, "jabber.login", "", "wrong user name or password")
+	u := s.resolve(r, name, auth.SOAPClient)
+	if u.IsZero() || password == nil {
+		return "", fault.New(fault.Unauthorized, "jabber.login", "", "wrong user name or password")
 	}
-	client := strings.TrimSpace("EPAS SOAP " + clientType[:min(len(clientType), 40)] + " " + version[:min(len(version), 40)])
+	client := strings.TrimSpace(auth.SOAPClient + " " + clientType[:min(len(clientType), 40)] + " " + version[:min(len(version), 40)])
 	if minimum := minVersion(s.Live.String(setMinVersions), clientType); olderThan(version, minimum) {
 		s.Auth.RecordFailure(visit(r, u.String(), client, "PLAIN"), sasl.Step{Failure: sasl.NotAuthorized, Reason: "the client is older than " + minimum + " (jabber.min_versions)"})
-		return "", u, errOutdated
+		return "", errOutdated
 	}
-	account, err := s.checkUser(r, u, password.Text, client)
+	account, err := s.checkUser(r, u, password.Text, client, s.declaresToken(req))
 	if err != nil {
-		return "", u, err
+		return "", err
 	}
 	if a, _ := cluster.AssignmentOf(s.State, u.String()); a.Home == 0 {
-		return "", u, fault.New(fault.Forbidden, "jabber.login", u.String(), "the user is not assigned to a node: ask your administrator")
+		v := visit(r, u.String(), client, "")
+		v.Reason = "the user is not assigned to a node"
+		s.jabber.NoteStep(auth.JabberSOAPLogin, v)
+		return "", fault.New(fault.Forbidden, "jabber.login", u.String(), v.Reason+": ask your administrator")
 	}
-	return s.userKey(u, account, clientType, force), u, nil
+	return s.userKey(u, account, clientType, force), nil
+}
+
+// declaresToken reports whether a login's password element holds an access token.
+func (s *service) declaresToken(login *xmltree.Element) bool {
+	switch typ := login.Attr("auth-type"); typ {
+	case "USERNAME_OAUTHTOKEN", "USERNAME_SSOTOKEN":
+		return true
+	case "USERNAME_PASSWORD", "":
+	default:
+		s.jabber.NoteUnsupported(soapVariant, "auth-type "+typ)
+	}
+	return false
 }

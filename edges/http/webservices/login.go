@@ -96,11 +96,16 @@ func (s *service) resolve(r *http.Request, name, client string) jid.JID {
 	return u
 }
 
-// checkUser verifies a user's password (local or LDAP) or OpenID Connect token, and returns the account as it was when that was checked.
-func (s *service) checkUser(r *http.Request, u jid.JID, password, client string) (user.User, error) {
+// checkUser verifies a user's password (local or LDAP) or token, and returns the account as it was when that was checked.
+func (s *service) checkUser(r *http.Request, u jid.JID, password, client string, isToken bool) (user.User, error) {
+	check := s.Auth.CheckPasswordOrToken
+	if isToken {
+		check = s.Auth.CheckAccessToken
+	}
+
 	for range 3 {
 		index := s.State.Index()
-		if err := s.Auth.CheckPasswordOrToken(r.Context(), u, password, remoteIP(r), client); err != nil {
+		if err := check(r.Context(), u, password, remoteIP(r), client); err != nil {
 			return user.User{}, err
 		}
 		if account, ok := user.Get(s.State, u.String()); ok && account.Revision <= index {

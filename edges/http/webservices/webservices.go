@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/auth"
 	"muster/edges"
 	server "muster/edges/http"
 	"muster/fsm/config"
@@ -26,6 +27,7 @@ import (
 	"muster/internal/format/text"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
+	"muster/internal/model/cucm"
 	"muster/internal/model/pwsapi"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
@@ -52,7 +54,9 @@ func Edge() edges.Edge {
 
 // jabber is the feature that answers Jabber's requests.
 type jabber interface {
-	Answer(ctx context.Context, u jid.JID, remote string, req *xmltree.Element) ([]*xmltree.Element, error)
+	auth.JabberTrace
+	Answer(ctx context.Context, u jid.JID, remote string, req *xmltree.Element) (*xmltree.Element, error)
+	SingleSignOn(ctx context.Context) ([]byte, error)
 	Logout(ctx context.Context, session []byte, expires time.Time) error
 	LoggedOut(session []byte, expires time.Time) bool
 	Spend(ctx context.Context, u jid.JID, id []byte, expires time.Time) error
@@ -157,7 +161,11 @@ func (s *service) Stop(ctx context.Context) (err error) {
 
 // Routes implements edges.Routed.
 func (s *service) Routes() []edges.Route {
-	return []edges.Route{{Pattern: epasRoot, Handler: s.epasHandler()}, {Pattern: pwsRoot + "/", Handler: s.presenceHandler()}}
+	return []edges.Route{
+		{Pattern: epasRoot, Handler: s.epasHandler()},
+		{Pattern: cucm.SingleSignOnPath, Handler: s.guarded(setJabber, http.HandlerFunc(s.serveSingleSignOn))},
+		{Pattern: pwsRoot + "/", Handler: s.presenceHandler()},
+	}
 }
 
 // guarded serves a request if the service is enabled. The request has a deadline and no administrative rights.

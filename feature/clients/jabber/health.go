@@ -15,11 +15,11 @@ var (
 		Fix:     "Add a CTI server to the service profile. In CUCM, set the user's primary extension and allow CTI control of it. For a local user, set the line with muster phone line."})
 	ruleDiscovery = health.Declare(health.Rule{Name: "jabber-dns", Group: health.Network, Severity: health.Warning,
 		Passed: "Jabber's discovery records for %s exist: %s. A _cisco-uds record takes precedence over _cuplogin: CUCM's service profile must then name this cluster's nodes, " +
-			"and CUCM's OAuth logins must be off, because they are not supported. Neither is checked here",
+			"and CUCM's OAuth logins need jabber.cucm_tokens. Neither is checked here",
 		Failed:  "No _cuplogin or _cisco-uds DNS record found for %s",
 		Problem: "Users must enter the server's host name in their clients.",
 		Fix: "Add the _cuplogin records that muster federation dns prints to your DNS zone. Alternatively, point _cisco-uds to CUCM and name this cluster's nodes in its service profile. " +
-			"Sites that use CUCM's OAuth logins are not supported."})
+			"Sites that use CUCM's OAuth logins also need jabber.cucm_tokens."})
 )
 
 // Checks implements health.Checker.

@@ -1,21 +1,23 @@
 // Package jabber serves what Cisco Jabber asks the EPAS SOAP service for after its login: configuration from the user's
-// service profile, roster contacts and non-presence contacts. It also manages local service profiles.
+// service profile, contacts, access lists and preferences. It also manages local service profiles, verifies CUCM's access
+// tokens and traces Jabber's logins.
 //
-// Callers: the web services edge, which authenticates every request. Invariants: roster changes pass through the same
-// filters as those of an XMPP client; no service account password is handed to clients.
+// Callers: the web services edge, which authenticates every request, and package auth. Invariants: roster changes pass
+// through the same filters as those of an XMPP client; no service account password is handed to clients; an access token
+// is stored only as a digest.
 package jabber
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
+	"muster/auth/history"
 	"muster/auth/names"
 	"muster/feature/clients/jabber/state"
 	"muster/fsm"
 	"muster/fsm/config"
-	"muster/internal/fault"
-	"muster/internal/format/xmltree"
-	"muster/internal/jid"
+	"muster/fsm/user"
 	"muster/internal/phrase"
 	"muster/monitor"
 	"muster/router"
@@ -36,10 +38,29 @@ type Feature struct {
 	router *router.Router
 
 	aliases names.Index
+	search  Search
+
+	listTurns [64]chan struct{} // by user: concurrent edits of a privacy list would overwrite each other
+
+	uds        UDS // nil: CUCM's tokens are not accepted
+	owners     tokenOwners
+	signOn     signOnCache
+	unconfined atomic.Pointer[history.Visit] // the latest login with a token that read two users' records
+
+	trace       loginTrace
+	unsupported unsupportedCounts
 }
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New(search Search) *Feature {
+	f := &Feature{search: search}
+	f.signOn.turn = make(chan struct{}, 1)
+	f.trace.users = map[string]tracedUser{}
+	for i := range f.listTurns {
+		f.listTurns[i] = make(chan struct{}, 1)
+	}
+	return f
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "jabber" }
@@ -51,37 +72,24 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.OnCall(askSpend, f.spend)
+
+	f.uds = router.Part[UDS](reg.Env())
+	f.router.Soft().OnChange(f.owners.changed)
+	reg.OnCall(askRemember, func(c *router.Ctx, body []byte, reply func([]byte, error)) { reply(nil, f.storeToken(c.User(), body)) })
+
+	reg.Watch(user.Table, f.trace.userChanged)
+	reg.OnCallNode(askSteps, func(name []byte) []byte { return encodeAnswer(f.localSteps(string(name))) })
+	reg.OnCallNode(askUnsupported, func([]byte) []byte { return encodeAnswer(f.Unsupported()) })
 	return nil
 }
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
-	r := f.router.State()
+	r, all := f.router.State(), f.tokenAlarms()
 	if name := setDefaultProfile.Get(r, 0); name != "" && state.GetProfile(r, name) == nil {
-		return []monitor.Alarm{{Name: alarmProfileMissing, Severity: monitor.Warning, Reason: textProfileMissing.Text(name)}}
+		all = append(all, monitor.Alarm{Name: alarmProfileMissing, Severity: monitor.Warning, Reason: textProfileMissing.Text(name)})
 	}
-	return nil
-}
-
-// Answer returns the children of the response to a user's EPAS request. remote is the client's network address.
-// Faults: NotSupported for an unknown request, BadRequest for a malformed one, others if it failed.
-func (f *Feature) Answer(ctx context.Context, u jid.JID, remote string, req *xmltree.Element) ([]*xmltree.Element, error) {
-	switch req.Name {
-	case "get-all-config":
-		return f.allConfig(u, req), nil
-	case "set-user-config":
-		return []*xmltree.Element{xmltree.New("success")}, f.setUserConfig(ctx, u, req)
-	case "add-contact", "modify-contact", "delete-contact":
-		return []*xmltree.Element{xmltree.New("success")}, f.changeRoster(ctx, u, remote, req)
-	case "add-non-presence-aware-contact", "modify-non-presence-aware-contact", "delete-non-presence-aware-contact":
-		return f.changeDirectory(ctx, u, req)
-	}
-	for _, s := range sections {
-		if req.Name == "get-"+s.name {
-			return s.content(f, u), nil
-		}
-	}
-	return nil, fault.New(fault.NotSupported, "jabber.request", u.String(), "unknown operation: Muster does not support this Cisco Jabber SOAP request")
+	return all
 }
 
 // Logout invalidates a signed session key on all nodes.
@@ -93,8 +101,6 @@ func (f *Feature) Logout(ctx context.Context, session []byte, expires time.Time)
 func (f *Feature) LoggedOut(session []byte, expires time.Time) bool {
 	return state.LoggedOut(f.router.State(), session, expires)
 }
-
-func badRequest(text string) error { return fault.New(fault.BadRequest, "jabber.request", "", text) }
 
 // UseAliases lets the feature find users by names other than their JIDs. Call it before the router starts.
 func (f *Feature) UseAliases(index names.Index) { f.aliases = index }

@@ -1,13 +1,15 @@
 package jabber
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"slices"
+	"strings"
 
 	"muster/feature/clients/jabber/state"
 	"muster/internal/format/xmltree"
-	"muster/internal/jid"
 )
 
 // The personal directory holds non-presence contacts: names and phone numbers without a JID.
@@ -15,26 +17,58 @@ import (
 // contactFields are the child elements of a <contact/> that are stored, besides <group/>.
 var contactFields = []string{"display-name", "first-name", "last-name", "nickname", "company", "email", "uri", "work-phone", "mobile-phone", "home-phone", "other-phone"}
 
-func (f *Feature) directory(u jid.JID) (all []*xmltree.Element) {
-	for _, c := range state.Contacts(f.router.State(), u.String()) {
-		e := xmltree.New("contact").Set("id", c.Id)
-		for _, field := range c.Fields {
-			e.Add(xmltree.Text(field.Name, field.Value))
+const fieldNickname = "nickname"
+
+func field(c *state.Contact, name string) string {
+	for _, f := range c.GetFields() {
+		if f.Name == name {
+			return f.Value
 		}
-		for _, group := range c.Groups {
-			e.Add(xmltree.Text("group", group))
+	}
+	return ""
+}
+
+// setField deletes a field whose value is empty.
+func setField(c *state.Contact, name, value string) {
+	c.Fields = slices.DeleteFunc(c.Fields, func(f *state.Field) bool { return f.Name == name })
+	if value != "" {
+		c.Fields = append(c.Fields, &state.Field{Name: name, Value: value})
+	}
+}
+
+func fullName(c *state.Contact) string {
+	return cmp.Or(field(c, "display-name"), strings.TrimSpace(field(c, "first-name")+" "+field(c, "last-name")))
+}
+
+// directory lists the non-presence contacts by group.
+func (q *request) directory(*xmltree.Element) (all content) {
+	groups := map[string]content{}
+	for _, c := range state.Contacts(q.router.State(), q.user.String()) {
+		entry := xmltree.Text("persona-id", c.Id).Set("nickname", cmp.Or(field(c, fieldNickname), fullName(c)))
+		for _, name := range orUngrouped(c.Groups) {
+			groups[name] = append(groups[name], entry)
 		}
-		all = append(all, e)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		all = append(all, xmltree.New("group", groups[name]...).Set("name", name))
 	}
 	return all
 }
 
-func (f *Feature) changeDirectory(ctx context.Context, u jid.JID, req *xmltree.Element) ([]*xmltree.Element, error) {
+func (q *request) saveDirectory(ctx context.Context, changes *state.ContactChanges) error {
+	changes.User = q.user.String()
+	return q.router.Propose(ctx, state.ContactsEntry(changes))
+}
+
+// changeDirectory answers Muster's own operations, which Cisco's schema does not have.
+func (q *request) changeDirectory(ctx context.Context) (content, error) {
+	req := q.body
 	given := req.All("contact")
 	if len(given) == 0 || len(given) > state.MaxContacts {
 		return nil, badRequest("a request needs from 1 to 1000 contact elements")
 	}
-	changes, success := &state.ContactChanges{User: u.String()}, xmltree.New("success")
+	changes, success := &state.ContactChanges{}, xmltree.New("success")
 	for _, e := range given {
 		if req.Name == "delete-non-presence-aware-contact" {
 			changes.Delete = append(changes.Delete, e.Attr("id"))
@@ -52,7 +86,7 @@ func (f *Feature) changeDirectory(ctx context.Context, u jid.JID, req *xmltree.E
 		}
 		success.Add(xmltree.New("contact").Set("id", c.Id))
 	}
-	return []*xmltree.Element{success}, f.router.Propose(ctx, state.ContactsEntry(changes))
+	return content{success}, q.saveDirectory(ctx, changes)
 }
 
 func readContact(e *xmltree.Element) (*state.Contact, error) {

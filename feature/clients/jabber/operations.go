@@ -24,7 +24,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Commit("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile),
 		operation.Change("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign),
 		operation.Change("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign),
-		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user.", f.showUser),
+		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user, and how far the latest login got.", f.showUser),
+		operation.New("jabber.status", operation.Reader, "Show the local service profiles, and the requests of Cisco Jabber clients that Muster does not support.", f.status),
 		operation.New("jabber.check", operation.HelpDesk, "List users who cannot control a desk phone: no CTI server in the service profile, or no CTI-enabled primary line.", f.check),
 	}
 }
@@ -44,6 +45,7 @@ type ProfileFields struct {
 	VoicemailPilot string   `json:"voicemail_pilot" help:"Number that users dial to reach voicemail."`
 	Conferencing   []string `json:"conferencing" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
 	Directory      []string `json:"directory" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
+	TFTP           []string `json:"tftp" help:"TFTP servers from which Jabber gets its configuration files, primary first: up to three hosts."`
 	SearchBases    string   `json:"search_bases" help:"LDAP search bases: up to three DNs, separated by semicolons."`
 }
 
@@ -69,7 +71,7 @@ func (in *ProfileFields) applyTo(p *state.Profile) error {
 		return fault.New(fault.TooLarge, "profile.set", p.Name, "a service profile has at most three search bases")
 	}
 	var servers []*state.Server
-	for i, given := range [][]string{in.CTI, in.Softphone, in.Voicemail, in.Conferencing, in.Directory} {
+	for i, given := range [][]string{in.CTI, in.Softphone, in.Voicemail, in.Conferencing, in.Directory, in.TFTP} {
 		t := serviceTypes[i]
 		switch {
 		case len(given) > maxServers:
@@ -247,9 +249,17 @@ type UserServices struct {
 	PrimaryLine string   `json:"primary_line"`
 	Problem     string   `json:"problem"` // why desk phone control cannot work
 	Servers     []Server `json:"uc_services"`
+
+	VoicemailPilot string `json:"voicemail_pilot"`
+	SearchBases    string `json:"search_bases"`
+
+	Reached    string      `json:"last_login_step"` // "": no running node has seen a login
+	Stopped    string      `json:"login_stopped"`   // why; "": it is complete
+	Unanswered string      `json:"nodes_not_answering"`
+	Steps      []LoginStep `json:"login_steps"`
 }
 
-func (f *Feature) showUser(_ context.Context, in *OfUser) (*UserServices, error) {
+func (f *Feature) showUser(ctx context.Context, in *OfUser) (*UserServices, error) {
 	u, err := f.user(in.User)
 	if err != nil {
 		return nil, err
@@ -260,7 +270,12 @@ func (f *Feature) showUser(_ context.Context, in *OfUser) (*UserServices, error)
 		source = ""
 	}
 	line, _ := primaryLine(r, u)
-	return &UserServices{p.GetName(), source, line, ctiProblem(r, u, p), describe(p).Servers}, nil
+	shown := describe(p)
+
+	out := &UserServices{Profile: shown.Profile, Source: source, PrimaryLine: line, Problem: ctiProblem(r, u, p),
+		Servers: shown.Servers, VoicemailPilot: shown.VoicemailPilot, SearchBases: shown.SearchBases, Steps: []LoginStep{}}
+	f.addLatestLogin(ctx, u, out)
+	return out, nil
 }
 
 // ctiProblem says why a user cannot control a desk phone; "" if the configuration allows it.

@@ -30,7 +30,7 @@ type protocol struct {
 // serviceType is a type of UC service.
 type serviceType struct {
 	name      string     // as in CUCM
-	property  string     // prefix of its configuration properties
+	property  string     // prefix of its configuration properties; "": clients receive only the hosts
 	protocols []protocol // the default first
 }
 
@@ -38,15 +38,18 @@ var webProtocols = []protocol{{"HTTPS", 443}, {"HTTP", 80}}
 
 var serviceTypes = []serviceType{
 	{typeCTI, "CallControl", []protocol{{"TCP", 2748}, {"TLS", 2749}}},
-	{"Softphone", "CCMCIP", []protocol{{"HTTPS", 8443}}},
+	{typeSoftphone, "CCMCIP", []protocol{{"HTTPS", 8443}}},
 	{"Voicemail", "VoiceMail", webProtocols},
 	{typeConferencing, "MeetingPlace", webProtocols},
 	{"Directory", "Directory", []protocol{{"TCP", 389}, {"TLS", 636}}},
+	{typeTFTP, "", []protocol{{"TFTP", 69}}},
 }
 
 const (
 	typeCTI          = "CTI"
 	typeConferencing = "Conferencing"
+	typeSoftphone    = "Softphone"
+	typeTFTP         = "TFTP"
 )
 
 // protocolAliases are the URL schemes that administrators know for LDAP.
@@ -108,7 +111,10 @@ func profileOf(r fsm.Reader, user string) (*state.Profile, string) {
 	if remote == nil {
 		return state.GetProfile(r, setDefaultProfile.Get(r, 0)), sourceDefault
 	}
-	p := &state.Profile{Name: remote.Name, Description: remote.Description}
+	p := &state.Profile{Name: remote.Name, Description: remote.Description, SearchBases: remote.SearchBases}
+	for _, l := range cucm.Lines(r, user) {
+		p.VoicemailPilot = cmp.Or(p.VoicemailPilot, strings.ReplaceAll(l.VoicemailPilot, `\`, ""))
+	}
 	for _, s := range remote.Services {
 		p.Servers = append(p.Servers, &state.Server{Type: s.Type, Host: s.Host, Port: s.Port, Protocol: s.Protocol})
 	}

@@ -3,210 +3,264 @@ package jabber
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"muster/auth/names"
+	"muster/feature/clients/jabber/state"
 	rosterstate "muster/feature/contacts/roster/state"
-	"muster/internal/fault"
-	"muster/internal/format/soap"
+	company "muster/feature/identity/groups/state"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
-	"muster/router"
 	"muster/router/stanza"
 )
 
-// maxRosterChanges bounds the contacts in one request. Each costs two log entries, one after the other.
-const maxRosterChanges = 200
+// persona identifies a roster contact or, without a domain, a non-presence contact.
+type persona struct{ id, domain string }
 
-// roster returns a user's roster by group. Contacts without a group are in a group without a name.
-func (f *Feature) roster(u jid.JID) (all []*xmltree.Element) {
-	groups := map[string]*xmltree.Element{}
-	for _, item := range rosterstate.Items(f.router.State(), u) {
-		names := item.Groups
-		if len(names) == 0 {
-			names = []string{""}
-		}
-		for _, name := range names {
-			if groups[name] == nil {
-				groups[name] = xmltree.New("group").Set("name", name)
-			}
-			groups[name].Add(xmltree.Text("persona-id", item.Contact.Local).Set("domain", item.Contact.Domain).
-				Set("nickname", item.Name).Set("subscription", item.Sub.String()))
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		all = append(all, groups[name])
-	}
-	return all
-}
+func (p persona) jid() jid.JID { return jid.JID{Local: p.id, Domain: p.domain} }
 
-// mention is a contact in a request, with all groups under which it is listed.
-type mention struct {
-	contact  jid.JID
+// contact is what both kinds of contacts have.
+type contact struct {
+	persona
 	nickname string
 	groups   []string
 }
 
-func (f *Feature) readMentions(ctx context.Context, u jid.JID, req *xmltree.Element) (all []mention, err error) {
-	for _, group := range req.All("group") {
+var (
+	errNoContact   = refusal("the contact is not in the roster")
+	errSharedGroup = refusal("only an administrator can remove a contact from a shared roster group")
+)
+
+func (q *request) resolvePersona(ctx context.Context, id, domain string) (persona, error) {
+	if domain == "" && state.GetContact(q.router.State(), q.user.String(), id) != nil {
+		return persona{id: id}, nil
+	}
+	if at := strings.LastIndexByte(id, '@'); at >= 0 && domain == "" {
+		id, domain = id[:at], id[at+1:]
+	}
+
+	j, err := jid.New("", domain, "")
+	if id != "" {
+		j, _, err = q.resolver().Resolve(ctx, names.Query{Name: id + "@" + cmp.Or(domain, q.user.Domain), Kind: names.Contact})
+	}
+	if err != nil || j.IsZero() {
+		return persona{}, badRequest("a persona-id is not a valid JID")
+	}
+	return persona{j.Local, j.Domain}, nil
+}
+
+func (q *request) contact(p persona) (_ contact, exists bool) {
+	if p.domain == "" {
+		c := state.GetContact(q.router.State(), q.user.String(), p.id)
+		return contact{p, field(c, fieldNickname), c.GetGroups()}, c != nil
+	}
+
+	item, exists := rosterstate.Get(q.router.State(), q.user, p.jid())
+	return contact{p, item.Name, slices.Clone(item.Groups)}, exists && !item.Hidden
+}
+
+// sharedGroups returns the groups in which a contact stays, whatever the user changes.
+func (q *request) sharedGroups(p persona) []string {
+	return company.Shared(q.router.State(), q.user, p.jid())
+}
+
+func (q *request) saveContact(ctx context.Context, c contact) error {
+	groups := slices.Compact(slices.Sorted(slices.Values(c.groups)))
+	if c.domain == "" {
+		stored := cmp.Or(state.GetContact(q.router.State(), q.user.String(), c.id), &state.Contact{Id: c.id})
+		stored.Groups = groups
+		setField(stored, fieldNickname, c.nickname)
+		return q.saveDirectory(ctx, &state.ContactChanges{Replace: []*state.Contact{stored}})
+	}
+
+	b := stanza.NewBuilder("").Open("query", stanza.NSRoster).Open("item", "", "jid", c.jid().String(), "name", c.nickname)
+	for _, group := range groups {
+		b.TextElement("group", "", group)
+	}
+	return q.send(ctx, stanza.KindIQ, stanza.TypeSet, jid.JID{}, b.Bytes())
+}
+
+func (q *request) removeContact(ctx context.Context, p persona) error {
+	if p.domain == "" {
+		return q.saveDirectory(ctx, &state.ContactChanges{Delete: []string{p.id}})
+	}
+
+	b := stanza.NewBuilder("").Open("query", stanza.NSRoster).Leaf("item", "", "jid", p.jid().String(), "subscription", "remove")
+	return q.send(ctx, stanza.KindIQ, stanza.TypeSet, jid.JID{}, b.Bytes())
+}
+
+// mention is a contact in a request, with all groups under which it is listed.
+type mention struct {
+	contact
+	renames  bool // it has a nickname, which may be empty
+	arranges bool // it has a position in a list or on a phone
+}
+
+func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
+	for _, group := range q.body.All("group") {
 		for _, id := range group.All("persona-id") {
-			local, domain := id.Value(), id.Attr("domain")
-			if at := strings.LastIndexByte(local, '@'); at >= 0 && domain == "" {
-				local, domain = local[:at], local[at+1:]
+			p, err := q.resolvePersona(ctx, id.Value(), id.Attr("domain"))
+			if err != nil {
+				return nil, err
 			}
-			contact, err := jid.New(local, cmp.Or(domain, u.Domain), "")
-			if local != "" {
-				contact, _, err = names.Resolver{State: f.router.State(), Index: f.aliases}.Resolve(ctx, names.Query{Name: local + "@" + cmp.Or(domain, u.Domain), Kind: names.Contact})
-			}
-			if err != nil || contact.IsZero() || id.Value() == "" && domain == "" {
-				return nil, badRequest("a persona-id is not a valid JID")
-			}
-			i := slices.IndexFunc(all, func(m mention) bool { return m.contact == contact })
+
+			i := slices.IndexFunc(all, func(m mention) bool { return m.persona == p })
 			if i < 0 {
-				i, all = len(all), append(all, mention{contact: contact})
+				i = len(all)
+				all = append(all, mention{contact: contact{persona: p}})
 			}
-			if len(all) > maxRosterChanges {
-				return nil, badRequest("a request is limited to 200 contacts")
+			if len(all) > maxItems {
+				return nil, errTooManyItems
 			}
-			all[i].nickname = cmp.Or(id.Attr("nickname"), all[i].nickname)
+
+			m := &all[i]
+			m.nickname = cmp.Or(id.Attr("nickname"), m.nickname)
+			m.renames = m.renames || hasAttr(id, "nickname")
+			m.arranges = m.arranges || hasAttr(id, "index") || hasAttr(id, "display-on-phone")
 			if name := group.Attr("name"); name != "" {
-				all[i].groups = append(all[i].groups, name)
+				m.groups = append(m.groups, name)
 			}
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, badRequest("a request needs a group element with a persona-id")
 	}
 	return all, nil
 }
 
-// changeRoster makes the changes in a short XMPP session, so that limits, blocking and subscription policies apply as for any client.
-func (f *Feature) changeRoster(ctx context.Context, u jid.JID, remote string, req *xmltree.Element) error {
-	mentions, err := f.readMentions(ctx, u, req)
+// changeContacts changes each contact once, and returns a status for each group under which it is listed.
+func (q *request) changeContacts(ctx context.Context) (all content, _ error) {
+	mentions, err := q.readMentions(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c := &client{progress: make(chan struct{}, 1)}
-	if c.session, err = f.router.Bind(ctx, router.BindRequest{User: u, Sink: c, Transport: "soap", Remote: remote, SendOnly: true}); err != nil {
-		return err
-	}
-	defer c.session.End(true, nil)
-	for _, m := range mentions {
-		have, exists := rosterstate.Get(f.router.State(), u, m.contact)
-		remove := false
-		switch req.Name {
+
+	statuses, err := eachStatus(mentions, func(m mention, status *xmltree.Element) error {
+		status.Set("persona-id", m.id).Set("domain", m.domain)
+		switch q.body.Name {
 		case "add-contact":
-			m.groups, m.nickname = slices.Concat(have.Groups, m.groups), cmp.Or(m.nickname, have.Name)
+			return q.addContact(ctx, m)
 		case "modify-contact":
-			if !exists || have.Hidden {
-				return fault.New(fault.NotFound, "jabber.contact", u.String(), m.contact.String()+" is not in the roster")
-			}
-		default:
-			if !exists || have.Hidden {
-				continue
-			}
-			left := slices.DeleteFunc(slices.Clone(have.Groups), func(g string) bool { return slices.Contains(m.groups, g) })
-			remove, m.groups, m.nickname = len(m.groups) == 0 || len(have.Groups) > 0 && len(left) == 0, left, have.Name
+			return q.modifyContact(ctx, m)
 		}
-		err := c.send(ctx, stanza.KindIQ, stanza.TypeSet, jid.JID{}, rosterSet(m, remove))
-		if err == nil && req.Name == "add-contact" && !have.Sub.HasTo() {
-			err = c.send(ctx, stanza.KindPresence, stanza.TypeSubscribe, m.contact, nil)
-		}
-		if err != nil {
-			return fault.New(fault.CodeOf(err), "jabber.contact", u.String(), m.contact.String()+": "+fault.Public(err))
-		}
-	}
-	return nil
-}
-
-func rosterSet(m mention, remove bool) []byte {
-	b := stanza.NewBuilder("").Open("query", stanza.NSRoster)
-	if remove {
-		return b.Leaf("item", "", "jid", m.contact.String(), "subscription", "remove").Bytes()
-	}
-	b.Open("item", "", "jid", m.contact.String(), "name", m.nickname)
-	for _, group := range slices.Compact(slices.Sorted(slices.Values(m.groups))) {
-		b.TextElement("group", "", group)
-	}
-	return b.Bytes()
-}
-
-// client is the sink of such a session. It sends one stanza at a time.
-type client struct {
-	session  *router.Session
-	sent     uint64
-	progress chan struct{}
-
-	mu      sync.Mutex
-	handled uint64
-	result  string // ID of the last IQ result
-	err     error
-}
-
-func (c *client) update(change func()) {
-	c.mu.Lock()
-	change()
-	c.mu.Unlock()
-	select {
-	case c.progress <- struct{}{}:
-	default:
-	}
-}
-
-// Deliver implements router.Sink.
-func (c *client) Deliver(p *stanza.Packet) error {
-	c.update(func() {
-		if p.IsError() {
-			c.err = fault.New(fault.NotAcceptable, "jabber.contact", "", errorText(p))
-		} else if p.Type == stanza.TypeResult {
-			c.result = p.ID
-		}
+		return q.deleteContact(ctx, m)
 	})
-	return nil
+
+	for i, status := range statuses {
+		for _, group := range orUngrouped(mentions[i].groups) {
+			inGroup := &xmltree.Element{Name: status.Name, Text: status.Text, Attrs: slices.Clone(status.Attrs)}
+			all = append(all, inGroup.Set("group", group))
+		}
+	}
+	return all, err
 }
 
-// Handled implements session.Counter.
-func (c *client) Handled(n, _ uint64) { c.update(func() { c.handled = n }) }
-
-// End implements router.Sink.
-func (c *client) End(stanza.StreamCondition, string) {
-	c.update(func() {
-		c.err = fault.New(fault.Unavailable, "jabber.contact", "", "the session was ended by the server during the roster request; try again")
-	})
+// orUngrouped puts a contact without groups into the group without a name.
+func orUngrouped(groups []string) []string {
+	if len(groups) == 0 {
+		return []string{""}
+	}
+	return groups
 }
 
-// send returns when the server has handled the stanza.
-func (c *client) send(ctx context.Context, kind stanza.Kind, typ string, to jid.JID, inner []byte) error {
-	c.sent++
-	id := strconv.FormatUint(c.sent, 10)
-	if err := c.session.Receive(ctx, stanza.WithInner(kind, typ, id, c.session.JID(), to, inner)); err != nil {
+func (q *request) addContact(ctx context.Context, m mention) error {
+	c, _ := q.contact(m.persona)
+	c.groups = append(c.groups, m.groups...)
+	c.nickname = cmp.Or(m.nickname, c.nickname)
+	if err := q.saveContact(ctx, c); err != nil || c.domain == "" {
 		return err
 	}
-	for {
-		c.mu.Lock()
-		done, err := c.result == id || kind != stanza.KindIQ && c.handled >= c.sent, c.err
-		c.mu.Unlock()
-		if done || err != nil {
+
+	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Sub.HasTo() {
+		return nil
+	}
+	return q.send(ctx, stanza.KindPresence, stanza.TypeSubscribe, c.jid(), nil)
+}
+
+func (q *request) modifyContact(ctx context.Context, m mention) error {
+	c, exists := q.contact(m.persona)
+	switch {
+	case !exists:
+		return errNoContact
+	case m.arranges:
+		return q.lacks("with index or display-on-phone", "Muster stores neither the order of contacts nor their display on phones")
+	case slices.ContainsFunc(q.sharedGroups(m.persona), func(g string) bool { return !slices.Contains(m.groups, g) }):
+		return errSharedGroup
+	case m.renames:
+		c.nickname = m.nickname
+	}
+
+	c.groups = m.groups
+	return q.saveContact(ctx, c)
+}
+
+func (q *request) deleteContact(ctx context.Context, m mention) error {
+	c, exists := q.contact(m.persona)
+	if !exists {
+		return nil
+	}
+
+	leaves := func(group string) bool { return len(m.groups) == 0 || slices.Contains(m.groups, group) }
+	if slices.ContainsFunc(q.sharedGroups(m.persona), leaves) {
+		return errSharedGroup
+	}
+
+	before := len(c.groups)
+	c.groups = slices.DeleteFunc(c.groups, leaves)
+	if len(m.groups) == 0 || before > 0 && len(c.groups) == 0 {
+		return q.removeContact(ctx, c.persona)
+	}
+	return q.saveContact(ctx, c)
+}
+
+func (q *request) setNicknames(ctx context.Context) (content, error) {
+	return eachStatus(q.body.All("nickname"), func(e, status *xmltree.Element) error {
+		status.Set("persona-id", e.Attr("persona-id")).Set("domain", e.Attr("domain"))
+		p, err := q.resolvePersona(ctx, e.Attr("persona-id"), e.Attr("domain"))
+		if err != nil {
 			return err
 		}
-		select {
-		case <-c.progress:
-		case <-ctx.Done():
-			return fault.New(fault.Timeout, "jabber.contact", "", "the user's home node did not answer in time; try again shortly")
+
+		c, exists := q.contact(p)
+		if !exists {
+			return errNoContact
 		}
-	}
+		c.nickname = e.Value()
+		return q.saveContact(ctx, c)
+	})
 }
 
-// errorText returns the text of a stanza error, or else its condition.
-func errorText(p *stanza.Packet) string {
-	child, _ := p.Child(stanza.NSClient, "error")
-	e, err := soap.Parse(p.ChildBytes(child))
-	if err != nil || len(e.Children) == 0 {
-		return "the change was rejected"
+func (q *request) renameGroups(ctx context.Context) (content, error) {
+	return eachStatus(q.body.All("group"), func(e, status *xmltree.Element) error {
+		from, to := e.Attr("old-name"), e.Attr("new-name")
+		status.Set("old-name", from).Set("new-name", to)
+		if to == "" || to == from {
+			return q.lacks("without a new name", "Muster renames groups, but does not store their order")
+		}
+
+		members := q.membersOf(from)
+		if len(members) == 0 {
+			return refusal("the user has no own group of this name")
+		}
+
+		for _, c := range members {
+			c.groups = append(slices.DeleteFunc(c.groups, func(g string) bool { return g == from }), to)
+			if err := q.saveContact(ctx, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (q *request) membersOf(group string) (all []contact) {
+	for _, item := range rosterstate.OwnItems(q.router.State(), q.user) {
+		all = append(all, contact{persona{item.Contact.Local, item.Contact.Domain}, item.Name, slices.Clone(item.Groups)})
 	}
-	return cmp.Or(e.Child("text").Value(), e.Children[0].Name)
+	for _, c := range state.Contacts(q.router.State(), q.user.String()) {
+		all = append(all, contact{persona{id: c.Id}, field(c, fieldNickname), c.Groups})
+	}
+	return slices.DeleteFunc(all, func(c contact) bool { return !slices.Contains(c.groups, group) })
 }

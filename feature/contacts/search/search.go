@@ -18,6 +18,7 @@ import (
 	rolestate "muster/feature/identity/roles/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/router"
@@ -99,13 +100,29 @@ func (f *Feature) MayFind(asker jid.JID) bool {
 	return false
 }
 
+const (
+	textForbidden = "you are not allowed to search for users"
+	textTooMany   = "too many user searches (search.rate); try again in a few seconds"
+)
+
+// Admit is admit for a local user's search over another protocol. Faults: Forbidden, Overloaded.
+func (f *Feature) Admit(asker jid.JID) error {
+	switch {
+	case !f.MayFind(asker):
+		return fault.New(fault.Forbidden, "search", asker.String(), textForbidden)
+	case !f.limiter.allow(asker.Bare(), f.r.Live().Int(searchRate), time.Now()):
+		return fault.New(fault.Overloaded, "search", asker.String(), textTooMany)
+	}
+	return nil
+}
+
 // admit reports whether a request is permitted and within the rate limit. If not, it replies with an error.
 func (f *Feature) admit(c *router.Ctx, iq *stanza.Packet) bool {
 	switch {
 	case !f.MayFind(iq.From) || !f.r.IsLocal(iq.From):
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you are not allowed to search for users")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, textForbidden)))
 	case !f.limiter.allow(iq.From.Bare(), f.r.Live().Int(searchRate), time.Now()):
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "too many user searches (search.rate); try again in a few seconds")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, textTooMany)))
 	default:
 		return true
 	}

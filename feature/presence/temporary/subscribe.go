@@ -20,7 +20,7 @@ func (f *Feature) watch(c *router.Ctx, iq *stanza.Packet) {
 	case !c.Own():
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 		return
-	case iq.Type != stanza.TypeSet || len(items) > maxSubjects:
+	case iq.Type != stanza.TypeSet || len(items) > MaxSubjects:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "send an IQ of type set with at most 200 items")))
 		return
 	}
@@ -113,4 +113,4 @@ func (f *Feature) evaluatePending(c *router.Ctx) {
 	}
 }
 
-func newest[T any](all []T) []T { return all[max(0, len(all)-maxSubjects):] }
+func newest[T any](all []T) []T { return all[max(0, len(all)-MaxSubjects):] }

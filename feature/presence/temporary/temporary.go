@@ -27,10 +27,12 @@ import (
 )
 
 const (
-	node        = "http://webex.com/connect/temp-presence"
-	attribute   = "temporary-presence" // JID/IDENTITY pairs separated by spaces, oldest first
-	maxSubjects = 200                  // per session; several screens of search results
+	node      = "http://webex.com/connect/temp-presence"
+	attribute = "temporary-presence" // JID/IDENTITY pairs separated by spaces, oldest first
 )
+
+// MaxSubjects is how many users one session can follow: several screens of search results.
+const MaxSubjects = 200
 
 // Capabilities resolves entity capabilities (XEP-0115).
 type Capabilities interface {

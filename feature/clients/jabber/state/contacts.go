@@ -35,6 +35,15 @@ func Contacts(r fsm.Reader, name string) (all []*Contact) {
 	return all
 }
 
+// GetContact returns one of them; nil if there is none with that ID.
+func GetContact(r fsm.Reader, name, id string) *Contact {
+	c := &Contact{}
+	if !fsm.Load(r, contacts, fsm.Key(name, id), c) {
+		return nil
+	}
+	return c
+}
+
 func changeContacts(tx *fsm.Tx, body *ContactChanges) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "jabber.contacts", body.User, text) }
 	if !user.Exists(tx, body.User) {

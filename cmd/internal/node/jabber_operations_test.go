@@ -1,0 +1,118 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"muster/cmd/internal/callmanager"
+	"muster/cmd/internal/nodetest"
+)
+
+const statusOK, statusFailed = `ret-code="0"`, `ret-code="1"`
+
+func TestJabberPrivacy(t *testing.T) { nodetest.Run(t, testJabberPrivacy) }
+
+func testJabberPrivacy(t *testing.T) {
+	l := newLab(t, "local")
+	l.enable("jabber.enabled")
+	l.set("presence.auto_approve", "true")
+	lea, bob := l.jabberKey("lea", ""), l.jabberKey("bob", "")
+	l.session("desk").exchange("<presence/>", "<presence")
+	watcher := l.sessionOf("bob", "desk")
+	watcher.exchange("<presence/><presence type='subscribe' to='lea@x.test'/>", "lea@x.test/desk[^>]*>")
+
+	acl := func(verb, rule, watcher string) string {
+		return fmt.Sprintf(`<%s-acl><rule name="%s"><watcher>%s</watcher></rule></%[1]s-acl>`, verb, rule, watcher)
+	}
+	policy := func(name string) string {
+		return "<set-privacy-policy><default-policy>" + name + "</default-policy></set-privacy-policy>"
+	}
+	listed := func() bool {
+		return strings.Contains(l.epas(bob, `<get-user-login-info><users><user id="lea"/></users></get-user-login-info>`), "<info")
+	}
+
+	shown := true
+	for _, c := range []struct {
+		request, want string
+		visible       bool
+	}{
+		{acl("add", "politeblocking", "bob"), statusOK, false},
+		{acl("add", "allowed", "x.test"), statusOK, false},
+		{acl("delete", "politeblocking", "sip:bob@x.test"), statusOK, true},
+		{acl("delete", "allowed", "x.test"), statusOK, true},
+		{acl("add", "blocked", "eve@peer.test"), statusOK, true},
+		{policy("politeblocking"), statusOK, false},
+		{"<get-privacy-policy/>", ">politeblocking<", false},
+		{acl("add", "allowed", "bob@x.test"), statusOK, true},
+		{"<get-acl/>", `<acl>bob@x.test</acl></rule><rule name="politeblocking"/><rule name="blocked"><acl>eve@peer.test<`, true},
+		{acl("add", "blocked", "bob@x.test"), statusOK, false},
+		{acl("add", "allowed", "bob@x.test"), statusFailed, false},
+		{policy("allowed"), statusOK, false},
+		{acl("delete", "blocked", "bob@x.test"), statusOK, true},
+		{acl("add", "vip", "bob@x.test"), statusFailed, true},
+	} {
+		l.contains(c.request, l.epas(lea, c.request), c.want)
+		for shown != c.visible {
+			shown = !strings.Contains(watcher.exchange("", "<presence[^>]*lea@x.test/desk[^>]*>"), "unavailable")
+		}
+		l.await("wrong login information after "+c.request, func() bool { return listed() == c.visible })
+	}
+
+	const lookup, search = "<lookup-contact><persona-id>lea</persona-id></lookup-contact>", `<search-profile><persona id="lea"/></search-profile>`
+	l.contains("lookup", l.epas(bob, lookup), `persona-id="lea" domain="x.test" `+statusOK)
+	l.contains("search", l.epas(bob, search), `<property name="User.JID"/>`)
+
+	l.admin("POST", "/operations/wall.add-members", `{"group":"research","users":["lea@x.test"]}`)
+	l.admin("POST", "/operations/wall.add-members", `{"group":"trading","users":["bob@x.test"]}`)
+	l.admin("POST", "/operations/wall.set", `{"name":"deal","side_a":["group:research"],"side_b":["group:trading","domain:peer.test"]}`)
+	l.await("sessions are listed across a wall", func() bool { return !listed() })
+	l.contains("lookup across a wall", l.epas(bob, lookup), statusFailed)
+	l.contains("search across a wall", l.epas(bob, search), `<search-profile-resp xmlns="urn:cisco:epas:soap"/>`)
+	l.contains("watcher across a wall", l.epas(lea, acl("add", "allowed", "bob@x.test")), statusFailed)
+	l.contains("domain behind a wall", l.epas(lea, "<get-federated-domains/>"), `name="peer.test" auth-policy="blocked"`)
+	l.contains("domain for others", l.epas(bob, "<get-federated-domains/>"), `name="peer.test" auth-policy="allowed"`)
+
+	l.set("search.who", "nobody")
+	for _, request := range []string{lookup, search} {
+		l.contains("search.who", l.epas(lea, request), "not allowed to search")
+	}
+}
+
+func TestJabberConfiguration(t *testing.T) { nodetest.Run(t, testJabberConfiguration) }
+
+func testJabberConfiguration(t *testing.T) {
+	l := newLab(t, "cucm")
+	l.enable("jabber.enabled")
+	key := l.jabberKey("lea", "")
+	received := func() string { return l.epas(key, "<get-system-config/>") }
+
+	const bases = `"Directory.SearchContext2">ou=R&amp;D,dc=x<`
+	l.cm.Configure(func(c *callmanager.Config) {
+		c.VoicemailPilot = `\+4930500`
+		c.Profiles[0].SearchBases = []string{"ou=a,dc=x", "ou=R&D,dc=x"}
+	})
+	l.cm.Restart()
+	l.wake()
+	l.await("no voicemail pilot", func() bool { return strings.Contains(received(), `"VoiceMail.PilotNumber">+4930500<`) })
+	l.await("no search bases", func() bool { return strings.Contains(received(), bases) })
+
+	l.cm.DropColumn("x.xml")
+	l.cm.Configure(func(*callmanager.Config) {})
+	l.wake()
+	l.await("the failure is not reported", func() bool { return strings.Contains(fmt.Sprint(l.status().Problems), "search bases") })
+	l.contains("the last known state", received(), bases, `"IM.enable">TRUE<`, `"Presence.enableGlobal">TRUE<`, `"AdhocSubscriptions.Enabled">FALSE<`)
+
+	l.set("presence.auto_approve", "true")
+	l.admin("POST", "/operations/profile.create", `{"profile":"Lab","softphone":["a.x.test","b.x.test"],"tftp":["t.x.test"]}`)
+	l.admin("POST", "/operations/profile.assign", `{"profile":"Lab","users":["lea"]}`)
+	l.contains("a local profile", received(), `"CCMCIP.Host">a.x.test<`, `"CCMCIP.Host.Backup">b.x.test<`, `"TFTP.Primary">t.x.test<`,
+		`"AdhocSubscriptions.Enabled">TRUE<`, `"AdhocSubscriptions.MaxNum">200<`)
+
+	l.contains("without calendars", l.epas(key, "<set-calendaring>true</set-calendaring>"), "Fault", "calendar.kind")
+	l.set("calendar.kind", "exchange")
+	for _, value := range []string{"false", "true"} {
+		l.contains("set-calendaring", l.epas(key, "<set-calendaring>"+value+"</set-calendaring>"), "SUCCESS")
+		l.contains("get-calendaring", l.epas(key, "<get-calendaring/>"), ">"+value+"<")
+	}
+}

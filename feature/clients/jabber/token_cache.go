@@ -1,0 +1,115 @@
+package jabber
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/internal/jid"
+	"muster/router/presencestore"
+)
+
+// The digests of a user's verified tokens are one row of the soft state, which the home node writes and every node holds.
+// A failover therefore does not send the failed node's clients to CUCM.
+const (
+	askRemember = "jabber.remember-token"
+	tokensRow   = "cucm-tokens"
+
+	trustedFor    = 30 * time.Second // for new sessions; it spans the SOAP and the XMPP step of one login
+	rememberedFor = 24 * time.Hour   // CUCM's longest token lifetime
+	maxRemembered = 16               // tokens of one user
+)
+
+type tokenRecord struct {
+	Digest   string    `json:"digest"`
+	Grant    string    `json:"grant"` // from tokenUser, at the token's first use
+	Verified time.Time `json:"verified"`
+	Rejected bool      `json:"rejected,omitempty"` // by CUCM, since then
+}
+
+func digest(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return base64.RawStdEncoding.EncodeToString(sum[:])
+}
+
+func decodeTokens(row *presencestore.Row) (all []tokenRecord) {
+	if row == nil || json.Unmarshal(row.Presence, &all) != nil {
+		return nil
+	}
+	return all
+}
+
+func (f *Feature) knownTokens(u jid.JID) []tokenRecord {
+	row, _ := f.router.Soft().Row(u, tokensRow)
+	return slices.DeleteFunc(decodeTokens(&row), func(t tokenRecord) bool { return time.Since(t.Verified) > rememberedFor })
+}
+
+func (f *Feature) knownToken(u jid.JID, digest string) (tokenRecord, bool) {
+	for _, t := range f.knownTokens(u) {
+		if t.Digest == digest {
+			return t, true
+		}
+	}
+	return tokenRecord{}, false
+}
+
+func (f *Feature) rememberToken(ctx context.Context, u jid.JID, t tokenRecord) error {
+	body, err := json.Marshal(t)
+	if err == nil {
+		_, err = f.router.Call(ctx, u, askRemember, body)
+	}
+	return err
+}
+
+// storeToken runs in the user's actor.
+func (f *Feature) storeToken(u jid.JID, body []byte) error {
+	var t tokenRecord
+	if err := json.Unmarshal(body, &t); err != nil {
+		return err
+	}
+	if known, ok := f.knownToken(u, t.Digest); ok && known.Grant != t.Grant {
+		return errRevoked
+	}
+
+	all := slices.DeleteFunc(f.knownTokens(u), func(known tokenRecord) bool { return known.Digest == t.Digest })
+	all = append(all, t)
+	encoded, err := json.Marshal(all[max(0, len(all)-maxRemembered):])
+	if err != nil {
+		return err
+	}
+
+	_, err = f.router.Soft().Put(presencestore.Row{
+		User: u, Resource: tokensRow, Since: time.Now().Add(rememberedFor), Lingers: true, Presence: encoded,
+	})
+	return err
+}
+
+// tokenOwners indexes those rows by digest. It only suggests a user, whose row then decides.
+type tokenOwners struct{ byDigest sync.Map }
+
+func (o *tokenOwners) changed(c presencestore.Change) {
+	if c.Resource != tokensRow {
+		return
+	}
+
+	after := decodeTokens(c.After)
+	for _, t := range after {
+		o.byDigest.Store(t.Digest, c.User)
+	}
+
+	for _, t := range decodeTokens(c.Before) {
+		if !slices.ContainsFunc(after, func(kept tokenRecord) bool { return kept.Digest == t.Digest }) {
+			o.byDigest.CompareAndDelete(t.Digest, c.User)
+		}
+	}
+}
+
+func (o *tokenOwners) of(digest string) jid.JID {
+	value, _ := o.byDigest.Load(digest)
+	u, _ := value.(jid.JID)
+	return u
+}

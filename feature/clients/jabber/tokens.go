@@ -1,0 +1,154 @@
+package jabber
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"muster/auth"
+	"muster/auth/history"
+	cucmstate "muster/feature/identity/cucm/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/model/cucm"
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+var setTokens = config.Bool("jabber.cucm_tokens", false, config.Cluster,
+	"Accept CUCM's OAuth access tokens in the Jabber login and in SASL OAUTHBEARER. The UDS of the user's CUCM cluster verifies them. Requires jabber.enabled and user synchronization from CUCM.")
+
+var alarmUnconfined = monitor.DeclareAlarm("jabber-token-unconfined", monitor.Warning,
+	"In the last hour, CUCM's UDS let an access token read two users' records. Such a token does not prove who logs in, so the login was refused.",
+	"If only some users are affected, check their administrative roles in CUCM. If all are, turn `jabber.cucm_tokens` off and use password logins.")
+
+var textUnconfined = phrase.New("alarm.jabber-token-unconfined",
+	"a Jabber login as %s was refused because CUCM's UDS let its access token read another user's record; check the user's roles in CUCM, or turn jabber.cucm_tokens off if all users are affected")
+
+const (
+	maxAccessToken = 8 << 10          // bytes
+	verifyTimeout  = 15 * time.Second // including the wait for a turn, and a second server
+	alarmDuration  = time.Hour
+)
+
+// UDS is the User Data Services of the CUCM clusters. Package node provides it.
+type UDS interface {
+	// CheckToken returns nil only if a token can read owner's record and is clearly refused other's.
+	// Faults: Unauthorized, which may be cucm.ErrUnconfinedToken, and Unavailable.
+	CheckToken(ctx context.Context, token string, owner, other cucm.Person) error
+	// SingleSignOn returns CUCM's public description of its login methods.
+	SingleSignOn(ctx context.Context) ([]byte, error)
+}
+
+var _ auth.CUCMTokens = (*Feature)(nil)
+
+// AcceptsTokens reports whether CUCM's access tokens are enabled.
+func AcceptsTokens(live *config.Live) bool { return live.Bool(setTokens) }
+
+// AcceptsCUCMTokens implements auth.CUCMTokens.
+func (f *Feature) AcceptsCUCMTokens() bool { return f.uds != nil && AcceptsTokens(f.router.Live()) }
+
+// CUCMTokenOwner implements auth.CUCMTokens.
+func (f *Feature) CUCMTokenOwner(token string) jid.JID { return f.owners.of(digest(token)) }
+
+// ResumesWith implements auth.CUCMTokens. A session outlives its token anyway, so CUCM need not be asked again.
+func (f *Feature) ResumesWith(u jid.JID, token string) bool {
+	_, grant, err := f.tokenUser(u)
+	known, ok := f.knownToken(u, digest(token))
+	return err == nil && ok && known.Grant == grant && !known.Rejected && f.router.PresenceStore().Online(u)
+}
+
+// VerifyCUCMToken implements auth.CUCMTokens.
+func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string) error {
+	if token == "" || len(token) > maxAccessToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return badToken("the access token is empty, larger than 8 KiB or not printable ASCII")
+	}
+
+	owner, grant, err := f.tokenUser(u)
+	if err != nil {
+		return err
+	}
+
+	known, isKnown := f.knownToken(u, digest(token))
+	switch {
+	case isKnown && known.Grant != grant:
+		return errRevoked
+	case isKnown && !known.Rejected && time.Since(known.Verified).Abs() < trustedFor:
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	defer cancel()
+
+	err = f.askCUCM(ctx, u, owner, token)
+	if isKnown && fault.Is(err, fault.Unauthorized) {
+		known.Rejected = true
+		_ = f.rememberToken(ctx, u, known) // otherwise the next refusal does
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := f.rememberToken(ctx, u, tokenRecord{Digest: digest(token), Grant: grant, Verified: time.Now()}); err != nil {
+		return err
+	}
+	if _, now, _ := f.tokenUser(u); now != grant {
+		return errRevoked
+	}
+	return nil
+}
+
+func badToken(text string) error { return fault.New(fault.Unauthorized, "jabber.token", "", text) }
+
+var errRevoked = badToken("the access token was in use before the account was disabled, re-created or given a new password")
+
+// tokenUser returns who a user is in CUCM, and a value that changes with every revocation of the user's logins.
+func (f *Feature) tokenUser(u jid.JID) (owner cucm.Person, grant string, err error) {
+	account, exists := user.Get(f.router.State(), u.String())
+	p, synchronized := cucmstate.Get(f.router.State(), u.String())
+	switch {
+	case !exists:
+		return owner, "", badToken("there is no such user")
+	case account.Locked:
+		return owner, "", fault.New(fault.Unavailable, "jabber.token", u.String(), "the account is being moved between clusters")
+	case !account.Active() || p.Gone != "":
+		return owner, "", badToken("the account is disabled")
+	case !synchronized:
+		return owner, "", badToken("the user is not synchronized from CUCM, so CUCM's access tokens do not apply")
+	}
+
+	grant = fmt.Sprint(account.Incarnation(), " ", account.Epochs.Login, " ", p.UUID)
+	return cucm.Person{Source: p.Source, UUID: p.UUID, UserID: p.UserID}, grant, nil
+}
+
+// plainUserID matches the user IDs that a web server has no reason to refuse in a path. Such a refusal would pass for UDS's.
+var plainUserID = regexp.MustCompile(`^\w[\w@-]*(\.[\w@-]+)*$`)
+
+func (f *Feature) askCUCM(ctx context.Context, u jid.JID, owner cucm.Person, token string) error {
+	other, found := cucmstate.Next(f.router.State(), u.String(), func(p cucmstate.Person) bool {
+		return p.Source == owner.Source && p.Gone == "" && !strings.EqualFold(p.UserID, owner.UserID) && plainUserID.MatchString(p.UserID)
+	})
+	if !found {
+		return fault.New(fault.Unavailable, "jabber.token", u.String(),
+			"verifying an access token needs a second synchronized user in the same CUCM cluster; enable one for IM and Presence")
+	}
+
+	err := f.uds.CheckToken(ctx, token, owner, cucm.Person{UserID: other.UserID})
+	if errors.Is(err, cucm.ErrUnconfinedToken) {
+		f.unconfined.Store(&history.Visit{At: time.Now(), User: u.String()})
+	}
+	return err
+}
+
+func (f *Feature) tokenAlarms() []monitor.Alarm {
+	last := f.unconfined.Load()
+	if last == nil || time.Since(last.At) > alarmDuration || !f.AcceptsCUCMTokens() {
+		return nil
+	}
+	return []monitor.Alarm{{Name: alarmUnconfined, Severity: monitor.Warning, Reason: textUnconfined.Text(last.User)}}
+}
