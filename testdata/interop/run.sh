@@ -167,6 +167,7 @@ if [ "${FILES:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/outside.py" "$CLUSTER" || status=1
 fi
 "$VENV/bin/python" "$HERE/webservices.py" "$CLUSTER" || status=1
+"$VENV/bin/python" "$HERE/jabber_tokens.py" "$CLUSTER" || status=1
 "$VENV/bin/python" "$HERE/resume.py" "$CLUSTER" || status=1
 "$VENV/bin/python" "$HERE/two_clients.py" "$CLUSTER" --parts "${PARTS:-abc}" || status=1
 exit $status

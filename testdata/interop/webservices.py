@@ -23,6 +23,7 @@ import zeep
 from checks import Checks, expect
 from cluster import Cluster
 from directory import Admin
+from epas_schema import StrictClient, all_operations
 from lxml import etree
 from zeep.transports import Transport
 
@@ -32,6 +33,7 @@ PASSWORD = "jabber-interop-password"
 ADA, BEN = "jabber.ada", "jabber.ben"
 EPAS = {"": "urn:cisco:epas:soap"}
 SETTINGS = {"jabber.enabled": "true", "pws.enabled": "true", "pws.callback_networks": "127.0.0.1"}
+SETTINGS |= {"federation.partners": "partner.example *.partner.example", "federation.policy": "partners"}
 
 
 def eventually(attempt: Callable[[], Any]) -> Any:
@@ -83,14 +85,16 @@ class Jabber:
     stream: Stream
     used: str  # the last one-time password
 
-    def __init__(self, cluster: Cluster, http: requests.Session, name: str) -> None:
+    def __init__(self, cluster: Cluster, http: requests.Session, name: str, token: str = "") -> None:
         self.cluster, self.http, self.jid, self.key = cluster, http, f"{name}@{cluster.domain}", ""
         self.https = cluster.nodes[0]["addresses"]["https"]
-        login = f"<login client-type='CUPC' client-version='14.2.0' force='true'><username>{name}</username><password>{PASSWORD}</password></login>"
+        kind = "USERNAME_OAUTHTOKEN" if token else "USERNAME_PASSWORD"
+        login = f"<login client-type='CUPC' client-version='14.2.0' force='true' auth-type='{kind}'><username>{name}</username><password>{token or PASSWORD}</password></login>"
         success = self.call("login", login).find("login-resp/success", EPAS)
         expect(success is not None and success[0].tag.endswith("}session-key"), "the login has no session key")
         self.key = success[0].text
-        self.home, self.backup = success.find("primary-server", EPAS), success.find("backup-server", EPAS)
+        config, nodes = self.configuration(), {node["addresses"]["client"]: node for node in cluster.nodes}
+        self.home, self.backup = (nodes[config[f"Presence.{rank}.Address"] + ":" + config[f"Presence.{rank}.Port"]] for rank in ("Primary", "Backup"))
 
     def call(self, action: str, body: str) -> Any:
         envelope = (
@@ -107,10 +111,11 @@ class Jabber:
         return {p.get("name"): p.text for p in self.call("get_all_config", body).findall("get-all-config-resp/get-system-config-resp/property", EPAS)}
 
     def open(self, server: Any) -> Stream:
-        return Stream(self.cluster, (server.text, int(server.get("xmpp-port"))), self.jid)
+        host, port = server["addresses"]["client"].split(":")
+        return Stream(self.cluster, (host, int(port)), self.jid)
 
     def connect(self, server: Any) -> None:
-        self.https = f"{server.text}:{server.get('https-port')}"
+        self.https = server["addresses"]["https"]
         password = self.call("get_onetime_password", "<get-onetime-password/>").findtext("get-onetime-password-resp/success/password", "", EPAS)
         self.stream = self.open(server)
         answer = self.stream.authenticate(password)
@@ -165,20 +170,21 @@ class Scenario:
         config = self.ada.configuration()
         wanted = {"Presence.Domain": self.cluster.domain, "CallControl.Primary.Address": "cucm1.example.test", "CallControl.Backup1.Port": "2748", "VoiceMail.Primary.Address": "unity.example.test", "VoiceMail.PilotNumber": "5000"}
         expect(wanted.items() <= config.items(), config)
-        described = zeep.Client(f"https://{self.ada.https}/EPASSoap/service?wsdl", transport=Transport(session=self.http))
-        expect(described.service["get-onetime-password"](_soapheaders={"session-key": self.ada.key}).success.password, "the EPAS WSDL does not match the service")
         eventually(lambda: self.ada.connect(self.ada.home))
         eventually(lambda: self.ben.connect(self.ada.backup))
         hints = re.findall(r"domain-based-name:0'>(.*?)<", self.ada.stream.features)
-        expect(hints == [self.ada.home.text, self.ada.backup.text], hints)
+        expect(hints == [config["Presence.Primary.Address"], config["Presence.Backup.Address"]], hints)
         self.ada.call("add_contact", f"<add-contact><group name='Contacts'><persona-id domain='{self.cluster.domain}'>{BEN}</persona-id></group></add-contact>")
         self.ben.stream.exchange(f"<presence type='subscribed' to='{self.ada.jid}'/>", "")
         self.ada.stream.exchange("", f"<presence[^>]*{BEN}@[^>]*/jabber")
         self.ada.chat(self.ben, "before the failure")
-        return f"home {self.ada.home.get('node')}, backup {self.ada.backup.get('node')}"
+        return f"home {self.ada.home['name']}, backup {self.ada.backup['name']}"
+
+    def follows_schema(self) -> str:
+        return all_operations(StrictClient(self.http, self.ben.https), self.ben.jid, PASSWORD, ADA)
 
     def service(self, server: Any, port: str) -> Any:
-        address = self.cluster.node(server.get("node"))["addresses"]["pws-tls"]
+        address = server["addresses"]["pws-tls"]
         return zeep.Client(f"https://{address}/presence-service/soap?wsdl", transport=Transport(session=self.http, operation_timeout=LIMIT)).bind("PresenceSoapService", port)
 
     def notified(self, service: Any, wanted: str) -> None:
@@ -216,7 +222,7 @@ class Scenario:
     def jabber_continues(self) -> None:
         eventually(lambda: self.ada.connect(self.ada.home))
         expect("not-authorized" in self.ada.open(self.ada.backup).authenticate(self.ada.used), "a one-time password worked twice")
-        used, self.killed = self.ada.used, self.ada.home.get("node")
+        used, self.killed = self.ada.used, self.ada.home["name"]
         self.cluster.kill(self.killed)
         eventually(lambda: self.ada.connect(self.ada.backup))  # with the session key from before
         expect("not-authorized" in self.ada.open(self.ada.backup).authenticate(used), "the backup node accepted a used one-time password")
@@ -251,6 +257,7 @@ async def main(arguments: argparse.Namespace) -> int:
             ("zeep subscribes over SOAP 1.1, sets presence and is called back", s.application_subscribes),
             ("Jabber continues on the backup node after kill -9", s.jabber_continues),
             ("the subscription continues there over SOAP 1.2", s.subscription_continues),
+            ("every EPAS request and response follows the schema", s.follows_schema),
         ):
             if not await checks.attempt(name, asyncio.to_thread(step), LIMIT):
                 break
