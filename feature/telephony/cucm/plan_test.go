@@ -294,7 +294,7 @@ func TestLinesOfSeveralCallManagers(t *testing.T) {
 	c := census{people: tr.people, read: map[string]bool{"": true, "berlin": true}, lines: map[string]map[string][]Line{"": {},
 		"berlin": {"alice": {{Device: "SEP01", Number: "2001", Presence: true}, {Device: "SEP01"}, {Number: "2001"}, {Device: "SEP02"}}}}}
 	changed := changedLines(tr.rig.M, "x.test", c, pl.chosen)
-	if len(changed) != 1 || fmt.Sprint(changed[0].Lines) != "[{SEP01  2001 true berlin false false } {SEP02   false berlin false false }]" {
+	if len(changed) != 1 || fmt.Sprint(changed[0].Lines) != "[{SEP01  2001 true berlin false false  } {SEP02   false berlin false false  }]" {
 		t.Fatalf("alice's lines are %+v", changed)
 	}
 	tr.rig.Must(state.LinesEntry(changed))
