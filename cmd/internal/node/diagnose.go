@@ -96,7 +96,7 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
 		}
 	}
 	f.JSON("settings", changed, err)
-	if j := part[*jabber.Feature](n); j != nil {
+	if j := part[interface{ Unsupported() []jabber.Unsupported }](n); j != nil {
 		f.JSON("jabber-unsupported", j.Unsupported(), nil)
 	}
 	for name, m := range map[string]*fsm.Machine{n.controlProgress.name: n.machine, n.messageProgress.name: n.messageMachine} {
