@@ -128,5 +128,6 @@ var (
 
 	RemovableDomains = gate(8, "An IM domain can be removed while its deleted users can still be restored.")
 
+	DiskErasure  = gate(8, "Deleted and purged data leaves the data directory within 30 days. The full backup after each monthly erasure is larger.")
 	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")
 )

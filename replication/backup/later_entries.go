@@ -83,7 +83,7 @@ func printable(text []byte) bool {
 	return len(text) > 0 && len(text) <= maxName && utf8.Valid(text) && !strings.ContainsFunc(string(text), unicode.IsControl)
 }
 
-// addedAuditEntries returns the successful audit entries among the changes of a record, oldest first.
+// addedAuditEntries returns the audit entries that a record has added, except for refusals, oldest first.
 func addedAuditEntries(control fsm.Reader, changes []fsm.Change) (all []audit.Event) {
 	i := slices.IndexFunc(changes, func(c fsm.Change) bool { return c.Table == audit.Table && c.Before == nil })
 	if i < 0 {
@@ -92,7 +92,7 @@ func addedAuditEntries(control fsm.Reader, changes []fsm.Change) (all []audit.Ev
 
 	first := binary.BigEndian.Uint64(changes[i].Key)
 	audit.ScanBack(control, 0, func(e audit.Event) bool {
-		if e.Number >= first && e.Code == 0 {
+		if e.Number >= first && (e.Code == 0 || e.Applied) {
 			all = append(all, e)
 		}
 		return e.Number > first

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"muster/fsm/cluster"
 	"muster/internal/storage/smallfile"
+	"muster/log"
 	"muster/replication"
 	"muster/router/jobs"
 )
@@ -15,7 +17,7 @@ import (
 // day later, when the other nodes and the log archive have long had those records. Deleted data thus stays for at most
 // scrubEvery plus scrubDelay (docs/operator/retention.md).
 const (
-	scrubEvery = 6 * 24 * time.Hour
+	scrubEvery = 29 * 24 * time.Hour // longer than backups are retained by default, so that they hold the archive at most twice
 	scrubDelay = 24 * time.Hour
 	scrubPoll  = 10 * time.Minute
 	scrubFile  = "erasure.json"
@@ -35,6 +37,10 @@ func (n *Node) scrubJob() jobs.Job {
 }
 
 func (n *Node) scrubIfDue(ctx context.Context, now time.Time) (err error) {
+	if !cluster.AtLeast(n.machine, log.DiskErasure) {
+		return nil
+	}
+
 	path := n.o.FS.PathJoin(n.o.Config.Data, scrubFile)
 	var stored scrubMark
 	_ = smallfile.ReadJSON(n.o.FS, path, &stored) // a missing or damaged mark is replaced

@@ -218,7 +218,7 @@ func (f *Feature) register(ctx context.Context, s backupstore.Store, find func(c
 func (f *Feature) propose(ctx context.Context, e *log.Entry) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTime)
 	defer cancel()
-	return f.r.Propose(ctx, e)
+	return f.r.Propose(operation.Aside(ctx), e) // bookkeeping does not make a failed backup partly applied
 }
 
 // probeStep returns the step that checks this node's repository and records whether the node can open it, so that
