@@ -46,16 +46,17 @@ func (b *boltLog) rewrite() error {
 	}
 
 	copied := b.path + ".new"
-	defer os.Remove(copied)
 	failure := copyBolt(b.path, copied)
 	if failure == nil {
 		failure = os.Rename(copied, b.path)
 	}
 
-	// No record may be acknowledged from a file whose name a power loss could take back.
-	if err := smallfile.SyncDir(vfs.Default, filepath.Dir(b.path)); err != nil {
-		return err
+	if failure != nil {
+		_ = os.Remove(copied) // it may have filled the disk
+	} else if err := smallfile.SyncDir(vfs.Default, filepath.Dir(b.path)); err != nil {
+		return err // no record may be acknowledged from a file whose name a power loss could take back
 	}
+
 	db, err := openBolt(b.path)
 	if err != nil {
 		return err

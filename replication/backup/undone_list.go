@@ -93,7 +93,7 @@ func isBookkeeping(e *log.Entry, names []string) bool {
 }
 
 func (u *undoneList) addAudit(e audit.Event) {
-	if e.Time.Sub(u.changed[e.Actor]) > auditLag || u.reads != nil && u.reads(e.Operation) {
+	if !e.Applied && e.Time.Sub(u.changed[e.Actor]) > auditLag || u.reads != nil && u.reads(e.Operation) {
 		return
 	}
 	for _, word := range append(wordsOf(e.Subject), "") {

@@ -49,7 +49,7 @@ func (n *Node) scrubIfDue(ctx context.Context, now time.Time) (err error) {
 	if age >= scrubDelay {
 		err = n.scrub(ctx, &mark)
 	}
-	if err == nil && (age >= scrubEvery || age < 0) {
+	if ctx.Err() == nil && (age >= scrubEvery || age < 0) { // also after a failure, which must not hold up the other log
 		mark = scrubMark{now, n.group.Applied(), n.messages.Applied()}
 	}
 	if mark == stored {

@@ -36,6 +36,30 @@ type RoomImport struct {
 	Check  bool     `json:"check" help:"Validate the rows without importing them."`
 }
 
+// AuditSubject implements operation.Described. The rows can hold long texts and unknown fields, so it names only the rooms.
+func (q *RoomImport) AuditSubject() string {
+	if q.Check {
+		return fmt.Sprintf("%d rows check=true", len(q.Rows))
+	}
+
+	var names []string
+	for _, text := range q.Rows {
+		var row RoomRow
+		if json.Unmarshal([]byte(text), &row) == nil {
+			names = append(names, row.Room)
+		}
+	}
+
+	subject := strings.Join(names, ", ")
+	if q.Domain != "" {
+		subject += " domain=" + q.Domain
+	}
+	return subject
+}
+
+// ListsTargets implements operation.Bulk.
+func (q *RoomImport) ListsTargets() bool { return !q.Check }
+
 // RoomsImported says what became of each row.
 type RoomsImported struct {
 	Outcomes []RoomOutcome `json:"outcomes"`
@@ -45,14 +69,18 @@ type RoomsImported struct {
 func (r *RoomsImported) AuditOutcome() (detail string, err error) {
 	var refused []string
 	for _, o := range r.Outcomes {
-		if o.Code != "" {
+		if o.Code != "" && o.Code != fault.Conflict.String() {
 			refused = append(refused, o.Subject)
 		}
 	}
-	if len(refused) > 0 {
-		detail = fmt.Sprintf(" (%d refused: %s)", len(refused), strings.Join(refused, ", "))
+	if len(refused) == 0 {
+		return "", nil
 	}
-	return detail, nil
+
+	if len(refused) == len(r.Outcomes) {
+		err = fault.New(operation.FaultCode(r.Outcomes[0].Code), "room.import", "", r.Outcomes[0].Text)
+	}
+	return fmt.Sprintf(" (%d refused: %s)", len(refused), strings.Join(refused, ", ")), err
 }
 
 // RoomOutcome is what became of a row: "" is done, "conflict" that all of it was there.
