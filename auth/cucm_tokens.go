@@ -22,7 +22,8 @@ type CUCMTokens interface {
 	ResumesWith(user jid.JID, token string) bool
 	// VerifyCUCMToken returns nil if the token is the user's. It may wait for seconds. Faults, with texts for
 	// administrators: Unauthorized; any other if the outcome is unknown.
-	VerifyCUCMToken(ctx context.Context, user jid.JID, token string) error
+	// It calls confirm once CUCM has accepted the token, and applies any revocation that confirm discovers.
+	VerifyCUCMToken(ctx context.Context, user jid.JID, token string, confirm func(user string) error) error
 }
 
 func (s *Service) cucmTokensOffered() bool {
@@ -53,12 +54,13 @@ func (s *Service) CheckAccessToken(ctx context.Context, as jid.JID, token string
 // checkCUCMBearer is checkBearer for a CUCM token.
 func (s *Service) checkCUCMBearer(ctx context.Context, authzid, token string, p sasl.Peer) (sasl.Account, error) {
 	who := s.claimedUser(ctx, authzid, token, p)
+	visit := func() history.Visit { return ssoVisit(who, p.Address, p.Client, sasl.OAuthBearer) }
 	verify := func(ctx context.Context) error {
 		if p.Wait != nil {
 			p.Wait()
 		}
 
-		v := ssoVisit(who, p.Address, p.Client, sasl.OAuthBearer)
+		v := visit()
 		err := s.verifyCUCMToken(ctx, who, token, v)
 		if err == nil {
 			return nil
@@ -76,7 +78,9 @@ func (s *Service) checkCUCMBearer(ctx context.Context, authzid, token string, p 
 	// The account is read first, so that a revocation during the verification ends the session.
 	account, exists := s.o.Accounts.Account(who)
 	account.Bearer, account.CUCMToken = true, true
-	if exists && p.MayResume && s.o.CUCM.ResumesWith(who, token) {
+
+	v := visit()
+	if exists && p.MayResume && s.o.CUCM.ResumesWith(who, token) && s.Guard(CUCMToken).Check(v.User, v.Address) == nil {
 		account.Confirm = verify
 		return account, nil
 	}
@@ -121,7 +125,7 @@ func (s *Service) verifyCUCMToken(ctx context.Context, who jid.JID, token string
 		return err
 	}
 
-	err := s.o.CUCM.VerifyCUCMToken(ctx, who, token)
+	err := s.o.CUCM.VerifyCUCMToken(ctx, who, token, s.ConfirmAccount)
 	if fault.Is(err, fault.Unauthorized) {
 		guard.Failed(v.User, v.Address, fingerprint(token))
 	}
@@ -130,7 +134,7 @@ func (s *Service) verifyCUCMToken(ctx context.Context, who jid.JID, token string
 	}
 
 	guard.Succeeded(v.User, v.Address)
-	return s.ConfirmAccount(v.User)
+	return nil
 }
 
 // refuseCUCMToken records a failure, and returns an error for the client that describes neither the account nor CUCM.

@@ -23,6 +23,9 @@ const (
 	udsTimeout     = 6 * time.Second // of one verification at one server
 	udsStaleAfter  = 5 * time.Minute
 	maxUDSResponse = 256 << 10 // bytes
+
+	// One refusal is not enough: even a permissive UDS may refuse the record of a user deleted since the last synchronization.
+	udsRefusals = 2
 )
 
 // UDS verifies access tokens with the User Data Services of one CUCM cluster. It is safe for concurrent use.
@@ -60,9 +63,9 @@ func (u *UDS) config() outside.Config {
 	return outside.Config{Servers: servers, Timeout: udsTimeout, MaxAge: udsStaleAfter}
 }
 
-// CheckToken returns nil only if a token can read owner's record and is clearly refused other's.
+// CheckToken returns nil only if a token can read owner's record and is clearly refused those of two of the others.
 // Faults: Unauthorized, which may be cucm.ErrUnconfinedToken, and Unavailable if CUCM gave no clear answer.
-func (u *UDS) CheckToken(ctx context.Context, token string, owner, other cucm.Person) error {
+func (u *UDS) CheckToken(ctx context.Context, token string, owner cucm.Person, others []cucm.Person) error {
 	select {
 	case u.slots <- struct{}{}:
 		defer func() { <-u.slots }()
@@ -75,7 +78,7 @@ func (u *UDS) CheckToken(ctx context.Context, token string, owner, other cucm.Pe
 		if err != nil {
 			return err
 		}
-		return s.verify(ctx, owner, other)
+		return s.verify(ctx, owner, others)
 	})
 	if err == nil || fault.Is(err, fault.Unauthorized) {
 		return err
@@ -147,24 +150,36 @@ func (u *UDS) session(server, token string) (udsSession, error) {
 	return udsSession{client, server, token}, err
 }
 
-func (s udsSession) verify(ctx context.Context, owner, other cucm.Person) error {
+func (s udsSession) verify(ctx context.Context, owner cucm.Person, others []cucm.Person) error {
 	if err := s.readOwner(ctx, owner); err != nil {
 		return err
 	}
 
 	// Cisco does not document that a token reads only its owner's record, so each token has to show it.
-	switch status, _, err := s.get(ctx, userPath(other)); {
-	case err != nil:
-		return err
-	case status == http.StatusForbidden:
-		return nil
-	case status == http.StatusUnauthorized: // also the answer to a token that has expired since the first request
-		return s.readOwner(ctx, owner)
-	case status == http.StatusOK:
-		return outside.Refused.Mark(cucm.ErrUnconfinedToken)
-	default:
-		return fmt.Errorf("HTTP status %d instead of 401 or 403 for another user's record", status)
+	refusals, mayHaveExpired := 0, false
+	for i := 0; i < len(others) && refusals < udsRefusals; i++ {
+		switch status, _, err := s.get(ctx, userPath(others[i])); {
+		case err != nil:
+			return err
+		case status == http.StatusForbidden:
+			refusals++
+		case status == http.StatusUnauthorized: // also the answer to a token that has expired since the first request
+			refusals++
+			mayHaveExpired = true
+		case status == http.StatusOK:
+			return outside.Refused.Mark(cucm.ErrUnconfinedToken)
+		case status != http.StatusNotFound:
+			return fmt.Errorf("HTTP status %d instead of 401 or 403 for another user's record", status)
+		}
 	}
+
+	if refusals < udsRefusals { // the server itself works
+		return outside.Refused.Mark(errors.New("two other synchronized users must exist in CUCM; run muster cucm sync"))
+	}
+	if mayHaveExpired {
+		return s.readOwner(ctx, owner)
+	}
+	return nil
 }
 
 func (s udsSession) readOwner(ctx context.Context, owner cucm.Person) error {

@@ -40,9 +40,9 @@ func TestUDSAdmitsOnlyAfterAClearRefusal(t *testing.T) {
 		body     string
 		want     outside.Class
 	}{
-		{"strict", []int{200, 403}, udsRecord, admitted},
-		{"strict with 401", []int{200, 401, 200}, udsRecord, admitted},
-		{"the token expires between the requests", []int{200, 401, 401}, udsRecord, refused},
+		{"strict", []int{200, 403, 403}, udsRecord, admitted},
+		{"strict with 401", []int{200, 401, 403, 200}, udsRecord, admitted},
+		{"the token expires between the requests", []int{200, 401, 401, 401}, udsRecord, refused},
 		{"permissive", []int{200, 200}, udsRecord, refused},
 		{"expired", []int{401}, udsRecord, refused},
 		{"another user's", []int{403}, udsRecord, refused},
@@ -51,7 +51,10 @@ func TestUDSAdmitsOnlyAfterAClearRefusal(t *testing.T) {
 		{"a login page", []int{200, 403}, "<html/>", refused},
 		{"a redirect", []int{302, 200, 403}, udsRecord, unknown},
 		{"the second request is redirected", []int{200, 302, 403}, udsRecord, unknown},
-		{"the second user is missing", []int{200, 404}, udsRecord, unknown},
+		{"the second user is missing", []int{200, 404, 403, 403}, udsRecord, admitted},
+		{"too many users are missing", []int{200, 404, 403, 404}, udsRecord, refused},
+		{"permissive, with 403 for a deleted user", []int{200, 403, 200}, udsRecord, refused},
+		{"permissive, with 401 for a deleted user", []int{200, 401, 200}, udsRecord, refused},
 		{"overload at the second request", []int{200, 503}, udsRecord, unknown},
 		{"no second answer", []int{200}, udsRecord, unknown},
 	} {
@@ -62,7 +65,7 @@ func TestUDSAdmitsOnlyAfterAClearRefusal(t *testing.T) {
 		server := &scriptedUDS{statuses: c.statuses, body: c.body}
 		s.client.Transport = server
 
-		err = s.verify(t.Context(), udsOwner, cucm.Person{UserID: "other"})
+		err = s.verify(t.Context(), udsOwner, []cucm.Person{{UserID: "x"}, {UserID: "y"}, {UserID: "z"}})
 		if outside.ClassOf(err) != c.want || server.paths[0] != "/cucm-uds/user/a%2Fb%3Bc%3F" {
 			t.Errorf("%s: want %v, got %v after %v", c.what, c.want, err, server.paths)
 		}

@@ -105,6 +105,7 @@ func (st *stream) confirmLogin() bool {
 	}
 
 	err := st.neg.confirm(st.run.ctx)
+	st.neg.unconfirmed = err != nil
 	switch {
 	case err == nil:
 		st.neg.confirm = nil

@@ -20,7 +20,7 @@ func (st *stream) noteRefusal(step sasl.Step) {
 
 // noteUnbound records the login of a stream that ends after SASL, without a session. Otherwise a password could be verified unnoticed.
 func (st *stream) noteUnbound() {
-	if st.neg != nil && !st.neg.accepted.IsZero() && st.neg.confirm == nil {
+	if st.neg != nil && !st.neg.accepted.IsZero() && !st.neg.unconfirmed {
 		v := st.visit(st.user.String())
 		v.At = st.neg.accepted
 		st.run.srv.o.Auth.RecordLogin(v)

@@ -35,8 +35,9 @@ type negotiation struct {
 	rounds    int            // messages of the attempt under way
 	binds     int            // bind requests that failed
 
-	confirm func(context.Context) error // see sasl.Account.Confirm
-	jabber  bool                        // the client appears to be Cisco Jabber
+	confirm     func(context.Context) error // see sasl.Account.Confirm
+	unconfirmed bool                        // confirm failed, and has recorded that in the login history
+	jabber      bool                        // the client appears to be Cisco Jabber
 
 	registrations int // requests for an account
 	bytes         int // read before login

@@ -38,8 +38,8 @@ func (c *udsClients) of(name string) *axl.UDS {
 }
 
 // CheckToken implements jabber.UDS.
-func (c *udsClients) CheckToken(ctx context.Context, token string, owner, other cucm.Person) error {
-	return c.of(owner.Source).CheckToken(ctx, token, owner, other)
+func (c *udsClients) CheckToken(ctx context.Context, token string, owner cucm.Person, others []cucm.Person) error {
+	return c.of(owner.Source).CheckToken(ctx, token, owner, others)
 }
 
 // SingleSignOn implements jabber.UDS. The request names no user, so the first CUCM cluster answers.

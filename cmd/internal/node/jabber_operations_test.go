@@ -97,6 +97,10 @@ func testJabberConfiguration(t *testing.T) {
 	l.await("no voicemail pilot", func() bool { return strings.Contains(received(), `"VoiceMail.PilotNumber">+4930500<`) })
 	l.await("no search bases", func() bool { return strings.Contains(received(), bases) })
 
+	if strings.Contains(received(), "TFTP.") {
+		t.Error("a profile from CUCM has TFTP properties")
+	}
+
 	l.cm.DropColumn("x.xml")
 	l.cm.Configure(func(*callmanager.Config) {})
 	l.wake()
@@ -115,4 +119,21 @@ func testJabberConfiguration(t *testing.T) {
 		l.contains("set-calendaring", l.epas(key, "<set-calendaring>"+value+"</set-calendaring>"), "SUCCESS")
 		l.contains("get-calendaring", l.epas(key, "<get-calendaring/>"), ">"+value+"<")
 	}
+}
+
+func TestJabberContactIDs(t *testing.T) { nodetest.Run(t, testJabberContactIDs) }
+
+func testJabberContactIDs(t *testing.T) {
+	l := newLab(t, "local")
+	l.enable("jabber.enabled")
+	key := l.jabberKey("lea", "")
+
+	for _, id := range []string{"bob", "bob@x.test", "eve@peer.test"} {
+		l.contains(id, l.epas(key, `<modify-contact-info><contact-info persona-id="`+id+`">x</contact-info></modify-contact-info>`), statusFailed)
+	}
+	l.contains("add", l.epas(key, `<add-contact><group name="A"><persona-id>bob</persona-id></group></add-contact>`), statusOK)
+
+	const arranged = `<persona-id index="2" display-on-phone="true" nickname="Bobby">bob</persona-id>`
+	l.contains("modify", l.epas(key, `<modify-contact><group name="B">`+arranged+`</group></modify-contact>`), statusOK)
+	l.contains("the roster", l.epas(key, "<get-contact-info/>"), `domain="x.test"`, "NICKNAME:Bobby", "CATEGORIES:B")
 }

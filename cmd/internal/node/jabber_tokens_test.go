@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"muster/cmd/internal/nodetest"
+	"muster/feature/clients/jabber"
 	"muster/fsm/user"
+	"muster/internal/fault"
 )
 
 const (
@@ -70,7 +72,7 @@ func testJabberTokens(t *testing.T) {
 	if l.classicBearer("", token) == nil || l.classicBearer("a=lea@x.test", token) == nil || !l.bearerWorks(token)() {
 		t.Error("OAUTHBEARER must take the user from the SOAP login, the authorization identity or the stream")
 	}
-	if n := l.cm.Requests("uds"); n != 2 {
+	if n := l.cm.Requests("uds"); n != 3 {
 		t.Errorf("%d requests to UDS for one token", n)
 	}
 
@@ -172,6 +174,8 @@ func testJabberTokenRevocation(t *testing.T) {
 
 		l.contains(what, l.tokenLogin("lea", token), tokenRefused)
 		time.Sleep(31 * time.Second) // CUCM would be asked again
+		l.contains(what+", padded", l.tokenLogin("lea", token+"="), tokenRefused)
+		l.contains(what+", padded", l.jabberUser("lea"), "was in use before")
 		l.contains(what+", later", l.tokenLogin("lea", token), tokenRefused)
 	}
 
@@ -208,5 +212,51 @@ func testJabberTokenResumption(t *testing.T) {
 	l.contains("SOAP", l.tokenLogin("lea", token), tokenRefused)
 	if l.classicBearer("", token) != nil {
 		t.Error("SASL accepts a token that CUCM has rejected")
+	}
+}
+
+func TestJabberTokenResumptionIsGuarded(t *testing.T) {
+	nodetest.Run(t, testJabberTokenResumptionIsGuarded)
+}
+
+func testJabberTokenResumptionIsGuarded(t *testing.T) {
+	l := newTokenLab(t)
+	token := l.cm.IssueToken("lea", time.Hour)
+	l.classicBearer("a=lea", token).exchange(bindJabber+"<presence/>", "<presence")
+
+	time.Sleep(2 * time.Second)
+	before := fmt.Sprint(l.logins.Of("lea@x.test"))
+	l.classicBearer("", token).exchange("</stream:stream>", "</stream:stream>")
+	l.await("a login without a session is not recorded", func() bool { return fmt.Sprint(l.logins.Of("lea@x.test")) != before })
+
+	for i := range 5 {
+		l.classicBearer("a=lea", fmt.Sprint("guess", i))
+	}
+	if l.classicBearer("", token) != nil {
+		t.Error("a known token bypasses the lockout")
+	}
+}
+
+func TestJabberTokenLateRevocation(t *testing.T) { nodetest.Run(t, testJabberTokenLateRevocation) }
+
+// The account check of a login can discover a password change, as it does with LDAP.
+func testJabberTokenLateRevocation(t *testing.T) {
+	l := newTokenLab(t)
+	discover := func(string) error {
+		l.setPassword(fmt.Sprint("password ", l.user().Revision))
+		return nil
+	}
+	verify := func(token string) error {
+		return part[*jabber.Feature](l.Node).VerifyCUCMToken(t.Context(), labUser, token, discover)
+	}
+
+	for _, age := range []time.Duration{0, 31 * time.Second} {
+		token := l.cm.IssueToken("lea", time.Hour)
+		l.check(verify(token))
+
+		time.Sleep(age)
+		if err := verify(token); !fault.Is(err, fault.Unauthorized) {
+			t.Errorf("a token known for %v: %v", age, err)
+		}
 	}
 }

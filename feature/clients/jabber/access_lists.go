@@ -2,7 +2,6 @@ package jabber
 
 import (
 	"context"
-	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -40,8 +38,7 @@ func ruleOf(item blocking.Item) string {
 }
 
 // defaultList returns the default privacy list. If there is none, it is empty and has an unused name.
-func (q *request) defaultList() blocking.PrivacyList {
-	lists := blocking.PrivacyOf(q.router.State(), q.user)
+func defaultList(lists *blocking.Privacy) blocking.PrivacyList {
 	if l := lists.ByID(lists.Default); l != nil {
 		return *l
 	}
@@ -53,30 +50,34 @@ func (q *request) defaultList() blocking.PrivacyList {
 	return blocking.PrivacyList{Name: name}
 }
 
-// editList replaces the items of the default privacy list.
+func (q *request) lists() *blocking.Privacy { return blocking.PrivacyOf(q.router.State(), q.user) }
+
+// maxEditAttempts bounds the retries of an edit that loses against other changes.
+const maxEditAttempts = 20
+
+// editList replaces the items of the default privacy list. After a concurrent change, it calls edit again.
 func (q *request) editList(ctx context.Context, edit func([]blocking.Item) ([]blocking.Item, error)) error {
-	turn := q.listTurns[crc32.ChecksumIEEE([]byte(q.user.Local))%uint32(len(q.listTurns))]
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return fault.New(fault.Timeout, "jabber.acl", q.user.String(), "another change of the access lists is in progress; try again")
+	if !blocking.CanEditDefault(q.router.State()) {
+		return refusal("this change requires cluster version 8; ask your administrator to finish the upgrade")
 	}
 
-	l := q.defaultList()
-	items, err := edit(slices.Clone(l.Items))
-	if err != nil || slices.Equal(items, l.Items) {
-		return err
-	}
+	for range maxEditAttempts {
+		lists := q.lists()
+		l := defaultList(lists)
+		items, err := edit(slices.Clone(l.Items))
+		if err != nil || slices.Equal(items, l.Items) {
+			return err
+		}
 
-	for i := range items {
-		items[i].Order = uint32(i + 1)
+		for i := range items {
+			items[i].Order = uint32(i + 1)
+		}
+		err = q.router.Propose(ctx, blocking.EditDefaultEntry(q.user, lists, l.Name, items))
+		if !fault.Is(err, fault.Stale) {
+			return err
+		}
 	}
-	entries := []*log.Entry{blocking.PutListEntry(q.user, l.Name, items)}
-	if len(items) > 0 {
-		entries = append(entries, blocking.DefaultEntry(q.user, l.Name))
-	}
-	return q.router.Propose(ctx, entries...)
+	return fault.New(fault.Unavailable, "jabber.acl", q.user.String(), "other changes of the access lists are in progress; try again")
 }
 
 func (q *request) unknownRule() error {
@@ -92,7 +93,7 @@ func (q *request) getACL(context.Context) (all content, _ error) {
 		wanted[rule.Attr("name")] = true
 	}
 
-	items := q.defaultList().Items
+	items := defaultList(q.lists()).Items
 	for _, name := range aclRules {
 		if len(wanted) > 0 && !wanted[name] {
 			continue
@@ -186,6 +187,9 @@ func (q *request) setBlocked(ctx context.Context, watcher jid.JID, blocked bool)
 func withWatcher(items []blocking.Item, wanted blocking.Item) ([]blocking.Item, error) {
 	items = slices.DeleteFunc(items, func(i blocking.Item) bool { return i.JID == wanted.JID && i.Traffic == blocking.PresenceOut })
 	at := slices.IndexFunc(items, func(i blocking.Item) bool {
+		if wanted.Deny && ruleOf(i) == ruleAllowed && wanted.JID.Resource == "" {
+			i.JID = i.JID.Bare() // one allowed resource would show the presence to the watcher
+		}
 		return ruleOf(i) != "" && ruleOf(i) != ruleBlocked && (i.Type != blocking.ByJID || blocking.Matches(i.JID, wanted.JID))
 	})
 	if at < 0 {
@@ -224,7 +228,7 @@ func policyOf(items []blocking.Item) (rule string, at int) {
 }
 
 func (q *request) getPolicy(context.Context) (content, error) {
-	policy, _ := policyOf(q.defaultList().Items)
+	policy, _ := policyOf(defaultList(q.lists()).Items)
 	return content{xmltree.Text("default-policy", policy)}, nil
 }
 

@@ -120,7 +120,9 @@ func (q *request) serverConfig() properties {
 		}
 	}
 	for i, s := range byRank(serversOf(profile, typeTFTP)) {
-		p.add("TFTP."+ranks[i], s.GetHost())
+		if s.GetHost() != "" { // profiles from CUCM do not name its TFTP servers
+			p.add("TFTP."+ranks[i], s.GetHost())
+		}
 	}
 
 	softphone := byRank(serversOf(profile, typeSoftphone))

@@ -89,7 +89,12 @@ func (q *request) infoOwner(ctx context.Context, id, domain string) (*state.Cont
 	}
 
 	p, _ := q.resolvePersona(ctx, id, domain) // an ID need not be valid in a JID
-	if _, inRoster := q.contact(p); inRoster || domain != "" {
+	_, inRoster := q.contact(p)
+
+	// A non-presence contact with the ID or JID of a user would hide that user from later requests.
+	_, isUser := q.findUser(ctx, id)
+	isJID := p.domain != "" && strings.Contains(id, "@")
+	if inRoster || isUser || isJID || domain != "" {
 		return nil, q.lacks("of a roster contact", "Muster stores contact information only for non-presence contacts")
 	}
 	return nil, nil

@@ -40,8 +40,6 @@ type Feature struct {
 	aliases names.Index
 	search  Search
 
-	listTurns [64]chan struct{} // by user: concurrent edits of a privacy list would overwrite each other
-
 	uds        UDS // nil: CUCM's tokens are not accepted
 	owners     tokenOwners
 	signOn     signOnCache
@@ -56,9 +54,6 @@ func New(search Search) *Feature {
 	f := &Feature{search: search}
 	f.signOn.turn = make(chan struct{}, 1)
 	f.trace.users = map[string]tracedUser{}
-	for i := range f.listTurns {
-		f.listTurns[i] = make(chan struct{}, 1)
-	}
 	return f
 }
 

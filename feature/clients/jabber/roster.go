@@ -93,8 +93,7 @@ func (q *request) removeContact(ctx context.Context, p persona) error {
 // mention is a contact in a request, with all groups under which it is listed.
 type mention struct {
 	contact
-	renames  bool // it has a nickname, which may be empty
-	arranges bool // it has a position in a list or on a phone
+	renames bool // it has a nickname, which may be empty
 }
 
 func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
@@ -117,7 +116,6 @@ func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
 			m := &all[i]
 			m.nickname = cmp.Or(id.Attr("nickname"), m.nickname)
 			m.renames = m.renames || hasAttr(id, "nickname")
-			m.arranges = m.arranges || hasAttr(id, "index") || hasAttr(id, "display-on-phone")
 			if name := group.Attr("name"); name != "" {
 				m.groups = append(m.groups, name)
 			}
@@ -184,8 +182,6 @@ func (q *request) modifyContact(ctx context.Context, m mention) error {
 	switch {
 	case !exists:
 		return errNoContact
-	case m.arranges:
-		return q.lacks("with index or display-on-phone", "Muster stores neither the order of contacts nor their display on phones")
 	case slices.ContainsFunc(q.sharedGroups(m.persona), func(g string) bool { return !slices.Contains(m.groups, g) }):
 		return errSharedGroup
 	case m.renames:

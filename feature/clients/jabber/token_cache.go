@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +27,8 @@ const (
 
 type tokenRecord struct {
 	Digest   string    `json:"digest"`
-	Grant    string    `json:"grant"` // from tokenUser, at the token's first use
+	Content  string    `json:"content"` // from contentDigest
+	Grant    string    `json:"grant"`   // from tokenUser, at the token's first use
 	Verified time.Time `json:"verified"`
 	Rejected bool      `json:"rejected,omitempty"` // by CUCM, since then
 }
@@ -34,6 +36,29 @@ type tokenRecord struct {
 func digest(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return base64.RawStdEncoding.EncodeToString(sum[:])
+}
+
+// contentDigest covers a JWT's header and payload, so it is the same for all encodings of the signature.
+// It proves nothing, and serves only to refuse.
+func contentDigest(token string) string {
+	parts := strings.Split(strings.TrimRight(token, "."), ".")
+	if len(parts) != 3 {
+		return digest(token)
+	}
+
+	for i, part := range parts[:2] {
+		if decoded, err := base64.RawURLEncoding.DecodeString(toRawURL.Replace(part)); err == nil {
+			parts[i] = base64.RawURLEncoding.EncodeToString(decoded)
+		}
+	}
+	return digest(parts[0] + "." + parts[1])
+}
+
+var toRawURL = strings.NewReplacer("=", "", "+", "-", "/", "_")
+
+// revoked reports whether the token was in use under another grant, in any encoding.
+func (t tokenRecord) revoked(known []tokenRecord) bool {
+	return slices.ContainsFunc(known, func(k tokenRecord) bool { return k.Content == t.Content && k.Grant != t.Grant })
 }
 
 func decodeTokens(row *presencestore.Row) (all []tokenRecord) {
@@ -71,7 +96,7 @@ func (f *Feature) storeToken(u jid.JID, body []byte) error {
 	if err := json.Unmarshal(body, &t); err != nil {
 		return err
 	}
-	if known, ok := f.knownToken(u, t.Digest); ok && known.Grant != t.Grant {
+	if t.revoked(f.knownTokens(u)) {
 		return errRevoked
 	}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,14 +34,15 @@ var textUnconfined = phrase.New("alarm.jabber-token-unconfined",
 const (
 	maxAccessToken = 8 << 10          // bytes
 	verifyTimeout  = 15 * time.Second // including the wait for a turn, and a second server
+	maxControls    = 8                // other users whose records one verification may request
 	alarmDuration  = time.Hour
 )
 
 // UDS is the User Data Services of the CUCM clusters. Package node provides it.
 type UDS interface {
-	// CheckToken returns nil only if a token can read owner's record and is clearly refused other's.
+	// CheckToken returns nil only if a token can read owner's record and is clearly refused those of two of the others.
 	// Faults: Unauthorized, which may be cucm.ErrUnconfinedToken, and Unavailable.
-	CheckToken(ctx context.Context, token string, owner, other cucm.Person) error
+	CheckToken(ctx context.Context, token string, owner cucm.Person, others []cucm.Person) error
 	// SingleSignOn returns CUCM's public description of its login methods.
 	SingleSignOn(ctx context.Context) ([]byte, error)
 }
@@ -64,7 +66,7 @@ func (f *Feature) ResumesWith(u jid.JID, token string) bool {
 }
 
 // VerifyCUCMToken implements auth.CUCMTokens.
-func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string) error {
+func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string, confirm func(user string) error) error {
 	if token == "" || len(token) > maxAccessToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return badToken("the access token is empty, larger than 8 KiB or not printable ASCII")
 	}
@@ -74,12 +76,17 @@ func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string) 
 		return err
 	}
 
-	known, isKnown := f.knownToken(u, digest(token))
-	switch {
-	case isKnown && known.Grant != grant:
+	record := tokenRecord{Digest: digest(token), Content: contentDigest(token), Grant: grant}
+	if record.revoked(f.knownTokens(u)) {
 		return errRevoked
-	case isKnown && !known.Rejected && time.Since(known.Verified).Abs() < trustedFor:
-		return nil
+	}
+
+	known, isKnown := f.knownToken(u, record.Digest)
+	if isKnown && !known.Rejected && time.Since(known.Verified).Abs() < trustedFor {
+		if err := confirm(u.String()); err != nil {
+			return err
+		}
+		return f.checkGrant(u, grant)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
@@ -94,13 +101,31 @@ func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string) 
 		return err
 	}
 
-	if err := f.rememberToken(ctx, u, tokenRecord{Digest: digest(token), Grant: grant, Verified: time.Now()}); err != nil {
+	// confirm may discover the password change for which the user has just got a new token.
+	// rememberToken refuses the resulting grant to a known token.
+	if f.checkGrant(u, grant) == nil {
+		if err := confirm(u.String()); err != nil {
+			return err
+		}
+		if person, now, err := f.tokenUser(u); err == nil && person.UUID == owner.UUID {
+			record.Grant = now
+		}
+	}
+
+	record.Verified = time.Now()
+	if err := f.rememberToken(ctx, u, record); err != nil {
 		return err
 	}
-	if _, now, _ := f.tokenUser(u); now != grant {
+	return f.checkGrant(u, record.Grant)
+}
+
+// checkGrant fails if the user's logins were revoked since grant was read.
+func (f *Feature) checkGrant(u jid.JID, grant string) error {
+	_, now, err := f.tokenUser(u)
+	if err == nil && now != grant {
 		return errRevoked
 	}
-	return nil
+	return err
 }
 
 func badToken(text string) error { return fault.New(fault.Unauthorized, "jabber.token", "", text) }
@@ -129,16 +154,33 @@ func (f *Feature) tokenUser(u jid.JID) (owner cucm.Person, grant string, err err
 // plainUserID matches the user IDs that a web server has no reason to refuse in a path. Such a refusal would pass for UDS's.
 var plainUserID = regexp.MustCompile(`^\w[\w@-]*(\.[\w@-]+)*$`)
 
-func (f *Feature) askCUCM(ctx context.Context, u jid.JID, owner cucm.Person, token string) error {
-	other, found := cucmstate.Next(f.router.State(), u.String(), func(p cucmstate.Person) bool {
-		return p.Source == owner.Source && p.Gone == "" && !strings.EqualFold(p.UserID, owner.UserID) && plainUserID.MatchString(p.UserID)
-	})
-	if !found {
-		return fault.New(fault.Unavailable, "jabber.token", u.String(),
-			"verifying an access token needs a second synchronized user in the same CUCM cluster; enable one for IM and Presence")
+// controlUsers returns users whose records the owner's token must not read. They come from different parts of the
+// alphabet, because similar names are often deleted together. They are not random, so that retrying gains nothing.
+func (f *Feature) controlUsers(u jid.JID, owner cucm.Person) (all []cucm.Person) {
+	eligible := func(p cucmstate.Person) bool {
+		same := func(other cucm.Person) bool { return strings.EqualFold(p.UserID, other.UserID) }
+		return p.Source == owner.Source && p.Gone == "" && plainUserID.MatchString(p.UserID) && !same(owner) && !slices.ContainsFunc(all, same)
 	}
 
-	err := f.uds.CheckToken(ctx, token, owner, cucm.Person{UserID: other.UserID})
+	const letters, stride = 26, 11
+	for from := []byte(u.String()); len(all) < maxControls; from[0] = 'a' + (from[0]-'a'+stride)%letters {
+		p, found := cucmstate.Next(f.router.State(), string(from), eligible)
+		if !found {
+			break
+		}
+		all = append(all, cucm.Person{UserID: p.UserID})
+	}
+	return all
+}
+
+func (f *Feature) askCUCM(ctx context.Context, u jid.JID, owner cucm.Person, token string) error {
+	others := f.controlUsers(u, owner)
+	if len(others) < 2 {
+		return fault.New(fault.Unavailable, "jabber.token", u.String(),
+			"verifying an access token needs two other synchronized users in the same CUCM cluster; enable them for IM and Presence")
+	}
+
+	err := f.uds.CheckToken(ctx, token, owner, others)
 	if errors.Is(err, cucm.ErrUnconfinedToken) {
 		f.unconfined.Store(&history.Visit{At: time.Now(), User: u.String()})
 	}

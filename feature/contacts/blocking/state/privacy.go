@@ -231,6 +231,12 @@ func putList(tx *fsm.Tx, e *log.Entry, body *blockingpb.PutList) error {
 	if err != nil {
 		return err
 	}
+
+	editsDefault := len(body.IfUnchanged) > 0 && CanEditDefault(tx)
+	if editsDefault && !slices.Equal(body.IfUnchanged, p.digest()) {
+		return fault.New(fault.Stale, "privacy.put", body.User, "the privacy lists have changed since they were read")
+	}
+
 	next := decodeList(body.List)
 	if err := next.check(); err != nil {
 		return err
@@ -248,6 +254,9 @@ func putList(tx *fsm.Tx, e *log.Entry, body *blockingpb.PutList) error {
 			p.Lists = append(p.Lists, next)
 		} else {
 			have.Items = next.Items
+		}
+		if editsDefault {
+			p.Default = p.ByName(next.Name).ID
 		}
 		if size := p.size(); size > before && size > MaxItems.Get(tx, 0) {
 			return fault.New(fault.TooLarge, "privacy.put", body.User, "the privacy lists have too many items")

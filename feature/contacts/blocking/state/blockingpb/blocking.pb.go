@@ -320,7 +320,8 @@ func (x *PrivacyRow) GetLists() []*List {
 type PutList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	List          *List                  `protobuf:"bytes,2,opt,name=list,proto3" json:"list,omitempty"` // without items: delete it
+	List          *List                  `protobuf:"bytes,2,opt,name=list,proto3" json:"list,omitempty"`                                  // without items: delete it
+	IfUnchanged   []byte                 `protobuf:"bytes,3,opt,name=if_unchanged,json=ifUnchanged,proto3" json:"if_unchanged,omitempty"` // from cluster version 8: a digest that the lists must have; the list becomes the default
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -365,6 +366,13 @@ func (x *PutList) GetUser() string {
 func (x *PutList) GetList() *List {
 	if x != nil {
 		return x.List
+	}
+	return nil
+}
+
+func (x *PutList) GetIfUnchanged() []byte {
+	if x != nil {
+		return x.IfUnchanged
 	}
 	return nil
 }
@@ -824,10 +832,11 @@ const file_feature_contacts_blocking_state_blockingpb_blocking_proto_rawDesc = "
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
 	"default_id\x18\x02 \x01(\x04R\tdefaultId\x123\n" +
-	"\x05lists\x18\x03 \x03(\v2\x1d.muster.feature.blocking.ListR\x05lists\"P\n" +
+	"\x05lists\x18\x03 \x03(\v2\x1d.muster.feature.blocking.ListR\x05lists\"s\n" +
 	"\aPutList\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x121\n" +
-	"\x04list\x18\x02 \x01(\v2\x1d.muster.feature.blocking.ListR\x04list\"4\n" +
+	"\x04list\x18\x02 \x01(\v2\x1d.muster.feature.blocking.ListR\x04list\x12!\n" +
+	"\fif_unchanged\x18\x03 \x01(\fR\vifUnchanged\"4\n" +
 	"\n" +
 	"SetDefault\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
