@@ -128,6 +128,8 @@ var (
 
 	RemovableDomains = gate(8, "An IM domain can be removed while its deleted users can still be restored.")
 
+	AccessListEdits = gate(8, "The client configuration web service can change a user's allowed list, polite blocking and privacy policy.")
+
 	DiskErasure  = gate(8, "Deleted and purged data leaves the data directory within 30 days. The full backup after each monthly erasure is larger.")
 	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")
 )

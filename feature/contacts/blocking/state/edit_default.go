@@ -7,12 +7,15 @@ import (
 	"muster/feature/contacts/blocking/state/blockingpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
 )
 
+var errListsChanged = fault.Declare("privacy.changed", fault.Stale, "the privacy lists have changed since they were read")
+
 // CanEditDefault reports whether the cluster version has EditDefaultEntry.
-func CanEditDefault(r fsm.Reader) bool { return cluster.AtLeast(r, 8) }
+func CanEditDefault(r fsm.Reader) bool { return cluster.AtLeast(r, log.AccessListEdits) }
 
 // EditDefaultEntry is PutListEntry and DefaultEntry in one. It fails with fault.Stale if the lists or the blocklist
 // have changed since PrivacyOf returned read.

@@ -234,7 +234,7 @@ func putList(tx *fsm.Tx, e *log.Entry, body *blockingpb.PutList) error {
 
 	editsDefault := len(body.IfUnchanged) > 0 && CanEditDefault(tx)
 	if editsDefault && !slices.Equal(body.IfUnchanged, p.digest()) {
-		return fault.New(fault.Stale, "privacy.put", body.User, "the privacy lists have changed since they were read")
+		return errListsChanged.New(body.User)
 	}
 
 	next := decodeList(body.List)
