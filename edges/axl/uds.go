@@ -15,17 +15,23 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/soap"
 	"muster/internal/model/cucm"
+	"muster/internal/operation"
 	"muster/internal/outside"
 )
 
 const (
 	udsConcurrency = 8               // verifications at once, per node and CUCM cluster
-	udsTimeout     = 6 * time.Second // of one verification at one server
+	udsTimeout     = 6 * time.Second // of one request
 	udsStaleAfter  = 5 * time.Minute
 	maxUDSResponse = 256 << 10 // bytes
 
 	// One refusal is not enough: even a permissive UDS may refuse the record of a user deleted since the last synchronization.
 	udsRefusals = 2
+)
+
+var (
+	errUDSTimeout = fmt.Errorf("a request took longer than %s", udsTimeout)
+	errNoRecord   = errors.New("HTTP status 404 for the user's own record; run muster cucm sync and muster test cucm")
 )
 
 // UDS verifies access tokens with the User Data Services of one CUCM cluster. It is safe for concurrent use.
@@ -60,7 +66,7 @@ func NewUDS(hub *outside.Hub, name string, current func() *Manager) *UDS {
 
 func (u *UDS) config() outside.Config {
 	servers, _ := parseServers(u.account().Servers) // checked when they were set
-	return outside.Config{Servers: servers, Timeout: udsTimeout, MaxAge: udsStaleAfter}
+	return outside.Config{Servers: servers, MaxAge: udsStaleAfter}
 }
 
 // CheckToken returns nil only if a token can read owner's record and is clearly refused those of two of the others.
@@ -73,17 +79,49 @@ func (u *UDS) CheckToken(ctx context.Context, token string, owner cucm.Person, o
 		return fault.New(fault.Unavailable, "uds.token", "", "too many access tokens are waiting for CUCM's UDS")
 	}
 
-	err := u.system.Do(ctx, func(ctx context.Context, server string) error {
+	asked := map[string]bool{}
+	verify := func(ctx context.Context, server string) error {
+		asked[server] = true
 		s, err := u.session(server, token)
 		if err != nil {
 			return err
 		}
 		return s.verify(ctx, owner, others)
-	})
+	}
+
+	// A missing record is not held against the server, but a server without UDS answers alike, so the others are asked.
+	err := u.system.Do(ctx, verify)
+	for _, server := range u.config().Servers {
+		if errors.Is(err, errNoRecord) && !asked[server] && ctx.Err() == nil {
+			if next := u.system.Try(ctx, server, verify); outside.ClassOf(next) != outside.Temporary {
+				err = next
+			}
+		}
+	}
+
 	if err == nil || fault.Is(err, fault.Unauthorized) {
 		return err
 	}
 	return fault.New(fault.Unavailable, "uds.token", "", "CUCM's UDS did not verify the access token: "+err.Error())
+}
+
+// ExamineUDS tests whether each server's UDS responds. It has no token, so it leaves the state of the servers alone.
+func (m *Manager) ExamineUDS(ctx context.Context) (all []operation.Step) {
+	u := &UDS{account: m.account, hub: m.hub, transports: map[string]*outside.Transport{}}
+	for _, server := range u.config().Servers {
+		begun := time.Now()
+		_, err := u.readPublic(ctx, server, "/cucm-uds/version")
+
+		result := "the UDS service responds; only a login tests the verification of access tokens"
+		if err != nil {
+			result = "access tokens cannot be verified: " + err.Error()
+		}
+		all = append(all, operation.Step{Server: server, Step: "UDS", OK: err == nil, Result: result,
+			Milliseconds: time.Since(begun).Milliseconds()})
+	}
+
+	u.closeTransports()
+	return all
 }
 
 // SingleSignOn returns CUCM's public description of its login methods. It does not affect the state of the servers,
@@ -91,20 +129,21 @@ func (u *UDS) CheckToken(ctx context.Context, token string, owner cucm.Person, o
 func (u *UDS) SingleSignOn(ctx context.Context) (document []byte, err error) {
 	err = outside.ErrOff
 	for _, server := range u.config().Servers {
-		if document, err = u.singleSignOn(ctx, server); err == nil {
+		if document, err = u.readPublic(ctx, server, cucm.SingleSignOnPath); err == nil {
 			break
 		}
 	}
 	return document, err
 }
 
-func (u *UDS) singleSignOn(ctx context.Context, server string) ([]byte, error) {
+// readPublic returns an XML document that needs no credentials.
+func (u *UDS) readPublic(ctx context.Context, server, path string) ([]byte, error) {
 	s, err := u.session(server, "")
 	if err != nil {
 		return nil, err
 	}
 
-	status, body, err := s.get(ctx, cucm.SingleSignOnPath)
+	status, body, err := s.get(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -128,10 +167,7 @@ func (u *UDS) session(server, token string) (udsSession, error) {
 	defer u.mu.Unlock()
 
 	if a != u.trusted {
-		for _, t := range u.transports { // order: any
-			t.CloseIdleConnections()
-		}
-		clear(u.transports)
+		u.closeTransports()
 		u.trusted = a
 	}
 
@@ -145,9 +181,16 @@ func (u *UDS) session(server, token string) (udsSession, error) {
 	}
 
 	jar, err := cookiejar.New(nil)
-	client := &http.Client{Transport: u.transports[server], Jar: jar, Timeout: udsTimeout,
+	client := &http.Client{Transport: u.transports[server], Jar: jar,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return udsSession{client, server, token}, err
+}
+
+func (u *UDS) closeTransports() {
+	for _, t := range u.transports { // order: any
+		t.CloseIdleConnections()
+	}
+	clear(u.transports)
 }
 
 func (s udsSession) verify(ctx context.Context, owner cucm.Person, others []cucm.Person) error {
@@ -160,7 +203,7 @@ func (s udsSession) verify(ctx context.Context, owner cucm.Person, others []cucm
 	for i := 0; i < len(others) && refusals < udsRefusals; i++ {
 		switch status, _, err := s.get(ctx, userPath(others[i])); {
 		case err != nil:
-			return err
+			return fmt.Errorf("in the negative check (another user's record): %w", err)
 		case status == http.StatusForbidden:
 			refusals++
 		case status == http.StatusUnauthorized: // also the answer to a token that has expired since the first request
@@ -174,7 +217,9 @@ func (s udsSession) verify(ctx context.Context, owner cucm.Person, others []cucm
 	}
 
 	if refusals < udsRefusals { // the server itself works
-		return outside.Refused.Mark(errors.New("two other synchronized users must exist in CUCM; run muster cucm sync"))
+		return outside.Refused.Mark(fmt.Errorf(
+			"HTTP status 404 instead of 401 or 403 for %d of %d other users' records; if they were deleted, run muster cucm sync",
+			len(others)-refusals, len(others)))
 	}
 	if mayHaveExpired {
 		return s.readOwner(ctx, owner)
@@ -194,6 +239,8 @@ func (s udsSession) readOwner(ctx context.Context, owner cucm.Person) error {
 		return refuse("CUCM rejected the access token (HTTP 401): it has expired, was revoked or is another user's")
 	case status == http.StatusForbidden:
 		return refuse("CUCM rejected the access token (HTTP 403): it is another user's, or the user is not in Standard CCM End Users")
+	case status == http.StatusNotFound:
+		return outside.Refused.Mark(errNoRecord)
 	case status != http.StatusOK:
 		return fmt.Errorf("HTTP status %d for the user's record", status)
 	case !isRecordOf(body, owner):
@@ -211,6 +258,17 @@ func userPath(p cucm.Person) string { return "/cucm-uds/user/" + url.PathEscape(
 
 // get returns an error for a server that is failing or overloaded.
 func (s udsSession) get(ctx context.Context, path string) (status int, body []byte, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, udsTimeout, errUDSTimeout)
+	defer cancel()
+
+	status, body, err = s.roundTrip(ctx, path)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("no response from %s: %w", s.server, context.Cause(ctx))
+	}
+	return status, body, err
+}
+
+func (s udsSession) roundTrip(ctx context.Context, path string) (status int, body []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+s.server+path, nil)
 	if err != nil {
 		return 0, nil, err

@@ -1,11 +1,16 @@
 package axl
 
 import (
+	"context"
+	"encoding/pem"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/internal/model/cucm"
 	"muster/internal/outside"
@@ -16,12 +21,19 @@ type scriptedUDS struct {
 	statuses []int
 	body     string
 	paths    []string
+	delay    time.Duration
 }
 
 func (s *scriptedUDS) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.paths = append(s.paths, r.URL.EscapedPath())
 	if len(s.paths) > len(s.statuses) {
 		return nil, io.ErrUnexpectedEOF
+	}
+
+	select {
+	case <-time.After(s.delay):
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
 	}
 
 	header := http.Header{"Location": {"/login"}}
@@ -69,6 +81,57 @@ func TestUDSAdmitsOnlyAfterAClearRefusal(t *testing.T) {
 		if outside.ClassOf(err) != c.want || server.paths[0] != "/cucm-uds/user/a%2Fb%3Bc%3F" {
 			t.Errorf("%s: want %v, got %v after %v", c.what, c.want, err, server.paths)
 		}
+	}
+}
+
+var udsOthers = []cucm.Person{{UserID: "x"}, {UserID: "y"}}
+
+func udsOf(a Account) *UDS {
+	return NewUDS(nil, "", func() *Manager { return &Manager{account: func() Account { return a }} })
+}
+
+func TestUDSReasons(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for want, script := range map[string]*scriptedUDS{
+			"<nil>": {statuses: []int{200, 401, 401, 200}, delay: 2500 * time.Millisecond},
+			"cucm.test:8443: a request took longer than 6s": {statuses: []int{200}, delay: time.Minute},
+			"404 instead of 401 or 403 for 2 of 2":          {statuses: []int{200, 404, 404}},
+			"(another user's record): HTTP status 500":      {statuses: []int{200, 500}},
+		} {
+			script.body = udsRecord
+			err := udsOf(Account{Servers: "cucm.test:8443"}).system.Do(t.Context(), func(ctx context.Context, server string) error {
+				return udsSession{&http.Client{Transport: script}, server, "token"}.verify(ctx, udsOwner, udsOthers)
+			})
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("want %s, got %v", want, err)
+			}
+		}
+	})
+}
+
+func TestUDSWithoutTheOwnersRecord(t *testing.T) {
+	t.Parallel()
+	first, second := newStub(t), newStub(t)
+	u := udsOf(Account{Servers: first.Listener.Addr().String() + "," + second.Listener.Addr().String(),
+		Certificate: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}))})
+
+	missing := respond(http.StatusNotFound, "")
+	first.failure.Store(&missing)
+	second.failure.Store(&missing)
+	err := u.CheckToken(t.Context(), "token", udsOwner, udsOthers)
+	if state := u.system.Status().State; state != outside.Healthy || !strings.Contains(fmt.Sprint(err), "404 for the user's own") {
+		t.Errorf("the state is %s after %v", state, err)
+	}
+
+	strict := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.EscapedPath() != userPath(udsOwner) {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		_, _ = io.WriteString(w, udsRecord)
+	})
+	second.failure.Store(&strict)
+	if err := u.CheckToken(t.Context(), "token", udsOwner, udsOthers); err != nil {
+		t.Errorf("the second server has the record: %v", err)
 	}
 }
 

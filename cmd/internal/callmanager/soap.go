@@ -75,8 +75,8 @@ func (s *Simulation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.control(w, r, order)
 		return
 	}
-	if userid, ok := strings.CutPrefix(r.URL.Path, udsUsers); ok {
-		s.serveUser(w, r, userid)
+	if resource, ok := strings.CutPrefix(r.URL.Path, udsRoot); ok {
+		s.serveUDS(w, r, resource)
 		return
 	}
 	if r.URL.Path == "/ssosp/ws/public/singleSignOn" {

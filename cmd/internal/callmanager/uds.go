@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	udsUsers  = "/cucm-uds/user/"
+	udsRoot   = "/cucm-uds/"
 	udsCookie = "JSESSIONID"
 	udsDelay  = 30 * time.Second // of the fault uds-slow
 
@@ -37,8 +37,8 @@ func (s *Simulation) IssueToken(userid string, lifetime time.Duration) string {
 	return issued
 }
 
-// serveUser answers the user resource of the User Data Services (UDS).
-func (s *Simulation) serveUser(w http.ResponseWriter, r *http.Request, userid string) {
+// serveUDS answers the user and version resources of the User Data Services (UDS).
+func (s *Simulation) serveUDS(w http.ResponseWriter, r *http.Request, resource string) {
 	if s.on("uds-slow") {
 		select {
 		case <-time.After(udsDelay):
@@ -57,10 +57,15 @@ func (s *Simulation) serveUser(w http.ResponseWriter, r *http.Request, userid st
 	defer s.mu.Unlock()
 	s.requests["uds"]++
 
+	userid, isUser := strings.CutPrefix(resource, "user/")
 	g := s.grants[presented]
 	switch p, _ := s.find(userid); {
 	case s.faults["uds-busy"]:
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case resource == "version":
+		fmt.Fprint(w, "<versionInformation><version>15.0.1</version></versionInformation>")
+	case !isUser:
+		w.WriteHeader(http.StatusNotFound)
 	case !time.Now().Before(g.expires):
 		w.WriteHeader(http.StatusUnauthorized)
 	case p == nil:

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/edges/axl"
+	"muster/feature/clients/jabber"
 	"muster/feature/identity/cucm/state"
 	"muster/feature/telephony/cucm"
 	"muster/internal/draft"
@@ -66,8 +67,14 @@ func (s source) SyncFacts() monitor.SyncFacts {
 // Examine implements cucm.CallManager.
 func (p phoneSystem) Examine(ctx context.Context) []operation.Step {
 	steps := []operation.Step{}
-	p.first = p.track("", axl.New(p.n.live.With(draft.Settings(ctx)), func() (string, error) { return draft.Secret(ctx, cucm.SecretName, p.Open) }))
-	p.each(func(_ string, m *axl.Manager) { steps = append(steps, m.Examine(ctx)...) })
+	live := p.n.live.With(draft.Settings(ctx))
+	p.first = p.track("", axl.New(live, func() (string, error) { return draft.Secret(ctx, cucm.SecretName, p.Open) }))
+	p.each(func(_ string, m *axl.Manager) {
+		steps = append(steps, m.Examine(ctx)...)
+		if jabber.AcceptsTokens(live) {
+			steps = append(steps, m.ExamineUDS(ctx)...)
+		}
+	})
 	return steps
 }
 

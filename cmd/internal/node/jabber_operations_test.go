@@ -50,6 +50,7 @@ func testJabberPrivacy(t *testing.T) {
 		{acl("add", "allowed", "bob@x.test"), statusFailed, false},
 		{policy("allowed"), statusOK, false},
 		{acl("delete", "blocked", "bob@x.test"), statusOK, true},
+		{acl("add", "blocked", ".partner.example"), statusFailed, true},
 		{acl("add", "vip", "bob@x.test"), statusFailed, true},
 	} {
 		l.contains(c.request, l.epas(lea, c.request), c.want)
@@ -72,6 +73,10 @@ func testJabberPrivacy(t *testing.T) {
 	l.contains("watcher across a wall", l.epas(lea, acl("add", "allowed", "bob@x.test")), statusFailed)
 	l.contains("domain behind a wall", l.epas(lea, "<get-federated-domains/>"), `name="peer.test" auth-policy="blocked"`)
 	l.contains("domain for others", l.epas(bob, "<get-federated-domains/>"), `name="peer.test" auth-policy="allowed"`)
+
+	before := l.epas(lea, "<get-contact-info/>")
+	l.contains("contact across a wall", l.epas(lea, epasContact("add", "G", "zoe@peer.test")), statusFailed, "ethical wall")
+	l.contains("the roster", l.epas(lea, "<get-contact-info/>"), before)
 
 	l.set("search.who", "nobody")
 	for _, request := range []string{lookup, search} {
@@ -136,4 +141,48 @@ func testJabberContactIDs(t *testing.T) {
 	const arranged = `<persona-id index="2" display-on-phone="true" nickname="Bobby">bob</persona-id>`
 	l.contains("modify", l.epas(key, `<modify-contact><group name="B">`+arranged+`</group></modify-contact>`), statusOK)
 	l.contains("the roster", l.epas(key, "<get-contact-info/>"), `domain="x.test"`, "NICKNAME:Bobby", "CATEGORIES:B")
+
+	l.contains("modify without a nickname", l.epas(key, epasContact("modify", "B", "bob")), statusOK)
+	if strings.Contains(l.epas(key, "<get-contact-info/>"), "Bobby") {
+		t.Error("the nickname was not cleared")
+	}
+}
+
+func epasContact(verb, group, id string) string {
+	return fmt.Sprintf(`<%s-contact><group name="%s"><persona-id>%s</persona-id></group></%[1]s-contact>`, verb, group, id)
+}
+
+func TestJabberRefusedChanges(t *testing.T) { nodetest.Run(t, testJabberRefusedChanges) }
+
+func testJabberRefusedChanges(t *testing.T) {
+	l := newLab(t, "local")
+	l.enable("jabber.enabled")
+	key, c := l.jabberKey("lea", ""), l.session("desk")
+	for _, group := range []string{"Boss", "Team"} {
+		l.contains("add", l.epas(key, epasContact("add", group, "bob")), statusOK)
+	}
+
+	const list = `<list name='l'><item type='group' value='Boss' action='deny' order='1'><presence-out/></item>` +
+		`<item type='subscription' value='both' action='allow' order='2'/></list>`
+	for _, change := range []string{list, "<default name='l'/>"} {
+		c.exchange("<iq type='set' id='p'><query xmlns='jabber:iq:privacy'>"+change+"</query></iq>", "type=.result.")
+	}
+
+	stored := func() string { return l.epas(key, "<get-contact-info/>") + l.epas(key, "<get-privacy-policy/>") }
+	before := stored()
+	for _, request := range []string{
+		`<modify-group><group old-name="Boss" new-name="Other"/></modify-group>`,
+		`<modify-group><group old-name="Team" new-name="Boss"/></modify-group>`,
+		"<set-privacy-policy><default-policy>politeblocking</default-policy></set-privacy-policy>",
+		epasContact("add", "New", "@x.test"), // the server refuses subscriptions to itself
+	} {
+		l.contains(request, l.epas(key, request), statusFailed)
+		l.contains(request, stored(), before)
+	}
+	l.contains("a group without a rule", l.epas(key, `<modify-group><group old-name="Team" new-name="Other"/></modify-group>`), statusOK)
+
+	c.exchange("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='x.test'/></query></iq>", "id=.r.[ /]")
+	before = stored()
+	l.contains("an existing contact", l.epas(key, epasContact("add", "New", "@x.test")), statusFailed)
+	l.contains("an existing contact", stored(), before)
 }

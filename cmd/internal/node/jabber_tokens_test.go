@@ -93,7 +93,7 @@ func testJabberTokens(t *testing.T) {
 		{"uds-open", "user00002", time.Hour, tokenRefused, "not-authorized", "does not prove"},
 		{"uds-open", "lea", time.Hour, tokenRefused, "not-authorized", "does not prove"},
 		{"uds-busy", "lea", time.Hour, "503 ", "temporary-auth-failure", "HTTP status 503"},
-		{"uds-slow", "lea", time.Hour, "503 ", "temporary-auth-failure", "did not verify"},
+		{"uds-slow", "lea", time.Hour, "503 ", "temporary-auth-failure", l.cm.Address + ": a request took longer than 6s"},
 	} {
 		l.cm.Set(c.fault, true)
 		token := l.cm.IssueToken(c.owner, c.lifetime)
@@ -259,4 +259,65 @@ func testJabberTokenLateRevocation(t *testing.T) {
 			t.Errorf("a token known for %v: %v", age, err)
 		}
 	}
+}
+
+func TestJabberTokenLockouts(t *testing.T) { nodetest.Run(t, testJabberTokenLockouts) }
+
+func testJabberTokenLockouts(t *testing.T) {
+	l := newTokenLab(t)
+	expiring := func(in time.Duration) string {
+		return "eyJ9." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(in).Unix())) + ".AAAA"
+	}
+
+	for i := range 22 {
+		token := expiring(-time.Duration(i+1) * time.Hour)
+		l.contains("a past exp", l.tokenLogin("lea", token), tokenRefused)
+		l.contains("a past exp of an unknown user", l.tokenLogin(fmt.Sprint("nobody", i), token), tokenRefused)
+	}
+	if n := l.cm.Requests("uds"); n != 0 {
+		t.Errorf("%d requests to UDS for tokens with a past exp", n)
+	}
+
+	for _, in := range []time.Duration{-time.Minute, time.Hour} {
+		l.contains("CUCM decides", l.tokenLogin("lea", expiring(in)), tokenRefused)
+		l.contains("CUCM decides", l.jabberUser("lea"), "HTTP 401")
+	}
+
+	used := make([]string, 7)
+	for i := range used {
+		used[i] = l.cm.IssueToken("lea", 10*time.Second)
+		l.contains("a valid token", l.tokenLogin("lea", used[i]), "<session-key>")
+	}
+
+	time.Sleep(31 * time.Second)
+	l.cm.Set("uds-open", true)
+	for _, token := range used {
+		l.contains("expired since its use", l.tokenLogin("lea", token), tokenRefused)
+		l.contains("a permissive UDS", l.tokenLogin("lea", l.cm.IssueToken("lea", time.Hour)), tokenRefused)
+	}
+
+	l.cm.Set("uds-open", false)
+	l.contains("afterwards", l.tokenLogin("lea", l.cm.IssueToken("lea", time.Hour)), "<session-key>")
+}
+
+func TestJabberTokenDiagnoses(t *testing.T) { nodetest.Run(t, testJabberTokenDiagnoses) }
+
+func testJabberTokenDiagnoses(t *testing.T) {
+	l := newTokenLab(t)
+	token := l.cm.IssueToken("lea", time.Hour)
+	l.epas("", epasLogin("lea", token, `auth-type="NEW"`))
+	l.contains("an undeclared token", l.jabberUser("lea"), "unknown auth-type NEW", "looks like an access token")
+
+	test := func() string { return l.admin("POST", "/operations/sync.preflight", "{}") }
+	l.contains("a working UDS", test(), "the UDS service responds")
+
+	l.cm.Set("uds-busy", true)
+	l.contains("an outage", test(), "access tokens cannot be verified: HTTP status 503")
+	l.tokenLogin("lea", token)
+	time.Sleep(5 * time.Minute)
+	l.await("no alarm for the outage", func() bool { return l.alarm("no-recent-success/uds") })
+
+	l.cm.Set("uds-busy", false)
+	l.contains("recovery", l.tokenLogin("lea", token), "<session-key>")
+	l.await("the alarm stays", func() bool { return !l.alarm("no-recent-success/uds") })
 }

@@ -262,7 +262,12 @@ func (s *service) openEPAS(r *http.Request, req *xmltree.Element) (key string, e
 		s.Auth.RecordFailure(visit(r, u.String(), client, "PLAIN"), sasl.Step{Failure: sasl.NotAuthorized, Reason: "the client is older than " + minimum + " (jabber.min_versions)"})
 		return "", errOutdated
 	}
-	account, err := s.checkUser(r, u, password.Text, client, s.declaresToken(req))
+
+	isToken, doubts := s.readAuthType(req)
+	account, err := s.checkUser(r, u, password.Text, client, isToken)
+	if err != nil && len(doubts) > 0 {
+		s.jabber.ExplainRefusal(u, strings.Join(doubts, "; "))
+	}
 	if err != nil {
 		return "", err
 	}
@@ -275,14 +280,20 @@ func (s *service) openEPAS(r *http.Request, req *xmltree.Element) (key string, e
 	return s.userKey(u, account, clientType, force), nil
 }
 
-// declaresToken reports whether a login's password element holds an access token.
-func (s *service) declaresToken(login *xmltree.Element) bool {
+// readAuthType reports whether a login declares its password to be an access token. If not, doubts are the signs
+// that it may be something other than a password.
+func (s *service) readAuthType(login *xmltree.Element) (isToken bool, doubts []string) {
 	switch typ := login.Attr("auth-type"); typ {
 	case "USERNAME_OAUTHTOKEN", "USERNAME_SSOTOKEN":
-		return true
+		return true, nil
 	case "USERNAME_PASSWORD", "":
 	default:
 		s.jabber.NoteUnsupported(soapVariant, "auth-type "+typ)
+		doubts = append(doubts, "unknown auth-type "+typ[:min(len(typ), 40)])
 	}
-	return false
+
+	if secret := login.Value("password"); strings.HasPrefix(secret, "eyJ") && strings.Count(secret, ".") >= 2 {
+		doubts = append(doubts, "the password looks like an access token, but auth-type does not declare one")
+	}
+	return false, doubts
 }

@@ -55,6 +55,7 @@ func Edge() edges.Edge {
 // jabber is the feature that answers Jabber's requests.
 type jabber interface {
 	auth.JabberTrace
+	ExplainRefusal(u jid.JID, cause string)
 	Answer(ctx context.Context, u jid.JID, remote string, req *xmltree.Element) (*xmltree.Element, error)
 	SingleSignOn(ctx context.Context) ([]byte, error)
 	Logout(ctx context.Context, session []byte, expires time.Time) error

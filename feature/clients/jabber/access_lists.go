@@ -52,6 +52,19 @@ func defaultList(lists *blocking.Privacy) blocking.PrivacyList {
 
 func (q *request) lists() *blocking.Privacy { return blocking.PrivacyOf(q.router.State(), q.user) }
 
+// checkUnlisted fails if a privacy list has a rule for one of the roster groups.
+func (q *request) checkUnlisted(groups ...string) error {
+	for _, l := range q.lists().Lists {
+		for _, i := range l.Items {
+			if i.Type == blocking.ByGroup && slices.Contains(groups, i.Value) {
+				return refusal("the privacy list " + l.Name + " has a rule for the group " + i.Value +
+					", which would then apply to different contacts; edit that list with an XMPP client first")
+			}
+		}
+	}
+	return nil
+}
+
 // maxEditAttempts bounds the retries of an edit that loses against other changes.
 const maxEditAttempts = 20
 
@@ -157,6 +170,8 @@ func (q *request) changeWatcher(ctx context.Context, rule, text string) error {
 		return err
 	case !slices.Contains(aclRules, rule):
 		return q.unknownRule()
+	case add && slices.Contains(strings.Split(watcher.Domain, "."), ""):
+		return badRequest("a watcher's domain must be complete, such as partner.example; list each subdomain separately")
 	case rule == ruleBlocked:
 		return q.setBlocked(ctx, watcher, add)
 	case add && rule == ruleAllowed && q.router.Separated(q.user, watcher):
@@ -227,6 +242,14 @@ func policyOf(items []blocking.Item) (rule string, at int) {
 	return ruleAllowed, len(items)
 }
 
+// defeats reports whether an item that the access lists cannot show would keep a policy from taking effect.
+func defeats(i blocking.Item, policy string) bool {
+	if policy == rulePolite {
+		return ruleOf(i) == ruleAllowed && i.Type != blocking.ByJID
+	}
+	return ruleOf(i) == rulePolite && i.Type == blocking.BySubscription && i.Value == "both"
+}
+
 func (q *request) getPolicy(context.Context) (content, error) {
 	policy, _ := policyOf(defaultList(q.lists()).Items)
 	return content{xmltree.Text("default-policy", policy)}, nil
@@ -240,10 +263,12 @@ func (q *request) setPolicy(ctx context.Context) (content, error) {
 
 	return oneStatus(q.editList(ctx, func(items []blocking.Item) ([]blocking.Item, error) {
 		items = slices.DeleteFunc(items, func(i blocking.Item) bool { return i.Type == "" && i.Traffic == blocking.PresenceOut })
-		switch policy, at := policyOf(items); policy {
-		case wanted:
+		switch policy, at := policyOf(items); {
+		case slices.ContainsFunc(items[:at], func(i blocking.Item) bool { return defeats(i, wanted) }):
+			return nil, errOtherRule
+		case policy == wanted:
 			return items, nil
-		case ruleAllowed:
+		case policy == ruleAllowed:
 			return slices.Insert(items, at, blocking.Item{Deny: true, Traffic: blocking.PresenceOut}), nil
 		}
 		return nil, errOtherRule

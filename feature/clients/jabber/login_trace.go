@@ -83,6 +83,18 @@ func (f *Feature) NoteStep(step auth.JabberStep, v history.Visit) {
 	f.trace.users[v.User] = u
 }
 
+// ExplainRefusal adds a likely cause to a user's latest SOAP login, if that was refused.
+func (f *Feature) ExplainRefusal(name jid.JID, cause string) {
+	f.trace.mu.Lock()
+	defer f.trace.mu.Unlock()
+
+	u := f.trace.users[name.String()]
+	if login := &u.steps[auth.JabberSOAPLogin]; login.Problem != "" {
+		login.Problem = printable(login.Problem + "; " + cause)
+		f.trace.users[name.String()] = u
+	}
+}
+
 // restarts reports whether a step makes the later ones outdated. A client may read its configuration again at any time.
 func restarts(step auth.JabberStep) bool { return step != auth.JabberConfiguration }
 

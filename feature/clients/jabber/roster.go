@@ -10,6 +10,7 @@ import (
 	"muster/feature/clients/jabber/state"
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
+	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -163,18 +164,41 @@ func orUngrouped(groups []string) []string {
 	return groups
 }
 
+// addContact saves a contact and subscribes to it. A refused subscription leaves the roster as it was.
 func (q *request) addContact(ctx context.Context, m mention) error {
-	c, _ := q.contact(m.persona)
-	c.groups = append(c.groups, m.groups...)
-	c.nickname = cmp.Or(m.nickname, c.nickname)
-	if err := q.saveContact(ctx, c); err != nil || c.domain == "" {
+	before, existed := q.contact(m.persona)
+	c := contact{m.persona, cmp.Or(m.nickname, before.nickname), slices.Concat(before.groups, m.groups)}
+	if c.domain == "" {
+		return q.saveContact(ctx, c)
+	}
+
+	// The subscription goes first if a wall will refuse it, or if removing the contact would decline its pending request.
+	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Hidden || q.router.Separated(q.user, c.jid()) {
+		if err := q.subscribe(ctx, c.jid()); err != nil {
+			return err
+		}
+		return q.saveContact(ctx, c)
+	}
+
+	if err := q.saveContact(ctx, c); err != nil {
 		return err
 	}
 
-	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Sub.HasTo() {
+	switch err := q.subscribe(ctx, c.jid()); {
+	case !fault.Is(err, fault.NotAcceptable):
+		return err
+	case existed:
+		return cmp.Or(q.saveContact(ctx, before), err)
+	default:
+		return cmp.Or(q.removeContact(ctx, c.persona), err)
+	}
+}
+
+func (q *request) subscribe(ctx context.Context, to jid.JID) error {
+	if item, _ := rosterstate.Get(q.router.State(), q.user, to); item.Sub.HasTo() {
 		return nil
 	}
-	return q.send(ctx, stanza.KindPresence, stanza.TypeSubscribe, c.jid(), nil)
+	return q.send(ctx, stanza.KindPresence, stanza.TypeSubscribe, to, nil)
 }
 
 func (q *request) modifyContact(ctx context.Context, m mention) error {
@@ -184,7 +208,7 @@ func (q *request) modifyContact(ctx context.Context, m mention) error {
 		return errNoContact
 	case slices.ContainsFunc(q.sharedGroups(m.persona), func(g string) bool { return !slices.Contains(m.groups, g) }):
 		return errSharedGroup
-	case m.renames:
+	case m.renames || c.domain != "": // a roster item is replaced whole, as in a roster set
 		c.nickname = m.nickname
 	}
 
@@ -239,6 +263,9 @@ func (q *request) renameGroups(ctx context.Context) (content, error) {
 		members := q.membersOf(from)
 		if len(members) == 0 {
 			return refusal("the user has no own group of this name")
+		}
+		if err := q.checkUnlisted(from, to); err != nil {
+			return err
 		}
 
 		for _, c := range members {

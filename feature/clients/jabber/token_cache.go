@@ -90,6 +90,14 @@ func (f *Feature) rememberToken(ctx context.Context, u jid.JID, t tokenRecord) e
 	return err
 }
 
+// rejectKnown keeps a token that was verified earlier from resuming sessions.
+func (f *Feature) rejectKnown(ctx context.Context, u jid.JID, token string) {
+	if known, ok := f.knownToken(u, digest(token)); ok && !known.Rejected {
+		known.Rejected = true
+		_ = f.rememberToken(ctx, u, known) // otherwise the next refusal does
+	}
+}
+
 // storeToken runs in the user's actor.
 func (f *Feature) storeToken(u jid.JID, body []byte) error {
 	var t tokenRecord

@@ -33,7 +33,7 @@ var textUnconfined = phrase.New("alarm.jabber-token-unconfined",
 
 const (
 	maxAccessToken = 8 << 10          // bytes
-	verifyTimeout  = 15 * time.Second // including the wait for a turn, and a second server
+	verifyTimeout  = 18 * time.Second // including the wait for a turn and a second server; a SOAP request has 20
 	maxControls    = 8                // other users whose records one verification may request
 	alarmDuration  = time.Hour
 )
@@ -71,6 +71,11 @@ func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string, 
 		return badToken("the access token is empty, larger than 8 KiB or not printable ASCII")
 	}
 
+	if claimsExpiry(token, time.Now()) { // before the user is looked up, so that all names get the same answer
+		f.rejectKnown(ctx, u, token)
+		return uncounted(errExpired)
+	}
+
 	owner, grant, err := f.tokenUser(u)
 	if err != nil {
 		return err
@@ -89,13 +94,13 @@ func (f *Feature) VerifyCUCMToken(ctx context.Context, u jid.JID, token string, 
 		return f.checkGrant(u, grant)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, verifyTimeout, errVerifyTimeout)
 	defer cancel()
 
 	err = f.askCUCM(ctx, u, owner, token)
-	if isKnown && fault.Is(err, fault.Unauthorized) {
-		known.Rejected = true
-		_ = f.rememberToken(ctx, u, known) // otherwise the next refusal does
+	if isKnown && fault.Is(err, fault.Unauthorized) || errors.Is(err, cucm.ErrUnconfinedToken) { // CUCM did issue it
+		f.rejectKnown(ctx, u, token)
+		return uncounted(err)
 	}
 	if err != nil {
 		return err
@@ -130,7 +135,17 @@ func (f *Feature) checkGrant(u jid.JID, grant string) error {
 
 func badToken(text string) error { return fault.New(fault.Unauthorized, "jabber.token", "", text) }
 
-var errRevoked = badToken("the access token was in use before the account was disabled, re-created or given a new password")
+// uncounted exempts the refusal of a token that is no guess from lockouts. The client gets the same answer.
+func uncounted(err error) error {
+	return fault.New(fault.Forbidden, "jabber.token", "", fault.Public(err))
+}
+
+var (
+	errRevoked = badToken("the access token was in use before the account was disabled, re-created or given a new password")
+	errExpired = badToken("the access token has expired according to its exp claim")
+
+	errVerifyTimeout = fmt.Errorf("the verification took longer than %s", verifyTimeout)
+)
 
 // tokenUser returns who a user is in CUCM, and a value that changes with every revocation of the user's logins.
 func (f *Feature) tokenUser(u jid.JID) (owner cucm.Person, grant string, err error) {
