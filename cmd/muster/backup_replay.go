@@ -102,7 +102,8 @@ func printUndone(w io.Writer, r *backup.Report) error {
 		}
 	}
 	_, err := fmt.Fprintf(w, "\nCredentials revoked after %s, such as API tokens and old passwords, are valid again.\n"+
-		"Check muster token list and muster user list, and revoke them again.\n\n", clock(known))
+		"Check muster token list and muster user list, and revoke them again.\n"+
+		"Additions to ethical walls, removals from MUC rooms and purges after that time are undone too; repeat them.\n\n", clock(known))
 	return err
 }
 

@@ -19,7 +19,7 @@ type inspectionMemory struct {
 	store   string
 	seed    maphash.Seed
 	listing map[uint64]uint64 // hashes of the previous listing: name → size and modification time
-	changed map[string]bool   // objects that two listings have shown differently
+	changed map[string]bool   // objects that two listings have shown differently, and segments that the first one lacked
 	settled map[string]bool   // see backupstore.Survey
 	indexes map[backupstore.Object][]string
 	read    readings
@@ -47,7 +47,7 @@ func (m *inspectionMemory) compare(store string, objects map[string]backupstore.
 		listing[key] = maphash.Comparable(m.seed, [2]int64{o.Size, o.Modified.UnixNano()})
 		if before, known := m.listing[key]; before == listing[key] {
 			unchanged++
-		} else if known {
+		} else if known || m.listing != nil && path.Ext(name) == ".seg" { // nothing records a segment's size
 			m.changed[name] = true
 		}
 	}
@@ -61,8 +61,8 @@ func (m *inspectionMemory) compare(store string, objects map[string]backupstore.
 	maps.DeleteFunc(m.read, func(k readingKey, r reading) bool { return objects[k.object.Name] != k.object || !r.lasts() })
 }
 
-// Inspect compares what the restores from this cluster's backups need with a store's listing. It reads only objects that
-// the listing puts in doubt. Call it from a single goroutine.
+// Inspect compares what the restores from this cluster's backups need with a store's listing. It reads only new segments
+// and objects that the listing puts in doubt. Call it from a single goroutine.
 //
 // A concurrent expiry can look like damage, but not in two successive surveys.
 func (a *Archiver) Inspect(ctx context.Context, s backupstore.Store, v *backupstore.Survey, passphrase string) backupstore.Findings {

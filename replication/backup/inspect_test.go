@@ -60,9 +60,27 @@ func TestInspectionReadsOnlyWhatIsNew(t *testing.T) {
 	h.backup(0)
 	h.inspect(h.dir)
 	h.segments(5)
-	s := &readCounter{Store: h.dir}
-	if found := h.inspect(s); len(found) > 0 || len(s.names) != 3 { // the head, the last segment and the verification result
-		t.Errorf("found %v by reading %v", found, s.names)
+	for _, segments := range []int{5, 0} {
+		s := &readCounter{Store: h.dir}
+		if found := h.inspect(s); len(found) > 0 || len(s.names) != segments+2 { // with the head and the verification result
+			t.Errorf("found %v by reading %v", found, s.names)
+		}
+	}
+}
+
+func TestSegmentTruncatedBeforeItIsListed(t *testing.T) {
+	h := newHistory(t)
+	h.inspect(h.dir)
+	moments, file := h.segments(3), h.segmentFiles()[1]
+	info, err := os.Stat(file)
+	h.check(err)
+	h.check(os.Truncate(file, info.Size()-9))
+	h.check(os.Chtimes(file, time.Time{}, info.ModTime()))
+
+	for range 2 {
+		if found := h.inspect(h.dir); !found[h.first].Broken || !h.listedUntil(h.first).Equal(moments[0]) {
+			t.Errorf("listed until %v: %v", h.listedUntil(h.first), found)
+		}
 	}
 }
 
@@ -209,6 +227,30 @@ func TestDamagedCopyOfAnOmittedFile(t *testing.T) {
 
 	later := h.backup(0)
 	if found := h.inspect(h.dir); found[earlier].Problem == "" || found[later].Problem != "" {
+		t.Errorf("found %v", found)
+	}
+}
+
+func TestSymlinkedPool(t *testing.T) {
+	h := newPooled(t)
+	name, pool := h.backup(2), PoolOf(h.id.ClusterKey)
+	link, target := filepath.Join(h.dir.Path, string(pool)), filepath.Join(t.TempDir(), "pool")
+	h.check(os.Rename(link, target))
+	h.check(os.Symlink(target, link))
+
+	_, listed := backupstore.NewSurvey(t.Context(), h.dir, backupstore.Owner{ID: h.id.ClusterID}, pool)
+	for _, err := range []error{listed, h.restore(t.TempDir(), h.input(name, h.dir), pass)} {
+		if !errors.Is(err, backupstore.ErrSymlink) || !strings.Contains(err.Error(), link+" is a symbolic link") {
+			t.Errorf("got %v", err)
+		}
+	}
+
+	h.check(os.Remove(link))
+	h.check(os.Rename(target, link))
+	h.check(os.Symlink(h.dir.Path, target)) // the repository as a whole may be one
+	h.dir.Path = target
+	h.check(h.restore(t.TempDir(), h.input(name, h.dir), pass))
+	if found := h.inspect(h.dir); len(found) > 0 {
 		t.Errorf("found %v", found)
 	}
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/fsm"
@@ -40,11 +41,11 @@ func watchLaterChanges(control *fsm.Machine, machines Machines, repeats bool) *l
 func (l *laterChanges) observe(restored fsm.Reader, entries []*log.Entry, results []fsm.Result) (err error) {
 	defer panics.Recover(slog.Default(), "backup_replay_panicked", func(p error) { err = p }) // reads panic when the store fails
 
-	var applied []*log.Entry
+	var applied []int
 	var at time.Time
 	for i, e := range entries {
 		if results[i].Err == nil && results[i].Index == l.machine.Applied() && !e.IsProbe() { // a retry has an earlier index
-			applied = append(applied, unwrap(e)...)
+			applied = append(applied, i)
 			at = later(at, e.Time)
 		}
 	}
@@ -58,22 +59,34 @@ func (l *laterChanges) observe(restored fsm.Reader, entries []*log.Entry, result
 		for _, r := range l.machine.Revocations(history, c) {
 			if l.revoke(at, r) && r.Change != "" {
 				repeated[r.Subject] = true
+				for name := range strings.SplitSeq(r.Subject, ", ") { // it may list several users
+					repeated[name] = true
+				}
 			}
 		}
 	}
 
-	keys := changedKeys(l.changes)
-	for _, e := range applied {
-		names := namesIn(e.Body, func(text string) bool { return keys[text] || isUser(l.machine, text) })
-		for i, name := range names { // audit entries and revocations name a deleted user by the JID
-			names[i] = user.OriginalJID(name)
+	keys, actions := changedKeys(l.changes), actionsOf(entries)
+	revoked := func(name string) bool { return repeated[name] || repeated[l.jids.Of(name)] }
+	for _, i := range applied {
+		for _, e := range unwrap(entries[i]) {
+			names := l.namesOf(e, keys)
+			l.undone.addEntry(e, names, slices.ContainsFunc(names, revoked), actions[i]...)
 		}
-		l.undone.addEntry(e, names, slices.ContainsFunc(names, func(name string) bool { return repeated[name] }))
 	}
 	for _, event := range addedAuditEntries(l.machine, l.changes) {
 		l.undone.addAudit(event)
 	}
 	return nil
+}
+
+// namesOf returns the users and the changed keys that an entry names.
+func (l *laterChanges) namesOf(e *log.Entry, keys map[string]bool) []string {
+	names := namesIn(e.Body, func(text string) bool { return keys[text] || isUser(l.machine, text) })
+	for i, name := range names { // audit entries and revocations name a deleted user by the JID
+		names[i] = user.OriginalJID(name)
+	}
+	return names
 }
 
 func (l *laterChanges) revoke(at time.Time, r fsm.Revocation) (repeated bool) {

@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/audit"
+	"muster/fsm/audit/auditpb"
 	"muster/fsm/fsmpb"
 	"muster/fsm/user"
 	"muster/log"
@@ -34,6 +35,23 @@ func unwrap(e *log.Entry) (all []*log.Entry) {
 		all = append(all, unwrap(inner)...)
 	}
 	return all
+}
+
+// actionsOf returns, for each entry of a record, the IDs of the audited actions that have committed it (audit.Commit).
+func actionsOf(entries []*log.Entry) [][]string {
+	actions := make([][]string, len(entries))
+	for i, e := range entries {
+		var note auditpb.Note
+		if e.Kind != log.AuditEntry || e.Unmarshal(&note) != nil || note.Entries > note.Distance || int(note.Distance) > i {
+			continue
+		}
+
+		first := i - int(note.Distance)
+		for n := range int(note.Entries) {
+			actions[first+n] = append(actions[first+n], note.Id)
+		}
+	}
+	return actions
 }
 
 // changedKeys returns the parts of the keys of changed rows. A text that is one names an object, and is no password.

@@ -11,10 +11,11 @@ import (
 )
 
 // maxPassphraseTrials limits the other backups on which a passphrase is tried. Each trial derives a key.
-const maxPassphraseTrials = 4
+const maxPassphraseTrials = 5
 
 // explainLocked returns the error for a backup that a passphrase does not open. If the passphrase opens a backup whose
-// link shows another fingerprint, the cause is a change of the passphrase and not damage.
+// link shows another fingerprint, the cause is a change of the passphrase and not damage. With the same fingerprint,
+// it is damage.
 func (in Input) explainLocked(ctx context.Context, passphrase pki.Secret) error {
 	from := in.pool()
 	if from == nil {
@@ -26,14 +27,21 @@ func (in Input) explainLocked(ctx context.Context, passphrase pki.Secret) error 
 		return errLocked
 	}
 
-	tried := map[uint32]bool{own.Passphrase: true}
+	tried := map[uint32]bool{}
 	for _, other := range slices.Backward(catalog.Bases) {
-		if tried[other.Passphrase] || !other.Timeline.Of(own.Timeline.ClusterID()) || len(tried) > maxPassphraseTrials {
+		sibling := other.Backup != own.Backup && other.Timeline.Of(own.Timeline.ClusterID())
+		if !sibling || tried[other.Passphrase] || len(tried) >= maxPassphraseTrials {
 			continue
 		}
 		tried[other.Passphrase] = true
 		if _, err := storedManifest(ctx, from, other.Backup, passphrase); err != nil {
 			continue
+		}
+
+		if other.Passphrase == own.Passphrase {
+			return &fault.Error{Code: fault.Unauthorized, Op: "backup.open", Err: errCorrupt,
+				Text: own.Backup + " is damaged or truncated; the passphrase is correct and opens " + other.Backup +
+					". Copy the damaged file again, or name an earlier .mbk file and pass --until latest or --until TIME"}
 		}
 
 		text := textOlderPassphrase.Text(own.Backup, other.Backup)

@@ -171,3 +171,19 @@ func TestRestoreDoesNotLeaveOutHours(t *testing.T) {
 		t.Errorf("restored %v, want %d: %+v", r.Counts, h.rows, r.Log)
 	}
 }
+
+func TestDamagedFirstBlockIsNamed(t *testing.T) {
+	h := newHistory(t)
+	h.segments(1)
+	newest := h.base()
+	h.segments(1)
+	h.check(os.Truncate(filepath.Join(h.dir.Path, newest), 200))
+
+	_, err := h.replay(newest, time.Time{})
+	for _, want := range []string{newest + " is damaged", "opens " + h.first, "--until latest"} {
+		if Classify(err) != backupfile.Damaged || !strings.Contains(fault.Explain(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	h.expect(h.first, time.Time{}, 2, 2)
+}

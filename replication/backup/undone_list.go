@@ -14,8 +14,9 @@ import (
 )
 
 // The log is complete, and the audit log has the administrator's words. A change is therefore listed by its audit entry
-// if that names all its objects, and otherwise by its log entry too. Below cluster version 8, an audit entry follows its
-// change in another record, names only some targets, and may be lost.
+// if it has one, and otherwise by its log entry. From cluster version 8, a note in the change's record identifies that
+// audit entry. Below, it follows in another record, names only some targets, and may be lost, so it stands for a change
+// only if it names all its objects.
 
 const (
 	auditLag    = time.Minute // within which an audit entry counts as that of an earlier log entry
@@ -29,7 +30,9 @@ type undoneList struct {
 
 	changed  map[string]time.Time // by actor: the time of the latest log entry
 	pending  []laterEntry         // administrators' entries, oldest first, whose audit entries may still follow
+	noted    []laterEntry         // entries of audited actions, which may take any time to end
 	audited  []Undone
+	lineOf   map[string]int    // by action ID: index in audited
 	mentions map[mention][]int // indexes in audited, ascending
 	totals   []*total
 	totalOf  map[totalKey]*total
@@ -40,7 +43,8 @@ type laterEntry struct {
 	totalKey
 	time      time.Time
 	names     []string
-	nextAudit int // index in undoneList.audited of the first audit entry that can describe it
+	actions   []string // see actionsOf
+	nextAudit int      // index in undoneList.audited of the first audit entry that can describe it
 }
 
 // mention is a word in the subject of an actor's audit entry. Each also has the empty word.
@@ -62,22 +66,28 @@ type total struct {
 }
 
 func newUndoneList(reads func(string) bool) *undoneList {
-	return &undoneList{reads: reads, changed: map[string]time.Time{}, mentions: map[mention][]int{}, totalOf: map[totalKey]*total{}}
+	return &undoneList{reads: reads, changed: map[string]time.Time{}, mentions: map[mention][]int{},
+		lineOf: map[string]int{}, totalOf: map[totalKey]*total{}}
 }
 
-func (u *undoneList) addEntry(e *log.Entry, names []string, revokes bool) {
+func (u *undoneList) addEntry(e *log.Entry, names []string, revokes bool, actions ...string) {
 	if isBookkeeping(e, names) {
 		return
 	}
 	u.changed[e.Actor] = e.Time
 
-	entry := laterEntry{totalKey{kind: e.Kind, revokes: revokes}, e.Time, names, len(u.audited)}
-	if e.Surface != "cli" && e.Surface != "web" && !strings.HasPrefix(e.Actor, "token:") {
+	entry := laterEntry{totalKey{kind: e.Kind, revokes: revokes}, e.Time, names, actions, len(u.audited)}
+	if len(actions) == 0 && e.Surface != "cli" && e.Surface != "web" && !strings.HasPrefix(e.Actor, "token:") {
 		u.count(entry)
 		return
 	}
 
 	entry.admin = e.Actor
+	if len(actions) > 0 {
+		u.noted = append(u.noted, entry)
+		return
+	}
+
 	u.pending = append(u.pending, entry)
 	for e.Time.Sub(u.pending[0].time) > auditLag {
 		u.settle(u.pending[0])
@@ -100,6 +110,9 @@ func (u *undoneList) addAudit(e audit.Event) {
 		m := mention{e.Actor, word}
 		u.mentions[m] = append(u.mentions[m], len(u.audited))
 	}
+	if e.ID != "" {
+		u.lineOf[e.ID] = len(u.audited)
+	}
 	u.audited = append(u.audited, Undone{Time: e.Time, Subject: e.Subject, Change: e.Operation, By: e.Actor})
 }
 
@@ -119,7 +132,25 @@ func (u *undoneList) settle(e laterEntry) {
 		}
 		line = &u.audited[lines[i]]
 	}
+	e.qualify(line)
+}
 
+// settleNoted counts an entry unless one of its actions has ended with an audit entry.
+func (u *undoneList) settleNoted(e laterEntry) {
+	described := false
+	for _, id := range e.actions {
+		if i, ended := u.lineOf[id]; ended {
+			e.qualify(&u.audited[i])
+			described = true
+		}
+	}
+	if !described {
+		u.count(e)
+	}
+}
+
+// qualify says in the line that describes the entry whether a part of it stays in force.
+func (e laterEntry) qualify(line *Undone) {
 	if e.revokes && !strings.HasSuffix(line.Change, keptInForce) {
 		line.Change += keptInForce
 	}
@@ -133,6 +164,9 @@ func (u *undoneList) count(e laterEntry) {
 		u.totals = append(u.totals, t)
 	}
 
+	if e.time.Before(t.first) {
+		t.first = e.time
+	}
 	t.count++
 	for _, name := range e.names {
 		if !t.named[name] && (e.admin != "" || len(t.names) <= totalNames) {
@@ -159,7 +193,10 @@ func (u *undoneList) finish() []Undone {
 	for _, e := range u.pending {
 		u.settle(e)
 	}
-	u.pending = nil
+	for _, e := range u.noted {
+		u.settleNoted(e)
+	}
+	u.pending, u.noted = nil, nil
 
 	all := slices.Clone(u.audited)
 	for _, t := range u.totals {

@@ -52,6 +52,33 @@ func TestUndoneListOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
+func TestUndoneListFollowsTheNotesOfARecord(t *testing.T) {
+	u, now := newUndoneList(nil), time.Unix(1e9, 0)
+	note := func(id string, entries int) *log.Entry {
+		return audit.CommitEntry(audit.Event{ID: id}, audit.Commit{Distance: entries, Entries: entries})
+	}
+	record := []*log.Entry{
+		{Kind: log.SettingReset},
+		{Kind: log.RoomSet}, {Kind: log.WallGroup}, note("slow", 2),
+		{Kind: log.SettingSet}, note("never ends", 1),
+	}
+	for i, actions := range actionsOf(record) {
+		e := record[i]
+		e.Actor, e.Surface, e.Time = "root", "cli", now
+		u.addEntry(e, []string{"local:ops"}, e.Kind == log.RoomSet, actions...)
+	}
+	u.addAudit(audit.Event{ID: "slow", Applied: true, Time: now.Add(time.Hour), Actor: "root", Operation: "room.remove-group"})
+
+	var got []string
+	for _, line := range u.finish() {
+		got = append(got, line.Change)
+	}
+	want := []string{"setting.reset (1 log entry)", "setting.set (1 log entry)", "room.remove-group" + keptInForce}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q\nwant %q", got, want)
+	}
+}
+
 func FuzzNamesIn(f *testing.F) {
 	f.Add(user.RenameEntry("a@x.test", "b\x1b@x.test").Body)
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -28,7 +28,7 @@ func TestRestoreRepeatsRestrictions(t *testing.T) {
 
 func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 	l, store := newLab(t, "local"), backupstore.Directory{Path: t.TempDir()}
-	for name := range strings.FieldsSeq("tom rita nils maiden mistake joiner leaver returner erika dora deleted earlier") {
+	for name := range strings.FieldsSeq("tom rita nils maiden mistake joiner leaver returner erika dora deleted earlier ivan") {
 		l.createWithEmail(name+"@x.test", "")
 	}
 	l.operate("wall.add-members", `{"group":"Trading","users":["tom@x.test"]}`)
@@ -37,6 +37,8 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 	l.operate("wall.set", `{"name":"deal","side_a":["group:Trading","group:Desk"],"side_b":["group:Research"]}`)
 	l.operate("room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
 	l.operate("room.add-group", `{"room":"`+labRoom+`","group":"Desk"}`)
+	l.operate("usergroup.add", `{"group":"Ops","users":["ivan@x.test"]}`)
+	l.operate("room.add-group", `{"room":"`+labRoom+`","group":"Ops"}`)
 	l.commit(user.DeleteEntry(l.machine, "earlier@x.test"))
 	l.set("backup.folder", store.Path)
 	l.scheduleBackups(labPassphrase)
@@ -44,7 +46,9 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 
 	desk := groups.LocalID("Desk")
 	l.operate("user.rename", `{"user":"maiden@x.test","to":"married"}`)
-	l.operate("wall.add-members", `{"group":"Trading","users":["nils@x.test","married@x.test","mistake@x.test"]}`)
+	l.operate("room.remove-group", `{"room":"`+labRoom+`","group":"Ops"}`)
+	l.operate("wall.add-members", `{"group":"Trading","users":["married@x.test"]}`)
+	l.operate("wall.add-members", `{"group":"Trading","users":["nils@x.test","mistake@x.test"]}`)
 	l.operate("wall.remove-members", `{"group":"Trading","users":["mistake@x.test","tom@x.test"]}`)
 	l.commit(groups.Update{ID: desk, Remove: []string{"leaver@x.test", "returner@x.test"}}.Entry())
 	l.commit(groups.Update{ID: desk, Put: groups.Plain("joiner@x.test", "returner@x.test")}.Entry())
@@ -84,7 +88,7 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 	}
 	expect("crosses the wall", reachesRita,
 		map[string]bool{"nils": undo, "maiden": undo, "joiner": undo, "mistake": true, "tom": false, "leaver": false})
-	expect("is in the room", inRoom, map[string]bool{"leaver": undo, "returner": true, "deleted": true, "joiner": false})
+	expect("is in the room", inRoom, map[string]bool{"leaver": undo, "ivan": undo, "returner": true, "deleted": true, "joiner": false})
 	expect("logs in", logsIn, map[string]bool{"erika": undo, "dora": undo, "deleted": true, "earlier": false})
 	l.commit(user.UpdateEntry("erika@x.test", user.Update{IM: new(true)}))
 	expect("logs in once enabled", logsIn, map[string]bool{"erika": true})
@@ -95,6 +99,7 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 		"nils@x.test the user joined the group Trading": true, "leaver@x.test the user left the group Desk": true,
 		"erika@x.test the account was disabled by a purge": true, "earlier@x.test the account was purged": true,
 		"wall.remove-members": true, "partner secret.put": true, "except for its revocation": !undo,
+		"room.remove-group, except": !undo, "[married@x.test] wall.add-members, except": !undo, "room.set": false,
 		"top secret": false, "rita@x.test": false, "room.add-group": false,
 	})
 }

@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"time"
 
@@ -222,11 +223,16 @@ func (f *Feature) unsound() string {
 	if d := f.knownDamage()[latest]; d.Problem != "" {
 		return d.Problem
 	}
+
+	failure := f.r.Jobs().Status(jobInspect).Failure()
+	if errors.Is(failure, backupstore.ErrSymlink) { // a restore fails in the same way
+		return fault.Explain(failure)
+	}
 	if due := f.verdictDue.Load(); due == nil || time.Since(*due) <= inspectTime {
 		return ""
 	}
 
-	if why := cmp.Or(f.r.Jobs().Status(jobInspect).Failure(), last.Unknown[latest]); why != nil {
+	if why := cmp.Or(failure, last.Unknown[latest]); why != nil {
 		return textNoVerdict.Text(fault.Explain(why))
 	}
 	return textUninspected.Text()

@@ -3,14 +3,45 @@ package state
 import (
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
+	"muster/internal/jid"
 )
 
-// laterRemoval is fsm.Module.Revoked. It keeps the users out of a room who later left one of its groups. They stay in the
-// group as restricted members, because the restored state may have them behind its ethical walls.
+// laterRemoval is fsm.Module.Revoked.
 func laterRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
-	if c.Table != groups.Members {
+	switch c.Table {
+	case MemberGroups:
+		return laterGroupRemoval(h, c)
+	case groups.Members:
+		return laterMemberRemoval(h, c)
+	}
+	return none
+}
+
+// laterGroupRemoval keeps a group out of a room from which it was later removed, unless it was also added again.
+func laterGroupRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
+	key := fsm.SplitKey(c.Key)
+	room, id := key[0], key[1]
+	_, restored := h.Restored.Get(MemberGroups, c.Key)
+	_, exists := h.Later.Get(Rooms, []byte(room)) // the destruction of a whole room is undone
+	if !restored || !exists || c.Before != nil && c.After != nil {
 		return none
 	}
+
+	name := id
+	if g, ok := groups.Get(h.Restored, id); ok {
+		name = g.Name
+	}
+	if _, added := h.Later.Get(MemberGroups, c.Key); added {
+		return fsm.Revokes(room, "the group "+name+" was added to the room again",
+			SetEntry(Change{Room: jid.MustParse(room), AddGroup: id}))
+	}
+	return fsm.Revokes(room, "the group "+name+" was removed from the room",
+		SetEntry(Change{Room: jid.MustParse(room), RemoveGroup: id}))
+}
+
+// laterMemberRemoval keeps the users out of a room who later left one of its groups. They stay in the
+// group as restricted members, because the restored state may have them behind its ethical walls.
+func laterMemberRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	id, later, changesRights := groups.DecodeMember(c)
 	name := h.JID(later)
 	if !changesRights || !groups.Grants(h.Restored, id, name) || len(WithGroup(h.Restored, id)) == 0 {
