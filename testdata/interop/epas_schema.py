@@ -48,9 +48,9 @@ def contacts(call: StrictClient, other: str, domain: str) -> None:
     call("modify-contact-info", {"contact-info": [card]}, OK)
     call("modify-contact-info", {"contact-info": [card | {"persona-id": other, "domain": domain}]}, FAILED)
     call("add-contact", group("New", persona, taxi), f'{OK} group="New"')
+    call("set-contact-nickname", {"nickname": [{"_value_1": "Zoë <1>", "persona-id": other, "domain": domain}]}, OK)
     call("modify-contact", group("Team", {"_value_1": "stranger"}, persona, taxi), FAILED)
     call("modify-contact", group("Team", persona | {"index": 2}), OK)
-    call("set-contact-nickname", {"nickname": [{"_value_1": "Zoë <1>", "persona-id": other, "domain": domain}]}, OK)
     call("modify-group", {"group": [{"old-name": "Team", "new-name": "Sales"}]}, OK)
     call("modify-group", {"group": [{"old-name": "Team", "new-name": "Lost"}]}, FAILED)
 

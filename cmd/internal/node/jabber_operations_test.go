@@ -142,7 +142,10 @@ func testJabberContactIDs(t *testing.T) {
 	l.contains("modify", l.epas(key, `<modify-contact><group name="B">`+arranged+`</group></modify-contact>`), statusOK)
 	l.contains("the roster", l.epas(key, "<get-contact-info/>"), `domain="x.test"`, "NICKNAME:Bobby", "CATEGORIES:B")
 
-	l.contains("modify without a nickname", l.epas(key, epasContact("modify", "B", "bob")), statusOK)
+	l.contains("move", l.epas(key, epasContact("modify", "C", "bob")), statusOK)
+	l.contains("the moved contact", l.epas(key, "<get-contact-info/>"), "NICKNAME:Bobby", "CATEGORIES:C")
+
+	l.contains("modify without a nickname", l.epas(key, epasContact("modify", "C", "bob")), statusOK)
 	if strings.Contains(l.epas(key, "<get-contact-info/>"), "Bobby") {
 		t.Error("the nickname was not cleared")
 	}

@@ -94,7 +94,15 @@ func (q *request) removeContact(ctx context.Context, p persona) error {
 // mention is a contact in a request, with all groups under which it is listed.
 type mention struct {
 	contact
-	renames bool // it has a nickname, which may be empty
+	renames  bool // it has a nickname, which may be empty
+	arranges bool // it has a position or a phone flag, which Muster does not store
+}
+
+// clearsName reports whether leaving the nickname out is a mention's only purpose. Cisco's schema has no nickname here,
+// so a contact that is moved must keep its name.
+func (m mention) clearsName(c contact) bool {
+	sameGroups := slices.Equal(slices.Sorted(slices.Values(m.groups)), slices.Sorted(slices.Values(c.groups)))
+	return c.domain != "" && sameGroups && !m.arranges
 }
 
 func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
@@ -117,6 +125,7 @@ func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
 			m := &all[i]
 			m.nickname = cmp.Or(id.Attr("nickname"), m.nickname)
 			m.renames = m.renames || hasAttr(id, "nickname")
+			m.arranges = m.arranges || hasAttr(id, "index") || hasAttr(id, "display-on-phone")
 			if name := group.Attr("name"); name != "" {
 				m.groups = append(m.groups, name)
 			}
@@ -208,7 +217,7 @@ func (q *request) modifyContact(ctx context.Context, m mention) error {
 		return errNoContact
 	case slices.ContainsFunc(q.sharedGroups(m.persona), func(g string) bool { return !slices.Contains(m.groups, g) }):
 		return errSharedGroup
-	case m.renames || c.domain != "": // a roster item is replaced whole, as in a roster set
+	case m.renames || m.clearsName(c):
 		c.nickname = m.nickname
 	}
 
