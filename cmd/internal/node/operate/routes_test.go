@@ -203,7 +203,7 @@ func TestChangesAreNoted(t *testing.T) {
 		{"DELETE", "/admin/users/a@b", "", fault.NotFound, "user.delete: a@b (not-found)"},
 		{"PATCH", "/admin/users/a@b", `{"im":false,"password":"secret"}`, 0, "user.change: a@b -IM, new password (unknown)"},
 		{"POST", "/admin/users", `[{"jid":"a@b","password":"secret"},{"jid":"c@b","password":"secret"},{"jid":"d@b","password":"secret"},{"jid":"e@b","password":"secret"}]`, 0,
-			"user.create: a@b, c@b, d@b and 1 more (unknown)"},
+			"user.create: a@b, c@b, d@b, e@b (unknown)"},
 	} {
 		op := &recorder{}
 		if tt.refuse != 0 {
