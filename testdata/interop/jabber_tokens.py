@@ -49,13 +49,19 @@ class Scenario:
         self.admin("cucm", "password", "--callmanager", CUCM, text=self.cucm.password + "\n")
         for name in SETTINGS:
             self.admin("settings", "set", name, "true")
+        self.admin("settings", "set", "ha.fallback_delay", "1s")  # an earlier script may have killed Ada's node
 
         eventually(lambda: self.admin("assign", "user", f"{ADA}@{self.cluster.domain}", "--node", self.cluster.nodes[1]["name"]))
         eventually(lambda: self.admin("assign", "user", f"{BEN}@{self.cluster.domain}", "--node", self.cluster.nodes[0]["name"]))
 
+    def ada_at_home(self) -> Jabber:
+        ada = Jabber(self.cluster, self.http, ADA, self.token)
+        expect(ada.home["name"] == self.cluster.nodes[1]["name"], "Ada has not fallen back to her node")
+        return ada
+
     def logs_in(self) -> None:
         self.token = self.simulate(f"token/{ADA}")
-        self.ada = eventually(lambda: Jabber(self.cluster, self.http, ADA, self.token))
+        self.ada = eventually(self.ada_at_home)
         self.ben = Jabber(self.cluster, self.http, BEN, self.simulate(f"token/{BEN}"))
         eventually(lambda: self.ben.connect(self.ada.backup))
 
@@ -106,7 +112,7 @@ class Scenario:
         if self.killed:
             self.cluster.start(self.killed)
         self.admin("cucm", "disconnect", CUCM)
-        for name in SETTINGS:
+        for name in (*SETTINGS, "ha.fallback_delay"):
             self.admin("settings", "reset", name)
 
 
