@@ -93,7 +93,7 @@ func (o operator) jabberSession(c credentials) func() bool {
 	answers := func(body, expected string) bool { return strings.Contains(epas(body).body, expected) }
 	if o.set("jabber.enabled", "true") && logIn() &&
 		answers("<add-non-presence-aware-contact><contact><display-name>Taxi</display-name></contact></add-non-presence-aware-contact>", " id=") &&
-		answers("<set-user-config><property name='Phone.Mode'>deskphone</property></set-user-config>", "<success") &&
+		answers("<set-user-config><property name='Phone.Mode'>deskphone</property></set-user-config>", `status-code="0"`) &&
 		answers("<logout/>", "<success") && logIn() {
 		return func() bool { return answers("<get-onetime-password/>", "<password>") }
 	}
