@@ -10,7 +10,7 @@ import (
 // Limits of a document with its aliases expanded. A few lines of aliases can otherwise stand for gigabytes, or a cycle.
 const (
 	maxExpanded = 32 << 20 // bytes: eight times the largest request
-	nodeCost    = 16       // bytes that each value counts in addition to its text
+	nodeCost    = 64       // bytes that each value counts in addition to its text
 	maxDepth    = 32       // levels; a valid file has five
 )
 

@@ -3,6 +3,7 @@ package configfile
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
@@ -26,7 +27,9 @@ var domains = section[string]{
 			return errors.New("is not a valid domain name")
 		}
 		*name = j.Domain
-		s.domains = append(s.domains, j.Domain)
+		if !slices.Contains(s.domains, j.Domain) {
+			s.domains = append(s.domains, j.Domain)
+		}
 		return nil
 	},
 	differ: transition[string],

@@ -51,7 +51,7 @@ func canonicalRole(role string) string {
 func (s *session) canonicalUser(user *string) error {
 	name := strings.TrimSpace(*user)
 	if name != "" && !strings.Contains(name, "@") {
-		if s.domains = sortedSet(s.domains); len(s.domains) != 1 {
+		if len(s.domains) != 1 {
 			return errors.New("there are several IM domains, so write " + name + "@DOMAIN")
 		}
 		name += "@" + s.domains[0]

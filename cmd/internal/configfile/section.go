@@ -54,6 +54,16 @@ func (c section[V]) compare(ctx context.Context, s *session, node *yaml.Node, fo
 	if err != nil {
 		return nil, err
 	}
+
+	items := len(node.Content)
+	if node.Kind == yaml.MappingNode {
+		items /= 2
+	}
+	if added := items - len(current); added > maxChanges { // refused before each item is looked up
+		found.add(node.Line, c.name, fmt.Errorf("it has at least %d changes, and the limit is %d; apply it in parts", added, maxChanges))
+		return nil, nil
+	}
+
 	wanted, lines := c.decode(s, node, found)
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		old, exists := current[name]

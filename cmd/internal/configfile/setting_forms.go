@@ -2,6 +2,7 @@ package configfile
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,6 +36,11 @@ func (s *session) caFile(path string) (string, error) {
 	return certs.ReadTrust(path, []byte(content))
 }
 
+const (
+	maxPrefix   = 64     // bytes in the first part of a setting's name, which is copied for each key below it
+	maxSettings = 10_000 // in a file: several times all settings of the largest cluster
+)
+
 // flattenSettings rewrites nested keys, lists and references to the names and values that muster settings set takes.
 func flattenSettings(section *yaml.Node, found *problems, read caReader) *yaml.Node {
 	if section.Kind != yaml.MappingNode {
@@ -51,9 +57,15 @@ func flattenSettings(section *yaml.Node, found *problems, read caReader) *yaml.N
 	}
 	for pair := range slices.Chunk(section.Content, 2) {
 		key, value := pair[0], pair[1]
-		if strings.ContainsAny(key.Value, ".@") || value.Kind != yaml.MappingNode || len(value.Content) == 0 {
+		isPrefix := len(key.Value) <= maxPrefix && !strings.ContainsAny(key.Value, ".@")
+		if !isPrefix || value.Kind != yaml.MappingNode || len(value.Content) == 0 {
 			add(key.Value, key.Line, value)
 			continue
+		}
+
+		if (len(flat.Content)+len(value.Content))/2 > maxSettings {
+			found.add(key.Line, "settings", fmt.Errorf("has more than %d entries; apply it in parts", maxSettings))
+			return withoutKeys(section)
 		}
 		for inner := range slices.Chunk(value.Content, 2) {
 			add(key.Value+"."+inner[0].Value, inner[0].Line, inner[1])

@@ -20,11 +20,19 @@ import (
 // maxProblems is how many errors of a file are reported.
 const maxProblems = 20
 
-// problems are the errors of a file, one per line.
+// maxValues bounds a file before it is parsed, which takes several hundred bytes per value. The largest request holds
+// about 170,000 JIDs.
+const maxValues = 250_000
+
+// problems are the errors of a file, one per line. Those after maxProblems are only counted, and may be empty.
 type problems []string
 
 func (p *problems) add(line int, subject string, err error) {
-	*p = append(*p, problem(line, subject, err))
+	text := ""
+	if len(*p) < maxProblems {
+		text = problem(line, subject, err)
+	}
+	*p = append(*p, text)
 }
 
 func (c Change) problem(err error) string { return problem(c.line, c.Section+" "+c.Name, err) }
@@ -50,8 +58,27 @@ func (p problems) err() error {
 	return fault.New(fault.BadRequest, "config.diff", "", "the configuration is invalid, and nothing was changed:\n  "+strings.Join(p, "\n  "))
 }
 
+// countValues returns an upper bound for the list items and mapping entries in YAML, by counting their indicators.
+func countValues(text string) (n int) {
+	for i := range len(text) {
+		switch text[i] {
+		case ',', ':', '?', '[', '{':
+			n++
+		case '-':
+			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~' { // YAML has line breaks outside ASCII
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // Document parses a text that must be a single YAML mapping, and expands its aliases.
 func Document(text string) (*yaml.Node, error) {
+	if countValues(text) > maxValues {
+		return nil, fmt.Errorf("the file has more than %d values; apply it in parts", maxValues)
+	}
+
 	var doc yaml.Node
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	switch err := decoder.Decode(&doc); {
@@ -107,6 +134,15 @@ func asList(node *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}, Line: node.Line}
 }
 
+// withoutKeys empties a mapping in a place that takes none. Package yaml compares all pairs of its keys before it
+// reports the wrong type.
+func withoutKeys(node *yaml.Node) *yaml.Node {
+	if node.Kind != yaml.MappingNode {
+		return node
+	}
+	return &yaml.Node{Kind: yaml.MappingNode, Tag: node.Tag, Line: node.Line}
+}
+
 // conform rewrites a node to the spelling that package yaml requires for a type. It changes no node, since aliases share them.
 func conform(node *yaml.Node, t reflect.Type) (*yaml.Node, error) {
 	switch b, isBool := config.ParseBool(node.Value); {
@@ -115,9 +151,17 @@ func conform(node *yaml.Node, t reflect.Type) (*yaml.Node, error) {
 	case t.Kind() == reflect.Bool && isBool:
 		return scalar("!!bool", strconv.FormatBool(b), node.Line), nil
 	case t.Kind() == reflect.Slice:
-		return asList(node), nil
+		list := *withoutKeys(asList(node))
+		list.Content = slices.Clone(list.Content)
+		for i, item := range list.Content {
+			var err error
+			if list.Content[i], err = conform(item, t.Elem()); err != nil {
+				return nil, err
+			}
+		}
+		return &list, nil
 	case t.Kind() != reflect.Struct || node.Kind != yaml.MappingNode:
-		return node, nil
+		return withoutKeys(node), nil
 	}
 	var known []string
 	types := map[string]reflect.Type{}
@@ -127,7 +171,13 @@ func conform(node *yaml.Node, t reflect.Type) (*yaml.Node, error) {
 		}
 	}
 	out := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
+	lines := map[string]int{}
 	for pair := range slices.Chunk(node.Content, 2) {
+		if line, twice := lines[pair[0].Value]; twice {
+			return nil, fmt.Errorf("the key %s is already defined on line %d", pair[0].Value, line)
+		}
+		lines[pair[0].Value] = pair[0].Line
+
 		if types[pair[0].Value] == nil {
 			return nil, fmt.Errorf("unknown key %s; valid keys: %s", pair[0].Value, strings.Join(known, ", "))
 		}
@@ -141,6 +191,7 @@ func conform(node *yaml.Node, t reflect.Type) (*yaml.Node, error) {
 }
 
 // Decode decodes a node of a Document. It rejects a missing value and a key that the struct lacks.
+// V contains no Go map.
 func Decode[V any](node *yaml.Node, to *V) error {
 	if isNull(node) {
 		return errMissingValue

@@ -1,6 +1,8 @@
 package configfile
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"unicode/utf8"
 
@@ -49,5 +51,34 @@ func decodesAll[V any](t *testing.T, c section[V], node *yaml.Node) {
 	var found problems
 	if items, _ := c.decode(&session{}, node, &found); found == nil && len(items) < len(node.Content)/2 {
 		t.Errorf("%s drops items: %v", c.name, items)
+	}
+}
+
+func TestValuesAreLimited(t *testing.T) {
+	for _, unit := range []string{"a,", "\n- a", "\n-\u0085", "\n a:", "\n? a"} {
+		if _, err := Document("domains: " + strings.Repeat(unit, maxValues)); err == nil || !strings.Contains(err.Error(), "in parts") {
+			t.Errorf("%q: %v", unit, err)
+		}
+	}
+
+	file, found := parse("settings:\n a:" + strings.Repeat("\n  b: c", maxSettings+1))
+	if items, _ := settings.decode(nil, file["settings"], &found); len(items) > 0 || len(found) != 1 {
+		t.Errorf("nested settings: %d items, %d problems", len(items), len(found))
+	}
+}
+
+// TestRepeatedKeysAreCheap: package yaml would format an error for each pair of them.
+func TestRepeatedKeysAreCheap(t *testing.T) {
+	const keys = 500
+	mapping := "{" + strings.Repeat("reason: a, ", keys) + "}"
+	for _, form := range []string{"%s", "reason: %s", "side_a: %s", "side_a: [%s]"} {
+		node, err := Document(fmt.Sprintf(form, mapping))
+		if err != nil {
+			t.Fatal(err)
+		}
+		allocations := testing.AllocsPerRun(1, func() { err = Decode(node, new(wall)) })
+		if err == nil || allocations > keys {
+			t.Errorf("%s: %v allocations, %v", form, allocations, err)
+		}
 	}
 }

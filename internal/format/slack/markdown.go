@@ -50,6 +50,9 @@ var markdownParser = parser.NewParser(
 
 // markup parses a text in either dialect. Slack and Mattermost share the payload format, so only the text can tell.
 func (r *reader) markup(text string) spans {
+	if text == "" { // as most fields are
+		return nil
+	}
 	if text = strings.Trim(text, "\n"); onlyMarkdown.MatchString(controlOrCode.ReplaceAllString(codeBlock.ReplaceAllString(text, " "), "x")) {
 		return r.markdown(text)
 	}
@@ -68,6 +71,9 @@ func (r *reader) slack(text string) spans {
 
 // markdown parses Mattermost's Markdown, which includes Slack's sequences in angle brackets.
 func (r *reader) markdown(source string) spans {
+	if source == "" {
+		return nil
+	}
 	if r.markdownBytes+len(source) > maxMarkdown {
 		return r.slack(source)
 	}

@@ -17,6 +17,13 @@ import (
 	"muster/internal/format/styling"
 )
 
+// maxValues bounds the JSON values of a payload, each of which costs far more than its bytes. A hundred attachments
+// with twenty fields each have about 9,000.
+const maxValues = 50_000
+
+var errTooManyValues = fault.New(fault.TooLarge, "webhook.parse", "",
+	fmt.Sprintf("the payload has more than %d JSON values; send fewer attachments or blocks", maxValues))
+
 // Message is the content of a payload.
 type Message struct {
 	Text    string
@@ -68,12 +75,20 @@ func Parse(body []byte) (Message, error) {
 		form, _ := url.ParseQuery(string(body)) // other fields may be malformed
 		body = []byte(form.Get("payload"))
 	}
+	if countValues(body) > maxValues {
+		return Message{}, errTooManyValues
+	}
+
 	var p object
 	if !decode(body, &p) {
 		return Message{}, fault.New(fault.BadRequest, "webhook.parse", "", "the body must be one JSON object, or a form with one in the field payload")
 	}
 	for _, key := range []string{"attachments", "blocks"} { // Slack's Web API takes them as JSON in a string
 		if encoded, ok := p[key].(string); ok && encoded != "" {
+			if countValues([]byte(encoded)) > maxValues {
+				return Message{}, errTooManyValues
+			}
+
 			var list any
 			if !decode([]byte(encoded), &list) {
 				return Message{}, fault.New(fault.BadRequest, "webhook.parse", "", key+" must be a JSON array")
@@ -94,6 +109,24 @@ func Parse(body []byte) (Message, error) {
 		parts = append(parts, r.markdown(o.text("card")))
 	}
 	return Message{Text: styling.Write(join("\n\n", parts...)), Channel: p.text("channel")}, nil
+}
+
+// countValues counts the values in JSON without decoding it. An empty object or array counts twice.
+func countValues(data []byte) (n int) {
+	quoted := false
+	for i := 0; i < len(data); i++ {
+		switch data[i] {
+		case '\\':
+			i++
+		case '"':
+			quoted = !quoted
+		case ',', '[', '{':
+			if !quoted {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // decode reads exactly one JSON value.

@@ -1,8 +1,11 @@
 package slack
 
 import (
+	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"muster/internal/fault"
 )
 
 var payloads = map[string]struct{ body, want string }{
@@ -57,4 +60,16 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q yields %q", body, m.Text)
 		}
 	})
+}
+
+func TestValuesAreLimited(t *testing.T) {
+	list := "[" + strings.Repeat("{},", maxValues) + "{}]"
+	for _, body := range []string{`{"attachments":` + list + `}`, `{"blocks":"` + list + `"}`} {
+		if _, err := Parse([]byte(body)); !fault.Is(err, fault.TooLarge) {
+			t.Errorf("%.20s: %v", body, err)
+		}
+	}
+	if _, err := Parse([]byte(`{"text":"a","unused":"\"` + list + `"}`)); err != nil {
+		t.Errorf("text counts as values: %v", err)
+	}
 }
