@@ -24,7 +24,8 @@ const (
 
 const (
 	issuer        = "muster"
-	tokenLifetime = 10 * time.Minute // services check it when the user joins, which follows their device dialog
+	tokenLifetime = 10 * time.Minute // Galène checks it when the user joins, which follows its device dialog
+	jitsiLifetime = 4 * time.Hour    // Jitsi checks it again at each reconnection, so it must outlast the meeting
 	clockSkew     = time.Minute      // by which the service's clock may be behind
 	galeneKeySize = 32               // bytes; Galène accepts no other HS256 key
 )
@@ -65,6 +66,7 @@ func withToken(service string, key []byte, meeting url.URL, u jid.JID, displayNa
 		claims["sub"] = strings.ReplaceAll(u.String(), `\`, "%") // Galène refuses the backslashes of XEP-0106
 		claims["permissions"] = []string{"present", "message"}
 	} else {
+		claims["exp"] = now.Add(jitsiLifetime).Unix()
 		tenant, room := path.Split(strings.ToLower(strings.Trim(meeting.EscapedPath(), "/")))
 		claims["aud"], claims["room"] = jitsi, strings.ReplaceAll(room, "*", "%2a") // "*" would mean every room
 		claims["sub"] = cmp.Or(strings.Trim(tenant, "/"), "*")                      // the service's XMPP domain need not be its host name
