@@ -59,6 +59,8 @@ type CertificateFacts struct {
 	Days    string              // expiry alarm thresholds in days: the value of the ExpiryDays setting
 	Trusted bool                // the chain verifies against the system trust store
 	Revoked error               // the result of checking the chain against the CRLs
+
+	Client bool // the node presents it only as a TLS client
 }
 
 // InspectKeyPair runs InspectCertificate on a certificate that is not installed yet. The days argument lists the expiry
@@ -91,10 +93,12 @@ func InspectCertificate(f CertificateFacts) Verdict {
 	if revoked, ok := errors.AsType[*crl.RevokedError](f.Revoked); ok {
 		j.refuse(textCertificateRevoked, revoked.Cause())
 	}
-	j.names(leaf)
+	if !f.Client {
+		j.names(leaf)
+	}
 	j.key(leaf)
 	j.chain()
-	if len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
+	if !f.Client && len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
 		j.refuse(textCertificateUsage)
 	}
 	if len(j.found) == 0 {

@@ -132,6 +132,7 @@ func (c *certsCheckCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
+		notes = append(notes, operate.ClientAuthNotes(pair.Leaf, nil, nil)...)
 		v := monitor.InspectKeyPair(&pair, c.Cert, c.Domain, "", time.Now())
 		checked.Certificate, checked.Refused = adminapi.Certificate{For: "clients", Names: pair.Leaf.DNSNames, NotAfter: pair.Leaf.NotAfter, Problem: v.Text}, v.Refused
 	}

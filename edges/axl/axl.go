@@ -19,6 +19,7 @@ import (
 	"muster/internal/format/xmltree"
 	"muster/internal/model/cucm"
 	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
 
 // versions are the schema versions that are spoken here, the newest first. What is asked for is the same in all.
@@ -54,7 +55,7 @@ func (m *Manager) newClient(user, password string, busy func(string)) *Client {
 	return &Client{manager: m, user: user, password: password, cookies: map[string]*http.Cookie{}, busy: busy, page: firstPage,
 		missing: map[string]string{}, partitions: map[string]string{}, pilots: map[string]string{},
 		http: &http.Client{
-			Transport:     m.hub.Transport(nil),
+			Transport:     m.hub.Transport(tlspolicy.Link{}),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the password is for this server
 		}}
 }

@@ -1,18 +1,17 @@
 package axl
 
 import (
-	"crypto/tls"
 	"net"
 
-	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 // trust returns how a server is recognised: by a certificate that was named itself, whatever names stand in it, since
 // call managers sign their own; else by an authority, the named ones or those of the system.
-func trust(server, certificates string) (*tls.Config, error) {
+func trust(server, certificates string) (tlspolicy.Link, error) {
 	host, _, err := net.SplitHostPort(server)
 	if err != nil {
-		return nil, err
+		return tlspolicy.Link{}, err
 	}
-	return certs.Recognise(host, certificates, "callmanager.certificate"), nil
+	return tlspolicy.Link{Host: host, CAs: certificates, PinSetting: "callmanager.certificate"}, nil
 }

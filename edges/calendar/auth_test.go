@@ -16,6 +16,7 @@ import (
 
 	"muster/internal/model/freebusy"
 	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
 
 // ntlmChallenge is a minimal CHALLENGE_MESSAGE.
@@ -65,7 +66,7 @@ func TestAuthentication(t *testing.T) {
 				http.Error(w, "denied", http.StatusUnauthorized)
 			}))
 			defer server.Close()
-			a := &authenticator{user: tt.user, password: "secret", open: func() *outside.Transport { return outside.NewHub(outside.Options{}).Transport(nil) }}
+			a := &authenticator{user: tt.user, password: "secret", open: func() *outside.Transport { return outside.NewHub(outside.Options{}).Transport(tlspolicy.Link{}) }}
 			defer a.close()
 			status := 0
 			res, err := a.post(t.Context(), server.URL, http.Header{}, []byte("request"))

@@ -8,6 +8,7 @@ import (
 
 	"muster/internal/outside"
 	"muster/internal/security/fips"
+	"muster/internal/security/tlspolicy"
 )
 
 func TestFIPSRefusesNTLM(t *testing.T) {
@@ -22,7 +23,7 @@ func TestFIPSRefusesNTLM(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
 	defer server.Close()
-	a := &authenticator{user: `A\b`, password: "secret", open: func() *outside.Transport { return outside.NewHub(outside.Options{}).Transport(nil) }}
+	a := &authenticator{user: `A\b`, password: "secret", open: func() *outside.Transport { return outside.NewHub(outside.Options{}).Transport(tlspolicy.Link{}) }}
 	defer a.close()
 	if _, err := a.post(t.Context(), server.URL, http.Header{}, nil); err == nil || !strings.Contains(err.Error(), "NTLM authentication is not available in FIPS mode") {
 		t.Error(err)

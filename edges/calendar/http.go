@@ -19,7 +19,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/outside"
-	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 // Limits of a request.
@@ -35,8 +35,8 @@ func (a account) transport(u *url.URL) *outside.Transport {
 	return a.hub.Transport(trust(u.Hostname(), a.certificate))
 }
 
-func trust(host, certificates string) *tls.Config {
-	return certs.Recognise(host, certificates, "calendar.certificate")
+func trust(host, certificates string) tlspolicy.Link {
+	return tlspolicy.Link{Host: host, CAs: certificates, PinSetting: "calendar.certificate"}
 }
 
 // answer is what a server says to a request.

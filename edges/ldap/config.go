@@ -2,7 +2,6 @@ package ldap
 
 import (
 	"cmp"
-	"crypto/tls"
 	"crypto/x509"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
+	"muster/internal/security/tlspolicy"
 )
 
 // plan is what the settings say, with the servers and their connections. New settings make a new one.
@@ -63,7 +63,7 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 	}
 	addresses, _ := parseServers(live.String(setServers)) // checked when it was set; none else
 	for _, a := range addresses {
-		p.servers = append(p.servers, &server{address: a, dial: d.o.Dial, binding: make(chan struct{}, 1), policy: live.TLS(), trust: &tls.Config{ServerName: a.host, RootCAs: roots}})
+		p.servers = append(p.servers, &server{address: a, dial: d.o.Dial, binding: make(chan struct{}, 1), policy: live.TLS(), trust: tlspolicy.Link{Host: a.host, CAs: live.String(setAuthorities)}})
 	}
 	return p
 }

@@ -25,7 +25,7 @@ const (
 // server is one of the directory's, with the connections to it that are open.
 type server struct {
 	address
-	trust  *tls.Config
+	trust  tlspolicy.Link
 	policy *tlspolicy.Policy
 	dial   func(ctx context.Context, address string) (net.Conn, error)
 
@@ -92,11 +92,15 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 		} else {
 			conn = ldap.NewConn(raw, false)
 			conn.Start()
-			if err := conn.StartTLS(s.policy.Client(raw, s.trust)); err != nil {
+			err := s.policy.StartTLS(raw, s.trust, func(config *tls.Config) (tls.ConnectionState, error) {
+				err := conn.StartTLS(config)
+				state, _ = conn.TLSConnectionState()
+				return state, err
+			})
+			if err != nil {
 				conn.Close()
-				return "", s.policy.Explain(err)
+				return "", err
 			}
-			state, _ = conn.TLSConnectionState()
 		}
 		return fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), state.PeerCertificates[0].NotAfter.Format(time.DateOnly)), nil
 	})

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 // judge says why a certificate does not prove that a server speaks for a domain; nil if it does. What it was issued for
@@ -83,10 +84,12 @@ func (s *Server) serverTLS(domain string) *tls.Config {
 }
 
 // clientTLS is for streams to others.
-func (s *Server) clientTLS(key pair) *tls.Config {
-	return &tls.Config{
-		ServerName: jid.ASCIIDomain(key.remote), NextProtos: []string{"xmpp-server"},
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.n.Certs.For(key.local), nil },
-		InsecureSkipVerify:   true, // judge decides, by the settings
+func (s *Server) clientTLS(key pair) tlspolicy.Link {
+	return tlspolicy.Link{
+		Host:      jid.ASCIIDomain(key.remote),
+		Protocols: []string{"xmpp-server"},
+		Identity:  s.n.Certs,
+		Domain:    key.local,
+		Verify:    func([]*x509.Certificate) error { return nil }, // judge decides afterwards, by the settings
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 // Certificates declares a cluster-wide setting that holds trusted certificates. It is empty by default. A new value is
 // converted to plain PEM, and is rejected if it is malformed or contains a private key. Earlier releases may have
-// stored a private key in the setting; such a key is hidden whenever the value is read. Read the value with Live.Pool,
-// or pass the result of Live.String to package certs. Both default to the trust store.
+// stored a private key in the setting; such a key is hidden whenever the value is read. Pass the result of
+// Live.String, which defaults to the trust store, in a tlspolicy.Link.
 func Certificates(name, doc string) *StringSetting {
 	s := String(name, "", storedCertificates(name), Cluster, doc).Long()
 	s.d.certificates = true

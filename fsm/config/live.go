@@ -22,7 +22,7 @@ type Live struct {
 // from it again.
 func NewLive(r fsm.Reader, node uint32) *Live {
 	l := &Live{r: r, node: node}
-	l.tls = tlspolicy.New(l.tlsProfile)
+	l.tls = tlspolicy.New(l.tlsProfile, l.OrTrustStore)
 	l.Reload()
 	return l
 }

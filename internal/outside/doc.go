@@ -14,7 +14,7 @@
 //	sys := hub.System(outside.Spec{Name: "calendar", Test: "muster test calendar", Config: func() outside.Config {
 //		return outside.Config{Servers: servers(), Credentials: user() + "\x00" + password(), Timeout: time.Minute, MaxAge: time.Hour}
 //	}})
-//	client := http.Client{Transport: hub.Transport(tlsConfig)} // obeys outbound.proxy
+//	client := http.Client{Transport: hub.Transport(tlspolicy.Link{CAs: cas})} // obeys outbound.proxy
 //
 //	defer sys.Polling()() // only in a job that is expected to succeed regularly
 //	for sys.Wait(ctx) == nil {

@@ -2,6 +2,7 @@ package outside
 
 import (
 	"encoding/base64"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"muster/internal/security/tlspolicy"
 )
 
 func TestBypass(t *testing.T) {
@@ -74,7 +77,8 @@ func TestTransport(t *testing.T) {
 	}))
 	defer proxy.Close()
 	var current Proxy
-	transport := NewHub(Options{Proxy: func() Proxy { return current }}).Transport(origin.Client().Transport.(*http.Transport).TLSClientConfig)
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: origin.Certificate().Raw})
+	transport := NewHub(Options{Proxy: func() Proxy { return current }}).Transport(tlspolicy.Link{CAs: string(ca)})
 	defer transport.CloseIdleConnections()
 	right := Proxy{URL: proxy.URL, User: "muster", Password: "p@ss"}
 	for _, tt := range []struct {

@@ -2,7 +2,6 @@ package outside
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -25,13 +24,13 @@ type Transport struct {
 	secured         *tlspolicy.Transport
 }
 
-// Transport returns a transport for requests to outside systems. trust verifies the destination, also through a proxy; nil: the system trust store.
-func (h *Hub) Transport(trust *tls.Config) *Transport {
+// Transport returns a transport for requests to outside systems. The link applies also through a proxy.
+func (h *Hub) Transport(link tlspolicy.Link) *Transport {
 	if h == nil {
 		h = NewHub(Options{})
 	}
 	t := &Transport{hub: h, Transport: &http.Transport{
-		DialContext: (&sockets.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
+		DialContext: (&sockets.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
 		Proxy: func(r *http.Request) (*url.URL, error) {
 			via, _ := r.Context().Value(viaKey{}).(*url.URL)
 			return via, nil
@@ -43,7 +42,7 @@ func (h *Hub) Transport(trust *tls.Config) *Transport {
 			return &proxyRefusal{res.StatusCode, r.Host}
 		},
 	}}
-	t.secured = h.TLS().Transport(t.Transport)
+	t.secured = h.TLS().Transport(link, t.Transport)
 	return t
 }
 

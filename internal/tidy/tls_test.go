@@ -13,7 +13,7 @@ import (
 
 // outsideTLSPolicy lists the code that needs no TLS policy.
 var outsideTLSPolicy = []string{
-	"internal/security/tlspolicy",
+	"internal/security/tlspolicy", "internal/security/certs/verify_server.go",
 	// Test tools, simulators and examples.
 	"cmd/internal/callmanager", "cmd/internal/demo", "cmd/internal/exchange", "cmd/internal/nodetest", "cmd/internal/simulation", "cmd/musterbench",
 	"docs", "internal/outside/proxytest", "internal/testutil", "testdata",
@@ -25,32 +25,23 @@ var outsideTLSPolicy = []string{
 
 // tlsHandOffs lists the functions in which a configuration passes through the policy elsewhere, and says where.
 var tlsHandOffs = map[string]string{
-	"edges/http/server.go:Serve":                   "its callers",
-	"edges/ldap/config.go:planOf":                  "server.open",
-	"edges/s2s/certificate.go:clientTLS":           "connectTo",
-	"edges/s2s/certificate.go:serverTLS":           "its callers",
-	"edges/sip/peers.go:mutualTLS":                 "the SIP listeners",
-	"edges/turn/relay/tcp.go:*":                    "relay.Options.TLS",
-	"edges/xmpp/negotiate.go:handshake":            "Server.tlsConfig",
-	"edges/xmpp/tls.go:tlsConfig":                  "its result",
-	"edges/xmpp/tls_tickets.go:certificateConfig":  "Server.tlsConfig",
-	"feature/compliance/journal/smtp.go:connect":   "the same function",
-	"feature/compliance/postgres/client.go:secure": "the same function",
-	"feature/operations/notify/channel.go:trust":   "dial and mailer.send",
-	"feature/operations/siem/receiver.go:receiver": "Policy.Connect",
-	"feature/peering/connect.go:*":                 "peerlink.Identity.ClientConfig",
-	"feature/presence/pws/callbacks.go:*":          "Policy.Transport",
-	"internal/format/email/smtp.go:Open":           "email.Options.StartTLS",
-	"internal/outside/transport.go:Transport":      "Policy.Transport",
-	"internal/security/certs/verify_server.go:*":   "Hub.Transport and Policy.Connect",
-	"internal/storage/bucket/bucket.go:Open":       "Hub.Transport",
-	"replication/mesh/handshake.go:*":              "acceptConfig",
-	"replication/mesh/mesh.go:*":                   "clientConfig",
+	"edges/http/server.go:Serve":                  "its callers",
+	"edges/s2s/certificate.go:serverTLS":          "its callers",
+	"edges/sip/peers.go:mutualTLS":                "the SIP listeners",
+	"edges/turn/relay/tcp.go:*":                   "relay.Options.TLS",
+	"edges/xmpp/negotiate.go:handshake":           "Server.tlsConfig",
+	"edges/xmpp/tls.go:tlsConfig":                 "its result",
+	"edges/xmpp/tls_tickets.go:certificateConfig": "Server.tlsConfig",
+	"feature/peering/connect.go:*":                "peerlink.Identity.ClientConfig",
+	"feature/presence/pws/callbacks.go:*":         "Policy.Transport",
+	"internal/outside/transport.go:Transport":     "Policy.Transport",
+	"replication/mesh/handshake.go:*":             "acceptConfig",
+	"replication/mesh/mesh.go:*":                  "clientConfig",
 }
 
 var (
 	// policyCall matches a function that applies the policy to its arguments.
-	policyCall = regexp.MustCompile(`^tlspolicy\.Cluster$|(TLS\(\)|\b[pP]olicy)\.(Server|HTTPS|Client|Connect|Transport)$|\b[hH]ub\.Transport$`)
+	policyCall = regexp.MustCompile(`^tlspolicy\.Cluster$|(TLS\(\)|\b[pP]olicy)\.(Server|HTTPS|Config|StartTLS|Transport)$`)
 	// handshakeCall matches a function that makes handshakes with the configuration in its last argument.
 	handshakeCall = regexp.MustCompile(`^tls\.(Client|Server|NewListener|Listen|Dial|DialWithDialer)$|\.StartTLS$`)
 	defaultHTTP   = regexp.MustCompile(`^(net)?http\.(DefaultClient|DefaultTransport|Get|Head|Post|PostForm)$`)
@@ -104,12 +95,14 @@ func tlsBypasses(root ast.Node) (all []tlsBypass) {
 		}
 	}
 	ast.PreorderStack(root, nil, func(n ast.Node, stack []ast.Node) bool {
+		covered := func() bool {
+			return slices.ContainsFunc(stack, func(outer ast.Node) bool { e, ok := outer.(ast.Expr); return ok && applies(e) })
+		}
 		switch n := n.(type) {
 		case *ast.CompositeLit:
-			covered := slices.ContainsFunc(stack, func(outer ast.Node) bool { e, ok := outer.(ast.Expr); return ok && applies(e) })
 			switch name := strings.TrimPrefix(types.ExprString(n.Type), "net"); {
 			case n.Type == nil:
-			case (name == "tls.Config" || name == "tls.Dialer" || name == "http.Transport") && !covered:
+			case (name == "tls.Config" || name == "tls.Dialer" || name == "http.Transport") && !covered():
 				all = append(all, tlsBypass{n.Pos(), "this " + name + " is not passed to the policy", false})
 			case name == "http.Client" && !slices.ContainsFunc(n.Elts, func(e ast.Expr) bool {
 				pair, ok := e.(*ast.KeyValueExpr)
@@ -118,7 +111,8 @@ func tlsBypasses(root ast.Node) (all []tlsBypass) {
 				all = append(all, tlsBypass{n.Pos(), "this client uses http.DefaultTransport", true})
 			}
 		case *ast.CallExpr:
-			if name := types.ExprString(n.Fun); handshakeCall.MatchString(name) && len(n.Args) > 0 && !applies(n.Args[len(n.Args)-1]) {
+			name := types.ExprString(n.Fun)
+			if handshakeCall.MatchString(name) && len(n.Args) > 0 && !applies(n.Args[len(n.Args)-1]) && !applies(n) && !covered() {
 				all = append(all, tlsBypass{n.Pos(), "the configuration of " + name + " does not come from the policy", false})
 			}
 		case *ast.SelectorExpr:
@@ -143,11 +137,11 @@ func tlsBypasses(root ast.Node) (all []tlsBypass) {
 
 func TestTLSBypassesAreFound(t *testing.T) {
 	for code, want := range map[string]int{
-		`live.TLS().Connect(ctx, raw, &tls.Config{})`:                0,
+		`live.TLS().Connect(ctx, raw, tlspolicy.Link{})`:             0,
 		`tls.Server(raw, live.TLS().Server("x", &tls.Config{}))`:     0,
 		`tls.Client(raw, &tls.Config{})`:                             2,
 		`tls.Dial("tcp", address, nil)`:                              1,
-		`hub.Transport(&tls.Config{MinVersion: tls.VersionTLS10})`:   1,
+		`policy.Server("x", &tls.Config{MinVersion: 1})`:             1,
 		`library.Open(&tls.Config{})`:                                1,
 		`(&http.Client{Timeout: 1}).Do(r)`:                           1,
 		`(&http.Client{Transport: &http.Transport{}}).Do(r)`:         1,

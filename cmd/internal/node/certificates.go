@@ -44,7 +44,12 @@ func (n *Node) certificates(now time.Time) []certificate {
 func (n *Node) clientCertificates(now time.Time) (all []certificate) {
 	for i, source := range n.certs.Sources() {
 		c := n.clientCertificate(source, now)
-		if i > 0 {
+		if i == 0 {
+			c.Notes = slices.Concat(c.Notes, operate.ClientAuthNotes(source.Certificate().Leaf, n.machine, n.certs))
+		} else {
+			if len(c.Names) == 0 { // a client certificate may have only a subject
+				c.Names = []string{nameOfFile(c.File)}
+			}
 			c.alarm += "/" + c.Names[0]
 			if slices.ContainsFunc(all, func(o certificate) bool { return o.alarm == c.alarm }) {
 				c.alarm = alarmCertificate + "/" + nameOfFile(c.File)
@@ -74,8 +79,12 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	domains := slices.DeleteFunc(config.Domains(n.machine), func(domain string) bool { return !n.certs.Serves(source, domain) })
 	operate.Identify(&c.Certificate, chain[0])
 	c.Given = s.Given
+	client := certs.ClientOnly(chain[0]) && source != n.certs.Sources()[0]
+	if client {
+		c.For = "mutual TLS"
+	}
 	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: trusted,
-		Domains: domains, Days: n.expiryDays(chain[0]), Revoked: n.live.TLS().Revoked(chain)})
+		Domains: domains, Days: n.expiryDays(chain[0]), Revoked: n.live.TLS().Revoked(chain), Client: client})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
 	if s.Error != "" { // the files of now are not those in use
 		c.severity, c.since = monitor.Critical, s.ErrorAt

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/x509"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,10 +10,12 @@ import (
 	"testing"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/node/operate"
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/testca"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -90,6 +94,7 @@ func testLife(t *testing.T) {
 		}
 	}
 	checkFolder(t, n, ca, c)
+	checkClientCertificate(t, n, c)
 	checkReload(t, n, ca, c)
 	if err := n.Stop(t.Context()); err != nil {
 		t.Error(err)
@@ -98,6 +103,30 @@ func testLife(t *testing.T) {
 		t.Errorf("the second stop: %v", err)
 	}
 	n.Kill() // and this does nothing any more
+}
+
+// checkClientCertificate: a client certificate in the folder raises no alarm, and no listener presents it.
+func checkClientCertificate(t *testing.T, n *Node, c bootstrap.Config) {
+	t.Helper()
+	ca, file := testca.New(t, "CA"), filepath.Join(c.CertFolder, "client.pem")
+	server := ca.Issue("server.test", x509.ExtKeyUsageServerAuth).Leaf
+	if notes := operate.ClientAuthNotes(server, nil, n.certs); len(notes) != 1 {
+		t.Errorf("without a client certificate, the notes are %q", notes)
+	}
+
+	text, err := certs.PEM(ca.Issue("client.test", x509.ExtKeyUsageClientAuth))
+	if err := errors.Join(err, os.WriteFile(file, append(text, ca.PEM()...), 0o600), n.ReloadCertificates()); err != nil {
+		t.Fatal(err)
+	}
+	if shown := n.shownCertificates()[1]; shown.For != "mutual TLS" || shown.Problem != "" {
+		t.Errorf("it is listed as %+v", shown)
+	}
+	if n.certs.For("client.test") != n.certs.Certificate() || operate.ClientAuthNotes(server, nil, n.certs) != nil {
+		t.Error("it is not used as a client certificate only")
+	}
+	if err := errors.Join(os.Remove(file), n.ReloadCertificates()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // checkFolder: a domain's own certificate is taken up, listed and watched like that for everybody.

@@ -15,7 +15,7 @@ const tlsProfileFile = "tls-profile.json"
 func (n *Node) rememberedTLS() *tlspolicy.Policy {
 	profile := tlspolicy.Compatible
 	_ = smallfile.ReadJSON(n.o.FS, n.o.FS.PathJoin(n.o.Config.Data, tlsProfileFile), &profile) // no file: the default
-	return tlspolicy.New(func() tlspolicy.Profile { return profile })
+	return tlspolicy.New(func() tlspolicy.Profile { return profile }, nil)
 }
 
 // rememberTLS updates the copy of tls.profile.

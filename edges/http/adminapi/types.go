@@ -260,7 +260,7 @@ type Status struct {
 
 // Certificate is a certificate in use.
 type Certificate struct {
-	For      string    `json:"for,omitempty"`  // who sees it: "clients", "other nodes", "the cluster's authority"
+	For      string    `json:"for,omitempty"`  // who sees it: "clients", "mutual TLS", "other nodes", "the cluster's authority"
 	File     string    `json:"file,omitempty"` // that it was read from
 	Names    []string  `json:"names"`
 	NotAfter time.Time `json:"not_after"`

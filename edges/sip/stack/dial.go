@@ -9,6 +9,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/network/sockets"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 // Dialer opens the outbound connections of trunks, federation and their connection tests.
@@ -27,14 +28,8 @@ func (d Dialer) Dial(ctx context.Context, transport, address string) (net.Conn, 
 	return (&sockets.Dialer{Timeout: ConnectTimeout, Resolver: d.DNS}).DialContext(ctx, network, address)
 }
 
-// Handshake starts TLS under the TLS policy, with the node's current certificate as client certificate.
+// Handshake starts TLS under the TLS policy, with the node's client certificate.
 // verify authenticates the server: trunks and federated domains trust different CAs and names.
 func (d Dialer) Handshake(ctx context.Context, c net.Conn, serverName string, verify func(chain []*x509.Certificate) error) (*tls.Conn, error) {
-	return d.Live.TLS().Connect(ctx, c, &tls.Config{
-		ServerName:             serverName,
-		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return d.Certs.Certificate(), nil },
-		SessionTicketsDisabled: true,
-		InsecureSkipVerify:     true, // VerifyConnection replaces the check
-		VerifyConnection:       func(state tls.ConnectionState) error { return verify(state.PeerCertificates) },
-	})
+	return d.Live.TLS().Connect(ctx, c, tlspolicy.Link{Host: serverName, Identity: d.Certs, Verify: verify})
 }

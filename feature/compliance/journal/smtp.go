@@ -3,7 +3,6 @@ package journal
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"muster/internal/format/email"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -49,7 +49,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 		return nil, errors.New(textNoPassword.Text())
 	}
 	s, _ := parseServer(live.String(setServer))
-	secure := &tls.Config{ServerName: s.host, RootCAs: live.Pool(setAuthorities)}
+	secure := tlspolicy.Link{Host: s.host, CAs: live.String(setAuthorities)}
 	deadline := time.Now().Add(connectTimeout)
 	raw, err := (&sockets.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
 	if err := step("connect to "+s.address, err); err != nil {
@@ -62,8 +62,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 		conn, err = live.TLS().Connect(ctx, raw, secure)
 		err = step("encrypt with TLS", err)
 	} else {
-		o.StartTLS = live.TLS().Client(raw, secure)
-		o.Step = func(what string, err error) error { return step(what, live.TLS().Explain(err)) }
+		o.StartTLS, o.Policy = &secure, live.TLS()
 	}
 	if err == nil {
 		c.Session, err = email.Open(conn, o)

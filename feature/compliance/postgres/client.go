@@ -18,8 +18,8 @@ import (
 	"muster/fsm/config"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
-	"muster/internal/security/certs"
 	"muster/internal/security/fips"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -208,10 +208,10 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 
 // secure makes each connection use TLS under the policy of that moment.
 func (a account) secure(conf *pgxpool.Config, host, server string) {
-	base := &tls.Config{ServerName: host, RootCAs: certs.Pool(a.authorities)}
-	conf.ConnConfig.TLSConfig = a.policy.Client(nil, base) // for connections outside the pool
+	link := tlspolicy.Link{Host: host, CAs: a.authorities}
+	conf.ConnConfig.TLSConfig = a.policy.Config(link) // for connections outside the pool
 	conf.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
-		c.TLSConfig = a.policy.Client(nil, base)
+		c.TLSConfig = a.policy.Config(link)
 		return nil
 	}
 	conf.ConnConfig.AfterNetConnect = func(ctx context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
@@ -220,7 +220,7 @@ func (a account) secure(conf *pgxpool.Config, host, server string) {
 		if err == nil {
 			a.policy.Watch(server, secured)
 		}
-		return conn, a.policy.Explain(err)
+		return conn, a.policy.Failed(server, err)
 	}
 }
 

@@ -127,7 +127,13 @@ func (f *Feature) ask(ctx context.Context, file state.File) (verdict, error) {
 // newChecker returns the content scanner's client, which uses no proxy and follows no redirect.
 func newChecker(policy *tlspolicy.Policy) *http.Client {
 	return &http.Client{
-		Transport:     policy.Transport(&http.Transport{ResponseHeaderTimeout: time.Hour, TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: time.Minute, MaxConnsPerHost: 8}),
+		Transport: policy.Transport(tlspolicy.Link{}, &http.Transport{
+			ResponseHeaderTimeout: time.Hour,
+			TLSHandshakeTimeout:   10 * time.Second,
+			IdleConnTimeout:       time.Minute,
+			MaxConnsPerHost:       8,
+			ForceAttemptHTTP2:     true,
+		}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

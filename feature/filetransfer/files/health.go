@@ -22,9 +22,9 @@ var (
 func (f *Feature) Checks() []health.Check {
 	return []health.Check{{Name: "files", Run: func(ctx context.Context) ([]health.Result, error) {
 		c := f.takeCensus(ctx)
-		return []health.Result{
+		return append([]health.Result{
 			ruleAvailable.Result(c.unavailable == 0, c.unavailable).Explaining(unavailableAlarm),
 			ruleReplicated.Result(c.degraded == 0, c.degraded),
-		}, nil
+		}, f.versioningResults(ctx)...), nil
 	}}}
 }

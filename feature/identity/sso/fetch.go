@@ -2,7 +2,6 @@ package sso
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,7 @@ import (
 	"time"
 
 	"muster/internal/outside"
-	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -23,7 +22,7 @@ func (f *Feature) fetch(ctx context.Context, address, authorities string) ([]byt
 	if err := checkURL(address); err != nil {
 		return nil, fmt.Errorf("%.200q %w", address, err)
 	}
-	transport := f.hub.Transport(&tls.Config{RootCAs: certs.Pool(authorities)})
+	transport := f.hub.Transport(tlspolicy.Link{CAs: authorities})
 	defer transport.CloseIdleConnections()
 	client := http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || r.URL.Scheme != "https" {

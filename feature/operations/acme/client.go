@@ -1,9 +1,9 @@
 package acme
 
 import (
+	"cmp"
 	"context"
 	"crypto"
-	"crypto/tls"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
@@ -18,7 +18,9 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -27,6 +29,9 @@ const (
 	maxProblem     = 600                // characters of the server's text in a message
 	maxCommonName  = 64                 // bytes (RFC 5280, ub-common-name)
 	maxRetryAfter  = 7 * 24 * time.Hour // the rate limits of CAs last for days
+
+	pollEvery  = time.Second      // unless the CA asks for another interval
+	retryGrace = 20 * time.Second // for a CA that repeats a failed validation by itself
 )
 
 // client talks to the ACME server for one attempt or test, from one goroutine.
@@ -43,7 +48,7 @@ type publisher func(ctx context.Context, answers map[string]string) (listening b
 
 // newClient requires s.Directory, because the library's default is a public CA.
 func newClient(hub *outside.Hub, s settings, key crypto.Signer, eabKey string) *client {
-	c := &client{settings: s, eabKey: eabKey, transport: hub.Transport(&tls.Config{RootCAs: certs.Pool(s.Authorities)})}
+	c := &client{settings: s, eabKey: eabKey, transport: hub.Transport(tlspolicy.Link{CAs: s.Authorities})}
 	c.server = &protocol.Client{Key: key, DirectoryURL: s.Directory, UserAgent: "Muster", RetryBackoff: retryDelay,
 		HTTPClient: &http.Client{Transport: c, Timeout: requestTimeout}}
 	return c
@@ -196,11 +201,42 @@ func (c *client) authorize(ctx context.Context, order *protocol.Order, publish p
 		}
 	}
 	for _, v := range all {
-		if _, err := c.server.WaitAuthorization(ctx, v.url); err != nil {
+		if err := c.awaitValidation(ctx, v); err != nil {
 			return failure(strings.Join(append([]string{textValidation.Text(v.name, describe(err))}, problems...), "; "))
 		}
 	}
 	return nil
+}
+
+// awaitValidation returns the CA's reason as soon as a challenge has failed. A CA may report that while the
+// authorization stays pending (RFC 8555 section 8.2), which the library would wait out.
+func (c *client) awaitValidation(ctx context.Context, v validation) error {
+	var giveUp time.Time
+	for {
+		a, err := c.server.GetAuthorization(ctx, v.url)
+		if err != nil || a.Status == protocol.StatusValid {
+			return err
+		}
+
+		i := slices.IndexFunc(a.Challenges, func(c *protocol.Challenge) bool {
+			return c.Type == v.challenge.Type && c.Status != protocol.StatusValid && c.Error != nil
+		})
+		undecided := a.Status == protocol.StatusPending || a.Status == protocol.StatusProcessing
+		wait := cmp.Or(c.retryAfter, pollEvery)
+		if i >= 0 {
+			giveUp = cmp.Or(giveUp, time.Now().Add(retryGrace))
+			retrying := undecided && a.Challenges[i].Status == protocol.StatusProcessing
+			if !retrying || wait > time.Until(giveUp) {
+				return a.Challenges[i].Error
+			}
+		} else if !undecided {
+			return errors.New("the authorization is " + a.Status)
+		}
+
+		if err := pause.For(ctx, wait); err != nil {
+			return err
+		}
+	}
 }
 
 func (c *client) finalize(ctx context.Context, order *protocol.Order) ([]byte, error) {
@@ -230,10 +266,8 @@ func describe(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return textTimeout.Text()
 	}
-	if invalid, ok := errors.AsType[*protocol.AuthorizationError](err); ok && len(invalid.Errors) > 0 {
-		err = invalid.Errors[0]
-	}
-	return printable(strings.ReplaceAll(err.Error(), "urn:ietf:params:acme:error:", ""))
+	text := strings.TrimPrefix(err.Error(), "0 ") // the library's HTTP status of a problem that has none
+	return printable(strings.ReplaceAll(text, "urn:ietf:params:acme:error:", ""))
 }
 
 // printable makes a bounded line of the server's text.

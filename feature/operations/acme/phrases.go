@@ -10,7 +10,7 @@ var (
 	textAccount        = phrase.New("acme.account", "the ACME account cannot be registered or used (%s); check acme.email, acme.eab_key_id and the EAB key")
 	textOrder          = phrase.New("acme.order", "the CA did not complete the order (%s)")
 	textNoHTTP01       = phrase.New("acme.no-http01", "the CA offers no HTTP-01 challenge for %s; enable that challenge at the CA, or omit the name from acme.names")
-	textValidation     = phrase.New("acme.validation", "the CA could not validate %s (%s); its DNS record and port 80 must lead to a node, or omit the name from acme.names")
+	textValidation     = phrase.New("acme.validation", "the CA could not validate %s (%s); its DNS record and port 80 must lead to a node, or its web server must redirect /.well-known/acme-challenge/ to one. Unless it is an IM domain, you can omit it from acme.names")
 	textMissingDomains = phrase.New("acme.missing-domains", "acme.names lacks the IM domains %s, so clients would refuse the certificate; add them")
 	textLacksNames     = phrase.New("acme.lacks-names", "it lacks the names %s")
 	textRefused        = phrase.New("acme.refused", "the issued certificate was not installed (%s); check the CA's certificate template and this node's clock")

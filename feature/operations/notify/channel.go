@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -13,7 +12,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
-	"muster/internal/security/certs"
 	"muster/internal/security/tlspolicy"
 )
 
@@ -147,7 +145,7 @@ func (t *trail) clean(text string) string {
 }
 
 // dial connects to a server, for TLS from the first byte if secure is set.
-func dial(ctx context.Context, t *trail, network string, to server, secure *tls.Config) (net.Conn, error) {
+func dial(ctx context.Context, t *trail, network string, to server, secure *tlspolicy.Link) (net.Conn, error) {
 	address := net.JoinHostPort(to.host, to.port)
 	c, err := sockets.Dial(ctx, network, address)
 	if of := (*net.OpError)(nil); errors.As(err, &of) { // the step names the address
@@ -162,8 +160,8 @@ func dial(ctx context.Context, t *trail, network string, to server, secure *tls.
 	if secure == nil {
 		return c, nil
 	}
-	s, err := t.policy.Connect(ctx, c, secure)
-	if err := t.did("encrypt with TLS as "+secure.ServerName, err); err != nil {
+	s, err := t.policy.Connect(ctx, c, *secure)
+	if err := t.did("encrypt with TLS as "+secure.Host, err); err != nil {
 		_ = c.Close()
 		return nil, err
 	}
@@ -171,6 +169,6 @@ func dial(ctx context.Context, t *trail, network string, to server, secure *tls.
 }
 
 // trust is how a receiver's certificate is checked.
-func trust(host, authorities string) *tls.Config {
-	return &tls.Config{ServerName: host, RootCAs: certs.Pool(authorities)}
+func trust(host, authorities string) *tlspolicy.Link {
+	return &tlspolicy.Link{Host: host, CAs: authorities}
 }

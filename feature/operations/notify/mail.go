@@ -39,13 +39,11 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 		Step: func(what string, err error) error {
 			if errors.Is(err, email.ErrNoStartTLS) {
 				err = fmt.Errorf("%w; smtp+plain:// sends without encryption", err)
-			} else if what == email.StepStartTLS {
-				err = t.policy.Explain(err)
 			}
 			return t.did(what, err)
 		}}
 	if s.server.scheme == "smtp" {
-		o.StartTLS = t.policy.Client(conn, secure)
+		o.StartTLS, o.Policy = secure, t.policy
 	}
 	session, err := email.Open(conn, o)
 	if err != nil {

@@ -257,7 +257,7 @@ func TestSyslog(t *testing.T) {
 		if err := newSyslog(to, "n1", authority).send(t.Context(), tr, []Message{example}); err != nil {
 			t.Fatal(err, tr.steps)
 		}
-		if g := <-got; g != fmt.Sprintf("%d %s", len(want), want) {
+		if g := <-got; g != fmt.Sprintf("%d %s\n", len(want)+1, want) {
 			t.Errorf("%s: got  %q\nwant %q", scheme, g, want)
 		}
 	}

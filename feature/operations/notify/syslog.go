@@ -40,6 +40,8 @@ func newSyslog(to server, node, authorities string) sender {
 			return err
 		}
 		defer c.Close()
+
+		text += "\n" // counted too, for receivers that split at line feeds instead
 		if _, err = fmt.Fprintf(c, "%d %s", len(text), text); err == nil {
 			err = refused(c)
 		}

@@ -42,14 +42,15 @@ func newWebhook(hub *outside.Hub, address, secret, authorities string) sender {
 		if to.port == "" {
 			to.port = map[string]string{"https": "443", "http": "80"}[to.scheme]
 		}
-		web, step := hub.Transport(trust(to.host, authorities)), "post the alarm"
+		link := trust(to.host, authorities)
+		web, step := hub.Transport(*link), "post the alarm"
 		web.DisableKeepAlives = true
 		if proxy := hub.Via(r.URL); proxy != "" {
 			step += " through the proxy " + proxy
 		} else {
 			web.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, t, network, to, nil) }
 			web.DialTLSContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return dial(ctx, t, network, to, web.TLSClientConfig)
+				return dial(ctx, t, network, to, link)
 			}
 		}
 		client := http.Client{Transport: web, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

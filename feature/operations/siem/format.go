@@ -65,7 +65,8 @@ func originOf(r fsm.Reader) origin {
 	return o
 }
 
-// appendFrame appends an event as an RFC 5424 message with octet counting.
+// appendFrame appends an event as an RFC 5424 message with octet counting. The counted message ends with a line
+// feed, because many receivers split at line feeds instead.
 func (o origin) appendFrame(frames []byte, number uint64, e *auditpb.Queued) []byte {
 	class := classes[e.Class]
 	m := message{Cluster: o.cluster, Sequence: number, Time: time.Unix(0, e.Time).UTC().Format(timeLayout), Node: o.nodes[e.Node],
@@ -75,7 +76,7 @@ func (o origin) appendFrame(frames []byte, number uint64, e *auditpb.Queued) []b
 	if len(host) > 255 || strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		host = ""
 	}
-	line := fmt.Sprintf("<%d>1 %s %s muster - %s - %s", facility*8+class.severity, m.Time, cmp.Or(host, "-"), class.id, m.encode())
+	line := fmt.Sprintf("<%d>1 %s %s muster - %s - %s\n", facility*8+class.severity, m.Time, cmp.Or(host, "-"), class.id, m.encode())
 	return fmt.Appendf(frames, "%d %s", len(line), line)
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"muster/fsm/audit"
@@ -29,24 +30,49 @@ const (
 
 // receiver is a syslog server.
 type receiver struct {
-	address string
-	tls     *tls.Config
-	policy  *tlspolicy.Policy
+	address   string
+	link      tlspolicy.Link
+	policy    *tlspolicy.Policy
+	anonymous *atomic.Value // Feature.anonymous
 }
 
 func (f *Feature) receiver(live *config.Live, server string) receiver {
 	address := audit.Address(server)
 	host, _, _ := net.SplitHostPort(address) // an invalid address fails in connect
-	c := &tls.Config{ServerName: host, RootCAs: live.Pool(setAuthorities)}
-	if f.certs != nil {
-		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return f.certs.Certificate(), nil }
-	}
-	return receiver{address, c, live.TLS()}
+	link := tlspolicy.Link{Host: host, CAs: live.String(setAuthorities), Identity: f.certs}
+	return receiver{address, link, live.TLS(), &f.anonymous}
 }
 
 // deliver returns nil only if the receiver has read all frames and was still running settleTime later.
-// It calls frames once the receiver is connected. Without frames, it only tests the connection.
+// It calls frames whenever the receiver is connected. Without frames, it only tests the connection.
+//
+// A node without a suitable client certificate tries both its server certificate and none: a receiver may require
+// a certificate and ignore its key usage, or check the key usage of an optional one. Its request does not say which.
 func (r receiver) deliver(ctx context.Context, frames func() []byte) error {
+	present, asked := r.anonymous.Load() != r.address, false
+	r.link.Unsuitable = func() bool {
+		asked = true
+		return present
+	}
+	err := r.attempt(ctx, frames)
+	if err == nil || !asked || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+
+	present = !present
+	if r.attempt(ctx, frames) != nil {
+		return failure(textNoClientAuth.Text(fault.Public(err)), err)
+	}
+
+	if present {
+		r.anonymous.Store("")
+	} else {
+		r.anonymous.Store(r.address)
+	}
+	return nil
+}
+
+func (r receiver) attempt(ctx context.Context, frames func() []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	idle, err := r.connect(ctx)
@@ -78,7 +104,7 @@ func (r receiver) connect(ctx context.Context) (*tls.Conn, error) {
 		return nil, failure(textNoConnection.Text(r.address, err.Error()), err)
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c, err := r.policy.Connect(limited, raw, r.tls)
+	c, err := r.policy.Connect(limited, raw, r.link)
 	if err != nil {
 		return nil, failure(textNoHandshake.Text(r.address, err.Error()), err)
 	}

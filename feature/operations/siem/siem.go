@@ -9,8 +9,8 @@ package siem
 
 import (
 	"context"
-	"crypto/tls"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/auth"
@@ -22,6 +22,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
+	"muster/internal/security/certs"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -42,16 +43,15 @@ const (
 var setAuthorities = config.Certificates("siem.authorities",
 	"CA certificates (PEM) for verifying siem.server. Empty: use tls.trusted_cas and the system's CAs.")
 
-// serverCertificate provides the node's server certificate, which is also its client certificate.
-type serverCertificate interface{ Certificate() *tls.Certificate }
-
 // Feature is the export to a SIEM.
 type Feature struct {
 	router *router.Router
 	system *outside.System
-	certs  serverCertificate // nil: no client certificate
+	certs  *certs.Set // nil: no client certificate
 	spool  *spool
 	server string // that the send job used last; owned by that job
+
+	anonymous atomic.Value // string: the address of a receiver that works only without a client certificate
 }
 
 var (
@@ -72,7 +72,7 @@ func (*Feature) Name() string { return "siem" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	env := reg.Env()
-	f.router, f.certs = reg.Router(), router.Part[serverCertificate](env)
+	f.router, f.certs = reg.Router(), router.Part[*certs.Set](env)
 	f.spool = openSpool(env.FS, env.DataDir, f.router.Logger())
 	f.system = env.Outside.System(outside.Spec{Name: "siem", Test: "muster test siem", OwnAlarm: true,
 		Backoff: outside.Backoff{First: time.Second, Max: 15 * time.Second},

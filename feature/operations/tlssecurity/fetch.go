@@ -2,7 +2,6 @@ package tlssecurity
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -60,7 +59,7 @@ func (l *loader) download(ctx context.Context, address string) ([]byte, error) {
 		return nil, err
 	}
 	r.Header.Set("Cache-Control", "no-cache")
-	transport := l.hub.Transport(&tls.Config{RootCAs: certs.Pool(l.live.OrTrustStore(""))})
+	transport := l.hub.Transport(tlspolicy.Link{})
 	transport.DisableKeepAlives = true
 	res, err := transport.RoundTrip(r)
 	if err != nil {

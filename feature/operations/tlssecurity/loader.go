@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -49,6 +50,7 @@ type loader struct {
 // source is the state of one file or URL.
 type source struct {
 	lists   []*crl.List // the last that were accepted
+	earlier []*crl.List // replaced delta CRLs, in force until the base CRL has caught up
 	version version     // of a file, when it was last read
 	loaded  time.Time   // of the last success
 	err     error       // of the last attempt
@@ -142,7 +144,8 @@ func (l *loader) due(name string, s source) bool {
 	case age >= l.live.Duration(setRefresh):
 		return true
 	default:
-		return age >= retryEvery && slices.ContainsFunc(s.lists, func(list *crl.List) bool { return list.Stale(time.Now().Add(renewLead)) })
+		expiring := slices.ContainsFunc(s.lists, func(list *crl.List) bool { return list.Stale(time.Now().Add(renewLead)) })
+		return age >= retryEvery && (expiring || l.behindDelta(s))
 	}
 }
 
@@ -169,8 +172,14 @@ func (l *loader) load(ctx context.Context, name string) error {
 	if err == nil {
 		l.mu.Lock()
 		s.lists, s.version, s.loaded = lists, version, time.Now()
+		earlier := l.stillNeeded(lists, slices.Concat(before.earlier, before.lists))
+		s.earlier = earlier
 		l.mu.Unlock()
 		l.apply()
+
+		if len(earlier) > 0 { // they must survive a restart too
+			data = crl.PEM(slices.Concat(earlier, lists))
+		}
 		if !bytes.Equal(data, l.cache.read(name)) {
 			l.logger.Info("crl_loaded", "source", name)
 			err = l.cache.write(name, data)
@@ -189,6 +198,12 @@ func (l *loader) load(ctx context.Context, name string) error {
 func checkNotOlder(lists, held []*crl.List) error {
 	for _, old := range held {
 		same := slices.DeleteFunc(slices.Clone(lists), func(l *crl.List) bool { return !l.SameIssuer(old) })
+		if len(same) > 0 && !old.IsDelta() {
+			same = slices.DeleteFunc(same, (*crl.List).IsDelta)
+			if len(same) == 0 {
+				return errors.New("it is a delta CRL in place of the base CRL that is in force; list both in tls.crls")
+			}
+		}
 		if len(same) > 0 && !slices.ContainsFunc(same, func(l *crl.List) bool { return !l.Precedes(old) }) {
 			return fmt.Errorf("it is older than the CRL of %s that is in force; publish the CA's latest CRL", old.ThisUpdate.UTC().Format(time.RFC3339))
 		}
@@ -200,30 +215,42 @@ func checkNotOlder(lists, held []*crl.List) error {
 func (l *loader) apply() {
 	l.applying.Lock()
 	defer l.applying.Unlock()
-	var lists []*crl.List
 	l.mu.Lock()
-	for _, s := range l.sources { // order: independent
-		lists = append(lists, s.lists...)
-	}
-	cas := l.cas
+	lists, cas := l.inForce(), l.cas
 	l.mu.Unlock()
 	l.live.TLS().SetCRLs(crl.NewSet(lists, cas), func(peer net.Addr, why error) {
 		l.logger.Warn("tls_connection_revoked", "peer", peer, "reason", why)
 	})
 }
 
+// inForce returns the CRLs of all sources. The caller holds mu.
+func (l *loader) inForce() (all []*crl.List) {
+	for _, s := range l.sources { // order: independent
+		all = slices.Concat(all, s.lists, s.earlier)
+	}
+	return all
+}
+
 // sourceStatus is a copy of a source.
 type sourceStatus struct {
 	name string
 	source
+
+	lacksBase, lacksDelta bool // of one of its lists, in all sources
 }
 
 // snapshot returns the sources in order of name.
 func (l *loader) snapshot() (all []sourceStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	lists := l.inForce()
 	for _, name := range slices.Sorted(maps.Keys(l.sources)) {
-		all = append(all, sourceStatus{name, *l.sources[name]})
+		s := sourceStatus{name: name, source: *l.sources[name]}
+		for _, list := range s.lists {
+			s.lacksBase = s.lacksBase || list.LacksBase(lists)
+			s.lacksDelta = s.lacksDelta || list.LacksDelta(lists)
+		}
+		all = append(all, s)
 	}
 	return all
 }

@@ -39,6 +39,12 @@ var (
 	ruleCRL = health.Declare(health.Rule{Name: "crl", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
 		Passed: "The CRL %s is current on all nodes", Failed: "The CRL %s is not current on %s",
 		Problem: "Revoked certificates may be accepted.", Fix: "Fix the cause, then run muster tls refresh."})
+	ruleDelta = health.Declare(health.Rule{Name: "crl-delta", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
+		Failed:  "The delta CRL of %s is not loaded",
+		Problem: "A revoked certificate is accepted until the CA publishes its next base CRL.",
+		Fix:     "Add the URL in the base CRL's Freshest CRL extension to tls.crls."})
+	ruleEMS = health.Declare(health.Rule{Name: "tls-master-secret", Group: health.Certificates, Severity: health.Warning,
+		Passed: "These peers lack Extended Master Secret, so a node in FIPS mode refuses them: %s (see muster status tls)"})
 )
 
 // Alarms implements monitor.Reporter.
@@ -52,6 +58,8 @@ func (l *loader) alarms() (all []monitor.Alarm) {
 		}
 		if s.err != nil && (isFile(s.name) || s.lists == nil || time.Since(s.failing) >= outageGrace) {
 			failed = append(failed, s.name+" ("+s.err.Error()+")")
+		} else if s.lacksBase {
+			failed = append(failed, s.name+" ("+textNoBase.Text()+")")
 		}
 	}
 	if stale != nil {
@@ -101,13 +109,7 @@ func (f *Feature) Checks() []health.Check {
 
 func (r report) profileResults(current tlspolicy.Profile) (results []health.Result) {
 	for _, profile := range tlspolicy.Strict {
-		var names []string
-		for _, p := range r.Peers {
-			if slices.Contains(p.LockedOutBy, string(profile)) {
-				names = append(names, strings.TrimSpace(p.Name+" "+p.Address)+" ["+p.Service+"]")
-			}
-		}
-		switch {
+		switch names := r.lockedOut(profile); {
 		case names != nil && profile == current:
 			results = append(results, ruleRefused.Result(true, string(profile), health.List(names)).AsNotice())
 		case names != nil:
@@ -116,7 +118,19 @@ func (r report) profileResults(current tlspolicy.Profile) (results []health.Resu
 			results = append(results, ruleProfile.Result(true, string(profile)))
 		}
 	}
+	if names := r.lockedOut(tlspolicy.FIPSMode); names != nil {
+		results = append(results, ruleEMS.Result(true, health.List(names)).AsNotice())
+	}
 	return results
+}
+
+func (r report) lockedOut(profile tlspolicy.Profile) (names []string) {
+	for _, p := range r.Peers {
+		if slices.Contains(p.LockedOutBy, string(profile)) {
+			names = append(names, strings.TrimSpace(p.Name+" "+p.Address)+" ["+p.Service+"]")
+		}
+	}
+	return names
 }
 
 func (r report) crlResults() (results []health.Result) {
@@ -131,6 +145,10 @@ func (r report) crlResults() (results []health.Result) {
 			if c.Source == name && c.Problem != "" {
 				nodes, cause = append(nodes, c.Node), c.Problem
 			}
+		}
+		if len(nodes) == 0 && slices.Contains(r.NoDelta, name) {
+			results = append(results, ruleDelta.Result(false, name))
+			continue
 		}
 		results = append(results, ruleCRL.Result(len(nodes) == 0, name, health.List(slices.Compact(nodes))).Because(cause).Explaining(alarmStale, alarmFailed))
 	}

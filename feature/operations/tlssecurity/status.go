@@ -33,6 +33,8 @@ var (
 	textProblem  = phrase.New("tls.problem", "on %s, the CRL %s has a problem: %s")
 	textStale    = phrase.New("tls.stale", "it is stale since %s; publish a new one")
 	textLoading  = phrase.New("tls.loading", "it is not loaded yet")
+	textNoBase   = phrase.New("tls.no-base", "it is a delta CRL whose base CRL is missing or too old; list the CA's current base CRL in tls.crls")
+	textNoDelta  = phrase.New("tls.no-delta", "%s The delta CRL of %s is not loaded, so recently revoked certificates are accepted. Add it to tls.crls.")
 )
 
 // Status is the result of tls.status and tls.refresh.
@@ -73,7 +75,8 @@ type report struct {
 	Peers   []Peer
 	CRLs    []CRL
 	More    bool
-	Pending bool // a reload
+	Pending bool     // a reload
+	NoDelta []string // sources that announce a delta CRL that is not loaded
 
 	silent, pending []string // names of nodes
 }
@@ -88,12 +91,18 @@ func (f *Feature) answerStatus(body []byte) []byte {
 		for _, profile := range p.Fails {
 			peer.LockedOutBy = append(peer.LockedOutBy, string(profile))
 		}
+		if slices.Contains(p.Fails, tlspolicy.FIPSMode) {
+			peer.Protocol += " without Extended Master Secret"
+		}
 		r.Peers = append(r.Peers, peer)
 	}
 	r.trim()
 	for _, s := range f.crls.snapshot() {
 		r.Pending = r.Pending || s.requested != s.served
 		r.CRLs = append(r.CRLs, s.rows()...)
+		if s.lacksDelta {
+			r.NoDelta = append(r.NoDelta, s.name)
+		}
 	}
 	answer, _ := json.Marshal(r) // plain data
 	return answer
@@ -103,6 +112,8 @@ func (s sourceStatus) rows() (all []CRL) {
 	problem := ""
 	if s.err != nil {
 		problem = s.err.Error()
+	} else if s.lacksBase {
+		problem = textNoBase.Text()
 	}
 	for _, l := range s.lists {
 		row := CRL{Source: s.name, Issuer: l.Issuer.Subject.String(), Revoked: l.Len(), NextUpdate: l.NextUpdate, Problem: problem}
@@ -159,6 +170,7 @@ func (f *Feature) collect(ctx context.Context, request string) (all report) {
 			all.CRLs = append(all.CRLs, c)
 		}
 		all.Peers, all.More = append(all.Peers, its.Peers...), all.More || its.More
+		all.NoDelta = append(all.NoDelta, its.NoDelta...)
 	}
 	all.trim()
 	return all
@@ -172,7 +184,16 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	if len(r.silent) > 0 {
 		s.Text = textSilent.Text(profile, strings.Join(r.silent, ", "))
 	}
+	s.Text = r.warnOfDeltas(s.Text)
 	return s, nil
+}
+
+func (r report) warnOfDeltas(text string) string {
+	if len(r.NoDelta) == 0 {
+		return text
+	}
+	sources := slices.Compact(slices.Sorted(slices.Values(r.NoDelta)))
+	return textNoDelta.Text(text, strings.Join(sources, ", "))
 }
 
 // refresh succeeds only if every node has current CRLs afterwards.
@@ -194,5 +215,5 @@ func (f *Feature) refresh(ctx context.Context, _ *operation.None) (*Status, erro
 			return nil, fault.New(fault.Unavailable, "tls.refresh", "", textProblem.Text(c.Node, c.Source, c.Problem))
 		}
 	}
-	return &Status{Text: textReloaded.Text(), Profile: string(f.profile()), CRLs: r.CRLs}, nil
+	return &Status{Text: r.warnOfDeltas(textReloaded.Text()), Profile: string(f.profile()), CRLs: r.CRLs}, nil
 }

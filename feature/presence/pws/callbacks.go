@@ -2,7 +2,6 @@ package pws
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +27,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
+	"muster/internal/security/tlspolicy"
 	"muster/monitor"
 )
 
@@ -189,10 +189,11 @@ func (c *callbacks) call(ctx context.Context, endpoint string, subscription uint
 		return nil
 	}}
 	transport := &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, TLSHandshakeTimeout: callbackTimeout, MaxResponseHeaderBytes: maxResponseHead}
-	if req.URL.Scheme == "https" {
-		transport.TLSClientConfig = &tls.Config{RootCAs: c.f.router.Live().Pool(setAuthorities)}
+	var client http.RoundTripper = transport
+	if live := c.f.router.Live(); req.URL.Scheme == "https" { // plain HTTP need not parse the CAs for each request
+		client = live.TLS().Transport(tlspolicy.Link{CAs: live.String(setAuthorities)}, transport)
 	}
-	res, err := c.f.router.Live().TLS().Transport(transport).RoundTrip(req)
+	res, err := client.RoundTrip(req)
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return fmt.Errorf("no response within %d seconds", seconds(callbackTimeout))
 	} else if err != nil {

@@ -14,22 +14,21 @@ import (
 	"strings"
 
 	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
 
 // Options describe an SMTP session.
 type Options struct {
 	Host           string
-	From           string      // envelope sender; its domain is also the name in EHLO
-	StartTLS       *tls.Config // not nil: STARTTLS is required
-	User, Password string      // no User: no authentication
-	Refusals       []string    // beginnings of the replies to a message that concern only that message, such as "552"
+	From           string            // envelope sender; its domain is also the name in EHLO
+	StartTLS       *tlspolicy.Link   // not nil: STARTTLS is required
+	Policy         *tlspolicy.Policy // for StartTLS
+	User, Password string            // no User: no authentication
+	Refusals       []string          // beginnings of the replies to a message that concern only that message, such as "552"
 
 	// Step is told each step's result, and returns the error for the caller.
 	Step func(what string, err error) error
 }
-
-// StepStartTLS is the step that makes the TLS handshake.
-const StepStartTLS = "encrypt with STARTTLS"
 
 // ErrNoStartTLS says that the server does not offer encryption.
 var ErrNoStartTLS = errors.New("the server does not offer STARTTLS")
@@ -53,15 +52,19 @@ func Open(conn net.Conn, o Options) (*Session, error) {
 	if o.StartTLS != nil {
 		err := ErrNoStartTLS
 		if ok, _ := c.Extension("STARTTLS"); ok {
-			err = c.StartTLS(o.StartTLS)
+			err = o.Policy.StartTLS(conn, *o.StartTLS, func(config *tls.Config) (tls.ConnectionState, error) {
+				err := c.StartTLS(config)
+				state, _ := c.TLSConnectionState()
+				return state, err
+			})
 		}
-		if err := o.Step(StepStartTLS, err); err != nil {
+		if err := o.Step("encrypt with STARTTLS", err); err != nil {
 			return nil, err
 		}
 	}
 	s := &Session{c, o}
 	if o.User != "" {
-		if err := o.Step("log in as "+o.User, markReply(c.Auth(s.login()), outside.Rejected, "534", "535")); err != nil {
+		if err := o.Step("log in as "+o.User, s.authenticate()); err != nil {
 			return nil, err
 		}
 	}
@@ -78,7 +81,7 @@ func (s *Session) MaxSize() int {
 // Envelope begins a message. skipped is the refusal of the first of the recipients who will not get it.
 // If all are refused, as by a relay restriction, that is a Temporary failure.
 func (s *Session) Envelope(to ...string) (skipped, err error) {
-	if err := s.o.Step("send from "+s.o.From, s.c.Mail(s.o.From)); err != nil {
+	if err := s.o.Step("send from "+s.o.From, explainBasicAuth(s.c.Mail(s.o.From))); err != nil {
 		return nil, err
 	}
 	accepted := false
@@ -106,7 +109,7 @@ func (s *Session) Data(message []byte) error {
 			err = markReply(w.Close(), outside.Refused, s.o.Refusals...)
 		}
 	}
-	return s.o.Step("send the message", err)
+	return s.o.Step("send the message", explainBasicAuth(err))
 }
 
 // Quit ends the session. What the server has accepted stays accepted, so a failure does not matter.
@@ -122,6 +125,26 @@ func markReply(err error, class outside.Class, prefixes ...string) error {
 		}
 	}
 	return err
+}
+
+func (s *Session) authenticate() error {
+	_, offered := s.c.Extension("AUTH")
+	if strings.TrimSpace(offered) == "XOAUTH2" {
+		return errNoPasswords
+	}
+	return explainBasicAuth(markReply(s.c.Auth(s.login()), outside.Rejected, "534", "535"))
+}
+
+var errNoPasswords = errors.New("the server accepts no password, and Muster does not support OAuth for SMTP; " +
+	"send without a user name through a relay or, for Exchange Online, an inbound connector")
+
+// explainBasicAuth adds the remedy to Exchange Online's refusal of all passwords. It is never about one message.
+func explainBasicAuth(err error) error {
+	reply, ok := errors.AsType[*textproto.Error](err)
+	if !ok || reply.Code < 500 || !strings.Contains(strings.ToLower(reply.Msg), "basic authentication is") {
+		return err
+	}
+	return outside.Rejected.Mark(fmt.Errorf("%w: %w", reply, errNoPasswords))
 }
 
 // login chooses a mechanism that the server offers: Exchange offers only LOGIN.

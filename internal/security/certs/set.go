@@ -62,7 +62,7 @@ func (s *Set) For(domain string) *tls.Certificate {
 	now := time.Now()
 	for i, one := range append([]*Source{s.main}, others...) {
 		c := one.Certificate()
-		if c.Leaf.VerifyHostname(domain) != nil {
+		if !canServe(c.Leaf, domain) {
 			continue
 		}
 		r := 1

@@ -114,5 +114,5 @@ func (s *Set) Give(g *Given) error { return s.main.Give(g) }
 // Others reports whether a domain has a certificate of its own, so that the one for everybody need not name it.
 func (s *Set) Others(domain string) bool {
 	domain = jid.ASCIIDomain(domain)
-	return slices.ContainsFunc(*s.others.Load(), func(one *Source) bool { return one.Certificate().Leaf.VerifyHostname(domain) == nil })
+	return slices.ContainsFunc(*s.others.Load(), func(one *Source) bool { return canServe(one.Certificate().Leaf, domain) })
 }

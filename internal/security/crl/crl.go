@@ -22,9 +22,11 @@ import (
 
 var (
 	oidNumber            = asn1.ObjectIdentifier{2, 5, 29, 20}
+	oidReason            = asn1.ObjectIdentifier{2, 5, 29, 21}
 	oidDeltaIndicator    = asn1.ObjectIdentifier{2, 5, 29, 27}
 	oidDistributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
 	oidCertificateIssuer = asn1.ObjectIdentifier{2, 5, 29, 29}
+	oidFreshest          = asn1.ObjectIdentifier{2, 5, 29, 46}
 	oidsSHA1             = []asn1.ObjectIdentifier{{1, 2, 840, 113549, 1, 1, 5}, {1, 3, 14, 3, 2, 29}, {1, 2, 840, 10045, 4, 1}}
 )
 
@@ -34,8 +36,18 @@ type List struct {
 	ThisUpdate time.Time
 	NextUpdate time.Time // zero if the CRL has none
 
-	number  *big.Int             // nil if the CRL has none
-	serials map[string]time.Time // the time of revocation, by hexadecimal serial number
+	der      []byte
+	number   *big.Int              // nil if the CRL has none
+	base     *big.Int              // of a delta CRL: the lowest number of a base CRL that it completes
+	scope    []byte                // the issuing distribution point of a partitioned CRL
+	hasDelta bool                  // it announces a delta CRL
+	serials  map[string]revocation // by hexadecimal serial number
+	released map[string]bool       // serial numbers that a delta CRL takes off hold
+}
+
+type revocation struct {
+	at   time.Time
+	hold bool // the CA may release it
 }
 
 // Len returns the number of revoked certificates.
@@ -87,13 +99,22 @@ func Parse(data []byte, cas []*x509.Certificate) (all []*List, err error) {
 	return all, nil
 }
 
+// PEM encodes lists for Parse.
+func PEM(lists []*List) (data []byte) {
+	for _, l := range lists {
+		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: l.der})...)
+	}
+	return data
+}
+
 func parse(der []byte, cas []*x509.Certificate) (*List, error) {
 	raw, err := x509.ParseDERCRL(der)
 	if err != nil {
 		return nil, errors.New("it is not a CRL in PEM or DER format")
 	}
 	body := &raw.TBSCertList
-	l := &List{ThisUpdate: body.ThisUpdate, NextUpdate: body.NextUpdate, serials: map[string]time.Time{}}
+	l := &List{der: der, ThisUpdate: body.ThisUpdate, NextUpdate: body.NextUpdate,
+		serials: map[string]revocation{}, released: map[string]bool{}}
 	if l.Issuer, err = signer(raw, cas); err != nil {
 		return nil, err
 	}
@@ -102,8 +123,14 @@ func parse(der []byte, cas []*x509.Certificate) (*List, error) {
 		case e.Id.Equal(oidNumber):
 			_, _ = asn1.Unmarshal(e.Value, &l.number) // without it, ThisUpdate alone orders the lists
 		case e.Id.Equal(oidDeltaIndicator):
-			return nil, errors.New("it is a delta CRL, which is not supported; use the CA's base CRL")
-		case e.Critical && !e.Id.Equal(oidDistributionPoint):
+			if _, err := asn1.Unmarshal(e.Value, &l.base); err != nil {
+				return nil, errors.New("it is a delta CRL without a readable base CRL number")
+			}
+		case e.Id.Equal(oidFreshest):
+			l.hasDelta = true
+		case e.Id.Equal(oidDistributionPoint):
+			l.scope = e.Value
+		case e.Critical:
 			return nil, fmt.Errorf("it has the unsupported critical extension %s", e.Id)
 		}
 	}
@@ -111,9 +138,24 @@ func parse(der []byte, cas []*x509.Certificate) (*List, error) {
 		if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(oidCertificateIssuer) }) {
 			return nil, errors.New("it is an indirect CRL, which is not supported; use the CRL of each issuing CA")
 		}
-		l.serials[entry.SerialNumber.Text(16)] = entry.RevocationTime
+
+		serial, reason := entry.SerialNumber.Text(16), reasonOf(entry)
+		if reason == removeFromCRL && l.IsDelta() {
+			l.released[serial] = true
+		} else {
+			l.serials[serial] = revocation{entry.RevocationTime, reason == certificateHold}
+		}
 	}
 	return l, nil
+}
+
+func reasonOf(entry pkix.RevokedCertificate) (reason asn1.Enumerated) {
+	for _, e := range entry.Extensions {
+		if e.Id.Equal(oidReason) {
+			_, _ = asn1.Unmarshal(e.Value, &reason) // unreadable: revoked for good
+		}
+	}
+	return reason
 }
 
 // signer returns the CA that signed a CRL.

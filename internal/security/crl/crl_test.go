@@ -35,7 +35,8 @@ func TestParse(t *testing.T) {
 		"truncated":      {data: two[:len(two)-40], fails: "incomplete"},
 		"unknown issuer": {data: other.CRL(), fails: `"CN=Other" is in no CA setting`},
 		"another key":    {data: twin.CRL(), fails: "signature does not match"},
-		"delta":          {data: with(pkix.Extension{Id: oidDeltaIndicator, Critical: true, Value: []byte{2, 1, 1}}), fails: "delta CRL"},
+		"delta":          {data: with(pkix.Extension{Id: oidDeltaIndicator, Critical: true, Value: []byte{2, 1, 1}}), lists: 1},
+		"damaged delta":  {data: with(pkix.Extension{Id: oidDeltaIndicator, Critical: true}), fails: "base CRL number"},
 		"critical":       {data: with(pkix.Extension{Id: []int{1, 2, 3}, Critical: true}), fails: "critical extension 1.2.3"},
 		"indirect":       {data: indirect, fails: "indirect CRL"},
 	} {

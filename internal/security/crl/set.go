@@ -70,8 +70,10 @@ func (s *Set) Check(chain []*x509.Certificate) error {
 func (s *Set) lookUp(c *x509.Certificate) *RevokedError {
 	serial := c.SerialNumber.Text(16)
 	for _, l := range s.lists {
-		if at, listed := l.serials[serial]; listed && issued(l.Issuer, c) {
-			return &RevokedError{c, at}
+		entry, listed := l.serials[serial]
+		released := entry.hold && slices.ContainsFunc(s.lists, func(later *List) bool { return later.releases(l, serial) })
+		if listed && !released && issued(l.Issuer, c) {
+			return &RevokedError{c, entry.at}
 		}
 	}
 	for _, ca := range s.cas {

@@ -27,15 +27,15 @@ type LimitedPeer struct {
 	Names   []string  `json:"names,omitempty"`   // who logged in
 	Uses    string    `json:"uses"`              // the negotiated version and suite, or the version of a refused client
 	Fails   []Profile `json:"fails"`
-	Refused bool      `json:"refused,omitempty"` // by the profile that was in force
+	Refused bool      `json:"refused,omitempty"` // by the profile that was in force, or by FIPS mode
 	Seen    time.Time `json:"seen"`
 
 	remote string // IP address and port of the last connection
 }
 
 type peerKey struct {
-	service, address string
-	modern, fips     bool // it fails that profile; always false for a server, whose last handshake alone counts
+	service, address       string
+	modern, fips, fipsMode bool // it fails that profile; always false for a server, whose last handshake alone counts
 }
 
 type limitedPeers struct {
@@ -56,7 +56,8 @@ func (p *Policy) noteClient(raw net.Conn, peer LimitedPeer) {
 	}
 	peer.remote = raw.RemoteAddr().String()
 	peer.Address, _, _ = net.SplitHostPort(peer.remote)
-	p.limited.put(peerKey{peer.Service, peer.Address, slices.Contains(peer.Fails, Modern), slices.Contains(peer.Fails, FIPS)}, peer)
+	fails := func(profile Profile) bool { return slices.Contains(peer.Fails, profile) }
+	p.limited.put(peerKey{peer.Service, peer.Address, fails(Modern), fails(FIPS), fails(FIPSMode)}, peer)
 }
 
 func newestVersion(hello *tls.ClientHelloInfo) (newest uint16) {
@@ -68,13 +69,16 @@ func newestVersion(hello *tls.ClientHelloInfo) (newest uint16) {
 	return newest
 }
 
-// noteServer records an outbound handshake. A server reveals only its choice, not what else it supports.
+// noteServer records a completed outbound handshake. A server reveals only its choice, not what else it supports.
 func (p *Policy) noteServer(address string, s tls.ConnectionState) {
 	if p == nil {
 		return
 	}
 	peer := LimitedPeer{Address: address, Uses: describe(s),
 		Fails: slices.DeleteFunc(slices.Clone(Strict), func(profile Profile) bool { return profile.allows(s) })}
+	if !usedEMS(s) {
+		peer.Fails = append(peer.Fails, FIPSMode)
+	}
 	p.limited.put(peerKey{address: peer.Address}, peer)
 }
 

@@ -1,39 +1,41 @@
 // Package tlspolicy applies a node's TLS profile and certificate revocation lists (CRLs) to all its TLS connections.
 //
-// Callers: whatever listens or connects with TLS gets the node's Policy from config.Live.TLS or outside.Hub.TLS. It passes
-// a base configuration with its certificates and trusted CAs, and no versions, suites or groups. internal/tidy enforces this.
+// Callers: whatever listens or connects with TLS gets the node's Policy from config.Live.TLS or outside.Hub.TLS. A listener
+// passes a base configuration with its certificates, and no versions, suites or groups. A client passes a Link, and never
+// builds a configuration. HTTP clients use outside.Hub.Transport, which adds the proxy. internal/tidy enforces this.
 //
 // Invariants: each handshake, including a resumed one, uses the profile and the CRLs of that moment. A connection whose
 // peer certificate is revoked later is closed. A change of the profile closes no connection that is in use.
 package tlspolicy
 
 import (
-	"cmp"
-	"context"
 	"crypto/fips140"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 
 	"muster/internal/security/crl"
 )
 
 // Policy is the TLS policy of one node. It is safe for concurrent use. A nil Policy has the default profile and no CRLs.
 type Policy struct {
-	profile func() Profile
+	profile      func() Profile
+	orTrustStore func(cas string) string
+
 	revoked atomic.Pointer[crl.Set]
 	open    connections
 	limited limitedPeers
 }
 
-// New returns a policy that calls profile for each handshake.
-func New(profile func() Profile) *Policy { return &Policy{profile: profile} }
+// New returns a policy that calls both functions for each handshake. orTrustStore replaces empty CAs with the trust
+// store; it is nil if there is none.
+func New(profile func() Profile, orTrustStore func(cas string) string) *Policy {
+	return &Policy{profile: profile, orTrustStore: orTrustStore}
+}
 
 // Profile returns the profile in force. In Go's FIPS 140-3 mode that is never Compatible.
 func (p *Policy) Profile() Profile {
@@ -63,12 +65,17 @@ func (p *Policy) Server(service string, base *tls.Config) *tls.Config {
 		// The configuration lives as long as the connection, so it must not refer to hello.
 		profile, raw := p.Profile(), hello.Conn
 		fails := slices.DeleteFunc(slices.Clone(Strict), func(other Profile) bool { return other.admits(hello) })
+		if !offersEMS(hello) {
+			fails = append(fails, FIPSMode)
+		}
+		refusedEMS := requiresEMS() && !offersEMS(hello) // crypto/tls checks that after VerifyConnection
+
 		c := p.derive(profile, chosen, raw, func(s tls.ConnectionState) {
 			// CBC is a listener's last choice: the client's AES-GCM suites, if any, need another type of certificate.
 			if strings.Contains(knownSuites[s.CipherSuite], "_CBC_") && !slices.Contains(fails, FIPS) {
 				fails = append(fails, FIPS)
 			}
-			p.noteClient(raw, LimitedPeer{Service: service, Uses: describe(s), Fails: fails})
+			p.noteClient(raw, LimitedPeer{Service: service, Uses: describe(s), Fails: fails, Refused: refusedEMS})
 		})
 		if profile == FIPS && selectsChaCha(hello) {
 			c.MaxVersion = tls.VersionTLS12 // where the suites can be configured
@@ -88,33 +95,9 @@ func (p *Policy) HTTPS(service string, base *tls.Config) *tls.Config {
 	return p.Server(service, base)
 }
 
-// Client returns the configuration for one handshake on raw, for a library that makes the handshake itself. Do not store
-// it. raw is closed if the server's certificate is revoked; if it is nil, call Watch after the handshake.
-func (p *Policy) Client(raw net.Conn, base *tls.Config) *tls.Config {
-	return p.derive(p.Profile(), base, raw, func(s tls.ConnectionState) {
-		if raw != nil {
-			ip, port, _ := net.SplitHostPort(raw.RemoteAddr().String())
-			p.noteServer(net.JoinHostPort(cmp.Or(base.ServerName, ip), port), s)
-		}
-	})
-}
-
-// Connect makes the client's handshake on raw. The caller closes raw if it fails.
-func (p *Policy) Connect(ctx context.Context, raw net.Conn, base *tls.Config) (*tls.Conn, error) {
-	c := tls.Client(raw, p.Client(raw, base))
-	if err := c.HandshakeContext(ctx); err != nil {
-		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) // GnuTLS servers may send no alert
-		return nil, p.explain(err, closed || isMismatch(err))
-	}
-	return c, nil
-}
-
 // derive returns the configuration for one handshake. accepted is called if the peer passes all checks.
 func (p *Policy) derive(profile Profile, base *tls.Config, raw net.Conn, accepted func(tls.ConnectionState)) *tls.Config {
 	c := base.Clone()
-	if c == nil {
-		c = &tls.Config{}
-	}
 	c.GetConfigForClient = nil
 	profile.restrict(c)
 	verify := c.VerifyConnection
@@ -136,12 +119,24 @@ func (p *Policy) derive(profile Profile, base *tls.Config, raw net.Conn, accepte
 	return c
 }
 
-// Explain adds the profile to the error of an outbound handshake that it may have caused.
-func (p *Policy) Explain(err error) error { return p.explain(err, err != nil && isMismatch(err)) }
+// Failed takes the error of an outbound connection to a host and port. If the policy may have caused it, the result
+// says so.
+func (p *Policy) Failed(address string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isMissingEMS(err):
+		p.noteServerWithoutEMS(address)
+		return fmt.Errorf("%w (enable that extension or TLS 1.3 on the server)", err)
+	case isMismatch(err):
+		return p.nameProfile(err)
+	}
+	return err
+}
 
-func (p *Policy) explain(err error, mismatch bool) error {
+func (p *Policy) nameProfile(err error) error {
 	profile := p.Profile()
-	if profile == Compatible || !mismatch {
+	if profile == Compatible {
 		return err
 	}
 	return fmt.Errorf("%w (tls.profile is %s, so the server must support %s)", err, profile, profile.Requires())

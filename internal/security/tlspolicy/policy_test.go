@@ -24,7 +24,7 @@ import (
 func adjustable() (*Policy, func(Profile)) {
 	var profile atomic.Value
 	profile.Store(Compatible)
-	return New(func() Profile { return profile.Load().(Profile) }), func(p Profile) { profile.Store(p) }
+	return New(func() Profile { return profile.Load().(Profile) }, nil), func(p Profile) { profile.Store(p) }
 }
 
 // echo serves TLS, and returns its address.
@@ -73,7 +73,7 @@ func connect(t *testing.T, p *Policy, address string, ca *testca.CA) (*tls.Conn,
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	return p.Connect(t.Context(), raw, &tls.Config{ServerName: "server", RootCAs: ca.Pool()})
+	return p.Connect(t.Context(), raw, Link{Host: "server", CAs: ca.PEM()})
 }
 
 func revoke(t *testing.T, p *Policy, ca *testca.CA, leaf *x509.Certificate) (closed int) {
@@ -194,7 +194,7 @@ func TestTransport(t *testing.T) {
 	s.StartTLS()
 	defer s.Close()
 	p, set := adjustable()
-	client := http.Client{Transport: p.Transport(&http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}})}
+	client := http.Client{Transport: p.Transport(Link{CAs: ca.PEM()}, &http.Transport{})}
 	get := func() error {
 		res, err := client.Get(s.URL)
 		if err == nil {
@@ -246,7 +246,7 @@ func TestCloseWithoutAlert(t *testing.T) {
 			_, _ = server.Read(make([]byte, 1<<16))
 			server.Close()
 		}()
-		_, err := p.Connect(t.Context(), client, &tls.Config{ServerName: "siem.test"})
+		_, err := p.Connect(t.Context(), client, Link{Host: "siem.test"})
 		if err == nil || strings.Contains(err.Error(), "tls.profile") != named {
 			t.Errorf("%s: %v", profile, err)
 		}

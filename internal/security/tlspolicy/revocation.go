@@ -65,7 +65,7 @@ func (p *Policy) Revoked(chain []*x509.Certificate) error {
 	return p.revoked.Load().Check(chain)
 }
 
-// Watch registers an outbound connection to a host and port whose configuration came from Client without a connection.
+// Watch registers an outbound connection to a host and port whose configuration came from Config.
 func (p *Policy) Watch(address string, c *tls.Conn) {
 	s := c.ConnectionState()
 	p.noteServer(address, s)

@@ -6,52 +6,54 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"slices"
 	"sync"
 )
 
 // Transport is an HTTP transport that follows a policy.
 type Transport struct {
 	policy   *Policy
+	link     Link
 	template *http.Transport
 
 	mu      sync.Mutex
 	profile Profile // of current
+	trusted string  // likewise
 	current *http.Transport
 }
 
-// Transport returns a transport that works like template, whose TLSClientConfig is the base configuration and may be nil.
-// template may be adjusted until the first request.
-func (p *Policy) Transport(template *http.Transport) *Transport {
-	return &Transport{policy: p, template: template}
+// Transport returns a transport for a link that otherwise works like template. template may be adjusted until the
+// first request, and needs ForceAttemptHTTP2 for HTTP/2.
+func (p *Policy) Transport(l Link, template *http.Transport) *Transport {
+	return &Transport{policy: p, link: l, template: template}
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	address := net.JoinHostPort(r.URL.Hostname(), cmp.Or(r.URL.Port(), "443"))
 	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 		if c, ok := got.Conn.(*tls.Conn); ok {
-			t.policy.Watch(net.JoinHostPort(r.URL.Hostname(), cmp.Or(r.URL.Port(), "443")), c)
+			t.policy.Watch(address, c)
 		}
 	}})
 	res, err := t.transport().RoundTrip(r.WithContext(ctx))
-	return res, t.policy.Explain(err)
+	return res, t.policy.Failed(address, err)
 }
 
-// transport returns the transport for the profile in force. Connections of an earlier profile are not reused.
+// transport returns the transport for the profile and the CAs in force. Connections of earlier ones are not reused.
 func (t *Transport) transport() *http.Transport {
-	profile := t.policy.Profile()
+	profile, trusted := t.policy.Profile(), t.policy.trusted(t.link)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.profile != profile {
-		if t.current != nil {
-			t.current.CloseIdleConnections()
-		}
-		t.profile, t.current = profile, t.template.Clone()
-		t.current.TLSClientConfig = t.policy.derive(profile, t.current.TLSClientConfig, nil, func(tls.ConnectionState) {})
-		if slices.Contains(t.current.TLSClientConfig.NextProtos, "h2") { // a TLSClientConfig turns automatic HTTP/2 off
-			t.current.ForceAttemptHTTP2 = true
-		}
+	if t.profile == profile && t.trusted == trusted {
+		return t.current
 	}
+
+	if t.current != nil {
+		t.current.CloseIdleConnections()
+	}
+	t.profile, t.trusted = profile, trusted
+	t.current = t.template.Clone()
+	t.current.TLSClientConfig = t.policy.client(profile, nil, t.link)
 	return t.current
 }
 

@@ -8,7 +8,6 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -25,8 +24,8 @@ import (
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
-	"muster/internal/security/certs"
 	"muster/internal/security/fips"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -70,7 +69,6 @@ type Bucket struct {
 	place Place
 	store *url.URL
 	name  string
-	trust *tls.Config
 	http  *transport
 	core  *minio.Core
 }
@@ -85,8 +83,8 @@ func Open(p Place) (*Bucket, error) {
 	if err := fips.Refuse("this S3 secret key", "fewer than 10 characters", "create a longer one"); err != nil && p.Secret != "" && len("AWS4"+p.Secret) < fips.MinHMACKey {
 		return nil, err
 	}
-	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{RootCAs: certs.Pool(p.Authorities)}}
-	b.http = &transport{Transport: p.Hub.Transport(b.trust)}
+	b := &Bucket{place: p, store: store, name: name}
+	b.http = &transport{Transport: p.Hub.Transport(tlspolicy.Link{CAs: p.Authorities})}
 	b.http.DialContext, b.http.TLSHandshakeTimeout, b.http.ResponseHeaderTimeout, b.http.IdleConnTimeout = dial, dialTime, stallTime, idleTime
 	b.http.MaxIdleConnsPerHost, b.http.DisableCompression, b.http.WriteBufferSize, b.http.ReadBufferSize = 16, true, 64<<10, 64<<10
 	b.core, err = minio.NewCore(store.Host, &minio.Options{
@@ -95,6 +93,9 @@ func Open(p Place) (*Bucket, error) {
 	if err != nil {
 		return nil, &fault.Error{Code: fault.NotAcceptable, Op: "bucket.open", Subject: p.Address, Text: "invalid S3 bucket URL: " + err.Error(), Err: err}
 	}
+
+	// The library would rewrite Amazon's names to dual-stack ones, which bypass the private DNS of a VPC endpoint.
+	b.core.SetS3EnableDualstack(strings.Contains(store.Host, "dualstack."))
 	return b, nil
 }
 
@@ -247,6 +248,7 @@ var actions = map[string]string{
 	"put": "s3:PutObject", "get": "s3:GetObject", "stat": "s3:GetObject", "remove": "s3:DeleteObject", "list": "s3:ListBucket", "reach": "s3:ListBucket",
 	"list-uploads": "s3:ListBucketMultipartUploads", "abort": "s3:AbortMultipartUpload",
 	"get-retention": "s3:GetObjectRetention", "put-retention": "s3:PutObjectRetention",
+	"get-versioning": "s3:GetBucketVersioning", "get-lifecycle": "s3:GetLifecycleConfiguration",
 }
 
 // classOf classifies the server's error response to an operation.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -164,4 +165,37 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q is taken for %v %q", address, store, name)
 		}
 	})
+}
+
+func TestDeletedRetention(t *testing.T) {
+	s := buckettest.New(t)
+	b := open(t, s, s.Key)
+	if days, err := b.DeletedRetention(t.Context(), "c/"); days != 0 || err != nil {
+		t.Errorf("without versioning: %d, %v", days, err)
+	}
+
+	s.Lock(time.Hour) // which implies versioning
+	const expiry = "<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays></NoncurrentVersionExpiration>"
+	const enabled = expiry + "<Status>Enabled</Status>"
+	for _, c := range []struct {
+		rule string
+		days int
+	}{
+		{"", bucket.Forever},
+		{enabled, 30},
+		{enabled + "<Filter><Prefix>c/</Prefix></Filter>", 30},
+		{enabled + "<Filter><Prefix>other/</Prefix></Filter>", bucket.Forever},
+		{enabled + "<Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>", bucket.Forever},
+		{expiry + "<Status>Disabled</Status>", bucket.Forever},
+	} {
+		s.Lifecycle(c.rule)
+		if days, err := b.DeletedRetention(t.Context(), "c/"); days != c.days || err != nil {
+			t.Errorf("%s: %d, %v", c.rule, days, err)
+		}
+	}
+
+	s.Deny(func(r *http.Request) bool { return r.URL.Query().Has("versioning") })
+	if _, err := b.DeletedRetention(t.Context(), "c/"); err == nil || !strings.Contains(fault.Public(err), "s3:GetBucketVersioning") {
+		t.Errorf("without the permission: %v", err)
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"muster/internal/security/tlspolicy"
 )
 
 // Try does all that the server does with a bucket, with a small file of its own, and tells of each step: did returns its error.
@@ -70,10 +72,9 @@ func (b *Bucket) connect(ctx context.Context, did func(step string, err error) e
 	if b.store.Scheme != "https" {
 		return nil
 	}
-	trust := b.trust.Clone()
-	trust.ServerName = b.store.Hostname()
-	_, err = b.place.Hub.TLS().Connect(ctx, c, trust)
-	return did("complete the TLS handshake with "+trust.ServerName, err)
+	link := tlspolicy.Link{Host: b.store.Hostname(), CAs: b.place.Authorities}
+	_, err = b.place.Hub.TLS().Connect(ctx, c, link)
+	return did("complete the TLS handshake with "+link.Host, err)
 }
 
 type memory struct{ *bytes.Reader }

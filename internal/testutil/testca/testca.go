@@ -40,19 +40,19 @@ func (ca *CA) Intermediate(name string) *CA {
 	return sub
 }
 
-// Issue returns a certificate for a DNS name and 127.0.0.1, without its chain.
-func (ca *CA) Issue(name string) tls.Certificate {
-	leaf, key := ca.sign(name, false)
+// Issue returns a certificate for a DNS name and 127.0.0.1, without its chain. Without usages, it allows all.
+func (ca *CA) Issue(name string, usages ...x509.ExtKeyUsage) tls.Certificate {
+	leaf, key := ca.sign(name, false, usages...)
 	return tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}
 }
 
-func (ca *CA) sign(name string, isCA bool) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (ca *CA) sign(name string, isCA bool, usages ...x509.ExtKeyUsage) (*x509.Certificate, *ecdsa.PrivateKey) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	ca.check(err)
 	ca.serial++
 	template := &x509.Certificate{SerialNumber: big.NewInt(ca.serial), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IsCA: isCA, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
+		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign | x509.KeyUsageCRLSign, ExtKeyUsage: usages}
 	if !isCA {
 		template.KeyUsage, template.DNSNames, template.IPAddresses = x509.KeyUsageDigitalSignature, []string{name}, []net.IP{net.IPv4(127, 0, 0, 1)}
 	}

@@ -87,7 +87,7 @@ func (o *Operator) understand(c adminapi.NewCertificate) (pair tls.Certificate, 
 	if err != nil {
 		return pair, out, err
 	}
-	ownCertificate := func(d string) bool { return o.p.OwnDomain != nil && o.p.OwnDomain(d) }
+	ownCertificate := func(d string) bool { return o.p.Certs != nil && o.p.Certs.Others(d) }
 	domains := slices.DeleteFunc(config.Domains(o.p.State), ownCertificate)
 	v := monitor.InspectKeyPair(&pair, c.File, domains, monitor.ExpiryDays.Get(o.p.State, 0), time.Now())
 	out = adminapi.CheckedCertificate{Certificate: adminapi.Certificate{For: "clients", File: c.File, Names: Names(pair.Leaf), NotAfter: pair.Leaf.NotAfter, Problem: v.Text, Notes: notes},
@@ -96,6 +96,7 @@ func (o *Operator) understand(c adminapi.NewCertificate) (pair tls.Certificate, 
 	if c.Node == "" { // one node's certificate need not name the others
 		out.Missing = slices.DeleteFunc(certs.Missing(pair.Leaf, o.certificateNames()), ownCertificate)
 	}
+	out.Notes = append(out.Notes, ClientAuthNotes(pair.Leaf, o.p.State, o.p.Certs)...)
 	chain, _ := certs.Chain(&pair)
 	for _, above := range chain[1:] {
 		out.Chain = append(out.Chain, adminapi.ChainMember{Name: cmp.Or(above.Subject.CommonName, above.Subject.String()), NotAfter: above.NotAfter})

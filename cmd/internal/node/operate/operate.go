@@ -22,6 +22,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
+	"muster/internal/security/certs"
 	"muster/internal/storage/forecast"
 	"muster/log"
 	"muster/monitor"
@@ -100,7 +101,7 @@ type Parts struct {
 	Certificates func() []adminapi.Certificate // that the node uses, that of clients first
 	Reload       func() error
 	Run          func(ctx context.Context, name string) (any, error) // an operation, without any input; nil: none can
-	OwnDomain    func(domain string) bool                            // it has a certificate of its own on this node; nil: none has
+	Certs        *certs.Set                                          // this node's certificates; may be nil
 	Figures      func(ctx context.Context) []adminapi.Figures        // asks all nodes
 	Seal         func(name, secret string) ([]byte, error)           // encrypts a secret for the log
 	NewToken     func(life time.Duration) (*log.Entry, pki.Token)

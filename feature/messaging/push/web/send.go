@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/outside"
 	"muster/internal/security/fips"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -79,7 +79,7 @@ func (ss *services) httpClient() *http.Client {
 	if authorities := ss.live().String(setAuthorities); ss.client == nil || authorities != ss.authorities {
 		transport := ss.transport
 		if transport == nil {
-			t := ss.hub.Transport(&tls.Config{RootCAs: ss.live().Pool(setAuthorities)})
+			t := ss.hub.Transport(tlspolicy.Link{CAs: authorities})
 			t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost = true, maxRequests
 			t.HTTP2 = &http.HTTP2Config{SendPingTimeout: requestTimeout}
 			transport = t
@@ -121,6 +121,9 @@ func (s *Sender) send(to *service, domain string, b *state.Browser, n *notificat
 	return err
 }
 
+// reasonHeaders explain a refusal that has no body, as those of Microsoft's service. The most specific is first.
+var reasonHeaders = []string{"X-WNS-Error-Description", "WWW-Authenticate", "X-WNS-Status"}
+
 // classify treats all errors but 404 and 410 as the service's, so that a wrong clock or a web filter raises the alarm.
 // A 401 must not suspend the service: it may concern one subscription.
 func classify(res *http.Response, endpoint string) error {
@@ -129,7 +132,11 @@ func classify(res *http.Response, endpoint string) error {
 		return outside.Refused.Mark(errGone)
 	}
 	var detailed error
-	if reason := reasonOf(body, endpoint); reason != "" {
+	reason := reasonOf(body, endpoint)
+	for _, name := range reasonHeaders {
+		reason = cmp.Or(reason, reasonOf([]byte(res.Header.Get(name)), endpoint))
+	}
+	if reason != "" {
 		detailed = fmt.Errorf("HTTP status %d: %s", res.StatusCode, reason)
 	}
 	err := outside.FromStatus(res.StatusCode, res.Header, detailed)
@@ -148,8 +155,12 @@ func reasonOf(body []byte, endpoint string) string {
 	if strings.HasPrefix(text, "<") {
 		return ""
 	}
-	if id := path.Base(endpoint); len(id) >= minSecretID {
-		text = strings.ReplaceAll(text, id, "…")
+	_, token, _ := strings.Cut(endpoint, "?token=") // Microsoft's form of the ID
+	decoded, _ := url.QueryUnescape(token)
+	for _, id := range []string{path.Base(endpoint), token, decoded} {
+		if len(id) >= minSecretID {
+			text = strings.ReplaceAll(text, id, "…")
+		}
 	}
 	return shorten(text, maxReason)
 }

@@ -37,3 +37,12 @@ func TestRefusalHasReason(t *testing.T) {
 		}
 	}
 }
+
+func TestReasonInHeader(t *testing.T) {
+	res := &http.Response{StatusCode: http.StatusBadRequest, Header: http.Header{}, Body: http.NoBody}
+	res.Header.Set("X-WNS-STATUS", "dropped")
+	res.Header.Set("X-WNS-ERROR-DESCRIPTION", "Bad channel secret/id")
+	if err := classify(res, "https://push.test/w/?token=secret%2fid"); err.Error() != "HTTP status 400: Bad channel …" {
+		t.Error(err)
+	}
+}

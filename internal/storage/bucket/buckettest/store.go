@@ -40,6 +40,7 @@ type Store struct {
 
 	lockPeriod time.Duration        // 0: no Object Lock
 	locks      map[string]time.Time // by key
+	lifecycle  string
 }
 
 type object struct {
@@ -145,6 +146,14 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, "BadDigest")
 	case query.Has("location"):
 		answer(w, `<LocationConstraint xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></LocationConstraint>`)
+	case query.Has("versioning") && s.lockPeriod > 0:
+		answer(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	case query.Has("versioning"):
+		answer(w, "<VersioningConfiguration/>")
+	case query.Has("lifecycle") && s.lifecycle == "":
+		refuse(w, http.StatusNotFound, "NoSuchLifecycleConfiguration")
+	case query.Has("lifecycle"):
+		answer(w, "<LifecycleConfiguration><Rule>"+s.lifecycle+"</Rule></LifecycleConfiguration>")
 	case key == "":
 		s.list(w, query.Get("prefix"), query.Has("uploads"))
 	case query.Has("retention"):
@@ -253,6 +262,13 @@ func (s *Store) Lock(period time.Duration) {
 	if s.locks == nil {
 		s.locks = map[string]time.Time{}
 	}
+}
+
+// Lifecycle sets the XML content of the bucket's lifecycle rule, which the store reports and does not apply.
+func (s *Store) Lifecycle(rule string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lifecycle = rule
 }
 
 // LockedUntil returns the end of an object's lock.
