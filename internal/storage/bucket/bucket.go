@@ -93,9 +93,6 @@ func Open(p Place) (*Bucket, error) {
 	if err != nil {
 		return nil, &fault.Error{Code: fault.NotAcceptable, Op: "bucket.open", Subject: p.Address, Text: "invalid S3 bucket URL: " + err.Error(), Err: err}
 	}
-
-	// The library would rewrite Amazon's names to dual-stack ones, which bypass the private DNS of a VPC endpoint.
-	b.core.SetS3EnableDualstack(strings.Contains(store.Host, "dualstack."))
 	return b, nil
 }
 
