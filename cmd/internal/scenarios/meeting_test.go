@@ -2,10 +2,12 @@ package scenarios_test
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/router"
 )
@@ -22,7 +24,7 @@ func TestMeetingTokens(t *testing.T) {
 		}))
 		defer w.close()
 		for _, line := range []string{"users alice bob carol", "home alice 1", "home bob 2", "online alice/pc", "online bob/pc", "online carol/pc",
-			"set calls.meeting_url https://meet.test/{id}", "set calls.meeting_token jitsi"} {
+			"set calls.meeting_url https://meet.test/{id}", "set calls.meeting_token jitsi", "set calls.meeting_token_lifetime 4h"} {
 			w.step(line)
 		}
 		m := &mucRig{world: w, t: t, room: roomAt(t, w, 3)}
@@ -44,6 +46,12 @@ func TestMeetingTokens(t *testing.T) {
 				claims, _ := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
 				id, _, _ := strings.Cut(strings.TrimPrefix(link, "https://meet.test/"), "?")
 				m.has(string(claims), `"id":"`+who+`@example.com"`, `"room":"`+id+`"`)
+
+				var times struct{ Exp int64 }
+				err := json.Unmarshal(claims, &times)
+				if left := time.Until(time.Unix(times.Exp, 0)); err != nil || left.Round(time.Minute) != 4*time.Hour {
+					t.Fatalf("the token is valid for %s: %v", left, err)
+				}
 			}
 		}
 

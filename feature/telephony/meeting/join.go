@@ -31,6 +31,8 @@ const (
 var (
 	tokenService = config.Enum("calls.meeting_token", noToken, []string{noToken, galene, jitsi}, config.Cluster,
 		"Type of meeting service for which a user who opens a meeting link gets a signed token (JWT): galene or jitsi. Requires the secret meeting. none: the service controls who joins.")
+	tokenLifetime = config.Duration("calls.meeting_token_lifetime", 10*time.Minute, time.Minute, 24*time.Hour, config.Cluster,
+		"Lifetime of a meeting token. Jitsi Meet checks the token at each reconnection, so it should outlast a meeting there. A user who has lost access can rejoin that meeting for this long.")
 	sealInQuery = regexp.MustCompile(`(?:^|&)` + sealParameter + `=([0-9a-f]+)$`)
 )
 
@@ -155,7 +157,10 @@ func (f *Feature) join(ctx context.Context, in *joinRequest) (*Link, error) {
 		if err != nil {
 			return nil, err
 		}
-		personal, err := withToken(service, key, *meeting, u, account.DisplayName, time.Now())
+
+		now := time.Now()
+		expires := now.Add(f.r.Live().Duration(tokenLifetime))
+		personal, err := withToken(service, key, *meeting, u, account.DisplayName, now, expires)
 		return &Link{personal}, err
 	}
 	return &Link{in.URL}, nil

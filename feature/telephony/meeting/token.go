@@ -24,10 +24,8 @@ const (
 
 const (
 	issuer        = "muster"
-	tokenLifetime = 10 * time.Minute // Galène checks it when the user joins, which follows its device dialog
-	jitsiLifetime = 4 * time.Hour    // Jitsi checks it again at each reconnection, so it must outlast the meeting
-	clockSkew     = time.Minute      // by which the service's clock may be behind
-	galeneKeySize = 32               // bytes; Galène accepts no other HS256 key
+	clockSkew     = time.Minute // by which the service's clock may be behind
+	galeneKeySize = 32          // bytes; Galène accepts no other HS256 key
 )
 
 // signingKey returns the HS256 key for a secret, which is written as in the service's configuration.
@@ -57,8 +55,8 @@ func hasMeetingID(template string) bool {
 }
 
 // withToken returns a meeting's URL with a token that admits one user to that meeting only.
-func withToken(service string, key []byte, meeting url.URL, u jid.JID, displayName string, now time.Time) (string, error) {
-	claims := jwt.MapClaims{"iss": issuer, "iat": now.Add(-clockSkew).Unix(), "exp": now.Add(tokenLifetime).Unix()}
+func withToken(service string, key []byte, meeting url.URL, u jid.JID, displayName string, now, expires time.Time) (string, error) {
+	claims := jwt.MapClaims{"iss": issuer, "iat": now.Add(-clockSkew).Unix(), "exp": expires.Unix()}
 	parameter := "jwt"
 	if service == galene {
 		parameter, meeting.Path, meeting.RawPath = "token", strings.TrimSuffix(meeting.Path, "/")+"/", ""
@@ -66,7 +64,6 @@ func withToken(service string, key []byte, meeting url.URL, u jid.JID, displayNa
 		claims["sub"] = strings.ReplaceAll(u.String(), `\`, "%") // Galène refuses the backslashes of XEP-0106
 		claims["permissions"] = []string{"present", "message"}
 	} else {
-		claims["exp"] = now.Add(jitsiLifetime).Unix()
 		tenant, room := path.Split(strings.ToLower(strings.Trim(meeting.EscapedPath(), "/")))
 		claims["aud"], claims["room"] = jitsi, strings.ReplaceAll(room, "*", "%2a") // "*" would mean every room
 		claims["sub"] = cmp.Or(strings.Trim(tenant, "/"), "*")                      // the service's XMPP domain need not be its host name

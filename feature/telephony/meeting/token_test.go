@@ -17,10 +17,10 @@ import (
 func TestTokens(t *testing.T) {
 	raw := strings.Repeat("k", galeneKeySize)
 	secrets := map[string]string{galene: base64.RawURLEncoding.EncodeToString([]byte(raw)), jitsi: raw}
-	const times, ann = `"iat":940,"iss":"muster",`, `"context":{"user":{"id":"o\\27hara@example.com","name":"Ann"}},"exp":15400,`
+	const times, ann = `"exp":1600,"iat":940,"iss":"muster",`, `"context":{"user":{"id":"o\\27hara@example.com","name":"Ann"}},`
 	for _, c := range []struct{ service, link, prefix, claims string }{
 		{galene, "https://meet.test:8443/group/chat/x", "https://meet.test:8443/group/chat/x/?token=",
-			`{"aud":"https://meet.test:8443/group/chat/x/","exp":1600,` + times + `"permissions":["present","message"],"sub":"o%27hara@example.com"}`},
+			`{"aud":"https://meet.test:8443/group/chat/x/",` + times + `"permissions":["present","message"],"sub":"o%27hara@example.com"}`},
 		{jitsi, "https://meet.test/Abc?lang=de#config.a=1", "https://meet.test/Abc?lang=de&jwt=", `{"aud":"jitsi",` + ann + times + `"room":"abc","sub":"*"}`},
 		{jitsi, "https://meet.test/Sales/%2A", "https://meet.test/Sales/%2A?jwt=", `{"aud":"jitsi",` + ann + times + `"room":"%2a","sub":"sales"}`},
 	} {
@@ -29,7 +29,7 @@ func TestTokens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		personal, err := withToken(c.service, key, *meeting, jid.MustParse(`o\27hara@example.com`), "Ann", time.Unix(1000, 0))
+		personal, err := withToken(c.service, key, *meeting, jid.MustParse(`o\27hara@example.com`), "Ann", time.Unix(1000, 0), time.Unix(1600, 0))
 		rest, ok := strings.CutPrefix(personal, c.prefix)
 		token, fragment, _ := strings.Cut(rest, "#")
 		if err != nil || !ok || fragment != meeting.Fragment {
