@@ -98,6 +98,7 @@ func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection 
 		} else {
 			rejection = stanza.FromFault(err)
 		}
+		c.r.noteRejected(s.Message, rejection, true)
 		done(c, nil, rejection)
 	})
 }

@@ -20,3 +20,14 @@ func (c *Ctx) Stopped(p *stanza.Packet, by Stopper) {
 		fn(c, p, by)
 	}
 }
+
+// OnRejected registers fn to run whenever a filter rejects a message: an admission filter, or else an outbound filter.
+func (g *Registry) OnRejected(fn func(p *stanza.Packet, why *stanza.Error, admission bool)) {
+	g.onRejected = fn
+}
+
+func (r *Router) noteRejected(p *stanza.Packet, why *stanza.Error, admission bool) {
+	if fn := r.reg.onRejected; fn != nil && p.Kind == stanza.KindMessage {
+		fn(p, why, admission)
+	}
+}

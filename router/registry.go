@@ -99,6 +99,7 @@ type Registry struct {
 	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls             []func(Walls)
 	onStopped           func(*Ctx, *stanza.Packet, Stopper)
+	onRejected          func(p *stanza.Packet, why *stanza.Error, admission bool)
 	presenceFilters     []Filter
 	inboundFilters      []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut         []func(*Ctx, *stanza.Packet) bool

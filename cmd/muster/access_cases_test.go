@@ -166,7 +166,19 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	r.must("compliance.export", object{"format": "csv", "text": "record"})
 	rule := object{"scope": "domain", "name": "x.test", "period": "7y"}
 
+	const advised = "presence.auto_approve"
+	advice, unsetAdvised := object{"body": object{"names": []string{advised}}}, first("settings.reset", object{"name": advised})
+	onAdvice := func(verb string, before prepare) []accessCase {
+		return []accessCase{{in: advice, cli: "recommendation " + verb + " " + advised,
+			web: "POST recommendations/" + verb + "?name=" + advised, prepare: before}}
+	}
+
 	return map[string][]accessCase{
+		"recommendation.apply":   onAdvice("apply", unsetAdvised),
+		"recommendation.dismiss": onAdvice("dismiss", both(unsetAdvised, first("recommendation.restore", advice))),
+		"recommendation.list":    {{cli: "checklist", web: "GET recommendations", shows: advised}},
+		"recommendation.restore": onAdvice("restore", first("recommendation.dismiss", advice)),
+
 		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
 		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
 		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
@@ -347,7 +359,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"login.unlock": {{in: object{"subject": alice}, cli: "login unlock " + alice, web: "POST logins?subject=" + alice, noop: true}},
 		"message.announce": {{xmpp: "announce?subject=Tonight&announcement=Restart", web: "POST announcements/new?subject=Tonight&body=Restart", prepare: func(*accessCase) { headlines = online.headlines.Load() },
 			effect: func() bool { return online.headlines.Load() > headlines }}},
-		"message.trace": {{in: object{"body": ofAlice}, cli: "message trace " + alice, shows: bob}},
+		"message.trace": {{in: object{"body": ofAlice}, cli: "message trace " + alice, web: "GET messages/trace?user=alice", shows: bob}},
 		"message.send": {{in: object{"bot": bot, "to": bob, "text": "built"}, prepare: both(withBot, func(*accessCase) { botMessages = queuedForBob() }),
 			effect: func() bool { return queuedForBob() > botMessages }}},
 
@@ -378,6 +390,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"phone.line":       {{in: object{"user": alice, "number": "8001"}, prepare: first("phone.line", ofAlice)}},
 		"phone.password":   {{in: ofAlice, noop: true, shows: r.must("phone.password", ofAlice)["password"].(string)}},
 		"phone.rotate":     {{in: ofCarol, prepare: freshCarol}},
+		"presence.trace":   {{in: object{"watcher": bob, "contact": alice}, web: "GET presence/trace?watcher=bob&contact=alice", shows: "desk"}},
 		"presence.explain": {{in: ofAlice, shows: "desk"}},
 		"presence.list":    {{shows: alice}},
 		"presence.override": {{in: object{"user": alice, "state": "away", "note": "dentist"}, prepare: first("presence.override", object{"user": alice, "state": "automatic"}),

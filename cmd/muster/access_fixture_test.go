@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -172,6 +173,8 @@ type xmppSession struct {
 	answers   chan *stanza.Packet
 	ended     atomic.Bool
 	headlines atomic.Int64
+	message   atomic.Pointer[stanza.Packet] // the last one
+	available sync.Map                      // full JID → whether its last presence was available
 }
 
 // Asleep hides the embedded method, which asks the sink.
@@ -189,6 +192,12 @@ func (r *accessRig) bind(user string) *xmppSession {
 func (s *xmppSession) Deliver(p *stanza.Packet) error {
 	if p.Kind == stanza.KindIQ && p.ID == "q" {
 		s.answers <- p
+	}
+	if p.Kind == stanza.KindMessage {
+		s.message.Store(p)
+	}
+	if p.Kind == stanza.KindPresence {
+		s.available.Store(p.From.String(), p.Type == "")
 	}
 	if p.Type == stanza.TypeHeadline && p.From.IsDomain() {
 		s.headlines.Add(1)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/edges/http/adminapi"
 	"muster/feature/operations/checklist"
 	"muster/monitor/health"
 )
@@ -28,10 +29,17 @@ func (c *checklistListCmd) Run(a *app) error {
 	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/checklist.list", struct{}{}, &list); err != nil {
 		return err
 	}
+
+	recommended := a.recommendations()
 	if c.JSON {
-		return printJSON(a.out, list)
+		return printJSON(a.out, struct {
+			checklist.List
+			Recommendations []adminapi.Recommendation `json:"recommendations,omitzero"`
+		}{list, recommended})
 	}
+
 	printChecklist(a.out, list.Items, true)
+	printRecommendations(a.out, recommended)
 	return nil
 }
 

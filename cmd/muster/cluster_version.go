@@ -58,5 +58,6 @@ func (versionRaiseCmd) Run(a *app) error {
 		return err
 	}
 	fmt.Fprintf(a.out, "cluster version %d is in force\n", v.Version)
+	printRecommendations(a.errs, a.recommendations())
 	return nil
 }

@@ -131,13 +131,21 @@ func (c *userShowCmd) Run(a *app) error {
 	fmt.Fprintf(a.out, "%s\n  name      %s\n  e-mail    %s\n  IM        %s\n  presence  %s\n  admin     %s\n  created   %s\n  home      %s\n  backup    %s\n  sessions  %d\n",
 		u.JID, orDash(u.DisplayName), describeEmail(u), yes(u.IM), yes(u.Presence), yes(u.Admin), clock(u.Created), orDash(u.Home), orDash(u.Backup), len(u.Sessions))
 	for _, s := range u.Sessions {
-		fmt.Fprintf(a.out, "    %s on %s since %s, priority %s\n", s.JID, s.Node, clock(s.Since), strconv.Itoa(s.Priority))
+		fmt.Fprintf(a.out, "    %s on %s since %s, priority %s\n", sessionName(s.Client, s.JID), s.Node, clock(s.Since), strconv.Itoa(s.Priority))
 	}
 	showPhones(a.out, u.Phones)
 	if u.Access != nil {
 		showAccess(a.out, u)
 	}
 	return nil
+}
+
+// sessionName names a session by its client, if that is known.
+func sessionName(client, full string) string {
+	if client == "" {
+		return full
+	}
+	return oneLine(client) + " (" + full + ")"
 }
 
 // showPhones lists what the call manager knows of a user's phones.

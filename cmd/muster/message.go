@@ -9,9 +9,10 @@ import (
 
 	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
-	"muster/feature/messaging/message"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/internal/model/tracing"
+	"muster/internal/operation"
 )
 
 type messageCmd struct {
@@ -21,7 +22,9 @@ type messageCmd struct {
 }
 
 type messageTraceCmd struct {
-	Of    string        `arg:"" name:"id|user" help:"JID of a user, or a message ID (stanza id attribute, origin-id or stanza-id)."`
+	Of    string        `arg:"" name:"id|user" help:"Name or JID of a user, or a message ID (stanza id attribute, origin-id or stanza-id)."`
+	With  string        `arg:"" optional:"" help:"Only messages exchanged with this user."`
+	ID    bool          `help:"Read the argument as a message ID, even if it is also a user's name."`
 	Since time.Duration `default:"24h" help:"How far back to search for a user's messages."`
 	At    string        `help:"Search 15 minutes before and after this time instead: 15:04 (today) or 2006-01-02T15:04."`
 	Limit int           `default:"50" help:"Maximum number of recent messages."`
@@ -30,10 +33,13 @@ type messageTraceCmd struct {
 
 // Run shows where messages went.
 func (c *messageTraceCmd) Run(a *app) error {
-	q := tracing.TraceQuery{Since: time.Now().Add(-c.Since), Limit: c.Limit}
-	if strings.Contains(c.Of, "@") {
-		q.User = c.Of
-	} else {
+	user, err := c.user(a)
+	if err != nil {
+		return err
+	}
+
+	q := tracing.TraceQuery{User: user, With: c.With, Since: time.Now().Add(-c.Since), Limit: c.Limit}
+	if user == "" {
 		q.ID = c.Of
 	}
 	if c.At != "" {
@@ -56,17 +62,52 @@ func (c *messageTraceCmd) Run(a *app) error {
 	if len(got.Messages) == 0 {
 		fmt.Fprintln(a.out, foundNothing(&q))
 	}
+	if got.More {
+		fmt.Fprintln(a.out, "older messages are left out: raise --limit, or use --at")
+	}
 	if len(got.Missing) > 0 {
 		fmt.Fprintln(a.out, "no answer from "+strings.Join(got.Missing, ", ")+": its records are missing")
 	}
 	return nil
 }
 
+// user returns the JID that the argument stands for; "" if it is a message ID.
+func (c *messageTraceCmd) user(a *app) (string, error) {
+	switch {
+	case c.ID:
+		return "", nil
+	case c.With != "" || strings.Contains(c.Of, "@"):
+		return a.address(c.Of)
+	}
+
+	domains, err := call(a, operate.DomainList, operation.None{})
+	if err != nil {
+		return "", err
+	}
+	for _, domain := range domains {
+		name, invalid := jid.New(c.Of, domain, "")
+		if invalid != nil || name.Local == "" {
+			break
+		}
+
+		_, err := call(a, operate.UserShow, adminapi.ByUser{User: name.String()})
+		if err == nil {
+			return a.address(c.Of)
+		}
+		if !fault.Is(err, fault.NotFound) {
+			return "", err
+		}
+	}
+	return "", nil
+}
+
 // foundNothing says what it means that there is nothing to show.
 func foundNothing(q *tracing.TraceQuery) string {
 	switch {
 	case q.User == "":
-		return "no such message: the cluster never accepted it, or it was deleted and its trace has expired"
+		return "no such message or user: an ID is found only while its message is recent; search by the sender's JID instead"
+	case q.With != "":
+		return "no messages between " + q.User + " and " + q.With + " were found in this period; change it with --since or --at"
 	case q.Until.IsZero():
 		return q.User + " has sent and received no messages since " + clock(q.Since) + "; use --since to search further back"
 	}
@@ -96,39 +137,34 @@ func way(t *tracing.Trace) string {
 	if t.FromPeer != "" {
 		b.WriteString("    the sender is on the peer cluster " + t.FromPeer + "\n")
 	}
-	bounced := false
-	for _, s := range t.Steps {
-		if bounced && s.What == message.Confirmed {
-			continue // its removal from the queue
-		}
-		bounced = bounced || s.What == message.Refused && s.Number != 0 || s.What == message.ReturnedByPeer
+	for _, s := range t.ShownSteps() {
 		fmt.Fprintf(&b, "    %s  %s at %s", clock(s.At), s.What, s.Node)
 		if s.Client != "" {
-			b.WriteString(" to " + s.Client)
+			b.WriteString(" to " + sessionName(s.ClientName, s.Client))
 		}
 		if s.Reason != "" {
 			b.WriteString(": " + s.Reason)
 		}
 		b.WriteByte('\n')
 	}
-	switch {
-	case bounced:
-		b.WriteString("    bounced: it could not be delivered, and the sender was sent an error\n")
-	case t.Waits && t.ToPeer != "":
-		b.WriteString("    queued: the peer cluster " + t.ToPeer + " has not acknowledged it\n")
-	case t.Waits:
-		b.WriteString("    queued: no client of the recipient has acknowledged it\n")
-	case t.Kept && len(t.Steps) == 0:
-		b.WriteString("    no longer queued: it was delivered or bounced, and its trace has expired\n")
-	case t.ToPeer != "" && (t.Kept || t.Gone):
-		b.WriteString("    forwarded to the peer cluster " + t.ToPeer + ": trace it there to see its delivery\n")
-	case t.Kept:
-		b.WriteString("    delivered: a client of the recipient received it or can fetch it from the archive\n")
-	case t.Gone:
-		b.WriteString("    deleted: by retention limits, or delivered and not archived\n")
-	}
+	b.WriteString("    " + outcomeOf(t) + "\n")
 	if len(t.Archives) > 0 {
 		b.WriteString("    in the archive of " + strings.Join(t.Archives, " and ") + "\n")
 	}
 	return b.String()
+}
+
+func outcomeOf(t *tracing.Trace) string {
+	return map[tracing.Outcome]string{
+		tracing.Rejected:     "rejected: the cluster did not accept it",
+		tracing.Bounced:      "bounced: it could not be delivered, and the sender was sent an error",
+		tracing.Queued:       "queued: no client of the recipient has acknowledged it",
+		tracing.QueuedPeer:   "queued: the peer cluster " + t.ToPeer + " has not acknowledged it",
+		tracing.QueuedRemote: "queued: the remote server has not taken it",
+		tracing.SentToPeer:   "forwarded to the peer cluster " + t.ToPeer + ": trace it there to see its delivery",
+		tracing.SentToRemote: "forwarded to the remote server: its delivery there is unknown",
+		tracing.Received:     "delivered: a client of the recipient received it or can fetch it from the archive",
+		tracing.Dequeued:     "no longer queued: it was delivered or bounced, and its trace has expired",
+		tracing.Deleted:      "deleted: by retention limits, or delivered and not archived",
+	}[t.Outcome()]
 }

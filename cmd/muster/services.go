@@ -131,19 +131,19 @@ func (c *sessionsListCmd) Run(a *app) error {
 			return err
 		}
 	}
-	got, err := call(a, operate.SessionsList, adminapi.ListSessions{User: user, Limit: c.Limit})
+	got, err := call(a, operate.SessionsList, adminapi.ListSessions{User: user, Limit: c.Limit, Clients: true})
 	if err != nil {
 		return err
 	}
 	if c.JSON {
 		return printJSON(a.out, got)
 	}
-	t := newTable(a.out, "SESSION", "NODE", "PRESENCE SINCE", "PRIORITY")
+	t := newTable(a.out, "SESSION", "NODE", "PRESENCE SINCE", "PRIORITY", "CLIENT")
 	for _, s := range got.Sessions {
-		t.row(s.JID, s.Node, clock(s.Since), fmt.Sprint(s.Priority))
+		t.row(s.JID, s.Node, clock(s.Since), fmt.Sprint(s.Priority), orDash(oneLine(s.Client)))
 	}
 	if got.More {
-		t.row("… and more: use --limit", "", "", "")
+		t.row("… and more: use --limit", "", "", "", "")
 	}
 	return t.flush()
 }

@@ -14,7 +14,7 @@ import (
 )
 
 type upgradeCmd struct {
-	Status upgradeStatusCmd `cmd:"" default:"withargs" help:"Show which node to upgrade next and whether it is safe to stop it now."`
+	Status upgradeStatusCmd `cmd:"" default:"withargs" help:"Show which node to upgrade next and whether it is safe to stop it now, and what is left to finish an upgrade."`
 }
 
 type upgradeStatusCmd struct {
@@ -30,10 +30,15 @@ func (c *upgradeStatusCmd) Run(a *app) error {
 		return err
 	}
 	next, found := planned(plan, plan.Next)
+	recommended := a.recommendations()
 	if c.JSON {
-		err = printJSON(a.out, plan)
+		err = printJSON(a.out, struct {
+			monitor.UpgradePlan
+			Recommendations []adminapi.Recommendation `json:"recommendations,omitzero"`
+		}{plan, recommended})
 	} else {
-		err = printUpgrade(a, plan, next)
+		err = printUpgrade(a, plan, next, len(recommended) > 0 && recommended[0].Raise)
+		printRecommendations(a.out, recommended)
 	}
 	if err == nil && c.Check && found && !next.Safe {
 		return &outcome{failedStatus, "it is not safe to stop " + next.Node + ": " + next.Reason}
@@ -53,8 +58,11 @@ func planned(plan monitor.UpgradePlan, node string) (monitor.UpgradeNode, bool) 
 	return plan.Nodes[i], true
 }
 
-func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode) error {
+func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode, raisePending bool) error {
+	sameRelease := plan.Next == "" || plan.Target == ""
 	switch {
+	case sameRelease && raisePending:
+		fmt.Fprintln(a.out, "All nodes run the same release, but the upgrade is not finished: run muster cluster version raise.")
 	case plan.Next == "":
 		fmt.Fprintf(a.out, "All nodes run release %s.\n", plan.Target)
 	case plan.Target == "":

@@ -10,7 +10,6 @@ import (
 	"muster/cmd/internal/simnode"
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
-	"muster/feature/messaging/message"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -78,7 +77,7 @@ func TestOperationsNameThePeer(t *testing.T) {
 		}
 		for _, trace := range got.Messages {
 			returned := slices.ContainsFunc(trace.Steps, func(s tracing.TraceStep) bool {
-				return s.What == message.ReturnedByPeer && strings.Contains(s.Reason, "resource-constraint")
+				return s.What == tracing.ReturnedByPeer && strings.Contains(s.Reason, "resource-constraint")
 			})
 			if returned != (trace.ID == "overflows") {
 				t.Errorf("trace: %+v", trace)

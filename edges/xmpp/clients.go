@@ -68,3 +68,18 @@ func (s *Server) Clients(account jid.JID) []Client {
 	}
 	return out
 }
+
+// ClientNames returns the names that the accounts' clients on this node gave at login, by full JID.
+func (s *Server) ClientNames(accounts map[jid.JID]bool) map[string]string {
+	names := map[string]string{}
+	for _, one := range s.sessionsWhere(func(account jid.JID) bool { return accounts[account] }) {
+		one.mu.Lock()
+		full := one.full
+		one.mu.Unlock()
+
+		if name := one.client.Load(); name != nil && *name != full.Resource {
+			names[full.String()] = *name
+		}
+	}
+	return names
+}

@@ -114,7 +114,12 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 
 // accepts reports whether a session's own rules and the walls let it receive a resource's presence.
 func accepts(c *router.Ctx, at *router.Attached, from jid.JID) bool {
-	return reach.Of(c).Check(c.Router(), reach.TagOf(at).Active, from, state.PresenceIn) == reach.None
+	return admits(c.Router(), reach.Of(c), reach.TagOf(at).Active, from)
+}
+
+// admits is accepts outside the watcher's actor. active is the session's active privacy list.
+func admits(r *router.Router, own *reach.Rules, active uint64, from jid.JID) bool {
+	return own.Check(r, active, from, state.PresenceIn) == reach.None
 }
 
 // deniedTo reports whether the subject's rules name this very resource of a watcher. Unavailable presence passes

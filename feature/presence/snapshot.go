@@ -73,6 +73,22 @@ func (f *Feature) Visible(client, resource jid.JID) bool {
 		!state.Blocked(reach.Load(r.State(), client).Blocked, resource)
 }
 
+// RowsSent implements composed.Delivery with the decisions of gather.
+func (f *Feature) RowsSent(contact, client jid.JID, active uint64) (sent []presencestore.Row) {
+	r := f.reg.Router()
+	if item, _ := rosterstate.Get(r.State(), client.Bare(), contact); r.IsLocal(client) && !item.Sub.HasTo() {
+		return nil
+	}
+
+	own := reach.Load(r.State(), client)
+	for _, row := range f.visibleRows(contact, client) {
+		if admits(r, &own, active, contact.WithResource(row.Resource)) {
+			sent = append(sent, row)
+		}
+	}
+	return sent
+}
+
 // visibleRows returns the rows of a contact that subscriptions, walls and the contact's lists let a watcher see.
 func (f *Feature) visibleRows(contact, watcher jid.JID) []presencestore.Row {
 	r := f.reg.Router()

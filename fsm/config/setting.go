@@ -48,6 +48,7 @@ type Declaration struct {
 	Common bool   `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
 
 	upgraded  string // the default on clusters that were created before the setting; "": the same
+	advice    *Advice
 	parse     func(value string) (any, error)
 	def       any
 	longSince log.ClusterVersion // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies

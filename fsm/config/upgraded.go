@@ -8,7 +8,8 @@ import (
 	"muster/log"
 )
 
-// A setting that changes existing behavior has two defaults, so that an upgrade changes nothing by itself.
+// Ten settings of cluster version 7 have two defaults, so that the upgrade to it changes nothing by itself. Do not add
+// to them: a new setting has one default, which keeps existing behavior, and uses Recommend for a better value.
 
 const sinceOrigin log.ClusterVersion = 7
 
@@ -38,6 +39,9 @@ func (s *IntSetting) OnUpgrade(value int64) *IntSetting {
 	s.d.upgraded = strconv.FormatInt(value, 10)
 	return s
 }
+
+// UpgradedDefault returns the value given to OnUpgrade; "" for a setting with one default.
+func (d *Declaration) UpgradedDefault() string { return d.upgraded }
 
 // DefaultOn returns the setting's default on a cluster.
 func (d *Declaration) DefaultOn(r fsm.Reader) string {

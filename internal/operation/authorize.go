@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,11 +21,11 @@ type Grantor interface {
 
 // Values of the struct tag `account`, which marks the input fields (string or []string) that name
 // target accounts. Only administrators may run a change or a sensitive read on another privileged account.
+// A name without a domain is completed by CompleteUser.
 const (
-	targetJID   = ""      // a JID
-	targetShort = "short" // a JID whose domain may be omitted if the cluster has only one
-	targetOrIP  = "or-ip" // a JID or an IP address
-	targetAny   = "any"   // a JID that needs no protection: the operation cannot affect access to the account
+	targetJID  = ""      // a JID
+	targetOrIP = "or-ip" // a JID or an IP address
+	targetAny  = "any"   // a JID that needs no protection: the operation cannot affect access to the account
 )
 
 type targetField struct {
@@ -39,7 +40,7 @@ func targetFields(name string, in reflect.Type) (all []targetField) {
 		if !ok {
 			continue
 		}
-		if !slices.Contains([]string{targetJID, targetShort, targetOrIP, targetAny}, kind) || f.Type != reflect.TypeFor[string]() && f.Type != reflect.TypeFor[[]string]() {
+		if !slices.Contains([]string{targetJID, targetOrIP, targetAny}, kind) || f.Type != reflect.TypeFor[string]() && f.Type != reflect.TypeFor[[]string]() {
 			panic("operation: bad account tag on " + f.Name + " of " + name)
 		}
 		all = append(all, targetField{i, kind})
@@ -112,13 +113,11 @@ func (x *Executor) CheckTarget(ctx context.Context, account jid.JID) error {
 func (x *Executor) normalize(o Operation, in any) (accounts []jid.JID, malformed error) {
 	one := func(v reflect.Value, kind string) {
 		text := v.String()
-		if text == "" || kind == targetOrIP && !strings.Contains(text, "@") {
+		if _, err := netip.ParseAddr(text); text == "" || kind == targetOrIP && err == nil {
 			return
 		}
-		if kind == targetShort && !strings.Contains(text, "@") {
-			if domains := x.Domains(); len(domains) == 1 {
-				text += "@" + domains[0]
-			}
+		if !strings.Contains(text, "@") && x.Domains != nil {
+			text = CompleteUser(text, x.Domains())
 		}
 		account, ok := canonical(text)
 		if !ok {
@@ -141,6 +140,15 @@ func (x *Executor) normalize(o Operation, in any) (accounts []jid.JID, malformed
 		}
 	}
 	return accounts, malformed
+}
+
+// CompleteUser is how every command reads a user's name: the domain may be omitted if the cluster has only one.
+func CompleteUser(name string, domains []string) string {
+	name = strings.TrimSpace(name)
+	if name == "" || strings.Contains(name, "@") || len(domains) != 1 {
+		return name
+	}
+	return name + "@" + domains[0]
 }
 
 // canonical parses a user's JID. Operations parse the result again, which must not change it.

@@ -125,6 +125,7 @@ func Features(release string) []router.Feature {
 	nodes.UseComponents(federated)
 	rules, availability := blocking.New(), presence.New(pictures)
 	availability.UseRecorder(records.Recorder())
+	presences.UseDelivery(availability)
 	queue.OnSent(availability.Sent)
 	rules.OnRules(availability.ApplyRules)
 	adHoc := temporary.New(presences, nodes)

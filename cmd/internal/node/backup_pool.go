@@ -13,7 +13,12 @@ import (
 var deduplicateBackups = config.Bool("backup.deduplicate", true, config.Cluster,
 	"Whether stored full backups share unchanged database files (SSTables), so that each uploads only what changed. "+
 		"A stored .mbk file then needs the muster-files directory next to it; muster backup export creates a single file. "+
-		"Off by default on clusters created before release 1.7.").OnUpgrade(false)
+		"Off by default on clusters created before release 1.7.").OnUpgrade(false).
+	Recommend(config.Advice{
+		Benefit: "Full backups store only the database files that have changed.",
+		Consequence: "A copy of one stored .mbk file no longer restores. Copy the whole directory, or export a backup " +
+			"as a single file.",
+	})
 
 // SingleFile implements backups.Host.
 func (archivist) SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error) {

@@ -278,10 +278,11 @@ var open = []string{"GET /{$}", "GET static/{file}", "GET login", "POST login"}
 // everybody are the routes that each role may use; the others are for administrators alone, or for those of ofRole too.
 var (
 	everybody = []string{"GET {$}", "POST logout", "POST language", "GET totp", "POST totp", "POST totp/remove", "GET nodes", "GET nodes/{node}", "GET groups", "GET alarms", "GET checks", "GET reports", "POST reports", "GET reports/{name}", "GET reports/compare", "GET reports/saved/{id}", "GET settings",
-		"GET checklist", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
+		"GET checklist", "GET recommendations", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
 		operation.HelpDesk: {"GET users", "GET deleted-users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
-			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks"},
+			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks",
+			"GET messages/trace", "GET presence/trace"},
 		operation.Auditor: {"GET audit"},
 		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
 			"GET compliance/retention", "POST compliance/retention", "POST compliance/retention/cancel", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",

@@ -285,6 +285,7 @@ func (n *Node) start() (err error) {
 	n.background.Go(func() { n.detector.Run(n.ctx) })
 	n.group.Handle(drainRPC, n.serveDrain)
 	n.group.Handle(askLogins, n.serveLogins)
+	n.group.Handle(askClientNames, n.serveClientNames)
 	n.group.Handle(askTrace, n.serveTrace)
 	n.group.Handle(askFigures, n.serveFigures)
 	n.group.Handle(askHardening, n.serveHardening)

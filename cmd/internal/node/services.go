@@ -124,7 +124,7 @@ func (n *Node) Operator() *operate.Operator {
 		Run: n.run, OwnDomain: n.certs.Others, Figures: n.askAboutFigures, Seal: vault{n}.Seal,
 		NewToken: n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
 		Aliases: part[names.Index](n), PeerRosters: part[operate.PeerRosters](n),
-		Trace: n.traceMessages, Logger: n.logger, EndSessions: n.endSessions,
+		Trace: n.traceMessages, Logger: n.logger, EndSessions: n.endSessions, ClientNames: clientNamer{n}.ClientNames,
 		Open:           vault{n}.Open,
 		ServedDomains:  n.servedDomains,
 		MessageVersion: n.messageMachine.Version,

@@ -102,6 +102,9 @@ func (c *Client) unreachable(err error) error {
 	return &fault.Error{Code: code, Op: "admin.connect", Text: text, Err: err}
 }
 
+// ErrNoRoute is the cause of the error for a request that the node's release does not know.
+var ErrNoRoute = errors.New("no such route")
+
 // refused turns an error answer into the fault that the node reported.
 func refused(resp *http.Response, path string) error {
 	var e Error
@@ -111,5 +114,10 @@ func refused(resp *http.Response, path string) error {
 			return fault.New(c, "admin", strings.TrimPrefix(path, "/"), e.Text)
 		}
 	}
-	return fault.New(fault.Internal, "admin", path, "the node answered "+resp.Status)
+
+	unexplained := &fault.Error{Code: fault.Internal, Op: "admin", Subject: path, Text: "the node answered " + resp.Status}
+	if resp.StatusCode == http.StatusNotFound {
+		unexplained.Err = ErrNoRoute
+	}
+	return unexplained
 }

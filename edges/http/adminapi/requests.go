@@ -102,7 +102,7 @@ func (in *Body[T]) AuditSubject() string {
 	case NewCertificate:
 		return v.File + labeled("on", v.Node)
 	case tracing.TraceQuery:
-		return v.User + v.ID
+		return v.User + v.ID + labeled("with", v.With)
 	}
 	return ""
 }
@@ -146,6 +146,8 @@ type LoginPassword struct {
 type ListSessions struct {
 	User  string `query:"user" account:"" help:"Only sessions of this user."`
 	Limit int    `query:"limit" default:"1000" help:"Maximum number of sessions."`
+
+	Clients bool `json:",omitempty" query:"clients" help:"Ask the nodes for the client software of each session."`
 }
 
 // EndSessions selects the sessions to end.

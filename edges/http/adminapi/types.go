@@ -226,6 +226,7 @@ type Session struct {
 	Priority int       `json:"priority"`
 	Show     string    `json:"show,omitempty"`   // of its presence (RFC 6121 section 4.7.2.1); "": available
 	Status   string    `json:"status,omitempty"` // what the user says about it
+	Client   string    `json:"client,omitempty"` // its software, if that is known
 }
 
 // Sessions are the available sessions of the cluster as this node knows them.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"muster/edges/http/adminapi"
+	"muster/internal/model/tracing"
 	"muster/internal/operation"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -57,4 +58,10 @@ var (
 	opUserCreate           = operation.Refer[adminapi.Body[[]adminapi.NewUser], adminapi.Outcomes]("user.create")
 	opUserDelete           = operation.Refer[adminapi.ByUser, adminapi.Done]("user.delete")
 	opUserShow             = operation.Refer[adminapi.ByUser, adminapi.User]("user.show")
+
+	opMessageTrace          = operation.Refer[adminapi.Body[tracing.TraceQuery], tracing.Traces]("message.trace")
+	opRecommendationApply   = operation.Refer[adminapi.ChooseRecommendations, adminapi.Done]("recommendation.apply")
+	opRecommendationDismiss = operation.Refer[adminapi.ChooseRecommendations, adminapi.Done]("recommendation.dismiss")
+	opRecommendationList    = operation.Refer[operation.None, []adminapi.Recommendation]("recommendation.list")
+	opRecommendationRestore = operation.Refer[adminapi.ChooseRecommendations, adminapi.Done]("recommendation.restore")
 )

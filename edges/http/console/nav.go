@@ -26,6 +26,7 @@ var navigation = []navSection{
 		{"peers.title", "peers", "peer.status", []string{"features/peer", "do/peer."}},
 		{"nav.backups", "backups", "backup.list", []string{"do/backup."}},
 		{"nav.settings", "settings", "settings.list", nil},
+		{"system.recommendations", "recommendations", "recommendation.list", nil},
 	}},
 	{"users", "people", []navEntry{
 		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
@@ -43,6 +44,7 @@ var navigation = []navSection{
 	}},
 	{"messaging", "chat", []navEntry{
 		{"feature.room", "rooms", "room.list", []string{"features/room", "do/room."}},
+		{"trace.title", "messages/trace", "message.trace", nil},
 		{"announce.title", "announcements", opAnnounce, []string{"features/announcement", "do/announcement."}},
 		{"feature.webhook", "features/webhook", "webhook.list", []string{"do/webhook."}},
 		{"feature.bot", "features/bot", "bot.list", []string{"do/bot.", "do/message.send", "features/message"}},
@@ -54,6 +56,7 @@ var navigation = []navSection{
 	}},
 	{"presence", "phone", []navEntry{
 		{"feature.presence", "presence", "presence.list", []string{"features/presence", "do/presence."}},
+		{"do.presence.trace", "presence/trace", "presence.trace", nil},
 		{"feature.phone", "features/phone", "phone.password", []string{"do/phone."}},
 		{"do.calls.status", "do/calls.status", "calls.status", nil},
 		{"feature.endpoint", "features/endpoint", "endpoint.set", []string{"do/endpoint."}},

@@ -1,7 +1,9 @@
 package console
 
 import (
+	"html/template"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -14,9 +16,59 @@ type presencePage struct {
 
 	One *struct { // the user who was looked up
 		User, State, Shown, Why string
-		Inputs                  []struct{ Source, Name, State, Note, Since string }
+		Inputs                  []presenceSource
 	} `json:"-"`
 	States []string `json:"-"` // that an override can set
+}
+
+type presenceSource struct{ Source, Name, Client, State, Note, Since string }
+
+// composedPresence is the one presence that pages give for a user. State is "" if it is unknown.
+type composedPresence struct{ State, Shown, Why string }
+
+// Note returns the status text, if there is one.
+func (p composedPresence) Note() string {
+	if p.Shown == languages["en"].word("composed", p.State) {
+		return ""
+	}
+	return p.Shown
+}
+
+func (q *request) presenceOf(user string) composedPresence {
+	var list struct{ People []composedPresence }
+	if err := q.call("presence.list", map[string]any{"users": []string{user}}, &list); err != nil || len(list.People) == 0 {
+		return composedPresence{}
+	}
+	return list.People[0]
+}
+
+// Composed returns the symbol and the name of a composed presence.
+func (v *view) Composed(p composedPresence) template.HTML {
+	if p.State == "" {
+		return v.State("unknown", v.T("checklist.unknown"))
+	}
+	return v.State(v.ComposedIcon(p.State), v.W("composed", p.State))
+}
+
+type presenceTracePage struct {
+	Text, Watcher, Contact, Composed string
+
+	Direct   string `json:"sip_and_temporary"`
+	Inputs   []presenceSource
+	Sessions []struct {
+		Client, State, Why string
+		Sent               []string
+	}
+}
+
+// tracePresence shows the form, and its result once both users are given.
+func tracePresence(q *request) error {
+	var page *presenceTracePage
+	watcher, contact := strings.TrimSpace(q.FormValue("watcher")), strings.TrimSpace(q.FormValue("contact"))
+	if watcher != "" && contact != "" {
+		q.problem = q.call("presence.trace", map[string]any{"watcher": watcher, "contact": contact}, &page)
+	}
+	return q.page("presencetrace", page)
 }
 
 // showPresence lists the users who are not offline, or explains the composed presence of one.

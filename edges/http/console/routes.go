@@ -16,6 +16,11 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "checklist/dismiss", "checklist.dismiss", changeChecklist("checklist.dismiss")},
 		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist("checklist.restore")},
 
+		{"GET " + Root + "recommendations", "recommendation.list", showRecommendations},
+		{"POST " + Root + "recommendations/apply", "recommendation.apply", changeRecommendations(opRecommendationApply)},
+		{"POST " + Root + "recommendations/dismiss", "recommendation.dismiss", changeRecommendations(opRecommendationDismiss)},
+		{"POST " + Root + "recommendations/restore", "recommendation.restore", changeRecommendations(opRecommendationRestore)},
+
 		{"GET " + Root + "users", "user.list", listUsers},
 		{"GET " + Root + "users/new", "user.create", newUser},
 		{"POST " + Root + "users/new", "user.create", createUser},
@@ -82,6 +87,8 @@ func init() { // the handlers show links to one another
 		{"POST " + complianceRoot + "/exports/{id}/download", "compliance.download", downloadExport},
 		{"GET " + complianceRoot + "/audit", "compliance.audit", snapshot(showComplianceAudit)},
 
+		{"GET " + Root + "messages/trace", "message.trace", snapshot(traceMessages)},
+		{"GET " + Root + "presence/trace", "presence.trace", snapshot(tracePresence)},
 		{"GET " + Root + "presence", "presence.list", showPresence},
 		{"POST " + Root + "presence", "presence.override", overridePresence},
 		{"GET " + Root + addIntegrationPath, "settings.list", showAddIntegration},

@@ -28,9 +28,9 @@ const (
 type person struct {
 	adminapi.User
 	Role  operation.Role
-	Shown *adminapi.Session // the session that others see; nil: offline
-	Count int               // sessions that show presence
-	On    string            // the node that serves the user, if it is not the home
+	Shown composedPresence
+	Count int    // sessions that show presence
+	On    string // the node that serves the user, if it is not the home
 }
 
 type usersPage struct {
@@ -104,51 +104,31 @@ func (q *request) person(u user.User, nodes map[uint32]string) person {
 	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension()}, Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
 	if s, err := execute(q, opSessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
-		p.Count, p.Shown = len(s.Sessions), shown(s.Sessions)
+		p.Count = len(s.Sessions)
 	}
+	p.Shown = q.presenceOf(u.Name)
 	return p
-}
-
-// ranks are the values of <show/>, those that are most available first.
-var ranks = []string{"chat", "", "away", "xa", "dnd"}
-
-// shown returns the session that contacts are likely to see: that with the highest priority, and of those the most available one.
-func shown(all []adminapi.Session) *adminapi.Session {
-	if len(all) == 0 {
-		return nil
-	}
-	best := slices.MinFunc(all, func(a, b adminapi.Session) int {
-		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(slices.Index(ranks, a.Show), slices.Index(ranks, b.Show)), b.Since.Compare(a.Since))
-	})
-	return &best
 }
 
 // Presence is the icon of what a session shows.
 func (v *view) Presence(s *adminapi.Session) string {
-	if s == nil {
-		return "offline"
-	}
 	return map[string]string{"": "online", "chat": "online", "away": "away", "xa": "away", "dnd": "dnd"}[s.Show]
 }
 
 // Shows is its word.
 func (v *view) Shows(s *adminapi.Session) string {
-	if s == nil {
-		return v.T("presence.offline")
-	}
 	return v.T("presence." + cmp.Or(s.Show, "available"))
 }
 
 type userPage struct {
 	adminapi.User
 	Role     operation.Role
-	Shown    *adminapi.Session
 	On       string
 	Open     []openSession
 	Contacts []contact
 	Refused  bool // the reader may not see contacts
 	Visits   []adminapi.Visit
-	One      struct{ State, Shown, Why string } // the presence that is composed of everything
+	One      composedPresence
 	Limits   []limit
 	Mine     bool // the reader may change this account
 	Last     bool // it is the last administrator
@@ -177,7 +157,7 @@ type contact struct {
 	Subscription string   `json:"subscription"`
 	Asked        bool     `json:"asked"`
 	Requested    bool     `json:"requested"`
-	Shown        *adminapi.Session
+	Shown        composedPresence
 	Ours         bool // a user of the cluster
 }
 
@@ -192,7 +172,7 @@ func showUser(q *request) error {
 	if err != nil {
 		return err
 	}
-	page := userPage{User: u, Role: q.c.o.People.Role(u.JID), Shown: shown(u.Sessions), Mine: q.mayChange(u) == nil, Roles: givenRoles}
+	page := userPage{User: u, Role: q.c.o.People.Role(u.JID), Mine: q.mayChange(u) == nil, Roles: givenRoles}
 	_, page.On = homeOf(q.c.o.State, u.JID, q.nodeNames())
 	if one, ok := user.Get(q.c.o.State, u.JID); ok {
 		page.Last = user.IsLastAdmin(q.c.o.State, one)
@@ -211,9 +191,7 @@ func showUser(q *request) error {
 	for i := range list.Contacts {
 		c := &list.Contacts[i]
 		if c.Ours = user.Exists(q.c.o.State, c.Contact); c.Ours {
-			if s, err := execute(q, opSessionsList, adminapi.ListSessions{User: c.Contact, Limit: 100}); err == nil {
-				c.Shown = shown(s.Sessions)
-			}
+			c.Shown = q.presenceOf(c.Contact)
 		}
 	}
 	page.Contacts = list.Contacts
@@ -234,6 +212,7 @@ func about(o adminapi.Open, u adminapi.User) openSession {
 	for i, one := range u.Sessions {
 		if one.JID == u.JID+"/"+o.Resource {
 			s.Shown = &u.Sessions[i]
+			s.Client = cmp.Or(one.Client, s.Client)
 		}
 	}
 	return s

@@ -227,9 +227,7 @@ func (f *Feature) writeAssignments(ctx context.Context, profile string, users []
 
 // user resolves a JID, or a name without a domain if the cluster has only one.
 func (f *Feature) user(text string) (jid.JID, error) {
-	if domains := f.router.IMDomains(); len(domains) == 1 && !strings.Contains(text, "@") {
-		text += "@" + domains[0]
-	}
+	text = operation.CompleteUser(text, f.router.IMDomains())
 	u, err := jid.Parse(text)
 	if err == nil && !user.Exists(f.router.State(), u.Bare().String()) {
 		err = fault.New(fault.NotFound, "profile", text, "there is no user "+text)

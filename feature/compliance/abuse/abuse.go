@@ -110,7 +110,7 @@ func (f *Feature) said(r state.Report) []string {
 
 // Closed names a report.
 type Closed struct {
-	By       string `json:"by" arg:"" help:"JID of the reporting user."`
+	By       string `json:"by" arg:"" account:"any" help:"JID of the reporting user."`
 	Reported string `json:"reported" arg:"" help:"Reported JID."`
 }
 

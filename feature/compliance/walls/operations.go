@@ -73,7 +73,7 @@ type GroupName struct {
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
 	Group string   `json:"group" arg:"" help:"Name of the ethical wall group."`
-	Users []string `json:"users" arg:"" help:"JIDs of local or federated users."`
+	Users []string `json:"users" arg:"" account:"any" help:"JIDs of local or federated users."`
 }
 
 // names returns parties as administrators write them, with the present names of their groups.

@@ -137,10 +137,7 @@ func protection(g *compliance.Guard, names ...string) compliance.Reason {
 
 // complete normalizes a JID, whose domain may be omitted if the cluster has only one.
 func complete(r fsm.Reader, op, name string) (string, error) {
-	if domains := config.Domains(r); !strings.Contains(name, "@") && len(domains) == 1 {
-		name = strings.TrimSpace(name) + "@" + domains[0]
-	}
-	j, err := parseUser(op, strings.TrimSpace(name))
+	j, err := parseUser(op, operation.CompleteUser(name, config.Domains(r)))
 	return j.String(), err
 }
 

@@ -35,7 +35,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Rename is the input of user.rename.
 type Rename struct {
-	User string `json:"user" arg:"" account:"short" help:"Current JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"Current JID of the user."`
 	To   string `json:"to" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
 }
 

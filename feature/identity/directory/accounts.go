@@ -331,7 +331,7 @@ func (f *Feature) listSuspended(context.Context, *operation.None) (*SuspendedLis
 
 // Account is the input of directory.accept.
 type Account struct {
-	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {

@@ -122,7 +122,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Query says how far to go.
 type Query struct {
-	User     string `json:"user" arg:"" optional:"" account:"short" help:"User name to look up, or a JID if the cluster has several domains."`
+	User     string `json:"user" arg:"" optional:"" account:"" help:"User name to look up, or a JID if the cluster has several domains."`
 	Password string `json:"password" secret:"" help:"Also test a bind with the user's password."`
 }
 

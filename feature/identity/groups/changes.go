@@ -27,7 +27,7 @@ type Name struct {
 // Users is the input of usergroup.add and usergroup.remove.
 type Users struct {
 	Group string   `json:"group" arg:"" help:"Name or ID of the user group."`
-	Users []string `json:"users" arg:"" optional:"" account:"short" help:"JIDs of the users."`
+	Users []string `json:"users" arg:"" optional:"" account:"" help:"JIDs of the users."`
 }
 
 // Properties is the input of usergroup.set.
@@ -46,13 +46,7 @@ type Done struct {
 // parseUsers normalizes JIDs. A name without a domain requires a cluster with one IM domain.
 func parseUsers(r fsm.Reader, given []string) (names []string, err error) {
 	for _, text := range given {
-		if text = strings.TrimSpace(text); !strings.Contains(text, "@") {
-			domains := config.Domains(r)
-			if len(domains) != 1 {
-				return nil, fault.New(fault.BadRequest, "usergroup", text, "the cluster does not have exactly one domain: use the form name@domain")
-			}
-			text += "@" + domains[0]
-		}
+		text = operation.CompleteUser(text, config.Domains(r))
 		who, err := jid.Parse(text)
 		if err != nil || who.Local == "" || !who.IsBare() {
 			return nil, fault.New(fault.BadRequest, "usergroup", text, jid.ExplainUser(text))

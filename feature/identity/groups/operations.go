@@ -148,7 +148,7 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 
 // UserQuery is the input of usergroup.of.
 type UserQuery struct {
-	User  string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User  string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Group string `json:"group" arg:"" optional:"" help:"Name or ID of one user group to explain."`
 }
 

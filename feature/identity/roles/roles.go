@@ -83,7 +83,7 @@ var words = map[string]operation.Role{
 
 // Given is who has which role.
 type Given struct {
-	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Role string `json:"role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"Role to assign. A reader sees the cluster status, an auditor the audit log, and compliance the message content; help-desk manages users and logins. For full rights, use muster user admin."`
 }
 

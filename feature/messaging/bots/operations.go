@@ -50,7 +50,7 @@ type Done struct {
 
 // NewBot is the input of bot.create.
 type NewBot struct {
-	Bot  string `json:"bot" arg:"" account:"short" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
+	Bot  string `json:"bot" arg:"" account:"" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
 	Name string `json:"name" help:"Display name (default: the user name)."`
 }
 
@@ -71,7 +71,7 @@ func (f *Feature) createBot(ctx context.Context, in *NewBot) (*Done, error) {
 
 // BotName selects a bot.
 type BotName struct {
-	Bot string `json:"bot" arg:"" account:"short" help:"JID of the bot."`
+	Bot string `json:"bot" arg:"" account:"" help:"JID of the bot."`
 }
 
 // Token is the result of bot.token.
@@ -126,8 +126,8 @@ func (f *Feature) listBots(context.Context, *operation.None) (*BotList, error) {
 
 // Send is the input of message.send.
 type Send struct {
-	Bot  string `json:"bot" required:"" account:"short" help:"JID of the bot."`
-	To   string `json:"to" arg:"" help:"JID of a user or a room."`
+	Bot  string `json:"bot" required:"" account:"" help:"JID of the bot."`
+	To   string `json:"to" arg:"" account:"any" help:"JID of a user or a room."`
 	Text string `json:"text" arg:"" help:"Text of the message."`
 	Key  string `json:"key" help:"Idempotency key: repeating the request within 24 hours sends no second message."`
 }
@@ -148,8 +148,8 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 // NewWebhook is the input of webhook.create.
 type NewWebhook struct {
 	Name string `json:"name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
-	To   string `json:"to" required:"" help:"JID of a persistent room or a user of this cluster."`
-	Bot  string `json:"bot" required:"" account:"short" help:"JID of the bot account as which the webhook posts."`
+	To   string `json:"to" required:"" account:"any" help:"JID of a persistent room or a user of this cluster."`
+	Bot  string `json:"bot" required:"" account:"" help:"JID of the bot account as which the webhook posts."`
 }
 
 // Webhook is a new webhook.

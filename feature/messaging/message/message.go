@@ -19,6 +19,7 @@ import (
 	"slices"
 	"time"
 
+	bots "muster/feature/identity/bots/state"
 	"muster/feature/messaging/message/state"
 	"muster/feature/records/capture"
 	"muster/fsm"
@@ -26,6 +27,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/tracing"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -78,6 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
 	reg.NumberCopies(copyNumber)
 	reg.OnCall(askUndeliverable, f.onUndeliverable)
+	reg.OnRejected(f.rejected)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
 	f.setupRetention(reg)
@@ -94,7 +97,13 @@ func (f *Feature) Entry(c *router.Ctx, p *stanza.Packet) *log.Entry {
 // entryIfKept is Entry. enters: the message enters the cluster here, so it has no compliance record yet.
 func (f *Feature) entryIfKept(c *router.Ctx, p *stanza.Packet, enters bool) *log.Entry {
 	how := lasting(p)
-	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) || f.suppressed(c, p.To) {
+	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) {
+		return nil
+	}
+	if f.suppressed(c, p.To) {
+		if c.User() == p.To.Bare() { // the recipient's home decides
+			f.unkept(p, tracing.Refused, reasonNoOffline.Text())
+		}
 		return nil
 	}
 	return f.entry(c, p, how == archived && !furtherCopy(c, p), enters)
@@ -122,14 +131,16 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 		return true // it waits until the other server has it
 	case class != router.LocalJID || to.Local == "":
 	case !f.r.IsUser(to):
-		f.unkept(p, Refused, "there is no such user")
+		f.unkept(p, tracing.Refused, reasonNoUser.Text())
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
-		f.unkept(p, Left, "the addressed resource is offline, and the message cannot be delivered to another one")
+		f.unkept(p, tracing.Left, reasonNoResource.Text())
 	case !f.r.FilterPersisted(to, p).Passes():
 		if u, _ := user.Get(f.r.State(), to.String()); !u.Live() {
-			f.unkept(p, Refused, "the recipient's account is "+u.Status().String())
+			f.unkept(p, tracing.Refused, reasonInactive.Text(u.Status().String()))
+		} else if bots.BotID(f.r.State(), to.String()) != 0 {
+			f.unkept(p, tracing.Refused, reasonBot.Text())
 		} else {
-			f.unkept(p, Left, "the recipient blocks the sender")
+			f.unkept(p, tracing.Left, reasonBlocked.Text())
 		}
 	default:
 		return true

@@ -20,12 +20,11 @@ func (f *Feature) TraceSteps(q tracing.TraceQuery, node string) []tracing.TraceS
 	for _, number := range q.Numbers {
 		numbers[number] = true
 	}
-	of := func(address string) bool { return address == q.User || strings.HasPrefix(address, q.User+"/") }
 	events := f.journal.Find(func(e *Event) bool {
 		if e.Number != 0 && numbers[e.Number] {
 			return true
 		}
-		return e.From != "" && !e.At.Before(q.Since) && e.At.Before(q.Until) && (q.User != "" && (of(e.From) || of(e.To)) || q.ID != "" && e.ID == q.ID)
+		return e.From != "" && !e.At.Before(q.Since) && e.At.Before(q.Until) && selects(&q, e.From, e.To, e.ID)
 	})
 	out := []tracing.TraceStep{}
 	for _, e := range events[max(0, len(events)-20*q.Limit):] {
@@ -35,15 +34,40 @@ func (f *Feature) TraceSteps(q tracing.TraceQuery, node string) []tracing.TraceS
 	return out
 }
 
+// selects reports whether a query asks for a message, at whatever time.
+func selects(q *tracing.TraceQuery, from, to, id string) bool {
+	from, _, _ = strings.Cut(from, "/")
+	to, _, _ = strings.Cut(to, "/")
+	switch {
+	case q.ID != "":
+		return id == q.ID
+	case q.With == "":
+		return from == q.User || to == q.User
+	}
+
+	sent := from == q.User && to == q.With
+	received := from == q.With && to == q.User
+	return sent || received
+}
+
+// stored returns the messages of the log that a query asks for, and one more if its limit leaves some out.
+func (f *Feature) stored(q *tracing.TraceQuery) []state.Message {
+	r := f.r.Messages()
+	if q.ID != "" {
+		return state.Named(r, q.ID, func(m *state.Message) bool { return Bears(m, q.ID) }, traceLooked, q.Limit+1)
+	}
+
+	from, before := state.FirstSince(r, q.Since), state.FirstSince(r, q.Until)
+	if q.With != "" {
+		return state.Between(r, q.User, q.With, from, before, q.Limit+1)
+	}
+	return state.Of(r, q.User, from, before, q.Limit+1)
+}
+
 // Trace combines what the log knows of messages with the events that ask collects from the nodes' TraceSteps.
 func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (steps []tracing.TraceStep, missing []string)) tracing.Traces {
 	r := f.r.Messages()
-	var found []state.Message
-	if q.ID != "" {
-		found = state.Named(r, q.ID, func(m *state.Message) bool { return Bears(m, q.ID) }, traceLooked, q.Limit)
-	} else {
-		found = state.Of(r, q.User, state.FirstSince(r, q.Since), state.FirstSince(r, q.Until), q.Limit)
-	}
+	found := f.stored(&q)
 	ways := map[uint64]*tracing.Trace{}
 	var all []*tracing.Trace
 	for i := range found {
@@ -51,7 +75,17 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 		t := f.traceOf(m)
 		ways[m.Number], all, q.Numbers = t, append(all, t), append(q.Numbers, m.Number)
 	}
+
 	steps, missing := ask(q)
+	for _, s := range steps {
+		if s.Number != 0 && ways[s.Number] == nil && selects(&q, s.From, s.To, s.ID) {
+			q.Numbers = append(q.Numbers, s.Number)
+		}
+	}
+	if len(q.Numbers) > len(found) { // deliveries are found only by number, and no archive had these
+		steps, missing = ask(q)
+	}
+
 	slices.SortStableFunc(steps, func(a, b tracing.TraceStep) int { return cmp.Or(a.At.Compare(b.At), strings.Compare(a.Node, b.Node)) })
 	for _, s := range steps {
 		if t := returnedOf(all, s); t != nil {
@@ -60,8 +94,8 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 		}
 		t := ways[s.Number]
 		if t == nil || s.Number == 0 {
-			if s.From == "" {
-				continue // of a message that is not asked for
+			if s.From == "" || !selects(&q, s.From, s.To, s.ID) {
+				continue // of a message that is not asked for: nodes of earlier releases ignore With
 			}
 			t = &tracing.Trace{Time: s.At, From: s.From, To: s.To, ID: s.ID, Gone: s.Number != 0}
 			if m, ok := state.ByNumber(r, s.Number); ok && s.Number != 0 { // only the other party's archive has it
@@ -74,9 +108,12 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 		t.Steps = append(t.Steps, s)
 	}
 	slices.SortStableFunc(all, func(a, b *tracing.Trace) int { return a.Time.Compare(b.Time) })
-	out := tracing.Traces{Messages: []tracing.Trace{}, Missing: missing}
+	out := tracing.Traces{Messages: []tracing.Trace{}, Missing: missing, More: len(all) > q.Limit}
 	for _, t := range all[max(0, len(all)-q.Limit):] {
 		t.FromPeer, t.ToPeer = f.peerOf(t.From), f.peerOf(t.To)
+		if to, err := jid.Parse(t.To); err == nil {
+			t.Remote = t.ToPeer == "" && f.r.IsRemote(to)
+		}
 		out.Messages = append(out.Messages, *t)
 	}
 	return out
@@ -84,7 +121,7 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 
 // returnedOf returns the message that a peer cluster's bounce refers to by its ID; nil for any other step.
 func returnedOf(all []*tracing.Trace, s tracing.TraceStep) (latest *tracing.Trace) {
-	if s.What != ReturnedByPeer || s.ID == "" {
+	if s.What != tracing.ReturnedByPeer || s.ID == "" {
 		return nil
 	}
 	recipient, _, _ := strings.Cut(s.To, "/")

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
+	"muster/internal/model/tracing"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -15,17 +16,6 @@ import (
 const (
 	journalSize = 8192 // events; a busy node has them for minutes, a quiet one for days
 	journalText = 128  // bytes of a client's id that are remembered
-)
-
-// What happens to a message.
-const (
-	Accepted  = "accepted"                     // it stands in the log
-	Refused   = "refused"                      // its sender was told why not
-	Left      = "left to the recipient's node" // which refuses it, unless it knows better than the sender's
-	Delivered = "delivered"                    // it was sent to a client
-	Confirmed = "confirmed"                    // a client has it, or it was removed from what waits
-
-	ReturnedByPeer = "returned by the peer cluster" // which had accepted it
 )
 
 // Event is something that happened to a message on this node. It holds no text of messages.
@@ -41,30 +31,54 @@ type Event struct {
 
 // Journal remembers the latest events of a node, for administrators who look for a message.
 type Journal struct {
-	mu   sync.Mutex
-	ring []Event
-	next int
+	mu       sync.Mutex
+	recent   ring
+	failures ring // those that have left recent: nothing else records them, and a ticket comes hours later
+}
+
+// ring holds the last journalSize events.
+type ring struct {
+	events []Event
+	next   int
+}
+
+// oldest returns the event that the next one replaces; nil while there is room.
+func (r *ring) oldest() *Event {
+	if len(r.events) < journalSize {
+		return nil
+	}
+	return &r.events[r.next]
+}
+
+func (r *ring) add(e *Event) {
+	if len(r.events) < journalSize {
+		r.events = append(r.events, *e)
+		return
+	}
+	r.events[r.next] = *e
+	r.next = (r.next + 1) % journalSize
 }
 
 func (j *Journal) add(e Event) {
 	e.At = time.Now()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.ring) < journalSize {
-		j.ring = append(j.ring, e)
-		return
+
+	if old := j.recent.oldest(); old != nil && (old.Reason != "" || old.What == tracing.Refused) {
+		j.failures.add(old)
 	}
-	j.ring[j.next] = e
-	j.next = (j.next + 1) % journalSize
+	j.recent.add(&e)
 }
 
 // Find returns the events that match wants, in order.
 func (j *Journal) Find(match func(e *Event) bool) (out []Event) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i := range j.ring {
-		if e := &j.ring[(j.next+i)%len(j.ring)]; match(e) {
-			out = append(out, *e)
+	for _, r := range []*ring{&j.failures, &j.recent} {
+		for i := range r.events {
+			if e := &r.events[(r.next+i)%len(r.events)]; match(e) {
+				out = append(out, *e)
+			}
 		}
 	}
 	return out
@@ -88,9 +102,9 @@ func (f *Feature) Journal() *Journal { return &f.journal }
 
 // outcome notes what became of a message from a client.
 func (f *Feature) outcome(p *stanza.Packet, number uint64, err error) {
-	e := Event{What: Accepted, Number: number, From: p.From.String(), To: p.To.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)])}
+	e := Event{What: tracing.Accepted, Number: number, From: p.From.String(), To: p.To.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)])}
 	if err != nil {
-		e.What, e.Reason = Refused, fault.Public(err)
+		e.What, e.Reason = tracing.Refused, fault.Public(err)
 	}
 	f.journal.add(e)
 }
@@ -103,14 +117,14 @@ func (f *Feature) unkept(p *stanza.Packet, what, reason string) {
 // Delivered implements router.MessageStore.
 func (f *Feature) Delivered(p *stanza.Packet, to []*router.Attached) {
 	for _, at := range to {
-		f.journal.add(Event{What: Delivered, Number: p.Number, Client: at.JID.String()})
+		f.journal.add(Event{What: tracing.Delivered, Number: p.Number, Client: at.JID.String()})
 	}
 }
 
 // Acknowledged implements router.MessageStore: it has written what waits no longer.
 func (f *Feature) Acknowledged(t router.Acknowledged) {
 	for _, n := range t.Numbers {
-		f.journal.add(Event{What: Confirmed, Number: n, To: t.User.String()})
+		f.journal.add(Event{What: tracing.Confirmed, Number: n, To: t.User.String()})
 	}
 	f.taken.add(t)
 }

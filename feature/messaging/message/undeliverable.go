@@ -9,6 +9,7 @@ import (
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/tracing"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -69,7 +70,7 @@ func (f *Feature) onUndeliverable(c *router.Ctx, body []byte, reply func([]byte,
 
 // Bounced records for the message trace that an accepted message was returned to its sender.
 func (f *Feature) Bounced(p *stanza.Packet, reason string) {
-	f.journal.add(Event{What: Refused, Number: p.Number, From: p.From.String(), To: p.To.String(), Reason: reason})
+	f.journal.add(Event{What: tracing.Refused, Number: p.Number, From: p.From.String(), To: p.To.String(), Reason: reason})
 }
 
 // bounce returns a message to its sender and removes it from the user's offline queue.
@@ -96,6 +97,6 @@ func (f *Feature) NoteReturned(_ *router.Ctx, p *stanza.Packet) bool {
 	if text := failure.Find(stanza.NSStanzas, "text").Text(); text != "" {
 		reason += fmt.Sprintf(" (%.200q)", text)
 	}
-	f.journal.add(Event{What: ReturnedByPeer, From: p.To.String(), To: p.From.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)]), Reason: reason})
+	f.journal.add(Event{What: tracing.ReturnedByPeer, From: p.To.String(), To: p.From.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)]), Reason: reason})
 	return false
 }

@@ -225,7 +225,7 @@ func (f *Feature) show(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 // RoomNew describes a new room.
 type RoomNew struct {
 	Room        string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Owner       string `json:"owner" required:"" help:"JID of the owner."`
+	Owner       string `json:"owner" required:"" account:"any" help:"JID of the owner."`
 	Name        string `json:"name" help:"Display name of the room."`
 	Description string `json:"description" help:"Description of the room."`
 	MembersOnly bool   `json:"members_only" help:"Allow only members to join."`

@@ -57,7 +57,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Request is the input of user.move.
 type Request struct {
-	Users []string `json:"users" arg:"" account:"short" help:"JIDs of the users, at most 1000."`
+	Users []string `json:"users" arg:"" account:"" help:"JIDs of the users, at most 1000."`
 	To    string   `json:"to" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
 	Force bool     `json:"force" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
 }
@@ -153,7 +153,7 @@ func (f *Feature) askConsent(ctx context.Context, peerID string) error {
 
 // Cancellation is the input of move.cancel.
 type Cancellation struct {
-	Users []string `json:"users" arg:"" optional:"" account:"short" help:"JIDs of the users."`
+	Users []string `json:"users" arg:"" optional:"" account:"" help:"JIDs of the users."`
 	All   bool     `json:"all" help:"Cancel every move that can still be cancelled."`
 }
 
@@ -203,7 +203,7 @@ func (f *Feature) cancelOne(ctx context.Context, name string) error {
 
 // Filter is the input of move.status.
 type Filter struct {
-	User string `json:"user" arg:"" optional:"" account:"short" help:"JID of one user. Empty: all moves of the last 30 days."`
+	User string `json:"user" arg:"" optional:"" account:"" help:"JID of one user. Empty: all moves of the last 30 days."`
 }
 
 // Status is the result of move.status.

@@ -205,14 +205,12 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 // Query says how far to go.
 type Query struct {
-	User string `json:"user" arg:"" optional:"" account:"short" help:"User whose calendar to read. If omitted, only the connection is tested."`
+	User string `json:"user" arg:"" optional:"" account:"" help:"User whose calendar to read. If omitted, only the connection is tested."`
 }
 
 // account returns a user, whose domain may be left out where there is one.
 func (f *Feature) account(name string) (user.User, error) {
-	if domains := config.Domains(f.router.State()); !strings.Contains(name, "@") && len(domains) == 1 {
-		name += "@" + domains[0]
-	}
+	name = operation.CompleteUser(name, config.Domains(f.router.State()))
 	who, err := jid.Parse(name)
 	if err != nil {
 		return user.User{}, err
@@ -257,7 +255,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 
 // Choice is what is wanted for somebody.
 type Choice struct {
-	User     string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
 	Mailbox  string `json:"mailbox" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
 }

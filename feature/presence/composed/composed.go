@@ -60,6 +60,9 @@ type Feature struct {
 	peers   Peers
 	readers readerIndex
 
+	delivery Delivery
+	namer    ClientNamer // nil without a node
+
 	mu       sync.Mutex
 	changed  map[jid.JID]bool // users to look at again
 	working  bool
@@ -81,6 +84,7 @@ func (*Feature) Name() string { return "composed" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
+	f.namer = router.Part[ClientNamer](reg.Env())
 	reg.OnRow(func(c presencestore.Change) {
 		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) {
 			f.look(c.User)

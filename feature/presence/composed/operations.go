@@ -15,6 +15,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("presence.explain", operation.Reader, "Show a user's composed presence, its sources and the rule that decided it.", f.explain),
 		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the presence that users' contacts see. REST API clients can also subscribe to changes.", f.list), f.followPeople),
+		operation.Sensitive("presence.trace", operation.HelpDesk, "Show which presence of a contact a watcher is sent, and why.", f.trace),
 		operation.Change("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override),
 	}
 }
@@ -40,6 +41,7 @@ type Known struct {
 	State  State  `json:"state"`
 	Note   string `json:"note"`
 	Since  string `json:"since"`
+	Client string `json:"client,omitempty"` // the software of a session, if that is known
 }
 
 func (f *Feature) user(address string) (jid.JID, error) {
@@ -47,23 +49,35 @@ func (f *Feature) user(address string) (jid.JID, error) {
 	if err != nil {
 		return u, err
 	}
+	if u.Local == "" {
+		return u, fault.New(fault.NotFound, "presence", address, jid.ExplainUser(address))
+	}
 	if !f.router.IsUser(u.Bare()) {
 		return u, fault.New(fault.NotFound, "presence", address, "there is no user "+address)
 	}
 	return u.Bare(), nil
 }
 
-func (f *Feature) explain(_ context.Context, in *Who) (*Explained, error) {
+func (f *Feature) explain(ctx context.Context, in *Who) (*Explained, error) {
 	u, err := f.user(in.User)
 	if err != nil {
 		return nil, err
 	}
-	now := f.Of(u)
-	out := &Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: []Known{}}
-	for _, i := range f.Inputs(u) {
-		out.Inputs = append(out.Inputs, Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: i.Since.UTC().Format(time.RFC3339)})
+	return f.explained(u, f.clientNames(ctx, u)), nil
+}
+
+func (f *Feature) explained(u jid.JID, names clientNames) *Explained {
+	inputs, known := f.Inputs(u), []Known{}
+	for _, i := range inputs {
+		one := Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: i.Since.UTC().Format(time.RFC3339)}
+		if i.Kind == Client {
+			one.Client = names.of(u, i.Name)
+		}
+		known = append(known, one)
 	}
-	return out, nil
+
+	now := f.compose(names.rename(u, inputs))
+	return &Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: known}
 }
 
 // Chosen is a presence set by hand.

@@ -23,7 +23,7 @@ const (
 
 // People says whose presence is wanted.
 type People struct {
-	Users []string `json:"users" arg:"" optional:"" help:"JIDs of the users (default: all users who are not offline)."`
+	Users []string `json:"users" arg:"" optional:"" account:"any" help:"JIDs of the users (default: all users who are not offline)."`
 	After string   `json:"after" help:"Start the list after this JID, to get the next page."`
 	Limit int      `json:"limit" help:"Maximum number of users when no JIDs are given (default: 1000)."`
 }

@@ -41,7 +41,7 @@ func (f *Feature) Personal() []operation.Operation {
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 // Destination is the input of callcontrol.call.
@@ -51,7 +51,7 @@ type Destination struct {
 
 // Dial is the input of callcontrol.dial.
 type Dial struct {
-	User   string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Number string `json:"number" arg:"" help:"Phone number to call."`
 	Line   string `json:"line" optional:"" help:"Line to call from. Default: the user's first line."`
 }
@@ -85,7 +85,7 @@ func (f *Feature) dialFor(ctx context.Context, in *Dial) (*Dialed, error) {
 
 // HangUp is the input of callcontrol.hangup.
 type HangUp struct {
-	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Call string `json:"call" arg:"" optional:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
 }
 

@@ -93,7 +93,7 @@ func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []cla
 // Resolution is the input of sync.resolve.
 type Resolution struct {
 	Decision string `json:"decision" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account and create an empty one."`
-	User     string `json:"user" arg:"" optional:"" help:"JID of the user."`
+	User     string `json:"user" arg:"" optional:"" account:"any" help:"JID of the user."`
 	All      bool   `json:"all" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
 }
 

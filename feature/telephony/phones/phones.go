@@ -97,7 +97,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 // Login is what a phone logs in with.
@@ -109,7 +109,7 @@ type Login struct {
 
 // Line is the number of a user's line.
 type Line struct {
-	User   string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Number string `json:"number" arg:"" optional:"" help:"Directory number as in CUCM, such as 8001 or +15550100. Omit it to clear the number."`
 }
 

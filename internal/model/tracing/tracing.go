@@ -1,6 +1,6 @@
 // Package tracing defines the request and result types of muster message trace.
 //
-// Callers: feature/messaging/message traces; the REST API and the CLI pass these types on.
+// Callers: feature/messaging/message traces; the REST API, the CLI and the console present the results.
 package tracing
 
 import "time"
@@ -8,6 +8,7 @@ import "time"
 // TraceQuery asks where messages went.
 type TraceQuery struct {
 	User  string    `json:"user,omitempty"` // a bare address
+	With  string    `json:"with,omitempty"` // only messages between User and this bare JID
 	ID    string    `json:"id,omitempty"`   // of the stanza, of its client (origin-id) or of an archive (stanza-id)
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
@@ -23,6 +24,8 @@ type TraceStep struct {
 	What   string    `json:"what"`
 	Client string    `json:"client,omitempty"`
 	Reason string    `json:"reason,omitempty"`
+
+	ClientName string `json:"client_name,omitempty"` // the software of Client, while its session lasts
 
 	Number uint64 `json:"number,omitempty"` // 0: the message was not kept
 	From   string `json:"from,omitempty"`
@@ -42,6 +45,7 @@ type Trace struct {
 	Archives []string    `json:"archives"`            // whose archives have it
 	FromPeer string      `json:"from_peer,omitempty"` // the peer cluster that has the sender now
 	ToPeer   string      `json:"to_peer,omitempty"`   // the peer cluster that has the recipient now
+	Remote   bool        `json:"remote,omitempty"`    // the recipient is on a federated server or a component
 	Steps    []TraceStep `json:"steps"`
 }
 
@@ -49,4 +53,5 @@ type Trace struct {
 type Traces struct {
 	Messages []Trace  `json:"messages"`
 	Missing  []string `json:"missing,omitempty"` // nodes that gave no answer
+	More     bool     `json:"more,omitempty"`    // the limit has left out older messages
 }

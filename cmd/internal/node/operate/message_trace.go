@@ -2,9 +2,11 @@ package operate
 
 import (
 	"context"
-	"strings"
 	"time"
 
+	"muster/edges/http/adminapi"
+	"muster/feature/messaging/message"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
@@ -13,7 +15,7 @@ import (
 
 // MessageTrace looks up a message, or a user's messages.
 var MessageTrace = declare("message.trace", "POST /messages/trace", operation.HelpDesk, "Trace message delivery. Message content is not shown.",
-	withBody((*Operator).trace), sensitive)
+	(*Operator).trace, sensitive)
 
 // Bounds of a look-up.
 const (
@@ -21,8 +23,9 @@ const (
 	maxNameID = 1024 // bytes of an id
 )
 
-// trace also logs who asked.
-func (o *Operator) trace(ctx context.Context, q tracing.TraceQuery) (tracing.Traces, error) {
+// trace also logs who asked. It completes the names in its input, so that the audit entry has the JIDs.
+func (o *Operator) trace(ctx context.Context, in *adminapi.Body[tracing.TraceQuery]) (tracing.Traces, error) {
+	q := &in.Body
 	if q.Until.IsZero() {
 		q.Until = time.Now().Add(time.Minute) // clocks of nodes differ
 	}
@@ -35,14 +38,45 @@ func (o *Operator) trace(ctx context.Context, q tracing.TraceQuery) (tracing.Tra
 		return refuse("specify a user or a message ID")
 	case len(q.ID) > maxNameID:
 		return refuse("the message ID is too long")
-	case q.User != "":
-		user, err := jid.Parse(strings.TrimSpace(q.User))
+	case q.With != "" && q.User == "":
+		return refuse("the other party can be given only with a user, not with a message ID")
+	}
+
+	for _, name := range []*string{&q.User, &q.With} {
+		if *name == "" {
+			continue
+		}
+		user, err := jid.Parse(operation.CompleteUser(*name, config.Domains(o.p.State)))
 		if err != nil || user.Local == "" {
 			return refuse("a user must be a JID of the form name@domain")
 		}
-		q.User = user.Bare().String()
+		*name = user.Bare().String()
 	}
-	o.p.Logger.Info("messages_traced", "by", operation.CallerOf(ctx).Name, "user", q.User, "id", q.ID, "since", q.Since, "until", q.Until)
+
+	o.p.Logger.Info("messages_traced", "by", operation.CallerOf(ctx).Name,
+		"user", q.User, "with", q.With, "id", q.ID, "since", q.Since, "until", q.Until)
 	q.Numbers = nil
-	return o.p.Trace(ctx, q), nil
+	out := o.p.Trace(ctx, *q)
+	o.presentSteps(ctx, out.Messages)
+	return out, nil
+}
+
+// presentSteps names the clients, and conceals what the caller's role may not see.
+func (o *Operator) presentSteps(ctx context.Context, all []tracing.Trace) {
+	var steps []*tracing.TraceStep
+	var sessions []string
+	for _, t := range all {
+		for i := range t.Steps {
+			steps = append(steps, &t.Steps[i])
+			sessions = append(sessions, t.Steps[i].Client)
+		}
+	}
+
+	names := o.clientNames(ctx, sessions)
+	for _, s := range steps {
+		s.ClientName = names[s.Client]
+		if !operation.CallerOf(ctx).May(operation.Compliance) {
+			message.ConcealPolicy(s)
+		}
+	}
 }

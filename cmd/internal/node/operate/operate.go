@@ -116,6 +116,8 @@ type Parts struct {
 
 	EndSessions func(ctx context.Context, who jid.JID) error // of a bare or full JID, also on failed nodes
 
+	ClientNames func(ctx context.Context, users ...jid.JID) map[string]string // by full JID; asks all nodes; may be nil
+
 	MessageVersion func() log.ClusterVersion // in force in the message log
 
 	DiskForecast func() *forecast.Forecast // of this node; may be nil

@@ -2,6 +2,8 @@ package operate
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/jid"
@@ -22,7 +24,42 @@ var (
 		}))
 )
 
-func (o *Operator) listSessions(_ context.Context, in *adminapi.ListSessions) (adminapi.Sessions, error) {
+func (o *Operator) listSessions(ctx context.Context, in *adminapi.ListSessions) (adminapi.Sessions, error) {
+	out, err := o.sessions(in)
+	if in.Clients {
+		o.nameSessions(ctx, out.Sessions)
+	}
+	return out, err
+}
+
+func (o *Operator) nameSessions(ctx context.Context, all []adminapi.Session) {
+	var sessions []string
+	for _, s := range all {
+		sessions = append(sessions, s.JID)
+	}
+
+	names := o.clientNames(ctx, sessions)
+	for i := range all {
+		all[i].Client = names[all[i].JID]
+	}
+}
+
+// clientNames returns the client software of sessions, by full JID.
+func (o *Operator) clientNames(ctx context.Context, sessions []string) map[string]string {
+	if o.p.ClientNames == nil {
+		return nil
+	}
+
+	users := map[jid.JID]bool{}
+	for _, s := range sessions {
+		if j, err := jid.Parse(s); err == nil {
+			users[j.Bare()] = true
+		}
+	}
+	return o.p.ClientNames(ctx, slices.Collect(maps.Keys(users))...)
+}
+
+func (o *Operator) sessions(in *adminapi.ListSessions) (adminapi.Sessions, error) {
 	out := adminapi.Sessions{Sessions: []adminapi.Session{}}
 	names := o.names()
 	add := func(r presencestore.Row) bool {

@@ -129,6 +129,7 @@ func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.
 	for _, r := range o.p.Presence.Rows(jid.MustParse(u.Name)) {
 		out.Sessions = append(out.Sessions, session(r, names))
 	}
+	o.nameSessions(ctx, out.Sessions)
 	for _, l := range callmanager.Lines(o.p.State, u.Name) {
 		out.Phones = append(out.Phones, adminapi.Phone{Number: l.Number, Partition: l.Partition, Device: l.Device, Description: l.Description, Presence: l.Presence})
 	}

@@ -24,6 +24,34 @@ func Of(r fsm.Reader, owner string, from, before uint64, limit int) []Message {
 			numbers = append(numbers, n)
 		}
 	}
+	return latest(r, numbers, limit)
+}
+
+// Between is Of for the messages that two JIDs have exchanged. It reads both archives and both queues.
+func Between(r fsm.Reader, a, b string, from, before uint64, limit int) []Message {
+	var numbers []uint64
+	for _, q := range []*Query{{Owner: a, With: b}, {Owner: b, With: a}} {
+		most := len(numbers) + limit
+		archive := source{r: r, q: q}
+		archive.scan(span{lo: from, hi: before}, true, func(n uint64) bool {
+			numbers = append(numbers, n)
+			return len(numbers) < most
+		})
+
+		for _, n := range Queue(r, q.Owner) {
+			if n < from || n >= before {
+				continue
+			}
+			if m, ok := ByNumber(r, n); ok && m.From == q.With {
+				numbers = append(numbers, n)
+			}
+		}
+	}
+	return latest(r, numbers, limit)
+}
+
+// latest returns the messages with the highest numbers, in order.
+func latest(r fsm.Reader, numbers []uint64, limit int) []Message {
 	slices.Sort(numbers)
 	numbers = slices.Compact(numbers)
 	var out []Message

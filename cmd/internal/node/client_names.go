@@ -1,0 +1,79 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"muster/feature/presence/composed"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// Only a session's node knows the name of its client. It is asked when an administrator looks, so that logins
+// replicate nothing for it.
+const (
+	askClientNames  = "client-names" // the name of the request between nodes
+	clientNamesTime = time.Second    // after which a node's sessions are shown without these names
+)
+
+// clientNamer names sessions for administrators.
+type clientNamer struct{ n *Node }
+
+var _ composed.ClientNamer = clientNamer{}
+
+// ClientNames returns the known client software of the users' sessions, by full JID.
+func (c clientNamer) ClientNames(ctx context.Context, users ...jid.JID) map[string]string {
+	names := map[string]string{}
+	var accounts []string
+	for _, u := range users {
+		accounts = append(accounts, u.Bare().String())
+		for _, row := range c.n.router.PresenceStore().Rows(u.Bare()) {
+			names[u.WithResource(row.Resource).String()] = softwareOf(row.Stanza())
+		}
+	}
+
+	if len(accounts) > 0 {
+		askAll(ctx, c.n, askClientNames, clientNamesTime, accounts, func(given map[string]string) { maps.Copy(names, given) })
+	}
+	return names
+}
+
+// softwareOf returns the URI by which a presence identifies its software (XEP-0115), without the scheme. It is all
+// that a client without SASL2 says about itself.
+func softwareOf(presence []byte) string {
+	p, err := stanza.ParsePacket(presence)
+	if err != nil {
+		return ""
+	}
+	caps, ok := p.Child(stanza.NSCaps, "c")
+	if !ok {
+		return ""
+	}
+
+	uri := p.Element(caps).Attr("node")
+	for _, prefix := range []string{"https://", "http://", "www."} {
+		uri = strings.TrimPrefix(uri, prefix)
+	}
+	return fmt.Sprintf("%.64s", strings.TrimSuffix(uri, "/"))
+}
+
+// serveClientNames answers another node, or this one.
+func (n *Node) serveClientNames(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+	var users []string
+	if err := json.Unmarshal(request, &users); err != nil {
+		return nil, fault.Wrap(err, fault.BadRequest, "node.client-names", "")
+	}
+
+	accounts := map[jid.JID]bool{}
+	for _, name := range users {
+		if account, err := jid.Parse(name); err == nil {
+			accounts[account] = true
+		}
+	}
+	return json.Marshal(n.clients.ClientNames(accounts))
+}

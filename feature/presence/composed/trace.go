@@ -1,0 +1,137 @@
+package composed
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"muster/feature/contacts/blocking/reach"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/router/presencestore"
+)
+
+// presence.trace takes what a watcher is sent from the code that delivers presence. Only the reasons are its own.
+
+// Delivery is the feature that sends XMPP presence.
+type Delivery interface {
+	// RowsSent returns the rows of a local contact that a session with an active privacy list, or 0, is sent.
+	RowsSent(contact, client jid.JID, active uint64) []presencestore.Row
+}
+
+// UseDelivery connects presence.trace to XMPP presence. Call it before the router starts.
+func (f *Feature) UseDelivery(d Delivery) { f.delivery = d }
+
+// Pair is the input of presence.trace.
+type Pair struct {
+	Watcher string `json:"watcher" arg:"" account:"any" help:"JID of the user who sees the presence."`
+	Contact string `json:"contact" arg:"" account:"any" help:"JID of the user whose presence is shown."`
+}
+
+// Traced is the output of presence.trace.
+type Traced struct {
+	Text     string `json:"text,omitempty"` // what limits the result
+	Watcher  string `json:"watcher"`
+	Contact  string `json:"contact"`
+	Composed State  `json:"composed"`
+	Direct   State  `json:"sip_and_temporary"` // what the watcher's SIP and temporary subscriptions are sent
+
+	Sessions []Watching `json:"sessions"`
+	Inputs   []Known    `json:"inputs"` // of the contact
+}
+
+// Watching is what one of the watcher's sessions is sent through the roster.
+type Watching struct {
+	Client string   `json:"client"` // its software, or else its resource; "": any session
+	State  State    `json:"state"`
+	Sent   []string `json:"sent"` // each resource of the contact, with its state
+	Why    string   `json:"why"`
+}
+
+func (f *Feature) trace(ctx context.Context, in *Pair) (*Traced, error) {
+	watcher, contact, err := f.pair(in)
+	if err != nil {
+		return nil, err
+	}
+
+	t := tracer{f, contact, f.clientNames(ctx, watcher, contact), operation.CallerOf(ctx).May(operation.Compliance)}
+	actual := f.explained(contact, t.names)
+	out := &Traced{Watcher: watcher.String(), Contact: actual.User, Composed: actual.State, Direct: Offline, Inputs: actual.Inputs}
+	if v := f.ViewOf(contact, watcher); v.Authorized && !f.Ignores(watcher, contact) {
+		out.Direct = StateShown(v.Document)
+	}
+
+	for _, row := range f.router.PresenceStore().Rows(watcher) {
+		if row.Session != 0 && !isPhoneResource(row.Resource) {
+			out.Sessions = append(out.Sessions, t.session(watcher.WithResource(row.Resource), reach.ParseTag(row.Tag()).Active))
+		}
+	}
+
+	switch isolated, _ := f.router.Isolated(); {
+	case isolated:
+		out.Text = textPartitioned.Text()
+	case !f.router.IsLocal(watcher):
+		out.Text = textRemoteWatcher.Text()
+	case len(out.Sessions) == 0:
+		out.Text = textWatcherOffline.Text()
+	}
+	if len(out.Sessions) == 0 {
+		out.Sessions = []Watching{t.session(watcher, 0)}
+	}
+	return out, nil
+}
+
+// pair resolves the input. Only the watcher may be on another server.
+func (f *Feature) pair(in *Pair) (watcher, contact jid.JID, err error) {
+	remote := func(j jid.JID) bool { return j.Local != "" && f.router.IsRemote(j) }
+
+	watcher, err = f.user(in.Watcher)
+	if err != nil && !remote(watcher) {
+		return watcher, contact, err
+	}
+
+	contact, err = f.user(in.Contact)
+	switch {
+	case remote(contact):
+		err = fault.New(fault.NotFound, "presence.trace", in.Contact, textRemoteContact.Text(in.Contact))
+	case err == nil && contact == watcher:
+		err = fault.New(fault.BadRequest, "presence.trace", in.Contact, textSameUser.Text())
+	}
+	return watcher.Bare(), contact, err
+}
+
+// tracer traces the presence of one contact.
+type tracer struct {
+	*Feature
+	contact    jid.JID
+	names      clientNames
+	seesPolicy bool // the caller may see walls, blocks and privacy lists
+}
+
+func (t tracer) session(client jid.JID, active uint64) Watching {
+	out := Watching{Client: cmp.Or(t.names[client.String()], client.Resource), Sent: []string{}}
+	rows := t.delivery.RowsSent(t.contact, client, active)
+	states := map[State]bool{}
+	for _, row := range rows {
+		in := clientInput(row)
+		states[in.State] = true
+		out.Sent = append(out.Sent, cmp.Or(t.names.of(t.contact, row.Resource), row.Resource)+": "+string(in.State))
+	}
+
+	// Phones, calendars and overrides reach XMPP clients only through the account's own resource.
+	account := slices.ContainsFunc(rows, func(row presencestore.Row) bool { return row.Session == 0 })
+	seen := t.compose(t.names.rename(t.contact, t.inputsOf(t.contact, rows, account)))
+	switch {
+	case len(rows) == 0 && t.Of(t.contact).State != Offline:
+		seen.Why = textNotForXMPP.Text()
+	case len(rows) == 0:
+		seen.Why = t.Of(t.contact).Why
+	case len(states) > 1 && !account:
+		seen.Why = textClientsDiffer.Text(seen.Why)
+	}
+
+	out.State = seen.State
+	out.Why = cmp.Or(t.policy(client, active), t.subscription(client.Bare()), seen.Why)
+	return out
+}
