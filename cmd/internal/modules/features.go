@@ -150,7 +150,7 @@ func Features(release string) []router.Feature {
 		walls.New(peers),                // before the features that read the walls in Setup
 		rules,                           // the first filter: no other feature sees what it rejects
 		complianceserver.New(federated), // the first admission filter: the later ones see a message as it is delivered
-		account.New(),
+		account.New(accountHasData),
 		rosters,
 		groups,          // before presence: it takes what is for rooms
 		multicast.New(), // as well

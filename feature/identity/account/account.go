@@ -12,12 +12,15 @@ import (
 )
 
 // Feature watches the directory of users.
-type Feature struct{ reg *router.Registry }
+type Feature struct {
+	reg     *router.Registry
+	hasData HasData
+}
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New(hasData HasData) *Feature { return &Feature{hasData: hasData} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "account" }

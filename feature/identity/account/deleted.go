@@ -84,10 +84,7 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !user.Exists(r.State(), to) {
-		f.awaitMessages(ctx, d.Alias, to)
-	}
-	if err := r.Propose(ctx, user.RestoreEntry(d.Alias, to)); err != nil {
+	if err := f.restoreAs(ctx, d, to); err != nil {
 		return nil, err
 	}
 	out := &Renamed{Text: textRestored.Text(to), User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}

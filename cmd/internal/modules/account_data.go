@@ -1,0 +1,20 @@
+package modules
+
+import (
+	roster "muster/feature/contacts/roster/state"
+	message "muster/feature/messaging/message/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+)
+
+// accountHasData is account.HasData. That feature cannot import the subjects that own the data.
+func accountHasData(control, messages fsm.Reader, u user.User) bool {
+	if messages == nil || len(roster.OwnItems(control, jid.MustParse(u.Name))) > 0 {
+		return true
+	}
+
+	_, _, archived := message.Ends(messages, u.Name)
+	external, _ := message.Moved(messages)
+	return archived || len(message.Queue(messages, u.Name)) > 0 || external.Time.After(u.Created)
+}
