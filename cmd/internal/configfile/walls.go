@@ -74,6 +74,19 @@ type wall struct {
 	SideA  []string `yaml:"side_a"`
 	SideB  []string `yaml:"side_b"`
 	Reason string   `yaml:"reason,omitempty"`
+
+	stored state.Wall // has the names that the groups had when the wall was set
+}
+
+// asSet returns an existing wall as it was written, so that a group's rename is no difference from an unchanged file.
+func (w wall) asSet() wall {
+	var sides [2][]string
+	for i, side := range w.stored.Sides {
+		for _, p := range side {
+			sides[i] = append(sides[i], p.String())
+		}
+	}
+	return wall{SideA: sides[0], SideB: sides[1], Reason: w.Reason}
 }
 
 func (w wall) describe() string {
@@ -103,9 +116,14 @@ var walls = section[wall]{
 	read: func(ctx context.Context, s *session) (map[string]wall, error) {
 		var list wallfeature.WallList
 		err := s.Executor.Call(ctx, "wall.list", struct{}{}, &list)
+		stored := map[string]state.Wall{}
+		for _, w := range state.AllWalls(s.State) {
+			stored[w.Name] = w
+		}
+
 		items := map[string]wall{}
 		for _, w := range list.Walls {
-			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason}
+			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason, stored[w.Name]}
 		}
 		return items, err
 	},
@@ -113,9 +131,9 @@ var walls = section[wall]{
 		*name = strings.TrimSpace(*name)
 		return nil
 	},
-	differ: func(old, wanted wall) string { return transition(old.describe(), wanted.describe()) },
+	differ: func(old, wanted wall) string { return transition(old.asSet().describe(), wanted.describe()) },
 	put: func(ctx context.Context, s *session, name string, _, w wall) error {
-		return s.Executor.Call(ctx, "wall.set", wallfeature.WallInput{Name: name, SideA: w.SideA, SideB: w.SideB, Reason: w.Reason}, nil)
+		return s.Executor.Call(wallfeature.KeepRenamed(ctx), "wall.set", wallfeature.WallInput{Name: name, SideA: w.SideA, SideB: w.SideB, Reason: w.Reason}, nil)
 	},
 	remove: func(ctx context.Context, s *session, name string, _ wall) error {
 		return s.Executor.Call(ctx, "wall.delete", wallfeature.WallName{Name: name}, nil)
