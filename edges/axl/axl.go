@@ -18,6 +18,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/model/cucm"
+	"muster/internal/model/fact"
 	"muster/internal/outside"
 )
 
@@ -120,21 +121,25 @@ func (u user) person() cucm.Person {
 	return p
 }
 
-// active reports whether a status is 1. Releases use 0 or 2 for inactive users. A response without a status disables nobody.
-func active(status string) bool {
-	status = strings.TrimSpace(status)
-	return status == "1" || status == ""
+// active reports whether a status is 1. Releases use 0 or 2 for inactive users.
+func active(status string) fact.Fact {
+	if status = strings.TrimSpace(status); status == "" {
+		return fact.Unknown
+	}
+	return fact.Of(status == "1")
 }
 
 // bare is a UUID as SQL has it: answers write braces and capitals.
 func bare(uuid string) string { return strings.ToLower(strings.Trim(strings.TrimSpace(uuid), "{}")) }
 
-func truth(text string) bool {
+func truth(text string) fact.Fact {
 	switch strings.ToLower(strings.TrimSpace(text)) {
 	case "true", "t", "1":
-		return true
+		return fact.Yes
+	case "false", "f", "0":
+		return fact.No
 	}
-	return false
+	return fact.Unknown
 }
 
 // People calls fn with everybody, page by page. Pages are no snapshot: who comes or goes meanwhile is in the queue of changes.

@@ -10,6 +10,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/model/cucm"
+	"muster/internal/model/fact"
 )
 
 // reference names another object.
@@ -134,7 +135,7 @@ func (c *Client) LDAP(ctx context.Context) (cucm.LDAP, error) {
 	out := cucm.LDAP{Enabled: truth(answer.Enabled), BindDN: strings.TrimSpace(answer.BindDN), SearchBase: strings.TrimSpace(answer.Base)}
 	for _, s := range answer.Servers {
 		h, standard := cucm.LDAPHost{Host: strings.TrimSpace(s.Host), TLS: truth(s.TLS)}, uint16(389)
-		if h.TLS {
+		if h.TLS == fact.Yes {
 			standard = 636
 		}
 		if h.Port = cmp.Or(portOf(s.Port), standard); h.Host != "" {

@@ -7,6 +7,7 @@ import (
 
 	"muster/internal/format/xmltree"
 	"muster/internal/model/cucm"
+	"muster/internal/model/fact"
 )
 
 // What lines are asked for by: those of some people, or on some devices, or with some numbers. Else it is all of them.
@@ -97,7 +98,7 @@ func (c *Client) lines(ctx context.Context, by, ids string, fn func([]cucm.Line)
 				}
 				page[i] = cucm.Line{Person: bare(r.Person), DeviceID: bare(r.DeviceID), Device: strings.TrimSpace(r.Device), Description: strings.TrimSpace(r.Description),
 					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Partition: partition, Presence: j.presence, VoicemailPilot: pilot,
-					Primary: strings.TrimSpace(r.Usage) == "1" || r.DeviceID == "" && c.missing[columnUsage] != "", NoCTI: r.CTI != "" && !truth(r.CTI)}
+					Primary: strings.TrimSpace(r.Usage) == "1" || r.DeviceID == "" && c.missing[columnUsage] != "", CTI: truth(r.CTI)}
 			}
 			return fn(page)
 		})
@@ -171,7 +172,7 @@ func (c *Client) LinesOf(ctx context.Context, uuid string) ([]cucm.Line, error) 
 	}
 	var all []cucm.Line
 	for _, p := range answer.Places {
-		if truth(p.Associate) {
+		if truth(p.Associate) == fact.Yes {
 			all = append(all, cucm.Line{Person: bare(uuid), Device: strings.TrimSpace(p.Device), Description: strings.TrimSpace(p.Description), Number: strings.TrimSpace(p.Number), Partition: strings.TrimSpace(p.Partition), Presence: true})
 		}
 	}

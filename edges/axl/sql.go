@@ -31,7 +31,7 @@ var optionalColumns = map[string]string{
 	columnDescription: "CUCM lacks the column device.description, so devices have no description",
 	columnPartition:   "CUCM lacks the column numplan.fkroutepartition, so dial rules with a partition do not apply",
 	columnUsage:       "CUCM lacks the column endusernumplanmap.tkdnusage, so an IPCC extension may be taken for the primary extension",
-	columnCTI:         "CUCM lacks the column numplan.allowcticontrolflag, so CTI control is allowed for every line",
+	columnCTI:         "CUCM lacks the column numplan.allowcticontrolflag, so CTI control is allowed for every line that was not known to deny it",
 	columnVoicemail:   "CUCM lacks the column numplan.fkvoicemessagingprofile, so Jabber receives no voicemail pilot",
 }
 

@@ -3,6 +3,8 @@ package axl
 import (
 	"context"
 	"strings"
+
+	"muster/internal/model/fact"
 )
 
 // voicemailPilot returns the pilot number of a primary extension; "" if it has none or CUCM does not provide it.
@@ -42,7 +44,7 @@ func (c *Client) readPilots(ctx context.Context) error {
 	return selectRows(ctx, c, columns, from, func(rows []row) error {
 		for _, r := range rows {
 			c.pilots[bare(r.ID)] = strings.TrimSpace(r.Pilot)
-			if truth(r.Default) { // it applies to lines without a profile
+			if truth(r.Default) == fact.Yes { // it applies to lines without a profile
 				c.pilots[""] = strings.TrimSpace(r.Pilot)
 			}
 		}

@@ -8,8 +8,17 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
 	"muster/internal/testutil/loopback"
 )
+
+func reports(a person.Account, d user.Directory) bool {
+	if d.Status == user.DirectoryMissing {
+		return a.Exists == fact.No
+	}
+	return a.Blocked() == fact.Of(d.Status == user.DirectoryDisabled) && a.PasswordSet == d.PasswordSet && a.Unread == nil
+}
 
 func TestAccounts(t *testing.T) {
 	t.Parallel()
@@ -38,13 +47,17 @@ func TestAccounts(t *testing.T) {
 		}
 		f, authority := newFake(t, valid(), people...)
 		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
-		users := append(slices.Collect(maps.Keys(want)), address("twin")) // ambiguous, so omitted
+		users := append(slices.Collect(maps.Keys(want)), address("twin"))
 		for _, sizeLimit := range []int{0, 3} {
 			f.mu.Lock()
 			f.most = sizeLimit
 			f.mu.Unlock()
 			got, err := w.Accounts(t.Context(), users)
-			if err != nil || !maps.EqualFunc(got, want, func(a, b user.Directory) bool { return a.Status == b.Status && a.PasswordSet == b.PasswordSet }) {
+			if got[address("twin")].Exists != fact.Unknown {
+				t.Errorf("an ambiguous name: %+v", got[address("twin")])
+			}
+			delete(got, address("twin"))
+			if err != nil || !maps.EqualFunc(got, want, reports) {
 				t.Errorf("size limit %d: %v, %v", sizeLimit, got, err)
 			}
 		}

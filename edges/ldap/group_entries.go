@@ -10,15 +10,19 @@ import (
 	"strings"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"muster/internal/model/fact"
 )
 
 // groupEntry is an LDAP group with its direct members.
 type groupEntry struct {
-	id, name string
-	stamp    string // changes with the group; "": the server has none
-	members  []memberDN
-	names    []string // the members of a POSIX group
-	unread   string   // why the members are unknown
+	id, name  string
+	stamp     string // changes with the group; "": the server has none
+	members   []memberDN
+	names     []string // the members of a POSIX group
+	unread    string   // why the members are unknown
+	partial   string   // why members may be missing
+	permanent bool     // id is not the DN
 
 	primaryKey    string // the primaryKeys of users whose primary group this is include it; "": it cannot be one
 	primaryFilter string // finds those users
@@ -27,7 +31,7 @@ type groupEntry struct {
 type memberDN struct{ dn, key string }
 
 var (
-	groupAttributes  = []string{"cn", "objectClass", "entryUUID", "objectGUID", "entryCSN", "uSNChanged", "objectSid", "gidNumber"}
+	groupAttributes  = []string{"cn", "objectClass", "entryUUID", "objectGUID", "entryCSN", "uSNChanged", "objectSid", "gidNumber", "groupType", "instanceType"}
 	memberAttributes = []string{"member", "uniqueMember", "memberUid"}
 	optionalUID      = regexp.MustCompile(`#'[01]*'B$`) // RFC 4517 section 3.3.21
 )
@@ -64,9 +68,9 @@ func isGroup(e *ldap.Entry) bool {
 }
 
 // readGroup reads the members of a group, also in ranges, as Active Directory returns more than 1500. It returns the group with any error.
-func readGroup(l *link, e *ldap.Entry) (*groupEntry, error) {
-	g := &groupEntry{id: idOf(e), stamp: stampOf(e)}
-	g.name = cmp.Or(plainText(e.GetEqualFoldAttributeValue("cn")), g.id)
+func (p *plan) readGroup(l *link, e *ldap.Entry) (*groupEntry, error) {
+	g := &groupEntry{id: idOf(e), permanent: hasID(e), stamp: stampOf(e), partial: p.unreadPrimaryKey(e)}
+	g.name = cmp.Or(plainText(commonName(e)), g.id)
 	if sid, gid := e.GetEqualFoldRawAttributeValue("objectSid"), e.GetEqualFoldAttributeValue("gidNumber"); len(sid) > ridSize {
 		rid := binary.LittleEndian.Uint32(sid[len(sid)-ridSize:])
 		g.primaryKey, g.primaryFilter = string(sid), "(primaryGroupID="+strconv.FormatUint(uint64(rid), 10)+")"
@@ -83,10 +87,53 @@ func readGroup(l *link, e *ldap.Entry) (*groupEntry, error) {
 			g.members, g.names = nil, nil
 			return g, err
 		}
+
+		before := len(g.members) + len(g.names)
 		stamp, wanted = stampOf(found), g.take(found, wanted)
+		if !first && len(g.members)+len(g.names) == before {
+			g.unread = someMembers + e.DN
+		}
+	}
+	if len(g.members) == 0 && l.server.isCatalog() && isForeignLocalGroup(e) {
+		g.partial = "a global catalog lacks the attribute member of " + e.DN + "; make it a universal group"
 	}
 	slices.SortFunc(g.members, func(a, b memberDN) int { return cmp.Compare(a.key, b.key) }) // so that paths do not depend on the server
 	return g, nil
+}
+
+const someMembers = "the LDAP server returns only some members of "
+
+// commonName returns an entry's cn. The DN usually has it too, if the attribute is withheld.
+func commonName(e *ldap.Entry) string {
+	name := e.GetEqualFoldAttributeValue("cn")
+	if dn, err := ldap.ParseDN(e.DN); name == "" && err == nil && strings.HasPrefix(strings.ToLower(e.DN), "cn=") {
+		return dn.RDNs[0].Attributes[0].Value
+	}
+	return name
+}
+
+// unreadPrimaryKey returns why the users who have a group as their primary group cannot be found, or "".
+func (p *plan) unreadPrimaryKey(e *ldap.Entry) string {
+	is := func(class string) bool {
+		return slices.ContainsFunc(e.GetEqualFoldAttributeValues("objectClass"), func(c string) bool { return strings.EqualFold(c, class) })
+	}
+
+	switch {
+	case has(e, "objectSid"):
+	case has(e, "groupType"), is("group") && p.inAD(e):
+		return withheld("objectSid", e.DN)
+	case is("posixGroup") && !has(e, "gidNumber"):
+		return withheld("gidNumber", e.DN)
+	}
+	return ""
+}
+
+func (a address) isCatalog() bool { return a.port == "3268" || a.port == "3269" }
+
+// isForeignLocalGroup reports whether a global catalog's entry is a global or domain local group of another domain.
+func isForeignLocalGroup(e *ldap.Entry) bool {
+	const universal, writable = 0x8, 0x4
+	return flag(e, "groupType", universal) == fact.No && flag(e, "instanceType", writable) == fact.No
 }
 
 // take adds the members in a response, and returns the ranges to request next.
@@ -108,7 +155,7 @@ func (g *groupEntry) take(e *ldap.Entry, requested []string) (next []string) {
 			if rest := name + ";range=" + strconv.Itoa(last+1) + "-*"; len(a.Values) > 0 && !slices.Contains(requested, rest) {
 				next = append(next, rest)
 			} else {
-				g.unread = "the LDAP server returns only some members of " + e.DN
+				g.unread = someMembers + e.DN
 			}
 		}
 	}
@@ -129,7 +176,7 @@ func readEntry(l *link, dn, filter string, attributes []string) (*ldap.Entry, er
 // unreadable explains why a member is unknown.
 func unreadable(dn string, err error) string {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultReferral) {
-		return dn + " is in another domain; use a global catalog (port 3269) in directory.servers"
+		return dn + " is in another domain; use a global catalog (port 3269) in directory.servers, with universal groups, and replicate accountExpires and pwdLastSet to it"
 	}
 	return dn + " does not exist or is not readable; remove it from the group, or let directory.bind_dn read it"
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/outside"
 )
@@ -26,7 +27,7 @@ var errCrowd = outside.Refused.Mark(errors.New("the LDAP directory has more than
 type memberEntry struct {
 	id       uint64 // as person.Member.Entry
 	name     string // user name; "": it is no user, or cannot be read
-	disabled bool
+	disabled fact.Fact
 	unread   string // why it cannot be read
 }
 
@@ -39,9 +40,23 @@ func (p *plan) memberAttributes(further ...string) []string {
 }
 
 func (p *plan) memberOf(e *ldap.Entry) *memberEntry {
-	const accountDisabled = 2
-	flags, _ := strconv.ParseUint(e.GetEqualFoldAttributeValue("userAccountControl"), 10, 32)
-	return &memberEntry{id: person.EntryOf(idOf(e)), name: e.GetEqualFoldAttributeValue(p.whose.attribute), disabled: p.active != "" && flags&accountDisabled != 0}
+	m := &memberEntry{id: person.EntryOf(idOf(e)), name: e.GetEqualFoldAttributeValue(p.whose.attribute), disabled: fact.No}
+	if p.active != "" {
+		m.disabled = flag(e, "userAccountControl", accountDisable)
+	}
+	if p.nameless(e) {
+		m.unread = withheld(p.name, e.DN)
+	}
+	return m
+}
+
+// otherMember returns a member that seems to be neither a user nor a group.
+func otherMember(e *ldap.Entry) *memberEntry {
+	m := &memberEntry{id: person.EntryOf(idOf(e))}
+	if !has(e, "objectClass") {
+		m.unread = withheld("objectClass", e.DN)
+	}
+	return m
 }
 
 // resolveMembers identifies the unknown members, and returns the nested groups that this synchronization has not read yet.
@@ -82,7 +97,7 @@ func (r *groupReading) resolveMembers() (map[string]*ldap.Entry, error) {
 		case isGroup(e):
 			nested[key] = e
 		default:
-			r.entries[key] = &memberEntry{id: person.EntryOf(idOf(e))}
+			r.entries[key] = otherMember(e)
 		}
 		r.progress(len(r.entries), len(r.current))
 	}

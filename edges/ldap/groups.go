@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/outside"
 )
@@ -147,9 +148,9 @@ func (r *groupReading) read() error {
 // refresh reads a group's members unless the cache has this version of it.
 func (r *groupReading) refresh(key string, e *ldap.Entry) (err error) {
 	g := r.groups[key]
-	if g == nil || g.stamp == "" || g.stamp != stampOf(e) || g.id != idOf(e) || g.unread != "" {
+	if g == nil || g.stamp == "" || g.stamp != stampOf(e) || g.id != idOf(e) || g.unread+g.partial != "" {
 		r.link.SetTimeout(groupTimeouts * r.plan.timeout)
-		g, err = readGroup(r.link, e)
+		g, err = r.plan.readGroup(r.link, e)
 		if r.link.SetTimeout(r.plan.timeout); isWithheld(err) {
 			r.skip(e.DN, err)
 			g.unread = unreadable(e.DN, err)
@@ -221,12 +222,13 @@ func (r *groupReading) flatten(root *groupEntry, jidsOf func(name string) []jid.
 			nested := r.current[m.key]
 			if _, queued := paths[nested]; nested == nil {
 				add(r.entries[m.key], false)
+				noteOther(&out, root, m, r.entries[m.key])
 			} else if !queued {
 				queue, paths[nested] = append(queue, nested), append(slices.Clip(paths[g]), nested.name)
 			}
 		}
 		for _, name := range g.names {
-			add(&memberEntry{name: name}, false)
+			add(&memberEntry{name: name, disabled: fact.No}, false)
 		}
 		for _, e := range r.primary[g.primaryKey] {
 			add(e, true)
@@ -234,7 +236,21 @@ func (r *groupReading) flatten(root *groupEntry, jidsOf func(name string) []jid.
 		if len(g.members)+len(g.names) == 0 {
 			out.Empty = append(out.Empty, g.name)
 		}
-		out.Problem = cmp.Or(out.Problem, g.unread, r.problems[g.primaryKey])
+		out.Problem = cmp.Or(out.Problem, g.unread, g.partial, r.problems[g.primaryKey])
 	}
 	return out
+}
+
+// noteOther keeps a former user recognizable among a group's other members, whether it was stored with its permanent ID
+// or, while that was withheld, with its DN.
+func noteOther(out *person.Group, root *groupEntry, m memberDN, e *memberEntry) {
+	if e.name != "" || e.unread != "" {
+		return
+	}
+
+	if byDN := person.EntryOf(m.key); e.id != byDN {
+		out.Others = append(out.Others, byDN)
+	} else if root.permanent {
+		out.Problem = cmp.Or(out.Problem, withheld("objectGUID or entryUUID", m.dn))
+	}
 }

@@ -1,12 +1,15 @@
 package ldap
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 
 	"muster/internal/fault"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/testutil/loopback"
 )
@@ -92,7 +95,7 @@ func TestGroupsThatCannotBeRead(t *testing.T) {
 func describe(g person.Group) string {
 	var all []string
 	for _, m := range g.Members {
-		all = append(all, fmt.Sprint(m.JID.Local, m.Path, map[bool]string{true: "primary"}[m.Primary], map[bool]string{true: "disabled"}[m.Disabled]))
+		all = append(all, fmt.Sprint(m.JID.Local, m.Path, map[bool]string{true: "primary"}[m.Primary], map[bool]string{true: "disabled"}[m.Disabled == fact.Yes]))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -116,9 +119,9 @@ func TestMembershipIsComplete(t *testing.T) {
 		}
 		add(dns("p"), "sAMAccountName", "p", "objectSid", domainSID+"\x09\x00\x00\x00", "primaryGroupID", "7")
 		add(dns("q"), "sAMAccountName", "q", "objectSid", otherSID+"\x09\x00\x00\x00", "primaryGroupID", "7")
-		add("cn=a,dc=elsewhere", "sAMAccountName", "outsider")
-		add(dns("trading"), "cn", "trading", "objectClass", "group", "uSNChanged", "1", "member", dns("a", "equities", "printer")+"\ncn=a,dc=elsewhere")
-		add(dns("equities"), "cn", "equities", "objectClass", "group", "uSNChanged", "1", "member", dns("a", "b", "c", "d", "e", "london"))
+		add("cn=a,dc=elsewhere", "sAMAccountName", "outsider", "objectClass", "user")
+		add(dns("trading"), "cn", "trading", "objectClass", "group", "uSNChanged", "1", "objectSid", domainSID+"\x05\x00\x00\x00", "member", dns("a", "equities", "printer")+"\ncn=a,dc=elsewhere")
+		add(dns("equities"), "cn", "equities", "objectClass", "group", "uSNChanged", "1", "objectSid", domainSID+"\x06\x00\x00\x00", "member", dns("a", "b", "c", "d", "e", "london"))
 		add(dns("london"), "cn", "london", "objectClass", "group", "uSNChanged", "1", "objectSid", domainSID+"\x07\x00\x00\x00", "member", dns("trading"))
 		add(dns("printer"), "cn", "printer", "objectClass", "computer")
 		f, authority := newFake(t, valid(), entries...)
@@ -192,6 +195,35 @@ func TestGroupOfSeveralMegabytes(t *testing.T) {
 		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.policy_groups", "(cn=all)")
 		if all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {}); err != nil || len(all) != 1 || len(all[0].Members) != 2 {
 			t.Errorf("%d groups, %v", len(all), err)
+		}
+	})
+}
+
+func TestGlobalCatalogLacksMembers(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		const global, universal = "-2147483646", "-2147483640"
+		for _, tt := range []struct {
+			name, port, groupType, instanceType string
+			unknown                             bool
+		}{
+			{"global group of another domain", "3268", global, "0", true},
+			{"global group of its own domain", "3268", global, "4", false},
+			{"universal group", "3268", universal, "0", false},
+			{"read-only controller", "389", global, "0", false},
+		} {
+			group := map[string]string{"cn": "team", "objectSid": "12345", "groupType": tt.groupType, "instanceType": tt.instanceType}
+			f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "cn=team,dc=corp", attributes: group})...)
+			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+tt.port, "directory.groups", "(cn=team)")
+			w.o.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+				return loopback.Of(t).Dial(ctx, "127.0.0.1:"+f.port)
+			}
+			w.Directory = New(w.o)
+
+			all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {})
+			if err != nil || len(all) != 1 || strings.Contains(all[0].Problem, "universal") != tt.unknown {
+				t.Errorf("%s: %+v, %v", tt.name, all, err)
+			}
 		}
 	})
 }

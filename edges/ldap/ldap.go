@@ -18,9 +18,9 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/fsm/config"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/person"
 	"muster/internal/outside"
 	"muster/monitor"
 )
@@ -48,7 +48,7 @@ type Options struct {
 	// Epoch returns a value that changes when a user's login is revoked, which invalidates cached results; may be nil.
 	Epoch func(who jid.JID) uint64
 	// Observe receives the account state that a login revealed, before Check returns; may be nil.
-	Observe func(ctx context.Context, who jid.JID, seen user.Directory)
+	Observe func(ctx context.Context, who jid.JID, seen person.Account)
 }
 
 // Directory is a company's directory as the settings describe it. While they name no server it does nothing.
@@ -83,7 +83,7 @@ func New(o Options) *Directory {
 // Person is what the directory tells of somebody; either may be empty.
 type Person struct {
 	Name, Email string
-	account     user.Directory
+	account     person.Account
 }
 
 // plan returns what the settings say now.
@@ -160,15 +160,19 @@ func (d *Directory) find(ctx context.Context, p *plan, who jid.JID) (name string
 		return name, person, nil
 	}
 	var found *ldap.SearchResult
+	var v visibility // the bind settles what the search leaves open, except for the ID
 	err = d.ask(ctx, p, d.login(p), func(l *link) (err error) {
 		found, err = p.searchUsers(l, p.search(who))
+		if err == nil && len(found.Entries) == 1 && !hasID(found.Entries[0]) {
+			v.schema, err = p.readSchema(l)
+		}
 		return err
 	})
-	return p.choose(who, found, err)
+	return p.choose(who, found, v, err)
 }
 
 // choose takes the one person that a search is to find.
-func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string, Person, error) {
+func (p *plan) choose(who jid.JID, found *ldap.SearchResult, v visibility, err error) (string, Person, error) {
 	switch {
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded) || err == nil && len(found.Entries) > 1:
 		return "", Person{}, fault.New(fault.Unavailable, "directory.find", who.String(), "several LDAP entries match this user name: ask your administrator")
@@ -182,7 +186,7 @@ func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string,
 		return "", Person{}, unknown(who)
 	}
 	e := found.Entries[0]
-	person := Person{Name: e.GetEqualFoldAttributeValue("displayName"), Email: e.GetEqualFoldAttributeValue("mail"), account: statusOf(e, time.Now())}
+	person := Person{Name: e.GetEqualFoldAttributeValue("displayName"), Email: e.GetEqualFoldAttributeValue("mail"), account: p.accountOf(e, v)}
 	if person.Name == "" {
 		person.Name = e.GetEqualFoldAttributeValue("cn")
 	}

@@ -82,6 +82,7 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 			return
 		}
 	}
+	p.examineAccess(l, tell, who)
 	if who.IsZero() {
 		return
 	}
@@ -125,7 +126,6 @@ func (p *plan) probeAll(l *link, setting string, bases []string, filter string) 
 
 // probe searches for one entry. setting names the base in errors.
 func (p *plan) probe(l *link, setting, base, filter string) (found bool, err error) {
-	const noAttributes = "1.1" // RFC 4511 section 4.5.1.8
 	result, err := l.Search(ldap.NewSearchRequest(base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 1, int(max(p.timeout/time.Second, 1)), false, filter, []string{noAttributes}, nil))
 	switch {
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultAdminLimitExceeded):
@@ -160,6 +160,6 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
 		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster secret set ldap ("+err.Error()+")")
 	}
-	name, _, err := p.choose(who, found, err)
+	name, _, err := p.choose(who, found, visibility{}, err)
 	return name, err
 }

@@ -67,7 +67,7 @@ func (d *Directory) Readdress(ctx context.Context, users []jid.JID, scheme, doma
 	for batch := range slices.Chunk(users, accountBatch) {
 		err := d.search(ctx, now, func(l *link) error {
 			return now.readEntries(l, batch, []string{next.whose.attribute}, func(who jid.JID, e *ldap.Entry) {
-				if e == nil {
+				if e == nil || now.nameless(e) {
 					return
 				}
 				if to, ok := next.whose.jidOf(e, domain); ok {

@@ -33,6 +33,7 @@ type server struct {
 
 	mu     sync.Mutex
 	idle   []*link
+	schema schema
 	bound  time.Time         // when the search account last bound
 	secret [sha256.Size]byte // hash of the search account's password
 }

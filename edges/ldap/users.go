@@ -5,11 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
@@ -31,8 +29,15 @@ func (d *Directory) ReadUsers(ctx context.Context, domains []string) ([]person.E
 		all = nil // a paged search cannot continue on another connection
 		index := map[string]int{}
 		for filter, of := range p.userFilters(domains) { // order: entries are merged by ID
-			err := pagesUnder(l, p.bases, subtreeSearch(filter, attributes), func(e *ldap.Entry) bool {
-				entry := p.userEntry(e, of)
+			v, err := p.readVisibility(l, p.bases, filter)
+			if isLimit(err) {
+				return errUserLimit
+			} else if err != nil {
+				return err
+			}
+
+			err = pagesUnder(l, p.bases, subtreeSearch(filter, attributes), func(e *ldap.Entry) bool {
+				entry := p.userEntry(e, v, of)
 				if i, seen := index[entry.ID]; seen {
 					all[i].JIDs = append(all[i].JIDs, entry.JIDs...)
 				} else {
@@ -67,10 +72,9 @@ func (p *plan) userFilters(domains []string) map[string][]string {
 	return filters
 }
 
-func (p *plan) userEntry(e *ldap.Entry, domains []string) person.Entry {
-	status := statusOf(e, time.Now())
+func (p *plan) userEntry(e *ldap.Entry, v visibility, domains []string) person.Entry {
 	text := p.card(e, jid.JID{}).Text
-	out := person.Entry{ID: status.ID, DN: e.DN, Name: text[person.Name], Email: text[person.Email], PasswordSet: status.PasswordSet, Disabled: status.Status != user.DirectoryActive}
+	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, Name: text[person.Name], Email: text[person.Email]}
 	for _, value := range e.GetEqualFoldAttributeValues(p.whose.attribute) {
 		single := ldap.NewEntry("", map[string][]string{p.whose.attribute: {value}})
 		for _, domain := range domains {

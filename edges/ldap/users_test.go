@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/internal/fault"
+	"muster/internal/model/fact"
 	"muster/internal/testutil/loopback"
 )
 
@@ -23,7 +24,7 @@ func TestReadUsers(t *testing.T) {
 		if err != nil || len(got) <= pageSize {
 			t.Fatalf("%d entries, %v", len(got), err)
 		}
-		if e := got[len(got)-1]; fmt.Sprint(e.JIDs) != `[o\27neil500@a.test o\27neil500@b.test]` || e.Name != "O'Neil500" || !e.Disabled {
+		if e := got[len(got)-1]; fmt.Sprint(e.JIDs) != `[o\27neil500@a.test o\27neil500@b.test]` || e.Name != "O'Neil500" || e.Disabled != fact.Yes {
 			t.Errorf("last entry: %+v", e)
 		}
 		f.mu.Lock()

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/model/cucm"
+	"muster/internal/model/fact"
 	"muster/log"
 )
 
@@ -106,7 +107,7 @@ func TestPeople(t *testing.T) {
 		t.Errorf("%d people, %d counted", len(all), c.Count(t.Context()))
 	}
 	for id, want := range map[string][3]bool{"<x>": {true, true, true}, "user00001": {true, true, false}, "user00002": {true, false, true}, "user00003": {false, true, true}} {
-		if p := all[id]; [3]bool{p.Enabled, p.Home, p.Active} != want {
+		if p := all[id]; p.Enabled != fact.Of(want[0]) || p.Home != fact.Of(want[1]) || p.Active != fact.Of(want[2]) {
 			t.Errorf("%s is %+v", id, p)
 		}
 	}

@@ -3,9 +3,11 @@ package node
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/nodetest"
+	"muster/feature/compliance/walls"
 	"muster/feature/identity/cucm/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/presence/composed"
@@ -155,4 +157,14 @@ func testCUCMUserGroups(t *testing.T) {
 	configure("ben")
 	p.wake()
 	await("ben@x.test")
+
+	// A new user is behind the wall without waiting for the next reading of the groups.
+	p.do("wall.set", &walls.WallInput{Name: "deal", SideA: []string{"group:Sales Desk"}, SideB: []string{"domain:other.test"}})
+	configure("ben", "cleo")
+	p.cm.Change("add", "cleo")
+	time.Sleep(cucm.Interval(p.live))
+	p.await("the new user has no account", func() bool { return user.Exists(p.State(), "cleo@x.test") })
+	if len(groups.Of(p.State(), "cleo@x.test")) == 0 {
+		t.Error("the new user is outside the wall")
+	}
 }

@@ -31,7 +31,7 @@ type people struct {
 // accountPolicy decides what a user's LDAP entry means for the account.
 type accountPolicy interface {
 	Provision(ctx context.Context, who jid.JID, name, email string) error
-	Observe(ctx context.Context, who jid.JID, seen user.Directory)
+	Observe(ctx context.Context, who jid.JID, seen person.Account)
 	Addressable(who jid.JID) bool
 	Follows(domain string) bool
 }

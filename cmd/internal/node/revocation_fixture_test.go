@@ -151,19 +151,35 @@ func (l *lab) startLDAP() {
 		"accountExpires": "9223372036854775807", "pwdLastSet": "133000000000000000"} {
 		l.ldap.Store(name, value)
 	}
+	l.listenLDAP(func(*ber.Packet) (map[string]ldapEntry, int) {
+		e := ldapEntry{}
+		for name, value := range l.ldap.Range {
+			e[name.(string)] = value.(string)
+		}
+		return map[string]ldapEntry{"cn=lea,dc=test": e}, 0
+	})
+}
+
+// ldapEntry has an entry's attributes. Several values are separated by "|".
+type ldapEntry map[string]string
+
+// ldapSearch answers a search request with entries by DN and a result code.
+type ldapSearch func(request *ber.Packet) (map[string]ldapEntry, int)
+
+func (l *lab) listenLDAP(search ldapSearch) {
 	ln := tls.NewListener(nodetest.Listen(l.t), l.tls)
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-			go l.serveLDAP(c)
+			go l.serveLDAP(c, search)
 		}
 	}()
 	l.set("directory.servers", "ldaps://"+ln.Addr().String())
 }
 
-func (l *lab) serveLDAP(c net.Conn) {
+func (l *lab) serveLDAP(c net.Conn, search ldapSearch) {
 	defer c.Close()
-	text := func(s any) *ber.Packet {
-		return ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, s.(string), "")
+	text := func(s string) *ber.Packet {
+		return ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, s, "")
 	}
 	group := func(class ber.Class, tag ber.Tag, children ...*ber.Packet) *ber.Packet {
 		p := ber.Encode(class, ber.TypeConstructed, tag, nil, "")
@@ -178,11 +194,19 @@ func (l *lab) serveLDAP(c net.Conn) {
 		}
 		done, code, diagnostic := ber.Tag(ldap.ApplicationBindResponse), 0, ""
 		if p.Children[1].Tag == ldap.ApplicationSearchRequest {
-			attributes := ber.NewSequence("")
-			for name, value := range l.ldap.Range {
-				attributes.AppendChild(group(ber.ClassUniversal, ber.TagSequence, text(name), group(ber.ClassUniversal, ber.TagSet, text(value))))
+			var found map[string]ldapEntry
+			found, code = search(p.Children[1])
+			for dn, e := range found {
+				attributes := ber.NewSequence("")
+				for name, values := range e {
+					set := group(ber.ClassUniversal, ber.TagSet)
+					for value := range strings.SplitSeq(values, "|") {
+						set.AppendChild(text(value))
+					}
+					attributes.AppendChild(group(ber.ClassUniversal, ber.TagSequence, text(name), set))
+				}
+				send(ldap.ApplicationSearchResultEntry, text(dn), attributes)
 			}
-			send(ldap.ApplicationSearchResultEntry, text("cn=lea,dc=test"), attributes)
 			done = ldap.ApplicationSearchResultDone
 		} else if e := l.bindError.Load(); e != nil {
 			code, diagnostic = int(e.ResultCode), e.Err.Error()

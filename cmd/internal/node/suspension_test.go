@@ -28,6 +28,12 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 	if got := l.post("phone.rotate", "Bearer desk", `{"user":"Bob"}`); !strings.Contains(got, "administrative rights") {
 		t.Errorf("an administrator's name without a domain: %s", got)
 	}
+	reset := func(token string) int {
+		return l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", token, "Content-Type", "application/json").StatusCode
+	}
+	if status := reset("Bearer desk"); status != nethttp.StatusForbidden || l.user().HasPassword() {
+		t.Errorf("help desk detaches an active account: status %d", status)
+	}
 	l.ldap.Store("userAccountControl", "514")
 	l.await("the user is not suspended", func() bool { return !l.user().Active() })
 
@@ -36,8 +42,9 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 	if err != nil || !strings.Contains(string(page), "The LDAP entry is disabled") {
 		t.Errorf("the console does not show the suspension: %v\n%s", err, page)
 	}
-	reset := func(token string) int {
-		return l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", token, "Content-Type", "application/json").StatusCode
+	form, err := io.ReadAll(l.https("GET", "/console/users/lea@x.test/password", "", "Cookie", submatch("(.*?);", login.Header.Get("Set-Cookie"))).Body)
+	if err != nil || !strings.Contains(string(form), "detaches the account") || !strings.Contains(string(form), `name="password"`) {
+		t.Errorf("the administrator's form: %v\n%s", err, form)
 	}
 	if status := reset("Bearer desk"); status != nethttp.StatusForbidden || l.user().Active() {
 		t.Errorf("help desk: status %d, active %v", status, l.user().Active())

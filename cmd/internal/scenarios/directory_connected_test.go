@@ -11,6 +11,8 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
 	"muster/router"
 )
 
@@ -20,12 +22,12 @@ type ldapStatuses struct{ sync.Map }
 func (*ldapStatuses) Serves(string) bool { return true }
 func (*ldapStatuses) Polls(string) bool  { return true }
 
-func (d *ldapStatuses) Accounts(_ context.Context, users []jid.JID) (map[jid.JID]user.Directory, error) {
-	states := map[jid.JID]user.Directory{}
+func (d *ldapStatuses) Accounts(_ context.Context, users []jid.JID) (map[jid.JID]person.Account, error) {
+	states := map[jid.JID]person.Account{}
 	for _, who := range users {
-		states[who] = user.Directory{ID: who.Local}
+		states[who] = activeAccount(who.Local)
 		if status, ok := d.Load(who.Local); ok {
-			states[who] = user.Directory{Status: status.(user.DirectoryStatus)}
+			states[who] = person.Account{Exists: fact.Of(status != user.DirectoryMissing), Disabled: fact.Of(status == user.DirectoryDisabled), Expired: fact.No}
 		}
 	}
 	return states, nil

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/testutil/simnet"
 )
@@ -37,24 +38,26 @@ func (d *company) ReadUsers(context.Context, []string) ([]person.Entry, error) {
 	return slices.Clone(d.entries), nil
 }
 
-func (d *company) Accounts(_ context.Context, users []jid.JID) (map[jid.JID]user.Directory, error) {
+func (d *company) Accounts(_ context.Context, users []jid.JID) (map[jid.JID]person.Account, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	states := map[jid.JID]user.Directory{}
+	states := map[jid.JID]person.Account{}
 	for _, who := range users {
-		seen := user.Directory{Status: user.DirectoryMissing}
+		seen := person.Account{Exists: fact.No}
 		if i := slices.IndexFunc(d.entries, func(e person.Entry) bool { return slices.Contains(e.JIDs, who) }); i >= 0 {
-			if seen = (user.Directory{ID: d.entries[i].ID}); d.entries[i].Disabled {
-				seen.Status = user.DirectoryDisabled
-			}
+			seen = d.entries[i].Account
 		}
 		states[who] = seen
 	}
 	return states, nil
 }
 
+func activeAccount(id string) person.Account {
+	return person.Account{ID: id, Exists: fact.Yes, Disabled: fact.No, Expired: fact.No}
+}
+
 func ldapEntry(id, name string) person.Entry {
-	return person.Entry{ID: id, DN: "uid=" + name, Name: "User " + id, JIDs: []jid.JID{jid.MustParse(name + "@" + domain)}}
+	return person.Entry{Account: activeAccount(id), DN: "uid=" + name, Name: "User " + id, JIDs: []jid.JID{jid.MustParse(name + "@" + domain)}}
 }
 
 func ldapEntries(n int) (all []person.Entry) {
@@ -101,7 +104,7 @@ func TestLDAPUserSync(t *testing.T) {
 			SHA256: user.Verifier{Iterations: 4096, Salt: make([]byte, 8), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32)}}))
 		w.must(user.RemoteEntry("remote@"+domain, "sip"))
 		all := append(ldapEntries(6), ldapEntry("a", "twin"), ldapEntry("b", "twin"), ldapEntry("c", "local"), ldapEntry("d", "remote"))
-		all[5].Disabled = true
+		all[5].Disabled = fact.Yes
 		w.setLDAPUsers(all...)
 		w.wantAnswer("To create: 5, update: 0, rename: 0, suspend: 0, reactivate: 0, skip: 3", "directory.preview")
 		w.wantAnswer("created: 5, updated: 0, renamed: 0, skipped: 3", "directory.sync-users")
@@ -173,7 +176,7 @@ func TestLDAPDeletionGuard(t *testing.T) {
 			w.wantSuspended(tt[1])
 		}
 		for i := range all {
-			all[i].Disabled = true
+			all[i].Disabled = fact.Yes
 		}
 		w.setLDAPUsers(all...)
 		w.wantSuspended(40)

@@ -100,6 +100,11 @@ func TestWallFailsClosed(t *testing.T) {
 				w.change("x", tt.down, append(tt.trading, research)...)
 				w.wantWall("theo tara tim tina", tt.problem)
 				w.change("x", false, ldapGroup("trading", "theo", "equities/tara"), research)
+				if !tt.down && tt.problem != unread.Problem { // tim has become unconfirmed
+					w.wantWall("theo tara tim tina", "have not returned")
+					w.do("directory.sync", []string{"agree=true"})
+					time.Sleep(time.Minute)
+				}
 				w.wantWall("theo tara", "")
 			})
 		})

@@ -15,6 +15,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/person"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
@@ -45,8 +46,8 @@ type AccountReader interface {
 	Serves(domain string) bool
 	// Polls reports whether the settings allow reading the account state of a domain's users.
 	Polls(domain string) bool
-	// Accounts returns the state of each user's entry; users with an ambiguous name are omitted.
-	Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]user.Directory, error)
+	// Accounts returns the state of each user's entry.
+	Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]person.Account, error)
 }
 
 // polling is the outcome of the last poll, on the node that runs the job.
@@ -54,11 +55,13 @@ type polling struct {
 	mu      sync.Mutex
 	alarms  []monitor.Alarm
 	success time.Time
+	unknown string // as AccountReport.Problem
 }
 
 // AccountReport is the result of a poll.
 type AccountReport struct {
 	Text      string      `json:"text"`
+	Problem   string      `json:"problem,omitempty"` // what LDAP did not reveal
 	Checked   int         `json:"checked"`
 	Pending   int         `json:"pending"` // missing entries that await confirmation
 	Suspended []Suspended `json:"suspended"`
@@ -182,7 +185,9 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 	if err := f.record(ctx, slices.Concat(c.others, c.replaced, c.missing)); err != nil {
 		return nil, err
 	}
-	return &AccountReport{Checked: len(states), Pending: pending, Suspended: f.suspended()}, nil
+
+	problem := describeUnknown(names, users, states, f.router.Live().Bool(setMatchByName))
+	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: f.suspended()}, nil
 }
 
 func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {
@@ -195,21 +200,13 @@ func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {
 	return nil
 }
 
-// nextState returns the state to record for an entry. With byName, an entry with a new ID counts as the known one.
-func nextState(known, seen user.Directory, byName bool) user.Directory {
-	if byName && seen.ID != "" {
-		known.ID = seen.ID
-	}
-	return known.Observe(seen)
-}
-
 // stateChanges are the entries that record the result of a poll.
 type stateChanges struct {
 	missing, replaced, others []*log.Entry
 	active                    int // users with access and a known LDAP entry
 }
 
-func accountChanges(users map[jid.JID]user.User, states map[jid.JID]user.Directory, byName bool) (c stateChanges) {
+func accountChanges(users map[jid.JID]user.User, states map[jid.JID]person.Account, byName bool) (c stateChanges) {
 	for who, seen := range states { // order: independent entries
 		u := users[who]
 		if u.Active() && u.Directory.ID != "" {
@@ -241,7 +238,7 @@ func (f *Feature) suspended() []Suspended {
 
 // Observe records the account state that a login read from LDAP, before the login completes. So a session opened
 // with a new password is not revoked by the next poll, and a re-enabled user need not wait for it.
-func (f *Feature) Observe(ctx context.Context, who jid.JID, seen user.Directory) {
+func (f *Feature) Observe(ctx context.Context, who jid.JID, seen person.Account) {
 	u, ok := user.Get(f.router.State(), who.String())
 	next := nextState(u.Directory, seen, f.router.Live().Bool(setMatchByName))
 	f.confirmed.byUser.Delete(who.String())
@@ -270,8 +267,10 @@ func (f *Feature) polled(report *AccountReport, err error) {
 		warn(alarmAccounts, textDirectoryAccountsFailed.Text(fault.Public(err)))
 	case report == nil:
 		p.success = time.Time{}
+		p.unknown = ""
 	default:
 		p.success = time.Now()
+		p.unknown = report.Problem
 		if report.Pending > 0 {
 			warn(alarmAccounts, textDirectoryAccountsMissing.Text(report.Pending))
 		}
@@ -286,6 +285,9 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	all := append(f.groupAlarms(), f.userAlarms()...)
 	f.polling.mu.Lock()
 	defer f.polling.mu.Unlock()
+	if f.polling.unknown != "" {
+		all = append(all, monitor.Alarm{Name: alarmUnknown, Severity: monitor.Warning, Reason: f.polling.unknown})
+	}
 	return append(all, f.polling.alarms...)
 }
 
@@ -314,8 +316,15 @@ func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport,
 	if err != nil {
 		return nil, err
 	}
-	if report.Text = "Account states match the LDAP directory."; report.Pending > 0 {
+	f.shareUnknown(ctx, report.Problem)
+
+	switch {
+	case report.Pending > 0:
 		report.Text = "Unusually many users are missing from LDAP. Repeat with --confirm to suspend them."
+	case report.Problem != "":
+		report.Text = textUnknownPolled.Text()
+	default:
+		report.Text = "Account states match the LDAP directory."
 	}
 	return report, nil
 }

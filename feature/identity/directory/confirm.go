@@ -10,6 +10,8 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
 )
 
 // Without polling, a user's LDAP entry is read when a long-lived credential is used.
@@ -65,9 +67,11 @@ func (f *Feature) ConfirmAccount(name string) error {
 	case err != nil:
 		f.router.Logger().Warn("directory_failed", "account", name, "error", err)
 		next = confirmation{last.refusal, time.Now().Add(confirmRetry)}
-	case seen.Status != user.DirectoryMissing:
+	case seen.Exists == fact.Yes:
 		f.Observe(context.Background(), who, seen)
-		if seen.Status == user.DirectoryDisabled {
+		if seen.Blocked() == fact.Unknown {
+			next.refusal = last.refusal
+		} else if seen.Blocked() == fact.Yes {
 			next.refusal = fault.New(fault.Forbidden, "directory.confirm", name, "the LDAP account is disabled or has expired: ask your administrator")
 		}
 	case u.Directory.ID != "": // not recorded: a wrong search base would revoke the credentials of all users for good
@@ -77,19 +81,19 @@ func (f *Feature) ConfirmAccount(name string) error {
 	return next.refusal
 }
 
-func (f *Feature) readAccount(who jid.JID) (user.Directory, error) {
+func (f *Feature) readAccount(who jid.JID) (person.Account, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
 	defer cancel()
 	select {
 	case f.confirmed.slots <- struct{}{}:
 		defer func() { <-f.confirmed.slots }()
 	case <-ctx.Done():
-		return user.Directory{}, ctx.Err()
+		return person.Account{}, ctx.Err()
 	}
 	states, err := f.accounts.Accounts(ctx, []jid.JID{who})
-	seen, unique := states[who]
-	if err == nil && !unique {
-		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name; narrow the LDAP search base or user filter")
+	seen := states[who]
+	if err == nil && seen.Exists == fact.Unknown {
+		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name, or the name is not readable; diagnose with muster test ldap")
 	}
 	return seen, err
 }

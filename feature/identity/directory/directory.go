@@ -56,6 +56,7 @@ type Feature struct {
 	users      UserReader
 	syncing    syncing
 	confirmed  confirmations
+	preparing  preparation
 	newcomers  atomic.Bool // there are accounts that the last reading did not know
 	reused     atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
 }
@@ -74,7 +75,8 @@ type Dependents struct {
 
 // New returns the feature.
 func New(mesh peers.Mesh, userGroups *groups.Feature, dependents Dependents) *Feature {
-	return &Feature{mesh: mesh, userGroups: userGroups, dependents: dependents, reading: reading{wake: jobs.NewSignal()}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)}}
+	return &Feature{mesh: mesh, userGroups: userGroups, dependents: dependents, reading: reading{wake: jobs.NewSignal()},
+		preparing: preparation{turn: make(chan struct{}, 1)}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)}}
 }
 
 // Name implements router.Feature.
@@ -92,6 +94,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Schedule(f.groupsJob())
 	reg.Schedule(f.accountsJob())
 	reg.OnCallNode(callSessions, f.unavailableUsers)
+	reg.OnCallNode(callUnknown, f.answerUnknown)
 	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	for _, t := range append([]*fsm.Table{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored
@@ -139,7 +142,12 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 	}
 	out := &operation.TestReport{Steps: f.client.Examine(ctx, who, q.Password)}
 	works := map[string]bool{}
+	restricted := false
 	for _, s := range out.Steps {
+		if s.Step == person.AccessStep {
+			restricted = true
+			continue
+		}
 		works[s.Server] = s.OK // the last step decides
 	}
 	good := 0
@@ -152,6 +160,8 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 	switch {
 	case len(works) == 0:
 		out.Text = textDirectoryOff.Text()
+	case good == len(works) && restricted:
+		out.Text = textUnknownTested.Text()
 	case good == len(works):
 		out.Text = textDirectoryTestPassed.Text()
 	case good == 0:

@@ -184,6 +184,9 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 		if err != nil {
 			return err
 		}
+		if err := f.checkPrimaryLeavers(ctx, reported); err != nil {
+			return err
+		}
 	}
 	plan := f.userGroups.Compare(f.router.State(), state.LDAP, reported, agreed)
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
@@ -201,17 +204,6 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 		return fault.New(fault.TooLarge, "directory.groups", "", textDirectoryGroupsTooLarge.Text(state.MaxRosterMembers, strings.Join(oversized[:min(len(oversized), 5)], ", ")))
 	}
 	return nil
-}
-
-// prepareWalls adds the newest LDAP users to the groups of walls before their accounts are created. The groups job reports any failure.
-func (f *Feature) prepareWalls(ctx context.Context) {
-	r := f.router.State()
-	if f.client == nil || f.client.GroupsWanted() == "" || f.router.Walls() == nil || !state.Unified(r) {
-		return
-	}
-	if reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {}); err == nil {
-		_ = f.userGroups.Compare(r, state.LDAP, reported, false).Restrictions().Write(ctx, f.router, "", func(int) {})
-	}
 }
 
 // report records a failure that has outlasted one retry, or its end. The limits of rosters do not affect memberships.

@@ -5,7 +5,7 @@ import "muster/internal/phrase"
 // Alarm reasons and status messages. The console translates them by key.
 var (
 	textDirectoryAccountsFailed     = phrase.New("alarm.directory-accounts.failed", "LDAP account polling failed: %s. Users disabled in LDAP keep their sessions; diagnose with muster test ldap")
-	textDirectoryAccountsMissing    = phrase.New("alarm.directory-accounts.missing", "%d users are missing from LDAP and keep their sessions; check directory.base and directory.filter, or run muster ldap poll --confirm")
+	textDirectoryAccountsMissing    = phrase.New("alarm.directory-accounts.missing", "%d users are missing from LDAP and keep their sessions; check directory.base, directory.filter and the read access of directory.bind_dn, or run muster ldap poll --confirm")
 	textDirectoryGroups             = phrase.New("alarm.directory-groups", "LDAP groups may be out of date: %s")
 	textDirectoryGroupsNoNode       = phrase.New("directory.groups-no-node", "No node is synchronizing LDAP groups. Try again in a moment.")
 	textDirectoryGroupsOff          = phrase.New("directory.groups-off", "No LDAP groups are configured. Set directory.groups or directory.policy_groups.")
@@ -42,4 +42,15 @@ var (
 	textUsersRunning        = phrase.New("directory.users-running", "Synchronization is running. LDAP entries: %d, created: %d, updated: %d, renamed: %d. Follow it with muster ldap users.")
 	textUsersSchemeChanging = phrase.New("directory.users-scheme-changing", "user synchronization is paused until the IM address scheme change is complete on all clusters")
 	textUsersUnconfigured   = phrase.New("directory.users-unconfigured", "user synchronization requires cluster version 6, directory.servers and directory.base; with directory.user_dn it also requires directory.bind_dn")
+)
+
+// Messages about what LDAP does not reveal.
+var (
+	textUnknownAmbiguous  = phrase.New("alarm.directory-unreadable.ambiguous", "several LDAP entries have the same user name (affected users: %d, such as %s). These users keep their last known state; narrow directory.base or directory.filter")
+	textUnknownAttributes = phrase.New("alarm.directory-unreadable.attributes", "LDAP does not return %s (affected users: %d, such as %s). These users keep their last known state, so a leaver may stay logged in. Let directory.bind_dn read these attributes, and replicate them to the global catalog if you use one")
+	textUnknownID         = phrase.New("directory.unknown-id", "LDAP does not return %s, so the entry cannot be matched to an account: let directory.bind_dn read it")
+	textUnknownPolled     = phrase.New("directory.unknown-polled", "Some account states are unknown.")
+	textUnknownPrimary    = phrase.New("directory.unknown-primary", "the primary group of %s is unknown, because LDAP does not return %s; let directory.bind_dn read it, or confirm with muster usergroup remove")
+	textUnknownTested     = phrase.New("directory.unknown-tested", "The connection works, but the bind account cannot read all attributes of users or groups.")
+	textUnknownWalls      = phrase.New("directory.unknown-walls", "no account is created until the LDAP groups of ethical walls are synchronized: %s")
 )

@@ -26,6 +26,12 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 	case scheme.Changing(r) || peering.SchemesDiffer(r): // the JID may be meant for an account that is not renamed yet, here or on a peer
 		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed, so no account can be created now: try again later")
 	}
+
+	if err := f.prepareWalls(ctx); err != nil {
+		f.router.Logger().Warn("directory_failed", "account", who.String(), "error", err)
+		return fault.New(fault.Unavailable, "directory.account", who.String(), "your LDAP groups cannot be read, so your account cannot be created now: try again later")
+	}
+
 	u := user.User{Name: who.String(), IM: true, Presence: true}
 	if len(name) <= user.MaxDisplayName {
 		u.DisplayName = name

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/model/usersync"
 )
@@ -28,6 +29,7 @@ type userPlan struct {
 	byJID     map[string]*person.Entry // nil value: several entries have the name
 
 	storesOrigins bool // of email addresses
+	lostIDs       bool // LDAP withholds the IDs that accounts have recorded, so a new name may be a rename
 }
 
 // planUsers compares LDAP with the accounts in the given domains.
@@ -39,6 +41,7 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 		e := &entries[i]
 		if !byName {
 			pl.byID[e.ID] = e
+			pl.byID[cmp.Or(e.DNID, e.ID)] = e
 		}
 		for _, who := range e.JIDs {
 			if other, taken := pl.byJID[who.String()]; taken && other != e {
@@ -71,8 +74,9 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 		}
 	}
 	pl.dropBlockedRenames(r)
+	pl.lostIDs = pl.mostlyUnidentified(byName)
 	for i := range entries {
-		if e := &entries[i]; !hasAccount[e] && !e.Disabled {
+		if e := &entries[i]; !hasAccount[e] && e.Blocked() != fact.Yes {
 			pl.create(r, e, domain)
 		}
 	}
@@ -162,12 +166,39 @@ func (pl *userPlan) create(r fsm.Reader, e *person.Entry, domain string) {
 	case !ok:
 	case taken && holder.HasPassword():
 		pl.skip(name, textUsersLocalPassword.Text())
+	case e.UnreadID != "" && (pl.lostIDs || taken && pl.targets[name] == ""):
+		pl.skip(name, textUnknownID.Text(e.UnreadID))
 	case taken && pl.targets[name] == "":
 		pl.skip(name, textUsersOtherEntry.Text())
 	default:
 		pl.creations = append(pl.creations, user.User{Name: name, IM: true, Presence: true, DisplayName: fit(e.Name, user.MaxDisplayName),
-			Email: fit(e.Email, user.MaxEmail), EmailOrigin: user.EmailListed, Directory: user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}})
+			Email: fit(e.Email, user.MaxEmail), EmailOrigin: user.EmailListed, Directory: firstState(e)})
 	}
+}
+
+// firstState returns the state of a new account. One that may be disabled is suspended until LDAP reveals its state or
+// accepts its password. An unknown expiry alone does not suspend it, because that applies to all users of a global catalog.
+func firstState(e *person.Entry) user.Directory {
+	d := user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}
+	if e.Disabled != fact.No {
+		d.Status = user.DirectoryDisabled
+	}
+	return d
+}
+
+// mostlyUnidentified tells a site that has lost access to the entry IDs from one whose accounts were always matched by DN.
+func (pl *userPlan) mostlyUnidentified(byName bool) bool {
+	balance := 0
+	for name, u := range pl.accounts { // order: counted
+		switch e := pl.byJID[name]; {
+		case e == nil || e.UnreadID == "":
+		case unidentified(u.Directory, e.Account, byName):
+			balance++
+		case u.Directory.ID != "":
+			balance--
+		}
+	}
+	return balance > 0
 }
 
 // nextRenames returns the renames that are possible now.

@@ -9,6 +9,8 @@ import (
 
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
 )
 
 // maxListed is how many changes of each kind a status or preview lists by default.
@@ -88,11 +90,9 @@ func (pl *userPlan) statusChanges(byName bool, add func(action, name, detail str
 		if u.HasPassword() || listed && e == nil {
 			continue
 		}
-		seen := user.Directory{Status: user.DirectoryMissing}
+		seen := person.Account{Exists: fact.No}
 		if listed {
-			if seen = (user.Directory{ID: e.ID}); e.Disabled {
-				seen.Status = user.DirectoryDisabled
-			}
+			seen = e.Account
 		}
 		was, next := u.Directory.Status, nextState(u.Directory, seen, byName).Status
 		if u.Active() && u.Directory.ID != "" {

@@ -106,10 +106,13 @@ func (s *syncRun) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peerErr := s.dropPeerUsers(ctx, pl)
+	postponed := s.dropPeerUsers(ctx, pl)
 	s.skipped = append(s.skipped, pl.skipped...)
 	if len(pl.creations) > 0 {
-		s.prepareWalls(ctx)
+		if err := s.prepareWalls(ctx); err != nil {
+			pl.creations = nil
+			postponed = fault.New(fault.Unavailable, "directory.users", "", textUnknownWalls.Text(fault.Public(err)))
+		}
 	}
 	for batch := range slices.Chunk(pl.creations, recordBatch) {
 		if err := s.create(ctx, batch); err != nil {
@@ -127,7 +130,7 @@ func (s *syncRun) apply(ctx context.Context) error {
 	if len(pl.targets) > 0 {
 		return fault.New(fault.Unavailable, "directory.users", "", textUsersRenamesPending.Text(len(pl.targets)))
 	}
-	return peerErr
+	return postponed
 }
 
 // renameAll renames accounts for up to renameTime, and returns the plan for what remains.

@@ -6,6 +6,8 @@ import "muster/internal/phrase"
 var (
 	textIncomplete = phrase.New("alarm.usergroup-incomplete", "user groups that are in use may have the wrong members: %s")
 	textEmptied    = phrase.New("usergroup.emptied", "%s has become empty, which may be an access problem, so its last known members are retained as unconfirmed; confirm their removal with muster usergroup remove, or for all LDAP groups with muster ldap sync-groups --agree")
+	textNotBack    = phrase.New("usergroup.not-back", "%s was empty or unreadable, and some of its members have not returned, so they are retained as unconfirmed; confirm their removal with muster usergroup remove, or for all LDAP groups with muster ldap sync-groups --agree")
+	textUnread     = phrase.New("usergroup.unread", "the members of a group cannot be read; find the cause with muster usergroup list")
 	textNoUser     = phrase.New("usergroup.no-user", "the entry of %s is still listed, but is not found as a user; check the user filter and the access rights, or confirm with muster usergroup remove")
 	textLosses     = phrase.New("usergroup.losses", "%d of %d group memberships would be removed, which suggests an error in the source or in the settings. None was removed. To confirm, run %s")
 	textMembers    = phrase.New("usergroup.members", "Members of the user group %s: %d.")

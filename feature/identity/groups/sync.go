@@ -11,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/log"
 	"muster/router"
@@ -89,7 +90,7 @@ func (c *comparison) group(old state.Group, g person.Group) {
 	if !g.Unread {
 		var leavers []state.Member
 		add.Put, leavers = c.members(old, g)
-		problem = cmp.Or(problem, c.leave(g, leavers))
+		problem = cmp.Or(problem, c.leave(old, g, leavers))
 	}
 	if len(add.Put) > 0 || old.Name != g.Name || old.Rostered != g.Rostered || old.Problem != problem || old.Gone {
 		add.Rostered, add.Problem, add.Gone = &g.Rostered, &problem, new(false)
@@ -110,7 +111,11 @@ func (c *comparison) members(old state.Group, g person.Group) (put, leavers []st
 		} else {
 			unowned[m.Entry] = append(unowned[m.Entry], name)
 		}
-		want := state.Member{JID: name, Restricted: !has, Disabled: m.Disabled, Path: m.Path, Primary: m.Primary, Entry: m.Entry}
+		want := state.Member{JID: name, Restricted: !has, Disabled: m.Disabled == fact.Yes, Path: m.Path, Primary: m.Primary, Entry: m.Entry}
+		if m.Disabled == fact.Unknown {
+			stored, _ := state.MemberOf(c.r, g.ID, name)
+			want.Disabled = stored.Disabled
+		}
 		if old.Role != "" && old.Source() == state.LDAP {
 			u, _ := user.Get(c.r, name)
 			want.LocalPassword = u.HasPassword()
@@ -145,11 +150,21 @@ func same(a, b state.Member) bool {
 }
 
 // leave removes or restricts the members whom the source no longer lists. It returns what an administrator has to confirm.
-func (c *comparison) leave(g person.Group, leavers []state.Member) (problem string) {
+func (c *comparison) leave(old state.Group, g person.Group, leavers []state.Member) (problem string) {
 	closed, others := c.failsClosed(g.ID) && !c.confirmed, map[uint64]bool{}
 	for _, entry := range g.Others {
 		others[entry] = entry != 0
 	}
+	unseen := map[string]bool{}
+	for _, who := range g.Unseen {
+		unseen[who.String()] = closed && c.hasAccount(who.String())
+	}
+
+	// The return of some members says nothing about the others: the group may be half refilled.
+	unconfirmed := (old.Problem != "" || old.Gone) && slices.ContainsFunc(leavers, func(m state.Member) bool {
+		return m.Restricted && c.hasAccount(m.JID) && !unseen[m.JID]
+	})
+
 	u, lost := state.Update{ID: g.ID}, 0
 	for _, m := range leavers {
 		if others[m.Entry] && !user.Exists(c.r, m.JID) && c.hasAccount(m.JID) {
@@ -159,8 +174,11 @@ func (c *comparison) leave(g person.Group, leavers []state.Member) (problem stri
 		if closed {
 			doubt = cmp.Or(g.Problem, doubtOf(g, m, others[m.Entry]))
 		}
+		if closed && unconfirmed && m.Restricted && doubt == "" {
+			doubt = textNotBack.Text(g.Name)
+		}
 		switch problem = cmp.Or(problem, doubt); {
-		case doubt == "":
+		case doubt == "" && !unseen[m.JID]:
 			if u.Remove = append(u.Remove, m.JID); !m.Restricted {
 				lost++
 			}
@@ -230,7 +248,7 @@ func (c *comparison) rosterGroup(old state.Group, g person.Group) {
 	stored, _ := state.RosterOf(c.r, g.ID)
 	var next state.Roster
 	for _, m := range g.Members {
-		if name := m.JID.String(); !m.Disabled && !m.Primary && len(m.Path) == 0 && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
+		if name := m.JID.String(); m.Disabled != fact.Yes && !m.Primary && len(m.Path) == 0 && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
 			next.Members = append(next.Members, name)
 		}
 	}
@@ -246,8 +264,29 @@ func (c *comparison) rosterGroup(old state.Group, g person.Group) {
 	}
 }
 
-// Restrictions returns the part of the plan that puts JIDs without an account behind walls.
-func (p *Plan) Restrictions() *Plan {
+// InWalls reports whether an ethical wall uses a group of a source.
+func (f *Feature) InWalls(r fsm.Reader, source state.Source) bool {
+	for id := range f.wallUses(r) { // order: any
+		if g, ok := state.Get(r, id); ok && g.Source() == source {
+			return state.Unified(r)
+		}
+	}
+	return false
+}
+
+// RestrictNewcomers puts the reported members without an account behind their walls. It fails if the source has refused
+// the members of a wall's group.
+func (f *Feature) RestrictNewcomers(ctx context.Context, source state.Source, reported []person.Group) error {
+	r := f.r.State()
+	walled := f.wallUses(r)
+	if slices.ContainsFunc(reported, func(g person.Group) bool { return g.Unread && walled.has(g.ID, byWall) }) {
+		return fault.New(fault.Unavailable, "usergroup.sync", "", textUnread.Text()) // without the name, which is confidential
+	}
+	return f.Compare(r, source, reported, false).restrictions().Write(ctx, f.r, "", func(int) {})
+}
+
+// restrictions returns the part of the plan that puts JIDs without an account behind walls.
+func (p *Plan) restrictions() *Plan {
 	part := &Plan{unified: p.unified}
 	for _, u := range p.additions {
 		if put := slices.DeleteFunc(slices.Clone(u.Put), func(m state.Member) bool { return !m.Restricted }); len(put) > 0 {

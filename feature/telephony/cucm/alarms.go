@@ -16,6 +16,9 @@ var (
 	alarmDuplicates = monitor.DeclareAlarm("sync-duplicates", monitor.Warning,
 		"Several CUCM user IDs map to the same JID. Only one of them has an account.",
 		"Change one of the user IDs in CUCM. `muster status cucm` lists them.")
+	alarmIncomplete = monitor.DeclareAlarm("sync-incomplete", monitor.Warning,
+		"CUCM's AXL responses lack elements that the alarm names. The affected users, lines and configuration keep their last known state, and new users among them get no account.",
+		"Check that `callmanager.user` has the role Standard AXL API Access and that no proxy filters the responses, then run `muster cucm sync`.")
 	alarmRefusals = monitor.DeclareAlarm("sync-refusals", monitor.Warning,
 		"Some CUCM users cannot be imported.",
 		"See `muster status cucm` for the reasons.")

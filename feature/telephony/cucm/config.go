@@ -11,6 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/model/cucm"
+	"muster/internal/model/fact"
 	"muster/internal/operation"
 	"muster/log"
 )
@@ -44,10 +45,12 @@ func (f *follower) syncConfig(ctx context.Context, src Source) error {
 	}
 	if !time.Now().Before(f.config.due) {
 		f.begins("reading service profiles, LDAP hosts and redundancy groups", 0)
+		var omitted omissions
 		var err error
-		if now, f.config.problems, err = readConfig(ctx, src, stored); err != nil {
+		if now, f.config.problems, err = readConfig(ctx, src, stored, &omitted); err != nil {
 			return err
 		}
+		f.update(func(p *progress) { p.omittedOfConfig = omitted })
 		more, err := f.syncUserGroups(ctx, src)
 		if err != nil {
 			return err
@@ -86,7 +89,7 @@ func (f *follower) syncConfig(ctx context.Context, src Source) error {
 }
 
 // readConfig returns CUCM's configuration. A part or a profile that CUCM refuses keeps its stored value and is reported.
-func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state.Config, problems []string, failure error) {
+func readConfig(ctx context.Context, src Source, stored *state.Config, omitted *omissions) (c *state.Config, problems []string, failure error) {
 	c = &state.Config{Source: stored.Source, Profiles: stored.Profiles, Ldap: stored.Ldap, Groups: stored.Groups}
 	ok := func(what string, err error) bool {
 		switch {
@@ -106,27 +109,39 @@ func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state
 		}
 	})
 	if ok("service profiles", err) {
-		rows := profileRows(profiles)
+		rows := profileRows(profiles, stored.Profiles, omitted)
 		ok("the search bases of service profiles", addSearchBases(ctx, src, rows, stored.Profiles))
 		c.Profiles = slices.SortedFunc(slices.Values(append(rows, kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
 	}
 	if failure == nil {
 		if ldap, err := src.LDAP(ctx); ok("LDAP authentication", err) {
-			c.Ldap = &state.LDAP{Enabled: ldap.Enabled, BindDn: ldap.BindDN, SearchBase: ldap.SearchBase}
-			for _, h := range ldap.Hosts {
-				c.Ldap.Hosts = append(c.Ldap.Hosts, &state.LDAPHost{Host: h.Host, Port: uint32(h.Port), Tls: h.TLS})
-			}
+			c.Ldap = ldapRow(ldap, stored.Ldap, omitted)
 		}
 	}
 	if failure == nil {
 		if groups, err := src.Groups(ctx); ok("presence redundancy groups", err) {
 			c.Groups = nil
 			for _, g := range groups {
-				c.Groups = append(c.Groups, &state.Group{Name: g.Name, Servers: g.Servers, Ha: g.HA})
+				hadHA := slices.ContainsFunc(stored.Groups, func(s *state.Group) bool { return s.Name == g.Name && s.Ha })
+				c.Groups = append(c.Groups, &state.Group{Name: g.Name, Servers: g.Servers, Ha: omitted.keep(g.HA, hadHA, "haEnabled")})
 			}
 		}
 	}
 	return c, problems, failure
+}
+
+func ldapRow(ldap cucm.LDAP, stored *state.LDAP, omitted *omissions) *state.LDAP {
+	enabled := omitted.keep(ldap.Enabled, stored.GetEnabled(), "authenticateEndUsers")
+	if enabled && ldap.Enabled == fact.Unknown {
+		return stored
+	}
+
+	row := &state.LDAP{Enabled: enabled, BindDn: ldap.BindDN, SearchBase: ldap.SearchBase}
+	for _, h := range ldap.Hosts {
+		hadTLS := slices.ContainsFunc(stored.GetHosts(), func(s *state.LDAPHost) bool { return s.Host == h.Host && s.Tls })
+		row.Hosts = append(row.Hosts, &state.LDAPHost{Host: h.Host, Port: uint32(h.Port), Tls: omitted.keep(h.TLS, hadTLS, "sslEnabled")})
+	}
+	return row
 }
 
 // addSearchBases completes profiles with their search bases, or with the stored ones if it returns an error.
@@ -149,9 +164,10 @@ func addSearchBases(ctx context.Context, src Source, profiles, stored []*state.P
 	return err
 }
 
-func profileRows(profiles []cucm.Profile) (all []*state.Profile) {
+func profileRows(profiles []cucm.Profile, stored []*state.Profile, omitted *omissions) (all []*state.Profile) {
 	for _, p := range profiles {
-		row := &state.Profile{Uuid: p.UUID, Name: p.Name, Description: p.Description, IsDefault: p.Default}
+		wasDefault := slices.ContainsFunc(stored, func(s *state.Profile) bool { return s.Uuid == p.UUID && s.IsDefault })
+		row := &state.Profile{Uuid: p.UUID, Name: p.Name, Description: p.Description, IsDefault: omitted.keep(p.Default, wasDefault, "isDefault")}
 		for _, v := range p.Services {
 			row.Services = append(row.Services, &state.Service{Type: v.Type, Product: v.Product, Name: v.Name, Host: v.Host, Port: uint32(v.Port),
 				Protocol: v.Protocol, Verification: v.Verification})

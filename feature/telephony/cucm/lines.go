@@ -9,6 +9,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/model/fact"
 )
 
 // What lines are asked for by: those of some people, or on some devices, or with some numbers.
@@ -163,7 +164,7 @@ func kept(source string, all []Line) (out []state.Line) {
 		if l.Presence || l.Number == "" && !devices[l.Device] || l.Device == "" && !numbers[[2]string{l.Number, l.Partition}] {
 			isPrimary := l.Number != "" && l.Number == primary.Number && l.Partition == primary.Partition
 			out = append(out, state.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: source,
-				Primary: isPrimary, NoCTI: isPrimary && primary.NoCTI, Partition: fsm.Text(l.Partition)})
+				Primary: isPrimary, NoCTI: isPrimary && primary.CTI == fact.No, Partition: fsm.Text(l.Partition)})
 			if isPrimary {
 				out[len(out)-1].VoicemailPilot = fsm.Text(primary.VoicemailPilot)
 			}
@@ -196,7 +197,7 @@ func (c census) linesByUser(names naming, chosen map[string]Person) map[string][
 	}
 	for _, p := range c.people { // order: sorted later
 		all := c.lines[p.Source][p.UUID]
-		if len(all) == 0 || !p.Active {
+		if len(all) == 0 || p.Active == fact.No {
 			continue
 		}
 		if j, ok := names.jidOf(p); ok {

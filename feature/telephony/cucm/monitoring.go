@@ -3,6 +3,7 @@ package cucm
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/feature/identity/cucm/state"
@@ -34,6 +35,9 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		}
 		if p.DND != "" {
 			warn(alarmDND, time.Time{}, textSyncDND.Text(of, p.DND))
+		}
+		if omitted := slices.Concat(p.omittedOfUsers, p.omittedOfConfig); len(omitted) > 0 {
+			warn(alarmIncomplete, time.Time{}, textSyncIncomplete.Text(of, strings.Join(omitted, ", ")))
 		}
 		s, _ := state.GetStatus(f.r.State(), p.Name)
 		if s.Losses > 0 {

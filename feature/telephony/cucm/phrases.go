@@ -11,6 +11,7 @@ var (
 	textSyncDuplicates        = phrase.New("alarm.sync-duplicates", "user IDs in %s map to the same JID (conflicts: %d, such as %s and %s), so only one of each pair has an account; see muster status cucm")
 	textSyncFailed            = phrase.New("alarm.sync-failed", "user synchronization with %s failed, and existing users are unchanged: %s. Diagnose with muster test cucm")
 	textSyncFailing           = phrase.New("sync.failing", "Synchronization has been failing since %s: %s. Diagnose with muster test cucm.")
+	textSyncIncomplete        = phrase.New("alarm.sync-incomplete", "%s does not return %s, so the last known state is kept; check the AXL access of callmanager.user, then run muster cucm sync")
 	textSyncLosses            = phrase.New("alarm.sync-losses", "%s deprovisioned in %s, which is unusually many; review them with muster status cucm and disable them with muster cucm confirm")
 	textSyncNoLeader          = phrase.New("sync.no-leader", "Synchronization is paused because the control log has no leader. See muster status.")
 	textSyncNoneDeprovisioned = phrase.New("sync.none-deprovisioned", "No deprovisioned users match.")

@@ -12,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/log"
 )
 
@@ -23,14 +24,14 @@ const (
 	goneRemoved   = "deleted in CUCM"
 )
 
-// whyGone says why a person is no user here; "" if she is one.
+// whyGone says why a person is no user here; "" if she is one, or if that is unknown (see omittedOf).
 func whyGone(p Person) string {
 	switch {
-	case !p.Active:
+	case p.Active == fact.No:
 		return goneInactive
-	case !p.Home:
+	case p.Home == fact.No:
 		return goneElsewhere
-	case !p.Enabled:
+	case p.Enabled == fact.No:
 		return goneDisabled
 	}
 	return ""
@@ -69,7 +70,8 @@ type plan struct {
 	pairs   []state.Pair
 	refused []refusal
 	claims  []claim
-	chosen  map[string]Person // who is a user, by address
+	omitted map[string]omissions // by CUCM cluster
+	chosen  map[string]Person    // who is a user, by address
 
 	renames []rename          // that can be proposed now
 	pinned  map[string]string // by key: the present JID of users who are still to be renamed
@@ -92,6 +94,7 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 	known := map[string]state.Person{}
 	state.Each(r, func(address string, p state.Person) { known[address] = p })
 	out := &plan{users: map[string]int{}, gone: map[string]int{}, enabled: map[string]int{}}
+	c.people = out.keepUnknown(c.people, known)
 	out.planRenames(r, names, c, known)
 	out.chosen = out.choose(names, c, known)
 	out.holdReused(known)
@@ -139,7 +142,7 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 func (pl *plan) choose(names naming, c census, known map[string]state.Person) map[string]Person {
 	chosen := make(map[string]Person, len(c.people))
 	for _, p := range c.people { // order: the better one wins, whoever comes first
-		if whyGone(p) != "" {
+		if whyGone(p) != "" || omittedOf(p) != nil {
 			continue
 		}
 		address := pl.pinned[key(p.Source, p.UUID)]
@@ -224,6 +227,9 @@ func (pl *plan) leave(r fsm.Reader, address string, was state.Person, people map
 	now := was
 	now.Gone = goneRemoved
 	if p, ok := people[key(was.Source, was.UUID)]; ok {
+		if omittedOf(p) != nil {
+			return
+		}
 		if now.Gone = whyGone(p); now.Gone == "" { // the user id was changed: there is another address
 			now.Gone = "now " + short(p.UserID, 200)
 		}

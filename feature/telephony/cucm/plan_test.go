@@ -11,6 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
+	"muster/internal/model/fact"
 	"muster/log"
 )
 
@@ -44,7 +45,7 @@ func (tr *trial) has(userid string, uuid ...string) {
 	if len(uuid) > 0 {
 		id = uuid[0]
 	}
-	tr.people[id] = Person{UUID: id, UserID: userid, Name: "The " + userid, Enabled: true, Home: true, Active: true}
+	tr.people[id] = Person{UUID: id, UserID: userid, Name: "The " + userid, Enabled: fact.Yes, Home: fact.Yes, Active: fact.Yes}
 }
 
 // sync writes steps and losses, and says what was written: "+a" made, "~a" changed, "-a" disabled, "=a" only noted.
@@ -94,7 +95,7 @@ func TestPeopleBecomeUsers(t *testing.T) {
 		tr.has(id)
 	}
 	p := tr.people["alice"]
-	p.UUID, p.UserID, p.Enabled = "carol", "carol", false
+	p.UUID, p.UserID, p.Enabled = "carol", "carol", fact.No
 	tr.people["carol"] = p
 	pl := tr.want(`+a\40b +alice +anna\20maria =bob +o\27brien +smith\26jones`)
 	if pl.enabled[""] != 6 || len(pl.refused)+len(pl.pairs) != 0 {
@@ -129,8 +130,8 @@ func TestWhatWasChangedHereStays(t *testing.T) {
 
 func TestPeopleGoAndComeBack(t *testing.T) {
 	for why, change := range map[string]func(p *Person){
-		goneDisabled: func(p *Person) { p.Enabled = false }, goneElsewhere: func(p *Person) { p.Home = false },
-		goneInactive: func(p *Person) { p.Active = false }, goneRemoved: nil, "now alice2": func(p *Person) { p.UserID = "alice2" },
+		goneDisabled: func(p *Person) { p.Enabled = fact.No }, goneElsewhere: func(p *Person) { p.Home = fact.No },
+		goneInactive: func(p *Person) { p.Active = fact.No }, goneRemoved: nil, "now alice2": func(p *Person) { p.UserID = "alice2" },
 	} {
 		t.Run(why, func(t *testing.T) {
 			tr := newTrial(t)
@@ -250,7 +251,7 @@ func TestShort(t *testing.T) {
 
 // at puts somebody into a further call manager.
 func (tr *trial) at(source, userid string, enabled bool) {
-	tr.people[key(source, userid)] = Person{Source: source, UUID: userid, UserID: userid, Name: "The " + userid, Enabled: enabled, Home: true, Active: true}
+	tr.people[key(source, userid)] = Person{Source: source, UUID: userid, UserID: userid, Name: "The " + userid, Enabled: fact.Of(enabled), Home: fact.Yes, Active: fact.Yes}
 }
 
 func TestSeveralCallManagers(t *testing.T) {
@@ -336,7 +337,7 @@ func TestNodesOfPeople(t *testing.T) {
 }
 
 func TestPrimaryLineKeepsItsCTIFlag(t *testing.T) {
-	got := kept("", []Line{{Device: "SEP01", Number: "2001", Presence: true}, {Device: "SEP01", Number: "2002", Presence: true}, {Number: "2001", Primary: true, NoCTI: true}})
+	got := kept("", []Line{{Device: "SEP01", Number: "2001", Presence: true}, {Device: "SEP01", Number: "2002", Presence: true}, {Number: "2001", Primary: true, CTI: fact.No}})
 	if len(got) != 2 || !got[0].Primary || !got[0].NoCTI || got[1].Primary || got[1].NoCTI {
 		t.Errorf("lines: %+v", got)
 	}

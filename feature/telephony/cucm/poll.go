@@ -342,6 +342,7 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 	defer f.deciding.Unlock()
 	f.book = b
 	known := f.census(b)
+	keptCTI := known.keepCTIDenials(f.r.State())
 	pl, err := f.decideAfterRenames(ctx, domain, known)
 	if err != nil {
 		return err
@@ -350,9 +351,11 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 		return nil
 	}
 	f.claims.Store(&pl.claims)
+	f.update(func(p *progress) { p.omittedOfUsers = slices.Concat(pl.omitted[f.name], keptCTI[f.name]) })
 	s := state.Status{Source: f.name, Read: len(b.people), Enabled: pl.enabled[f.name], Disabled: pl.gone[f.name]}
 	s.Server, s.Release, s.Schema = src.About()
 	pl.skip(f.r.State(), f.name, b.skipped)
+	f.prepareWalls(ctx, src, pl)
 	steps := pl.steps
 	losses, tooMany := pl.lost(f.r.State(), f.name, time.Now().Add(-f.r.Live().Duration(setLossWindow)))
 	if tooMany && len(losses) > state.Confirmed(f.r.State(), f.name, time.Now()) {

@@ -41,6 +41,8 @@ type progress struct {
 	DNDRefused []Problem `json:"dnd_refused,omitempty"` // the latest users for whom CUCM refused it
 
 	Others []progress `json:"others,omitempty"` // of the other call managers, in order of name
+
+	omittedOfUsers, omittedOfConfig omissions // for the alarm
 }
 
 // text says in a line what is going on.

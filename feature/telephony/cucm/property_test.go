@@ -9,6 +9,7 @@ import (
 	"muster/feature/identity/cucm/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 )
 
 // TestUsersFollowThePeople: whatever happens at the call manager, one round brings the users here to it, a second finds
@@ -27,7 +28,7 @@ func TestUsersFollowThePeople(t *testing.T) {
 					continue
 				}
 				tr.people[id] = Person{UUID: id, UserID: ids.Draw(r, "user id"), Name: ids.Draw(r, "name"),
-					Enabled: rapid.Bool().Draw(r, "enabled"), Home: rapid.Bool().Draw(r, "home"), Active: true}
+					Enabled: fact.Of(rapid.Bool().Draw(r, "enabled")), Home: fact.Of(rapid.Bool().Draw(r, "home")), Active: fact.Yes}
 			}
 			tr.sync()
 			if pl, again := tr.sync(); again != "" || len(pl.refused) != len(pl.claims) {

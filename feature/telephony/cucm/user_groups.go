@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/feature/identity/cucm/state"
 	"muster/feature/identity/groups"
@@ -11,7 +12,9 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/log"
 )
 
 var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
@@ -34,7 +37,7 @@ func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []s
 		return nil, nil
 	}
 	names := userGroupNames(f.config.userGroups)
-	reported, err := f.readUserGroups(ctx, src, names)
+	reported, err := f.readUserGroups(ctx, src, names, nil)
 	if fault.Is(err, fault.NotAcceptable) || fault.Is(err, fault.TooLarge) {
 		return []string{"access control groups cannot be read, so their last known members are kept: " + fault.Public(err)}, f.reportUserGroups(ctx, err)
 	}
@@ -84,7 +87,48 @@ func (f *Feature) retireUserGroups(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-func (f *follower) readUserGroups(ctx context.Context, src Source, names []string) (all []person.Group, err error) {
+// prepareWalls puts new users behind their walls before their accounts are created, or else postpones the creation.
+func (f *follower) prepareWalls(ctx context.Context, src Source, pl *plan) {
+	names := userGroupNames(setUserGroups.Get(f.r.State(), 0))
+	if len(names) == 0 {
+		return
+	}
+
+	walled := map[string]bool{}
+	for name := range f.cm.All() { // order: a set
+		walled[name] = f.userGroups.InWalls(f.r.State(), groupstate.CUCMSource(name))
+	}
+
+	var newcomers []step
+	pl.steps = slices.DeleteFunc(pl.steps, func(s step) bool {
+		held := s.entry != nil && s.entry.Kind == log.UserCreate && walled[s.said.Source]
+		if held && s.said.Source == f.name { // the followers of other CUCM clusters create their own
+			newcomers = append(newcomers, s)
+		}
+		return held
+	})
+	if len(newcomers) == 0 {
+		return
+	}
+
+	reported, err := f.readUserGroups(ctx, src, names, newcomers)
+	if err == nil {
+		err = f.userGroups.RestrictNewcomers(ctx, groupstate.CUCMSource(f.name), reported)
+	}
+	if err == nil {
+		pl.steps = append(pl.steps, newcomers...)
+		f.config.due = time.Time{} // so that they become full members
+		return
+	}
+
+	f.unfinished = true
+	for _, s := range newcomers {
+		why := "gets no account until the access control groups are synchronized: " + fault.Public(err)
+		pl.refused = append(pl.refused, refusal{state.Refusal{UserID: s.said.UserID, Why: why}, f.name})
+	}
+}
+
+func (f *follower) readUserGroups(ctx context.Context, src Source, names []string, newcomers []step) (all []person.Group, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -99,11 +143,14 @@ func (f *follower) readUserGroups(ctx context.Context, src Source, names []strin
 			jids[p.UUID] = jid.MustParse(address)
 		}
 	})
+	for _, s := range newcomers {
+		jids[s.said.UUID] = jid.MustParse(s.address)
+	}
 	for _, g := range found {
 		out := person.Group{ID: groupstate.CUCMID(f.name, g.UUID), Name: g.Name}
 		for _, uuid := range g.Members {
 			if who, ok := jids[uuid]; ok {
-				out.Members = append(out.Members, person.Member{JID: who, Entry: person.EntryOf(uuid)})
+				out.Members = append(out.Members, person.Member{JID: who, Disabled: fact.No, Entry: person.EntryOf(uuid)})
 			} else { // for example a user who has moved to a peer cluster
 				out.Others = append(out.Others, person.EntryOf(uuid))
 			}

@@ -3,6 +3,8 @@
 // Callers: edges/axl fills them in, and feature/telephony/cucm applies them.
 package cucm
 
+import "muster/internal/model/fact"
+
 // Person is somebody of the call manager.
 type Person struct {
 	Source string // name of the CUCM cluster, set by feature/telephony/cucm; "": that of the settings
@@ -14,9 +16,9 @@ type Person struct {
 
 	Profile string // UUID of the service profile; "": the default one
 
-	Enabled bool // for IM and presence
-	Home    bool // this call manager is the person's own
-	Active  bool // false: the directory that the person came from has her no more
+	Enabled fact.Fact // for IM and presence
+	Home    fact.Fact // this call manager is the person's own
+	Active  fact.Fact // No: the directory that the person came from has her no more
 }
 
 // Position is a place in the queue of changes.
@@ -44,10 +46,10 @@ type Line struct {
 	Description string // of the device
 	NumberID    string
 	Number      string
-	Partition   string // of the number; "" for none
-	Presence    bool   // it tells of the person's presence
-	Primary     bool   // the primary extension
-	NoCTI       bool   // CTI control of the number is not allowed
+	Partition   string    // of the number; "" for none
+	Presence    bool      // it tells of the person's presence
+	Primary     bool      // the primary extension
+	CTI         fact.Fact // CTI control of the number is allowed
 
 	VoicemailPilot string // of a primary extension
 }
@@ -55,7 +57,7 @@ type Line struct {
 // Profile is a service profile.
 type Profile struct {
 	UUID, Name, Description string
-	Default                 bool
+	Default                 fact.Fact
 	Services                []Service // within a type: primary, secondary, tertiary
 }
 
@@ -68,7 +70,7 @@ type Service struct {
 
 // LDAP is the LDAP authentication of end users, without its password.
 type LDAP struct {
-	Enabled            bool
+	Enabled            fact.Fact
 	BindDN, SearchBase string
 	Hosts              []LDAPHost // by priority
 }
@@ -77,14 +79,14 @@ type LDAP struct {
 type LDAPHost struct {
 	Host string
 	Port uint16
-	TLS  bool
+	TLS  fact.Fact
 }
 
 // Group is a presence redundancy group.
 type Group struct {
 	Name    string
 	Servers []string
-	HA      bool
+	HA      fact.Fact
 }
 
 // UserGroup is an access control group.

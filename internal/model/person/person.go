@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 )
 
 // Field is something that a directory knows of people. Its name stands in directory.attributes.
@@ -41,21 +42,22 @@ type Card struct {
 type Group struct {
 	ID       string // never changes
 	Name     string
-	Rostered bool     // its members are to appear in each other's rosters
-	Members  []Member // one for each user and IM domain, with or without an account
-	Others   []uint64 // the Entry of each member that is neither a user nor a group
-	Empty    []string // names of the groups within it, itself included, that list nobody
-	Problem  string   // why members may be missing
-	Unread   bool     // nothing is known of its members
+	Rostered bool      // its members are to appear in each other's rosters
+	Members  []Member  // one for each user and IM domain, with or without an account
+	Others   []uint64  // the Entry of each member that is neither a user nor a group
+	Unseen   []jid.JID // former members by primary group, whose entries are now deleted or hidden
+	Empty    []string  // names of the groups within it, itself included, that list nobody
+	Problem  string    // why members may be missing
+	Unread   bool      // nothing is known of its members
 }
 
 // Member is a direct or nested member of a group.
 type Member struct {
 	JID      jid.JID
-	Path     []string // names of the nested groups that lead to the user, outermost first
-	Primary  bool     // the innermost group is the user's primary group
-	Disabled bool     // in Active Directory
-	Entry    uint64   // identifies the entry in LDAP or CUCM through renames; 0: unknown
+	Path     []string  // names of the nested groups that lead to the user, outermost first
+	Primary  bool      // the innermost group is the user's primary group
+	Disabled fact.Fact // in Active Directory
+	Entry    uint64    // identifies the entry in LDAP or CUCM through renames; 0: unknown
 }
 
 // EntryOf returns Member.Entry for the permanent ID of an entry.
@@ -65,12 +67,30 @@ func EntryOf(id string) uint64 {
 	return h.Sum64()
 }
 
+// Account is what LDAP reports about a user's access. The zero value reports nothing.
+type Account struct {
+	Exists            fact.Fact // Unknown: several entries have the name, or the name is in Unread
+	Disabled, Expired fact.Fact
+	PasswordSet       int64    // see user.Directory
+	Unread            []string // the attributes behind the above that the server withholds
+
+	ID       string // survives renames and moves, unless it is DNID
+	DNID     string // stands in for a permanent ID that is absent
+	UnreadID string // the attribute with the permanent ID, if the server withholds it
+
+	UnreadPrimary string // an absent attribute without which the user's primary group is unknown
+}
+
+// Blocked reports whether the account is disabled or has expired.
+func (a Account) Blocked() fact.Fact { return fact.Either(a.Disabled, a.Expired) }
+
 // Entry is a user's LDAP entry, as user synchronization reads it.
 type Entry struct {
-	ID          string // survives renames and moves
+	Account
 	DN          string
 	JIDs        []jid.JID // with which the entry's user could log in
 	Name, Email string
-	PasswordSet int64 // see user.Directory
-	Disabled    bool
 }
+
+// AccessStep is the step of the LDAP connection test that reports unreadable attributes. Logins work without them.
+const AccessStep = "read access"

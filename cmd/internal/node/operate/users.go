@@ -213,6 +213,9 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
 			textUserSuspendedOverride.Text(u.Name))
 	}
+	if c.Password != nil && !u.HasPassword() && o.inDirectory(u.Name) && !operation.CallerOf(ctx).May(operation.Administrator) {
+		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
+	}
 	var entries []*log.Entry
 	var done adminapi.Done
 	up := user.Update{IM: c.IM, Presence: c.Presence, Admin: c.Admin, DisplayName: c.DisplayName, Email: c.Email}

@@ -113,7 +113,7 @@ func CreatesRooms(r fsm.Reader, name string) bool {
 // Problem returns why a group's members may differ from those in its source, or "".
 func Problem(r fsm.Reader, g Group) string {
 	if g.Gone {
-		return "it was deleted in " + string(g.Source()) + ", or is no longer selected for synchronization; select it again, or replace it where it is used"
+		return "it was deleted in " + string(g.Source()) + ", is not readable, or is no longer selected for synchronization; check the read access and the selection, or replace it where it is used"
 	}
 	if problem := SourceProblem(r, g.Source()); problem != "" {
 		return problem

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/nodetest"
+	"muster/feature/identity/directory"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+// withholding is a secrecy with the text that the alarms must then contain; "": it leaves nothing unknown by itself.
+type withholding struct {
+	secrecy
+	alarm string
+}
+
+func withholdings() (all []withholding) {
+	add := func(entries, parts, alarm string) {
+		for entry := range strings.FieldsSeq(entries) {
+			for part := range strings.FieldsSeq(parts) {
+				all = append(all, withholding{secrecy{entry, part}, alarm})
+			}
+		}
+	}
+
+	for _, attribute := range []string{"userAccountControl", "accountExpires", "pwdLastSet", "objectGUID"} {
+		add("theo dora eve", attribute, attribute)
+	}
+	add("trading desk", "member objectSid (entry) (range)", "wall-incomplete")
+	add("trading", "objectGUID info (pages)", "wall-incomplete")
+	add("desk", "objectClass", "wall-incomplete")
+	add("paul", "primaryGroupID objectSid (pages)", "wall-incomplete")
+	add("tim", "sAMAccountName objectClass (entry)", "wall-incomplete")
+	add("tara", laterPages, "directory-users")
+	add("trading desk", "cn", "")
+	add("tim", "objectGUID", "")
+	add("nina", "userAccountControl", "")
+	return all
+}
+
+// TestLDAPWithholdsAtRandom: nobody gains access or leaves a wall, and alarms last as long as something is unknown.
+func TestLDAPWithholdsAtRandom(t *testing.T) { nodetest.Run(t, testLDAPWithholdsAtRandom) }
+
+func testLDAPWithholdsAtRandom(t *testing.T) {
+	b := newBank(t)
+	b.set("directory.users_interval", "1h")
+	b.addUser("nina") // she has no account
+	b.change("nina", "userAccountControl", "514")
+	b.change("dora", "userAccountControl", "514")
+	b.change("eve", "accountExpires", "120000000000000000")
+	epochs := b.account("theo").Epochs
+
+	round := func(chosen ...withholding) {
+		var withheld []secrecy
+		for _, w := range chosen {
+			withheld = append(withheld, w.secrecy)
+		}
+		b.withhold(withheld...)
+		_ = b.synchronize() // the alarms report a failure
+		time.Sleep(5 * time.Second)
+
+		for _, name := range []string{"dora", "eve", "nina"} {
+			if b.account(name).Active() {
+				t.Fatalf("without %v, %s has access", withheld, name)
+			}
+		}
+		for _, name := range []string{"theo", "dora", "tara", "tim", "paul"} {
+			if !b.walled(name) {
+				t.Fatalf("without %v, %s is outside the wall", withheld, name)
+			}
+		}
+		if b.account("theo").Epochs != epochs {
+			t.Fatalf("without %v, theo is logged out", withheld)
+		}
+
+		alarms := b.directoryAlarms()
+		unreported := func(w withholding) bool { return !strings.Contains(alarms, w.alarm) }
+		if slices.ContainsFunc(chosen, unreported) || chosen == nil && alarms != "" {
+			t.Fatalf("without %v, the alarms are: %s", withheld, alarms)
+		}
+	}
+
+	random, all := rand.New(rand.NewPCG(1, 2)), withholdings()
+	round()
+	for _, i := range random.Perm(len(all)) {
+		round(all[i])
+		round(all[i], all[random.IntN(len(all))], all[random.IntN(len(all))])
+		if random.IntN(4) == 0 {
+			round()
+		}
+	}
+	round()
+}
+
+func TestRestrictedLDAPAccount(t *testing.T) { nodetest.Run(t, testRestrictedLDAPAccount) }
+
+func testRestrictedLDAPAccount(t *testing.T) {
+	b := newBank(t)
+	nodetest.Step(t, "the connection test names the attribute", func() {
+		b.withhold(secrecy{"dora", "accountExpires"})
+		report := b.do("directory.test", &directory.Query{}).(*operation.TestReport)
+		if report.Failed || !strings.Contains(report.Failures(), "cannot read accountExpires of cn=dora") {
+			t.Errorf("%+v", report)
+		}
+	})
+
+	nodetest.Step(t, "a re-enabled user returns with the password", func() {
+		for _, flags := range []string{"514", "512"} {
+			b.change("dora", "userAccountControl", flags)
+			b.check(b.synchronize())
+			if b.account("dora").Active() {
+				t.Errorf("active with the flags %s", flags)
+			}
+		}
+		b.sessionOf("dora", "desk")
+	})
+
+	nodetest.Step(t, "only a readable primary group ends the wall", func() {
+		b.withhold(secrecy{"paul", wholeEntry})
+		b.check(b.synchronize())
+		hidden := b.walled("paul")
+
+		b.change("paul", "primaryGroupID", "513")
+		b.withhold()
+		b.check(b.synchronize())
+		if !hidden || b.walled("paul") {
+			t.Errorf("behind the wall while hidden: %v, after leaving: %v", hidden, b.walled("paul"))
+		}
+	})
+
+	nodetest.Step(t, "no account starts outside its wall", func() {
+		b.set("directory.make_accounts", "true")
+		b.addUser("nina")
+		login := func() error { return b.people.Check(t.Context(), jid.MustParse("nina@x.test"), labPassword) }
+		for _, part := range []string{laterPages, laterRange} {
+			b.withhold(secrecy{"trading", part})
+			b.change("desk", "member", bankDNs("tara", "tim", "nina"))
+			if b.synchronize() == nil || login() == nil || b.account("nina").Active() {
+				t.Errorf("an account is created without %s", part)
+			}
+		}
+
+		b.withhold()
+		b.check(login())
+		time.Sleep(time.Second)
+		if !b.walled("nina") {
+			t.Error("the new account is outside the wall")
+		}
+	})
+}
+
+func TestRestoreOfRecreatedLDAPUser(t *testing.T) { nodetest.Run(t, testRestoreOfRecreatedLDAPUser) }
+
+func testRestoreOfRecreatedLDAPUser(t *testing.T) {
+	b := newBank(t)
+	sender := b.sessionOf("bob", "desk")
+	write := func(name string) {
+		sender.exchange("<message type='chat' to='"+name+"@x.test'><body>for "+name+"</body></message>", "")
+		time.Sleep(time.Second)
+	}
+
+	write("theo")
+	original := b.account("theo").ID()
+	b.check(b.call("user.delete", map[string]any{"user": "theo@x.test"}))
+	b.check(b.call("user.delete", map[string]any{"user": "tara@x.test"}))
+	b.await("the accounts are not re-created", func() bool {
+		return b.synchronize() == nil && b.account("theo").Active() && b.account("tara").Active()
+	})
+
+	b.check(b.call("user.restore", map[string]any{"user": "theo"}))
+	b.sessionOf("theo", "desk").exchange("<presence/>", "for theo")
+	if b.account("theo").ID() != original || !b.walled("theo") {
+		t.Errorf("restored: %+v, behind the wall: %v", b.account("theo"), b.walled("theo"))
+	}
+
+	write("tara")
+	if err := b.call("user.restore", map[string]any{"user": "tara"}); !fault.Is(err, fault.Conflict) {
+		t.Errorf("restoring over an account with a message: %v", err)
+	}
+}
+
+func TestConfigurationFileFollowsRenamedGroup(t *testing.T) {
+	nodetest.Run(t, testConfigurationFileFollowsRenamedGroup)
+}
+
+func testConfigurationFileFollowsRenamedGroup(t *testing.T) {
+	b := newBank(t)
+	b.addGroup("other", 4, "eve")
+	for _, names := range [][2]string{{"trading", "markets"}, {"markets", "dealers"}} {
+		file := strings.Replace(bankWall, "trading", names[0], 1)
+		b.apply(fmt.Sprintf(file, "first"))
+		b.change("trading", "cn", names[1])
+		b.change("other", "cn", names[0])
+		b.check(b.synchronize())
+
+		for _, reason := range []string{"first", "second", "first"} {
+			b.apply(fmt.Sprintf(file, reason))
+			if !b.walled("theo") || b.walled("eve") {
+				t.Errorf("renamed to %s, with the %s reason: the wall has moved", names[1], reason)
+			}
+		}
+	}
+
+	b.apply(`walls: {deal: {side_a: ["group:dealers", "group:markets"], side_b: ["ldap:research"]}}`)
+	if !b.walled("theo") || !b.walled("eve") {
+		t.Error("the wall lacks one of the two groups")
+	}
+}

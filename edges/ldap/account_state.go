@@ -1,0 +1,100 @@
+package ldap
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ber "github.com/go-asn1-ber/asn1-ber"
+	"github.com/go-ldap/ldap/v3"
+
+	"muster/fsm/user"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
+)
+
+var (
+	// adState are the attributes that every user of Active Directory has, so an absent one is withheld.
+	adState = []string{"userAccountControl", "accountExpires", "pwdLastSet"}
+	// optionalState are those of other directories, which an ordinary user lacks.
+	optionalState = []string{"pwdAccountLockedTime", "nsAccountLock", "pwdChangedTime"}
+	// statusAttributes are the attributes that accountOf reads.
+	statusAttributes = slices.Concat(adState, optionalState,
+		[]string{"objectGUID", "entryUUID", "objectSid", "primaryGroupID", "gidNumber"})
+)
+
+const (
+	accountDisable = 0x2             // flag of userAccountControl
+	permanentLock  = "000001010000Z" // pwdAccountLockedTime set by an administrator (slapo-ppolicy)
+)
+
+func has(e *ldap.Entry, attribute string) bool { return e.GetEqualFoldAttributeValue(attribute) != "" }
+
+func number(e *ldap.Entry, attribute string) (int64, bool) {
+	n, err := strconv.ParseInt(e.GetEqualFoldAttributeValue(attribute), 10, 64)
+	return n, err == nil
+}
+
+// flag reports whether a bit of a numeric attribute is set.
+func flag(e *ldap.Entry, attribute string, bit int64) fact.Fact {
+	if n, ok := number(e, attribute); ok {
+		return fact.Of(n&bit != 0)
+	}
+	return fact.Unknown
+}
+
+// inAD reports whether an entry is from Active Directory. A site with its own filter need not have set directory.kind.
+func (p *plan) inAD(e *ldap.Entry) bool {
+	return p.active != "" || has(e, "objectGUID") && has(e, "primaryGroupID")
+}
+
+// accountOf returns the account state of an entry. A lockout after wrong passwords does not count as disabled:
+// otherwise anyone could end a user's sessions.
+func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
+	a := person.Account{Exists: fact.Yes, ID: digest(idOf(e)), DNID: digest(folded(e.DN)), PasswordSet: passwordSet(e),
+		Unread: p.unreadState(e, v), UnreadID: p.unreadID(e, v), UnreadPrimary: p.unreadPrimary(e)}
+	answer := func(yes bool, attributes ...string) fact.Fact {
+		if !yes && slices.ContainsFunc(attributes, func(name string) bool { return slices.Contains(a.Unread, name) }) {
+			return fact.Unknown
+		}
+		return fact.Of(yes)
+	}
+
+	value := e.GetEqualFoldAttributeValue
+	disabled := flag(e, "userAccountControl", accountDisable) == fact.Yes ||
+		value("pwdAccountLockedTime") == permanentLock || strings.EqualFold(value("nsAccountLock"), "true")
+	a.Disabled = answer(disabled, "userAccountControl", "pwdAccountLockedTime", "nsAccountLock")
+
+	expires := fileTime(value("accountExpires"))
+	a.Expired = answer(expires != 0 && expires <= time.Now().Unix(), "accountExpires")
+	return a
+}
+
+func digest(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return hex.EncodeToString(sum[:16])
+}
+
+func passwordSet(e *ldap.Entry) int64 {
+	value := e.GetEqualFoldAttributeValue
+	if value("pwdLastSet") == "0" {
+		return user.MustChangePassword
+	}
+	if at, err := ber.ParseGeneralizedTime([]byte(value("pwdChangedTime"))); err == nil {
+		return at.Unix()
+	}
+	return fileTime(value("pwdLastSet"))
+}
+
+// fileTime converts a Windows FILETIME to Unix seconds. It returns 0 if the value is not set.
+func fileTime(text string) int64 {
+	const ticksPerSecond, unixEpoch = 10_000_000, 11_644_473_600
+	ticks, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || ticks <= 0 {
+		return 0
+	}
+	return ticks/ticksPerSecond - unixEpoch
+}

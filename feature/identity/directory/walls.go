@@ -1,0 +1,98 @@
+package directory
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"muster/feature/identity/groups/state"
+	"muster/fsm/config"
+	"muster/internal/jid"
+	"muster/internal/model/fact"
+	"muster/internal/model/person"
+)
+
+// preparation lets concurrent first logins share one reading of the groups.
+type preparation struct {
+	turn  chan struct{}
+	began time.Time // of the last successful reading
+}
+
+// prepareWalls adds the newest LDAP users to the groups of walls. No account may be created unless it succeeds.
+func (f *Feature) prepareWalls(ctx context.Context) error {
+	r := f.router.State()
+	if f.client == nil || f.client.GroupsWanted() == "" || !f.userGroups.InWalls(r, state.LDAP) {
+		return nil
+	}
+
+	asked := time.Now()
+	select {
+	case f.preparing.turn <- struct{}{}:
+		defer func() { <-f.preparing.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if f.preparing.began.After(asked) {
+		return nil
+	}
+
+	began := time.Now()
+	reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {})
+	if err != nil {
+		return err
+	}
+	if err := f.userGroups.RestrictNewcomers(ctx, state.LDAP, reported); err != nil {
+		return err
+	}
+
+	f.preparing.began = began
+	return nil
+}
+
+// checkPrimaryLeavers looks up the users who seem to have left their primary group. A group does not list them, so
+// nothing else shows that LDAP withholds their attributes.
+func (f *Feature) checkPrimaryLeavers(ctx context.Context, reported []person.Group) error {
+	for i := range reported {
+		g := &reported[i]
+		leavers := f.primaryLeavers(g)
+		if len(leavers) == 0 {
+			continue
+		}
+
+		states, err := f.accounts.Accounts(ctx, leavers)
+		if err != nil {
+			return err
+		}
+		for _, who := range leavers {
+			a := states[who]
+			if a.Exists != fact.Yes {
+				g.Unseen = append(g.Unseen, who)
+			} else if a.UnreadPrimary != "" {
+				g.Problem = cmp.Or(g.Problem, textUnknownPrimary.Text(who.String(), a.UnreadPrimary))
+			}
+		}
+	}
+	return nil
+}
+
+func (f *Feature) primaryLeavers(g *person.Group) (leavers []jid.JID) {
+	if f.accounts == nil || g.Unread {
+		return nil
+	}
+
+	listed := make(map[jid.JID]bool, len(g.Members))
+	for _, m := range g.Members {
+		listed[m.JID] = true
+	}
+
+	state.EachMember(f.router.State(), g.ID, "", func(m state.Member) bool {
+		if !m.Primary {
+			return true
+		}
+		if who, err := jid.Parse(m.JID); err == nil && !listed[who] && f.accounts.Polls(who.Domain) {
+			leavers = append(leavers, who)
+		}
+		return true
+	})
+	return leavers
+}
