@@ -65,16 +65,12 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 // text is the mail: its id is that of the last message, so that one that comes twice is seen as such.
 func (s mailer) text(all []Message) []byte {
 	last := all[len(all)-1]
-	subject := last.title()
-	if len(all) > 1 {
-		subject = fmt.Sprintf("%s: %d alarm changes, most recently: %s", last.Cluster, len(all), strings.TrimPrefix(last.title(), last.Cluster+": "))
-	}
 	_, domain, _ := strings.Cut(s.from, "@")
 	var b bytes.Buffer
 	head := func(name, value string) { fmt.Fprintf(&b, "%s: %s\r\n", name, printable(value)) }
 	head("From", s.from)
 	head("To", strings.Join(s.to, ", "))
-	head("Subject", mime.QEncoding.Encode("utf-8", printable(subject)))
+	head("Subject", mime.QEncoding.Encode("utf-8", printable(subjectOf(all))))
 	head("Date", last.At.Format(time.RFC1123Z))
 	head("Message-ID", "<"+last.ID+"@"+domain+">")
 	head("Auto-Submitted", "auto-generated") // no answers from who is on holiday
