@@ -37,8 +37,10 @@ func (c *checklistListCmd) Run(a *app) error {
 
 // printChecklist prints the pending items, or all. They are indented, so that no script takes one for a health check's result.
 func printChecklist(w io.Writer, items []health.Item, all bool) {
-	if slices.ContainsFunc(items, health.Item.Pending) {
+	if slices.ContainsFunc(items, health.Item.Open) {
 		fmt.Fprintln(w, "The installation is not finished. To skip an item, run muster checklist dismiss ITEM.")
+	} else if slices.ContainsFunc(items, health.Item.Pending) {
+		fmt.Fprintln(w, "Some items of the installation checklist cannot be checked now.")
 	} else if all && len(items) > 0 {
 		fmt.Fprintln(w, "The installation is finished.")
 	}

@@ -22,6 +22,8 @@ var (
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() (all []health.Check) {
+	all = append(all, health.Check{Name: ruleNodeRecords.Name, Run: f.checkRecords})
+
 	live := f.r.Live()
 	if live.String(componentDomains) != "" {
 		all = append(all, health.Check{Name: "components", Run: f.checkComponents})

@@ -277,15 +277,8 @@ func (f *Feature) ServedDomains() []string {
 func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*Records, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	domains, ofUsers := f.publicDomains()
-	var more []srvService
-	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
-		more = []srvService{{"_cuplogin", "https", nil}}
-	}
-	if partners, _, _ := config.Effective(f.r.State(), "sipfederation.domains", 0); partners != "" {
-		more = append(more, srvService{"_sipfederationtls", "sip_federation", ofUsers})
-	}
-	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()), more...)}
+	domains, _ := f.publicDomains()
+	out := &Records{f.nodeRecords(cluster.Nodes(f.r.State()))}
 	for _, domain := range domains {
 		if f.r.IsLocalDomain(domain) {
 			out.Records = append(out.Records, f.webRecords(domain)...)
@@ -295,6 +288,19 @@ func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*Records, error
 		}
 	}
 	return out, nil
+}
+
+// nodeRecords returns the SRV records that point to nodes, and the address records that those need.
+func (f *Feature) nodeRecords(nodes []cluster.Node) []Record {
+	domains, ofUsers := f.publicDomains()
+	var more []srvService
+	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
+		more = []srvService{{"_cuplogin", "https", nil}}
+	}
+	if partners, _, _ := config.Effective(f.r.State(), "sipfederation.domains", 0); partners != "" {
+		more = append(more, srvService{"_sipfederationtls", "sip_federation", ofUsers})
+	}
+	return records(domains, f.r.IsLocalDomain, nodes, more...)
 }
 
 // srvService is the name of an SRV record, with the listener that it points to.

@@ -22,3 +22,6 @@ type Item struct {
 
 // Pending reports whether the item is neither done nor dismissed.
 func (i Item) Pending() bool { return i.State != ItemDone && i.State != ItemDismissed }
+
+// Open reports whether the item is known to be unfinished. One that a node failure makes unknown is not.
+func (i Item) Open() bool { return i.State == ItemOpen }

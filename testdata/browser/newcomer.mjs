@@ -84,7 +84,7 @@ try {
     await (await page.$("#cert")).uploadFile(join(dir, "node1", "cert.pem"));
     await (await page.$("#key")).uploadFile(join(dir, "node1", "key.pem"));
     await press(page, "form.form button.main");
-    await says(page, "Clients will accept this certificate");
+    await says(page, "This certificate has warnings"); // the demo's certificate lacks the service domains
     await inspect("an uploaded certificate");
     await choose(page, "Install certificate");
     await says(page, "The new certificate is in use");

@@ -8,6 +8,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/checklist"
+	"muster/fsm/cluster"
 )
 
 // checklistHost is the node as the installation checklist sees it.
@@ -34,6 +35,11 @@ func (h checklistHost) ServerCertificates(ctx context.Context) map[string][]chec
 		}
 	}
 	return byNode
+}
+
+// CertificateNames implements checklist.Host.
+func (h checklistHost) CertificateNames(node cluster.Node) []string {
+	return h.n.Operator().CertificateNamesOf(node)
 }
 
 // reportedLeaf rebuilds a certificate's names and issuer, which nodes of earlier releases report too.

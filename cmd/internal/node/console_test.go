@@ -560,14 +560,14 @@ func TestCertificateIsShownBeforeItCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	upload := func(name string) string {
-		cert, key, err := ca.Issue(time.Now(), name)
+	upload := func(chain []byte, names ...string) string {
+		cert, key, err := ca.Issue(time.Now(), names...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var body bytes.Buffer
 		form := multipart.NewWriter(&body)
-		for field, content := range map[string][]byte{"cert": append(cert, ca.PEM()...), "key": key} {
+		for field, content := range map[string][]byte{"cert": append(cert, chain...), "key": key} {
 			file, err := form.CreateFormFile(field, field+".pem")
 			if err != nil {
 				t.Fatal(err)
@@ -583,7 +583,11 @@ func TestCertificateIsShownBeforeItCounts(t *testing.T) {
 		return w.Header().Get("Location")
 	}
 	given := func() bool { _, ok := cluster.Secret(d.world.Rig.M, operate.GivenName("")); return ok }
-	good, bad := upload(operatetest.Domain), upload("other.test")
+	names := []string{operatetest.Domain, "*." + operatetest.Domain, "node1", "node2", "node3"}
+	if page := text(t, d.ask(upload(nil, names...), admin, nil)); !strings.Contains(page, "This certificate has warnings") {
+		t.Errorf("a certificate without its chain shows\n%s", page)
+	}
+	good, bad := upload(ca.PEM(), names...), upload(ca.PEM(), "other.test")
 	if page := text(t, d.ask(good, admin, nil)); !strings.Contains(page, "Clients will accept") || !strings.Contains(page, "Test authority") || given() {
 		t.Fatalf("%s shows\n%s", good, page)
 	}

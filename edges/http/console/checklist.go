@@ -40,9 +40,10 @@ func (q *request) pendingItems() ([]checklistItem, system) {
 	ctx, cancel := context.WithTimeout(q.Context(), overviewChecklistTime)
 	defer cancel()
 	items, err := q.checklist(ctx)
-	items = slices.DeleteFunc(items, func(i checklistItem) bool { return !i.Pending() })
+	pending := slices.ContainsFunc(items, checklistItem.Pending)
+	items = slices.DeleteFunc(items, func(i checklistItem) bool { return !i.Open() })
 	line := system{Name: "checklist", Icon: "ok", Text: q.texts.say("checklist.finished"), URL: Root + "checklist"}
-	if err != nil {
+	if err != nil || pending && len(items) == 0 {
 		line.Icon, line.Text = "unknown", q.texts.say("checklist.unknown")
 	} else if len(items) > 0 {
 		line.Icon, line.Text = "info", q.texts.count("checklist.left", len(items))

@@ -38,6 +38,11 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 	case f.guarded():
 		return textUnconfirmed.Text(), nil
 	}
+	for _, n := range state.Scheduled(f.r.State()) {
+		if !n.Up { // backups that are late for this reason have their own alarm, and are no step of the installation
+			return "", fault.New(fault.Unavailable, "checklist.list", n.Name, textUnreported.Text(n.Name))
+		}
+	}
 	if s, expected := f.freshness(); expected {
 		if why := f.problem(s); why != "" {
 			return reasonStale.Text(s.location, why), nil

@@ -182,7 +182,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return nil, err
 	}
 	if f.guarded() {
-		return &Done{"This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed."}, nil
+		return &Done{"This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}, nil
 	}
 	name, content := "muster-test-"+f.node()+".txt", "Muster backup destination test\n"
 	if err := store.Put(ctx, name, int64(len(content)), strings.NewReader(content)); err != nil {
@@ -201,5 +201,5 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 	} else if err != nil {
 		return failed("delete from", err)
 	}
-	return &Done{"This node can list, write, read and delete files in " + store.String() + "."}, nil
+	return &Done{"This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/phrase"
 	"muster/internal/process/panics"
@@ -41,6 +42,8 @@ type Sources struct {
 type Host interface {
 	// ServerCertificates returns the certificates that clients see, by the name of each node that answers.
 	ServerCertificates(ctx context.Context) map[string][]Certificate
+	// CertificateNames returns the names of muster certs request that a node's certificates must cover.
+	CertificateNames(node cluster.Node) []string
 	// Voters returns the number of voters of the Raft log that has the fewest.
 	Voters() int
 	LookupHost(ctx context.Context, host string) ([]string, error)
@@ -102,7 +105,8 @@ func (f *Feature) Checklist(ctx context.Context) []health.Item {
 	return items
 }
 
-// Certificates checks the item of that name, even if it is dismissed. It requires a Host.
+// Certificates checks the item of that name, even if it is dismissed, but not the host names, which a load balancer may
+// make unnecessary. It requires a Host.
 func (f *Feature) Certificates(ctx context.Context) (item health.Item) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

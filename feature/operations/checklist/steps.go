@@ -31,6 +31,7 @@ var (
 
 	textVoters     = phrase.New("checklist.voters.few", "Automatic failover requires three voting nodes, and the cluster has %d. Run muster node token here, then muster setup on the new host.")
 	textTemporary  = phrase.New("checklist.certificates.temporary", "%s uses the temporary certificate from setup, which clients do not trust. Run muster certs request, then muster certs install.")
+	textLacking    = phrase.New("checklist.certificates.lacking", "The certificate of %s lacks %s, so browsers and servers that connect to these names reject it. Run muster certs request, then muster certs install, or dismiss this item if nothing connects to them.")
 	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates; check the node with muster status")
 	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or dismiss this item if you need no such record.")
 	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the DNS record, or set files.address.")
@@ -52,7 +53,7 @@ func (f facts) steps() []step {
 	return []step{
 		{"voters", titleVoters.Text(), "nodes", f.voters},
 		{"uploads", titleUploads.Text(), "integrations/files", f.uploads},
-		{"certificates", titleCertificates.Text(), "certificates", f.serverCertificates},
+		{"certificates", titleCertificates.Text(), "certificates", f.completeCertificates},
 		{"alarms", titleAlarms.Text(), "integrations/alarms", f.Alarms},
 		{"compliance", titleCompliance.Text(), "settings?search=compliance", f.compliance},
 		{"backups", titleBackups.Text(), "backups", f.Backups},
@@ -96,6 +97,24 @@ func (f facts) serverCertificates(context.Context) (string, error) {
 			} else if c.Problem != "" {
 				return c.Problem, nil
 			}
+		}
+	}
+	return "", nil
+}
+
+// completeCertificates also requires every name by which a node is reached.
+func (f facts) completeCertificates(ctx context.Context) (string, error) {
+	if problem, err := f.serverCertificates(ctx); problem != "" || err != nil {
+		return problem, err
+	}
+
+	for _, n := range f.serving() {
+		missing := f.host.CertificateNames(n)
+		for _, c := range f.certificates()[n.Name] {
+			missing = certs.Missing(c.Leaf, missing)
+		}
+		if len(missing) > 0 {
+			return textLacking.Text(n.Name, strings.Join(missing, ", ")), nil
 		}
 	}
 	return "", nil

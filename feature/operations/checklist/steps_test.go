@@ -25,6 +25,8 @@ func (zone) LookupHost(_ context.Context, host string) ([]string, error) {
 	return nil, &net.DNSError{Name: host, IsNotFound: host != "timeout.corp"}
 }
 
+func (zone) CertificateNames(n cluster.Node) []string { return []string{"corp", n.Name + ".corp"} }
+
 func oneNode(t *testing.T, certificates ...Certificate) facts {
 	r := fsmtest.New(t, config.Module(), cluster.Module())
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "test", Node: cluster.Member{
@@ -83,6 +85,18 @@ func TestCertificates(t *testing.T) {
 	for _, up := range []bool{true, false} {
 		if _, err := oneNode(t).certificatesOf(cluster.Node{Name: "im1", Up: up}); err == nil {
 			t.Errorf("a silent node (up: %v) must leave the item unknown", up)
+		}
+	}
+}
+
+func TestCertificateNames(t *testing.T) {
+	outdated := Certificate{Leaf: issued("CA", "corp", "im3.corp")}
+	for want, all := range map[string][]Certificate{
+		textLacking.Text("im1", "im1.corp"): {outdated},
+		"":                                  {outdated, {Leaf: issued("CA", "*.corp")}},
+	} {
+		if got, err := oneNode(t, all...).completeCertificates(t.Context()); got != want || err != nil {
+			t.Errorf("%q, %v; want %q", got, err, want)
 		}
 	}
 }

@@ -56,12 +56,17 @@ func (o *Operator) CertificateNames(context.Context) ([]string, error) {
 }
 
 func (o *Operator) certificateNames() []string {
+	return o.CertificateNamesOf(cluster.Nodes(o.p.State)...)
+}
+
+// CertificateNamesOf returns the names that a certificate needs if only these nodes serve it.
+func (o *Operator) CertificateNamesOf(nodes ...cluster.Node) []string {
 	domains := config.Domains(o.p.State)
 	var others []string
 	if o.p.ServedDomains != nil {
 		others = o.p.ServedDomains()
 	}
-	for _, n := range cluster.Nodes(o.p.State) {
+	for _, n := range nodes {
 		if n.Witness {
 			continue
 		}
