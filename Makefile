@@ -118,6 +118,9 @@ softphone-test: build ## Test the softphone: Chromium and baresip call each othe
 security-test: build ## Test the security controls against real programs (installs them); ONLY=NAME for one of testdata/security
 	PORTS=$(filter-out 0,$(PORTS)) testdata/security/run.sh
 
+systemd-test: build ## Install, upgrade, restart and reboot the package in three systemd-nspawn containers (needs root; installs them)
+	testdata/systemd/run.sh
+
 keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
 	SSO=keycloak testdata/browser/run.sh
 

@@ -9,9 +9,16 @@ if ! getent passwd muster >/dev/null; then
 		useradd --system --gid muster --home-dir /var/lib/muster --no-create-home --shell /usr/sbin/nologin muster
 	fi
 fi
-install -d -o muster -g muster -m 0700 /var/lib/muster /var/lib/muster-backups
+install -d -o muster -g muster -m 0700 /var/lib/muster
+# An existing directory may be a mount that is shared, read-only or hung.
+if timeout -s KILL 5 mkdir -m 0700 /var/lib/muster-backups 2>/dev/null; then chown muster:muster /var/lib/muster-backups; fi
 install -d -m 0755 /etc/muster
-if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+if [ -d /run/systemd/system ]; then
+	systemctl daemon-reload
+	if systemctl --quiet is-enabled muster-backup.timer && ! systemctl --quiet is-active muster-backup.timer; then
+		echo "muster: nightly backups are stopped; run systemctl start muster-backup.timer"
+	fi
+fi
 if [ -e /etc/muster/musterd.yaml ]; then
 	echo "muster: to activate this release, run systemctl restart muster on one node at a time"
 else

@@ -35,7 +35,8 @@ func (q *questions) start() error {
 	}
 	if q.hasUnit() {
 		q.say("Starting the service %s and enabling it at boot.", serviceName)
-		if out, err := exec.CommandContext(a.ctx, "systemctl", "enable", "--now", serviceName).CombinedOutput(); err != nil {
+		// Setup itself waits for the node, and shows the progress of a long catch-up.
+		if out, err := exec.CommandContext(a.ctx, "systemctl", "enable", "--now", "--no-block", serviceName).CombinedOutput(); err != nil {
 			return &fault.Error{Code: fault.Unavailable, Op: "setup", Subject: serviceName, Err: err,
 				Text: fmt.Sprintf("the service failed to start: %s; see journalctl -u %s", strings.TrimSpace(string(out)), serviceName)}
 		}

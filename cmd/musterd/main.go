@@ -19,6 +19,7 @@ import (
 	"muster/cmd/internal/manual"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
+	"muster/cmd/internal/systemd"
 	"muster/internal/fault"
 	"muster/internal/process/logging"
 	"muster/internal/security/fips"
@@ -54,8 +55,11 @@ func (manFlag) BeforeReset(k *kong.Kong, vars kong.Vars) error {
 func main() {
 	var c cli
 	kong.Parse(&c, kong.Name("musterd"), kong.Description("Run one node of a Muster cluster."), kong.Vars{"version": "musterd " + fips.Release(version)})
-	if err := run(c.Config, c.DrainTimeout); err != nil {
-		os.Exit(report(os.Stderr, err))
+
+	stderr, manager := systemd.Log(os.Stderr), systemd.NewNotifier(os.Getenv("NOTIFY_SOCKET"))
+	if err := run(c.Config, c.DrainTimeout, stderr, manager); err != nil {
+		manager.Status("Failed: " + fault.Public(err))
+		os.Exit(report(stderr, err))
 	}
 }
 
@@ -71,16 +75,23 @@ func report(w io.Writer, err error) int {
 }
 
 // run is the life of the process's node.
-func run(file string, drainTimeout time.Duration) error {
+func run(file string, drainTimeout time.Duration, stderr io.Writer, manager *systemd.Notifier) error {
 	conf, err := bootstrap.Load(file)
 	if err != nil {
 		return err
 	}
 	levels := new(logging.Levels)
 	recent := logging.NewRecent(recentLog)
-	logger := newLogger(io.MultiWriter(os.Stderr, recent), conf, levels)
+	logger := newLogger(io.MultiWriter(stderr, recent), conf, levels)
 	slog.SetDefault(logger)
-	n, err := node.Open(node.Options{Config: conf, Release: fips.Release(version), Features: modules.Features(version), Edges: modules.Edges(), Logger: logger, Levels: levels, Recent: recent})
+
+	if manager != nil {
+		conf = awaitCluster(file, conf, manager)
+	}
+
+	manager.Status("Opening the data directory")
+	n, err := node.Open(node.Options{Config: conf, ConfigFile: file, Waiting: manager.Status,
+		Release: fips.Release(version), Features: modules.Features(version), Edges: modules.Edges(), Logger: logger, Levels: levels, Recent: recent})
 	if err != nil {
 		return err
 	}
@@ -90,6 +101,17 @@ func run(file string, drainTimeout time.Duration) error {
 	if err := n.Start(context.Background()); err != nil {
 		return err
 	}
+
+	if manager != nil {
+		n.ReportStatus(func(status string, started bool) {
+			if started {
+				manager.Ready(status)
+			} else {
+				manager.Status(status)
+			}
+		})
+	}
+
 	for s := range signals {
 		if s != syscall.SIGHUP {
 			break
@@ -97,6 +119,7 @@ func run(file string, drainTimeout time.Duration) error {
 		_ = n.ReloadCertificates() // it logs and raises an alarm itself
 	}
 	signal.Reset(syscall.SIGTERM, os.Interrupt) // a second one ends the process at once
+	manager.Stopping("Moving clients to other nodes, and stopping")
 	draining, endDrain := context.WithTimeout(context.Background(), drainTimeout)
 	defer endDrain()
 	n.Drain(draining)

@@ -25,6 +25,9 @@ var (
 	alarmCASetting = monitor.DeclareAlarm("ca-setting/SETTING", monitor.Warning,
 		"A setting for trusted CA certificates, saved by an earlier Muster release, contains a private key or a damaged certificate.",
 		"Save the setting again with only valid certificates. If it contained a private key, treat the key as exposed and replace it.")
+	alarmStartBlocked = monitor.DeclareAlarm("start-blocked", monitor.Warning,
+		"The node is running but would not start again: `musterd.yaml`, the node's identity files or a certificate that it needs are missing, invalid or unreadable.",
+		"Correct the reported file before you restart the node or its host.")
 	alarmPutBack = monitor.DeclareAlarm("node-put-back/NODE", monitor.Varies,
 		"The node restarted with missing Raft log entries, possibly after a VM snapshot rollback. It does not vote until it is resynchronized.",
 		"None: resynchronization is automatic. Restore backups instead of reverting snapshots.")

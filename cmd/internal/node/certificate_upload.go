@@ -2,12 +2,15 @@ package node
 
 import (
 	"encoding/json"
+	"log/slog"
 	"strings"
 	"time"
 
+	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node/operate"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/internal/security/certs"
 )
 
@@ -43,6 +46,46 @@ func (n *Node) takeCertificate() {
 		return
 	}
 	n.logger.Info("certificate_reloaded", "not_after", n.certs.Certificate().Leaf.NotAfter)
+}
+
+// openCertificates loads the files, which an installed certificate makes unnecessary.
+func (n *Node) openCertificates() error {
+	if n.o.Certs != nil {
+		n.certs = certs.NewSet(n.o.Certs, "", n.logger)
+		return nil
+	}
+
+	fallback, err := n.fallbackCertificate()
+	if err != nil {
+		return err
+	}
+	main, err := openCertificate(n.o.Config, fallback, n.logger)
+	if err != nil {
+		return err
+	}
+	n.certs = certs.NewSet(main, n.o.Config.CertFolder, n.logger)
+	return nil
+}
+
+// fallbackCertificate returns the installed certificate, if any. While that is unknown, because the state is not open
+// or must first be copied from other nodes, it returns a temporary one.
+func (n *Node) fallbackCertificate() (*certs.Given, error) {
+	if n.machine != nil {
+		if _, filled := cluster.Get(n.machine); filled || len(n.identity.Peers) == 0 {
+			return n.givenCertificate(), nil
+		}
+	}
+
+	chain, key, err := certs.NewTemporary(time.Now(), []string{n.identity.Name})
+	return &certs.Given{Name: "(temporary)", PEM: append(chain, key...)}, err
+}
+
+func openCertificate(c bootstrap.Config, fallback *certs.Given, logger *slog.Logger) (*certs.Source, error) {
+	if c.Cert == "" {
+		return nil, fault.New(fault.BadRequest, "node.open", "certificates",
+			"musterd.yaml names no server certificate: set certificates.cert and certificates.key")
+	}
+	return certs.OpenOr(certs.Files{Cert: c.Cert, Key: c.Key, Passphrase: c.CertPassphrase}, fallback, logger)
 }
 
 func (n *Node) openGiven() error {

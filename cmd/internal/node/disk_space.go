@@ -68,6 +68,9 @@ func (n *Node) awaitSpace() error {
 		return nil
 	}
 	n.logger.Error("start_waits_for_room", "reason", s.Reason())
+	if n.o.Waiting != nil {
+		n.o.Waiting(s.Reason())
+	}
 	page := n.serveWaiting()
 	for s.Level == disk.Spent && n.tick(roomStep) {
 		s = n.space.Look()
@@ -85,6 +88,10 @@ func (n *Node) awaitSpace() error {
 func (n *Node) serveWaiting() *http.Server {
 	address := n.o.Config.HTTPSListen
 	if address == "" {
+		return nil
+	}
+	if err := n.openCertificates(); err != nil {
+		n.logger.Warn("health_page_not_opened", "address", address, "error", err)
 		return nil
 	}
 	ln, err := n.o.Listen(address)

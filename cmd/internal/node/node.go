@@ -27,7 +27,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/internal/network/heartbeat"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
@@ -141,7 +140,7 @@ func Open(o Options) (*Node, error) {
 	n.transfers.turn = make(chan struct{}, 1)
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openRouter, n.openServices} {
+	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openSpace, n.openState, n.openCertificates, n.openGiven, n.openMessageState, n.openRouter, n.openServices} {
 		if err := step(); err != nil {
 			n.close()
 			return nil, err
@@ -224,22 +223,6 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 	}
 }
 
-func (n *Node) openCertificates() (err error) {
-	if n.o.Certs != nil {
-		n.certs = certs.NewSet(n.o.Certs, "", n.logger)
-		return nil
-	}
-	c := n.o.Config
-	if c.Cert == "" {
-		return fault.New(fault.BadRequest, "node.open", "certificates", "musterd.yaml names no server certificate: set certificates.cert and certificates.key")
-	}
-	main, err := certs.Open(certs.Files{Cert: c.Cert, Key: c.Key, Passphrase: c.CertPassphrase}, n.logger)
-	if err == nil {
-		n.certs = certs.NewSet(main, c.CertFolder, n.logger)
-	}
-	return err
-}
-
 func (n *Node) openRouter() (err error) {
 	n.hot.LingerWhile(n.loginsQueued)
 	env, err := n.openEnv()
@@ -306,6 +289,7 @@ func (n *Node) start() (err error) {
 	n.background.Go(n.probeMessageLog)
 	n.background.Go(n.forecastDisk)
 	n.background.Go(n.sizeCaches)
+	n.background.Go(n.watchNextStart)
 	n.runner.Start()
 	return nil
 }

@@ -30,6 +30,9 @@ type Options struct {
 	Logger   *slog.Logger     // nil: slog.Default
 	Levels   *logging.Levels  // of Logger's handler, which the setting log.level changes; nil: they stay as they are
 
+	ConfigFile string              // from which the next start will read Config; "": the next start is not checked
+	Waiting    func(reason string) // called if Open waits for disk space; may be nil
+
 	Recent *logging.Recent // the end of Logger's log, for muster diagnose and muster log search; nil: it has none
 
 	FS          vfs.FS                                     // under log, state and hot store; nil: the disk

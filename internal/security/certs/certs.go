@@ -55,11 +55,21 @@ type stamp [3]struct {
 }
 
 // Open loads the pair. The error is a fault that names the file and the remedy.
-func Open(f Files, logger *slog.Logger) (*Source, error) {
+func Open(f Files, logger *slog.Logger) (*Source, error) { return OpenOr(f, nil, logger) }
+
+// OpenOr is Open, but begins with fallback, if there is one, when the files are unusable. Status then reports why.
+func OpenOr(f Files, fallback *Given, logger *slog.Logger) (*Source, error) {
 	s := &Source{files: f, logger: logger}
 	if err := s.Reload(); err != nil {
-		return nil, err
+		if fallback == nil {
+			return nil, err
+		}
+		cert, notes, unreadable := fallback.read()
+		if unreadable != nil || s.adopt(fallback.Name, cert, notes) != nil {
+			return nil, err
+		}
 	}
+
 	for _, n := range s.current.Load().notes {
 		s.log(slog.LevelInfo, "certificate_unusual", "note", n)
 	}

@@ -24,7 +24,8 @@ func IsTemporary(leaf *x509.Certificate) bool {
 	return slices.Contains(leaf.DNSNames, "localhost") && leaf.Issuer.CommonName == temporaryIssuer+leaf.DNSNames[0]
 }
 
+// temporary does not read the key, which an administrator may have deleted as unused.
 func (f Files) temporary() bool {
-	pair, _, err := f.read()
-	return err == nil && IsTemporary(pair.Leaf)
+	file, err := f.open(f.Cert)
+	return err == nil && len(file.certs) > 0 && IsTemporary(file.certs[0])
 }
