@@ -84,10 +84,14 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.restoreAs(ctx, d, to); err != nil {
+	inPlace, err := f.restoreAs(ctx, d, to)
+	if err != nil {
 		return nil, err
 	}
 	out := &Renamed{Text: textRestored.Text(to), User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
+	if inPlace {
+		out.Text = textRestoredInPlace.Text(out.Text)
+	}
 	if !out.Complete {
 		out.Text = textMoving.Text(out.Text)
 	}

@@ -6,6 +6,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/phrase"
 )
 
 // restoreAttempts allows for a synchronization that creates the account once more between its deletion and the restore.
@@ -14,21 +15,25 @@ const restoreAttempts = 3
 // HasData reports whether an account may have messages or personal roster entries. messages may be nil.
 type HasData func(control, messages fsm.Reader, u user.User) bool
 
+var textRestoredInPlace = phrase.New("account.restored-in-place",
+	"%s The account that synchronization had re-created is deleted, and muster user deleted lists it.")
+
 // restoreAs restores a deleted account under a JID, in place of an empty account of the same LDAP entry.
-func (f *Feature) restoreAs(ctx context.Context, d user.Deleted, to string) error {
+func (f *Feature) restoreAs(ctx context.Context, d user.Deleted, to string) (inPlace bool, err error) {
 	r := f.reg.Router()
 	for attempt := 1; ; attempt++ {
 		replaced, err := f.deleteRecreated(ctx, d, to)
 		if err != nil {
-			return err
+			return false, err
 		}
+		inPlace = inPlace || replaced
 		if !user.Exists(r.State(), to) {
 			f.awaitMessages(ctx, d.Alias, to)
 		}
 
 		err = r.Propose(ctx, user.RestoreEntry(d.Alias, to))
 		if !replaced || !fault.Is(err, fault.Conflict) || attempt == restoreAttempts {
-			return err
+			return inPlace, err
 		}
 	}
 }
@@ -45,7 +50,7 @@ func (f *Feature) deleteRecreated(ctx context.Context, d user.Deleted, name stri
 	if !f.awaitMessages(ctx, d.Alias, name) {
 		return false, fault.New(fault.Unavailable, "user.restore", name, user.UnsettledReason+"; try again shortly")
 	}
-	if f.hasData(r.State(), r.Messages(), u) {
+	if u.Locked || u.HasPassword() || f.hasData(r.State(), r.Messages(), u) {
 		return false, nil
 	}
 
