@@ -23,12 +23,13 @@ var (
 	optionalState = []string{"pwdAccountLockedTime", "nsAccountLock", "pwdChangedTime"}
 	// statusAttributes are the attributes that accountOf reads.
 	statusAttributes = slices.Concat(adState, optionalState,
-		[]string{"objectGUID", "entryUUID", "objectSid", "primaryGroupID", "gidNumber"})
+		[]string{"objectGUID", "entryUUID", "objectSid", "primaryGroupID", "gidNumber", ldsDisabled})
 )
 
 const (
 	accountDisable = 0x2             // flag of userAccountControl
 	permanentLock  = "000001010000Z" // pwdAccountLockedTime set by an administrator (slapo-ppolicy)
+	ldsDisabled    = "msDS-UserAccountDisabled"
 )
 
 func has(e *ldap.Entry, attribute string) bool { return e.GetEqualFoldAttributeValue(attribute) != "" }
@@ -51,11 +52,16 @@ func (p *plan) inAD(e *ldap.Entry) bool {
 	return p.active != "" || has(e, "objectGUID") && has(e, "primaryGroupID")
 }
 
+// onlyCatalogs reports whether all servers are global catalogs of Active Directory.
+func (p *plan) onlyCatalogs() bool {
+	return !slices.ContainsFunc(p.servers, func(s *server) bool { return s.port != "3268" && s.port != "3269" })
+}
+
 // accountOf returns the account state of an entry. A lockout after wrong passwords does not count as disabled:
 // otherwise anyone could end a user's sessions.
 func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
 	a := person.Account{Exists: fact.Yes, ID: digest(idOf(e)), DNID: digest(folded(e.DN)), PasswordSet: passwordSet(e),
-		Unread: p.unreadState(e, v), UnreadID: p.unreadID(e, v), UnreadPrimary: p.unreadPrimary(e)}
+		Unread: p.unreadState(e, v), UnreadID: p.unreadID(e, v), UnreadPrimary: p.unreadPrimary(e), Catalog: p.onlyCatalogs()}
 	answer := func(yes bool, attributes ...string) fact.Fact {
 		if !yes && slices.ContainsFunc(attributes, func(name string) bool { return slices.Contains(a.Unread, name) }) {
 			return fact.Unknown
@@ -64,7 +70,7 @@ func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
 	}
 
 	value := e.GetEqualFoldAttributeValue
-	disabled := flag(e, "userAccountControl", accountDisable) == fact.Yes ||
+	disabled := flag(e, "userAccountControl", accountDisable) == fact.Yes || strings.EqualFold(value(ldsDisabled), "true") ||
 		value("pwdAccountLockedTime") == permanentLock || strings.EqualFold(value("nsAccountLock"), "true")
 	a.Disabled = answer(disabled, "userAccountControl", "pwdAccountLockedTime", "nsAccountLock")
 

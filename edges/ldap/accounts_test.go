@@ -37,6 +37,7 @@ func TestAccounts(t *testing.T) {
 			{"locked", "pwdAccountLockedTime", "000001010000Z", disabled},
 			{"lockout", "pwdAccountLockedTime", "20260101000000Z", user.Directory{}},
 			{"inactivated", "nsAccountLock", "TRUE", disabled},
+			{"lds", ldsDisabled, "TRUE", disabled},
 			{"windows", "pwdLastSet", "116444736600000000", user.Directory{PasswordSet: 60}},
 			{"reset", "pwdLastSet", "0", user.Directory{PasswordSet: user.MustChangePassword}},
 			{"ppolicy", "pwdChangedTime", "19700101000100Z", user.Directory{PasswordSet: 60}},
@@ -65,6 +66,26 @@ func TestAccounts(t *testing.T) {
 		w.set("directory.timeout", "100ms")
 		if got, err := w.Accounts(t.Context(), users); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("unresponsive server: %v, %v", got, err)
+		}
+	})
+}
+
+// TestADLDS: only Active Directory proper has userAccountControl, so only there does its absence hide the state.
+func TestADLDS(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		ann := jid.MustParse("ann@corp.test")
+		for capability, blocked := range map[string]fact.Fact{ldsCapability: fact.No, "1.2.840.113556.1.4.800": fact.Unknown} {
+			rootDSE := fakePerson{attributes: map[string]string{"objectClass": "top", "supportedCapabilities": capability}}
+			entry := fakePerson{dn: "uid=ann", attributes: map[string]string{"uid": "ann"}}
+			f, authority := newFake(t, valid(), append(staff(), rootDSE, entry)...)
+			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port,
+				"directory.kind", "active-directory", "directory.filter", "(uid={user})")
+
+			got, err := w.Accounts(t.Context(), []jid.JID{ann})
+			if err != nil || got[ann].Exists != fact.Yes || got[ann].Blocked() != blocked {
+				t.Errorf("with the capability %s: %+v, %v", capability, got[ann], err)
+			}
 		}
 	})
 }

@@ -236,6 +236,7 @@ func (r *groupReading) flatten(root *groupEntry, jidsOf func(name string) []jid.
 		if len(g.members)+len(g.names) == 0 {
 			out.Empty = append(out.Empty, g.name)
 		}
+		out.UnreadNested = out.UnreadNested || g != root && g.unread != ""
 		out.Problem = cmp.Or(out.Problem, g.unread, g.partial, r.problems[g.primaryKey])
 	}
 	return out

@@ -16,11 +16,13 @@ const (
 	openLDAPSchema = "cn=Subschema"
 	schemaLifetime = 10 * time.Minute
 	noAttributes   = "1.1" // RFC 4511 section 4.5.1.8
+	ldsCapability  = "1.2.840.113556.1.4.1851"
 )
 
 // schema has those of statusAttributes that a server defines. It is empty unless the server is OpenLDAP.
 type schema struct {
 	defined []string
+	lds     bool // the server is AD LDS, whose users need not have adState
 	read    time.Time
 }
 
@@ -35,16 +37,21 @@ func (p *plan) readSchema(l *link) (schema, error) {
 	s.mu.Lock()
 	cached := s.schema
 	s.mu.Unlock()
-	if p.active != "" || time.Since(cached.read) < schemaLifetime {
+	if time.Since(cached.read) < schemaLifetime {
 		return cached, nil
 	}
 
-	e, err := readEntry(l, openLDAPSchema, "(objectClass=subschema)", []string{"attributeTypes"})
+	dn, filter, attribute := openLDAPSchema, "(objectClass=subschema)", "attributeTypes"
+	if p.active != "" {
+		dn, filter, attribute = "", "(objectClass=*)", "supportedCapabilities"
+	}
+	e, err := readEntry(l, dn, filter, []string{attribute})
 	if !answered(classify(err)) {
 		return schema{}, err
 	}
 
 	fresh := schema{defined: cached.defined, read: time.Now()}
+	fresh.lds = e != nil && slices.Contains(e.GetEqualFoldAttributeValues("supportedCapabilities"), ldsCapability)
 	if e != nil && has(e, "attributeTypes") {
 		types := strings.Join(e.GetEqualFoldAttributeValues("attributeTypes"), " ")
 		undefined := func(name string) bool { return !strings.Contains(types, "'"+name+"'") }
@@ -86,7 +93,7 @@ func (p *plan) readVisibility(l *link, bases []string, filter string) (visibilit
 // unreadState returns the attributes of an account's state that the server withholds.
 func (p *plan) unreadState(e *ldap.Entry, v visibility) (names []string) {
 	for _, name := range adState {
-		if _, ok := number(e, name); !ok && p.inAD(e) {
+		if _, ok := number(e, name); !ok && p.inAD(e) && !v.lds {
 			names = append(names, name)
 		}
 	}

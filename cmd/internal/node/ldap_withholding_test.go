@@ -122,6 +122,18 @@ func testRestrictedLDAPAccount(t *testing.T) {
 		b.sessionOf("dora", "desk")
 	})
 
+	nodetest.Step(t, "an administrator reactivates a user whose state is unknown", func() {
+		for _, flags := range []string{"514", "512"} {
+			b.change("dora", "userAccountControl", flags)
+			b.check(b.synchronize())
+
+			err := b.call("directory.accept", map[string]any{"user": "dora@x.test"})
+			if active := b.account("dora").Active(); active != (flags == "512") {
+				t.Errorf("with the flags %s, active: %v (%v)", flags, active, err)
+			}
+		}
+	})
+
 	nodetest.Step(t, "only a readable primary group ends the wall", func() {
 		b.withhold(secrecy{"paul", wholeEntry})
 		b.check(b.synchronize())
@@ -139,8 +151,8 @@ func testRestrictedLDAPAccount(t *testing.T) {
 		b.set("directory.make_accounts", "true")
 		b.addUser("nina")
 		login := func() error { return b.people.Check(t.Context(), jid.MustParse("nina@x.test"), labPassword) }
-		for _, part := range []string{laterPages, laterRange} {
-			b.withhold(secrecy{"trading", part})
+		for _, part := range []secrecy{{"trading", laterPages}, {"trading", laterRange}, {"desk", laterRange}, {"desk", "member"}} {
+			b.withhold(part)
 			b.change("desk", "member", bankDNs("tara", "tim", "nina"))
 			if b.synchronize() == nil || login() == nil || b.account("nina").Active() {
 				t.Errorf("an account is created without %s", part)

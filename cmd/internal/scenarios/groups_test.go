@@ -111,6 +111,28 @@ func TestWallFailsClosed(t *testing.T) {
 	}
 }
 
+// TestWallSurvivesHeldRemovals: so many groups become empty or vanish that nothing is removed, and the wall's group is
+// then only partly refilled.
+func TestWallSurvivesHeldRemovals(t *testing.T) {
+	for _, broken := range [][]person.Group{nil, {ldapGroup("trading")}} {
+		synctest.Test(t, func(t *testing.T) {
+			w, research := walledWorld(t)
+			defer w.close()
+			others := []person.Group{research}
+			for i := range 8 {
+				others = append(others, ldapGroup(fmt.Sprint("team", i), "theo", "tara", "tim"))
+			}
+			w.change("x", false, append(others, ldapGroup("trading", "theo", "tara", "tim"))...)
+
+			w.change("x", false, append(broken, research)...)
+			w.wantWall("theo tara tim", "None was removed")
+
+			w.change("x", false, append(others, ldapGroup("trading", "theo"))...)
+			w.wantWall("theo tara tim", "have not returned")
+		})
+	}
+}
+
 func TestUnconfirmedMemberHasNoRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, research := walledWorld(t)

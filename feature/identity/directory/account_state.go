@@ -25,7 +25,7 @@ func nextState(known user.Directory, a person.Account, byName bool) user.Directo
 	seen := user.Directory{Status: known.Status, ID: a.ID, PasswordSet: cmp.Or(a.PasswordSet, known.PasswordSet)}
 	if a.Blocked() == fact.Yes {
 		seen.Status = user.DirectoryDisabled
-	} else if a.Blocked() == fact.No {
+	} else if a.Blocked() == fact.No || a.Disabled == fact.No && knownOnlyFromCatalog(known, a) {
 		seen.Status = user.DirectoryActive
 	}
 
@@ -40,9 +40,26 @@ func nextState(known user.Directory, a person.Account, byName bool) user.Directo
 	return known.Observe(seen)
 }
 
+// knownOnlyFromCatalog reports whether no server has ever shown more of an account than a global catalog has. Its
+// suspension is then not due to an expiry.
+func knownOnlyFromCatalog(known user.Directory, a person.Account) bool {
+	return a.Catalog && known.PasswordSet == 0 && a.PasswordSet == 0
+}
+
 // unidentified reports whether it is unknown if an entry is the one that an account belongs to.
 func unidentified(known user.Directory, a person.Account, byName bool) bool {
 	return a.UnreadID != "" && !byName && known.ID != "" && known.ID != a.DNID
+}
+
+// suspendedInDoubt reports whether a user stays suspended only because LDAP withholds the state of the entry.
+func (f *Feature) suspendedInDoubt(ctx context.Context, who jid.JID, known user.Directory) bool {
+	if f.accounts == nil || known.Status == user.DirectoryActive || known.Status == user.DirectoryReplaced {
+		return false
+	}
+
+	states, err := f.accounts.Accounts(ctx, []jid.JID{who})
+	a := states[who]
+	return err == nil && a.Exists == fact.Yes && a.ID == known.ID && a.Blocked() == fact.Unknown
 }
 
 // describeUnknown says what a poll could not learn, or returns "".

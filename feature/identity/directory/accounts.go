@@ -349,6 +349,15 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 		return nil, err
 	}
 	u, _ := user.Get(f.router.State(), who.String())
+	if f.suspendedInDoubt(ctx, who, u.Directory) {
+		active := u.Directory
+		active.Status = user.DirectoryActive
+		if err := f.router.Propose(ctx, user.DirectoryEntry(u, active)); err != nil {
+			return nil, err
+		}
+		return &Done{textAcceptedUnknown.Text()}, nil
+	}
+
 	if u.Directory.Status != user.DirectoryReplaced {
 		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "there is nothing to accept, because the user's LDAP entry was not replaced; see muster ldap suspended")
 	}

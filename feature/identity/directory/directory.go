@@ -119,7 +119,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("directory.users", operation.HelpDesk, "Show the progress or last result of LDAP user synchronization.", f.userStatus),
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
 		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
-		operation.Commit("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created. The account keeps its data and role.", f.accept),
+		operation.Commit("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created, or whose account state is unreadable. The account keeps its data and role.", f.accept),
 	)
 }
 

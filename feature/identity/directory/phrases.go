@@ -33,6 +33,7 @@ var (
 	textUsersNoJID          = phrase.New("directory.users-no-jid", "the user name is not a valid JID in an IM domain of this cluster")
 	textUsersNoNode         = phrase.New("directory.users-no-node", "No node is synchronizing LDAP users. Try again in a moment.")
 	textUsersOff            = phrase.New("directory.users-off", "LDAP user synchronization is not scheduled. To schedule it, set directory.users_interval.")
+	textAcceptedUnknown     = phrase.New("directory.accepted-unknown", "The user is active. LDAP does not reveal whether the entry is disabled or has expired.")
 	textUsersOtherEntry     = phrase.New("directory.users-other-entry", "the account belongs to another LDAP entry: run muster ldap accept if it is the same person, otherwise rename or delete the account")
 	textUsersPeerAccount    = phrase.New("directory.users-peer-account", "the user has the account %s on peer %s: synchronize users there to rename it")
 	textUsersPeerFailed     = phrase.New("directory.users-peer-failed", "no account is created until peer %s confirms that it has none for the same LDAP entry: %s")

@@ -15,7 +15,8 @@ import (
 // preparation lets concurrent first logins share one reading of the groups.
 type preparation struct {
 	turn  chan struct{}
-	began time.Time // of the last successful reading
+	began time.Time // of the last finished reading
+	err   error     // its result
 }
 
 // prepareWalls adds the newest LDAP users to the groups of walls. No account may be created unless it succeeds.
@@ -33,20 +34,19 @@ func (f *Feature) prepareWalls(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if f.preparing.began.After(asked) {
-		return nil
+		return f.preparing.err
 	}
 
 	began := time.Now()
 	reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {})
-	if err != nil {
-		return err
-	}
-	if err := f.userGroups.RestrictNewcomers(ctx, state.LDAP, reported); err != nil {
-		return err
+	if err == nil {
+		err = f.userGroups.RestrictNewcomers(ctx, state.LDAP, reported)
 	}
 
-	f.preparing.began = began
-	return nil
+	if ctx.Err() == nil { // this caller's timeout is no result for the others
+		f.preparing.began, f.preparing.err = began, err
+	}
+	return err
 }
 
 // checkPrimaryLeavers looks up the users who seem to have left their primary group. A group does not list them, so

@@ -28,8 +28,10 @@ const (
 type Plan struct {
 	// Additions come first, so that a user who changes sides is never outside a wall.
 	additions, removals []state.Update
+	ifRefused           []state.Update // written in place of removals that await a confirmation
 
 	unified              bool
+	wallUnknown          bool // a wall's group may have new members that the source does not show
 	memberships, leavers int
 	Oversized            []string // below state.Since: the groups that are too large to be stored
 }
@@ -86,6 +88,10 @@ func (c *comparison) group(old state.Group, g person.Group) {
 		c.rosterGroup(old, g)
 		return
 	}
+	if g.Unread || g.UnreadNested {
+		c.doubtNewcomers(g.ID)
+	}
+
 	add, problem := state.Update{ID: g.ID, Name: g.Name}, g.Problem
 	if !g.Unread {
 		var leavers []state.Member
@@ -96,6 +102,10 @@ func (c *comparison) group(old state.Group, g person.Group) {
 		add.Rostered, add.Problem, add.Gone = &g.Rostered, &problem, new(false)
 		c.additions = append(c.additions, add)
 	}
+}
+
+func (c *comparison) doubtNewcomers(id string) {
+	c.wallUnknown = c.wallUnknown || c.uses.has(id, byWall)
 }
 
 // members returns the members that are new or have changed, and the stored ones that the source no longer lists.
@@ -161,8 +171,11 @@ func (c *comparison) leave(old state.Group, g person.Group, leavers []state.Memb
 	}
 
 	// The return of some members says nothing about the others: the group may be half refilled.
+	// They are not marked as restricted while the synchronization's removals await a confirmation.
+	_, notBack := textNotBack.Match(old.Problem)
+	refilling := notBack || saysEmptied(old.Problem)
 	unconfirmed := (old.Problem != "" || old.Gone) && slices.ContainsFunc(leavers, func(m state.Member) bool {
-		return m.Restricted && c.hasAccount(m.JID) && !unseen[m.JID]
+		return (m.Restricted || refilling) && c.hasAccount(m.JID) && !unseen[m.JID]
 	})
 
 	u, lost := state.Update{ID: g.ID}, 0
@@ -174,7 +187,10 @@ func (c *comparison) leave(old state.Group, g person.Group, leavers []state.Memb
 		if closed {
 			doubt = cmp.Or(g.Problem, doubtOf(g, m, others[m.Entry]))
 		}
-		if closed && unconfirmed && m.Restricted && doubt == "" {
+		if closed && saysEmptied(doubtOf(g, m, false)) {
+			c.doubtNewcomers(g.ID)
+		}
+		if closed && unconfirmed && (m.Restricted || refilling) && doubt == "" {
 			doubt = textNotBack.Text(g.Name)
 		}
 		switch problem = cmp.Or(problem, doubt); {
@@ -189,6 +205,11 @@ func (c *comparison) leave(old state.Group, g person.Group, leavers []state.Memb
 	}
 	c.remove(u, lost)
 	return problem
+}
+
+func saysEmptied(problem string) bool {
+	_, emptied := textEmptied.Match(problem)
+	return emptied
 }
 
 // doubtOf returns why a member who is missing from a complete result may not have left, or "". A server that denies
@@ -236,6 +257,9 @@ func (c *comparison) vanished(g state.Group) {
 		if !g.Gone {
 			u.Gone = new(true)
 		}
+		if !g.Gone && c.uses.has(g.ID, byWall) && !saysEmptied(g.Problem) {
+			c.ifRefused = append(c.ifRefused, state.Update{ID: g.ID, Problem: new(textEmptied.Text(g.Name))})
+		}
 	}
 	if g.Gone {
 		g.Members = 0
@@ -275,14 +299,13 @@ func (f *Feature) InWalls(r fsm.Reader, source state.Source) bool {
 }
 
 // RestrictNewcomers puts the reported members without an account behind their walls. It fails if the source has refused
-// the members of a wall's group.
+// the members of a wall's group, or if that group has become empty and nobody has confirmed it.
 func (f *Feature) RestrictNewcomers(ctx context.Context, source state.Source, reported []person.Group) error {
-	r := f.r.State()
-	walled := f.wallUses(r)
-	if slices.ContainsFunc(reported, func(g person.Group) bool { return g.Unread && walled.has(g.ID, byWall) }) {
+	plan := f.Compare(f.r.State(), source, reported, false)
+	if plan.wallUnknown {
 		return fault.New(fault.Unavailable, "usergroup.sync", "", textUnread.Text()) // without the name, which is confidential
 	}
-	return f.Compare(r, source, reported, false).restrictions().Write(ctx, f.r, "", func(int) {})
+	return plan.restrictions().Write(ctx, f.r, "", func(int) {})
 }
 
 // restrictions returns the part of the plan that puts JIDs without an account behind walls.
@@ -304,7 +327,8 @@ func (p *Plan) Changes() int { return len(p.additions) + len(p.removals) }
 func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand string, progress func(written int)) error {
 	updates, refusal := slices.Concat(p.additions, p.removals), error(nil)
 	if confirmCommand != "" && p.leavers > fewLeavers && p.leavers*leaverShare > p.memberships {
-		updates, refusal = p.additions, fault.New(fault.Conflict, "usergroup.sync", "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
+		updates = slices.Concat(p.additions, p.ifRefused)
+		refusal = fault.New(fault.Conflict, "usergroup.sync", "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
 	}
 	var batch []*log.Entry
 	members := 0

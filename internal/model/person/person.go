@@ -49,6 +49,8 @@ type Group struct {
 	Empty    []string  // names of the groups within it, itself included, that list nobody
 	Problem  string    // why members may be missing
 	Unread   bool      // nothing is known of its members
+
+	UnreadNested bool // the same for a group within it
 }
 
 // Member is a direct or nested member of a group.
@@ -73,6 +75,7 @@ type Account struct {
 	Disabled, Expired fact.Fact
 	PasswordSet       int64    // see user.Directory
 	Unread            []string // the attributes behind the above that the server withholds
+	Catalog           bool     // all servers are global catalogs, which by default have no expiry and no PasswordSet
 
 	ID       string // survives renames and moves, unless it is DNID
 	DNID     string // stands in for a permanent ID that is absent
