@@ -205,6 +205,9 @@ func access(u adminapi.User) string {
 		return "not possible: this is a bot account; see muster bot list"
 	case u.Suspended == "replaced":
 		return "not possible: the LDAP entry was replaced; if it is the same person, run muster ldap accept " + u.JID
+	case u.Suspended == "disabled":
+		return "not possible: the LDAP entry is disabled or expired, or its state is unknown; muster ldap suspended shows which. " +
+			"Enable the entry or make its state readable, then run muster ldap poll. A password login that LDAP accepts also activates the user"
 	case u.Suspended != "":
 		return "not possible: the LDAP entry is " + u.Suspended + "; correct it in the directory, then run muster ldap poll"
 	case !u.Password && !u.Directory:

@@ -59,7 +59,7 @@ func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]person.
 		case e == nil:
 			states[who] = person.Account{Exists: fact.No}
 		case p.nameless(e):
-			states[who] = person.Account{Unread: []string{p.name}}
+			states[who] = person.Account{Unread: []string{p.name}, UnreadID: p.name}
 		default:
 			states[who] = p.accountOf(e, v)
 		}
@@ -114,20 +114,20 @@ func (d *Directory) ObserveCreated(ctx context.Context, who jid.JID, found Perso
 	d.observe(ctx, d.plan(), who, found.account, nil)
 }
 
-// observe reports what a login revealed about the account. seen is from the login's search, bind is the bind's result.
-func (d *Directory) observe(ctx context.Context, p *plan, who jid.JID, seen person.Account, bind error) {
+// observe reports and returns what a login revealed about the account. seen is from the login's search, bind is the bind's result.
+func (d *Directory) observe(ctx context.Context, p *plan, who jid.JID, seen person.Account, bind error) person.Account {
 	switch {
 	case d.o.Observe == nil:
-		return
+		return seen
 	case bind != nil:
 		if text := fault.Public(bind); text != reasons["533"].text && text != reasons["701"].text {
-			return
+			return seen
 		}
 		seen.Disabled = fact.Yes
 	case p.pattern != "" && p.searchable(): // the login did not search
 		states, _ := d.Accounts(ctx, []jid.JID{who}) // a failure is left to the next poll
 		if seen = states[who]; seen.ID == "" {
-			return
+			return seen
 		}
 	}
 
@@ -137,4 +137,5 @@ func (d *Directory) observe(ctx context.Context, p *plan, who jid.JID, seen pers
 		seen.Expired = cmp.Or(seen.Expired, fact.No)
 	}
 	d.o.Observe(ctx, who, seen)
+	return seen
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -67,6 +68,30 @@ func TestAccounts(t *testing.T) {
 		if got, err := w.Accounts(t.Context(), users); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("unresponsive server: %v, %v", got, err)
 		}
+	})
+}
+
+// TestSearchAccountBindsAgain: Active Directory grants the rights of a new group membership only to a new bind.
+func TestSearchAccountBindsAgain(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), staff()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		poll := func(binds int) {
+			t.Helper()
+			_, err := w.Accounts(t.Context(), []jid.JID{jid.MustParse("alice@corp.test")})
+			if err != nil || f.tried(bindDN) != binds {
+				t.Fatalf("%d binds, want %d: %v", f.tried(bindDN), binds, err)
+			}
+		}
+
+		for _, binds := range []int{1, 1, 2} {
+			time.Sleep(bindLifetime * 2 / 3)
+			poll(binds)
+		}
+
+		w.Reconnect()
+		poll(3)
 	})
 }
 

@@ -112,17 +112,17 @@ func commonName(e *ldap.Entry) string {
 	return name
 }
 
+func hasClass(e *ldap.Entry, class string) bool {
+	return slices.ContainsFunc(e.GetEqualFoldAttributeValues("objectClass"), func(c string) bool { return strings.EqualFold(c, class) })
+}
+
 // unreadPrimaryKey returns why the users who have a group as their primary group cannot be found, or "".
 func (p *plan) unreadPrimaryKey(e *ldap.Entry) string {
-	is := func(class string) bool {
-		return slices.ContainsFunc(e.GetEqualFoldAttributeValues("objectClass"), func(c string) bool { return strings.EqualFold(c, class) })
-	}
-
 	switch {
 	case has(e, "objectSid"):
-	case has(e, "groupType"), is("group") && p.inAD(e):
+	case has(e, "groupType"), hasClass(e, "group") && p.inAD(e):
 		return withheld("objectSid", e.DN)
-	case is("posixGroup") && !has(e, "gidNumber"):
+	case hasClass(e, "posixGroup") && !has(e, "gidNumber"):
 		return withheld("gidNumber", e.DN)
 	}
 	return ""

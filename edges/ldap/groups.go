@@ -71,6 +71,10 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	case p.untrusting != nil:
 		return nil, p.untrusting
 	}
+	if anew {
+		d.Reconnect()
+	}
+
 	c := &d.groups
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,6 +199,7 @@ func (r *groupReading) result(domains []string) []person.Group {
 	all := make([]person.Group, 0, len(r.selected))
 	for key, rostered := range r.selected { // order: sorted below
 		g := r.flatten(r.current[key], jidsOf)
+		g.DN = key
 		g.Rostered = rostered
 		all = append(all, g)
 	}

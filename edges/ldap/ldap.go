@@ -49,6 +49,8 @@ type Options struct {
 	Epoch func(who jid.JID) uint64
 	// Observe receives the account state that a login revealed, before Check returns; may be nil.
 	Observe func(ctx context.Context, who jid.JID, seen person.Account)
+	// Identify returns an error if an entry whose password is correct may not be the account's; may be nil.
+	Identify func(who jid.JID, seen person.Account) error
 }
 
 // Directory is a company's directory as the settings describe it. While they name no server it does nothing.
@@ -104,6 +106,13 @@ func (d *Directory) plan() *plan {
 	return d.current
 }
 
+// Reconnect drops the pooled connections, so that the next search has the search account's current rights.
+func (d *Directory) Reconnect() {
+	for _, s := range d.plan().servers {
+		s.close()
+	}
+}
+
 // Serves reports whether people of that IM domain are in the directory.
 func (d *Directory) Serves(domain string) bool {
 	return d.o.Live.String(setServers) != "" && d.plan().serves(domain)
@@ -138,7 +147,10 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 	if err == nil {
 		err = d.ask(ctx, p, nil, func(l *link) error { return l.Bind(name, password) })
 		err = p.judge(who, err)
-		d.observe(ctx, p, who, person.account, err)
+		seen := d.observe(ctx, p, who, person.account, err)
+		if err == nil && d.o.Identify != nil {
+			err = d.o.Identify(who, seen)
+		}
 	}
 	if err != nil && !fault.Is(err, fault.Unauthorized) && !fault.Is(err, fault.Gone) && !fault.Is(err, fault.Forbidden) {
 		d.o.Logger.Warn("directory_failed", "account", who.String(), "error", err)

@@ -16,6 +16,9 @@ import (
 // account, which can read more of itself.
 const sampleSize = 10
 
+// maxEmptyGroups is the number of groups without members that the connection test examines, with a search for each.
+const maxEmptyGroups = 200
+
 // examineAccess reports what the search account cannot read of a user, or of a sample of users, and of groups.
 func (p *plan) examineAccess(l *link, tell reporter, who jid.JID) {
 	report := func(check func() error) {
@@ -86,8 +89,12 @@ func (p *plan) checkUserAccess(l *link, filter string) error {
 }
 
 func (p *plan) checkGroupAccess(l *link, filter string) error {
-	groups, err := sample(l, p.groupBases, filter, groupAttributes)
+	groups, err := p.listGroups(l, filter, groupAttributes)
 	if err != nil || len(groups) == 0 {
+		return err
+	}
+	s, err := p.readSchema(l)
+	if err != nil {
 		return err
 	}
 
@@ -95,11 +102,62 @@ func (p *plan) checkGroupAccess(l *link, filter string) error {
 		if problem := p.unreadPrimaryKey(e); problem != "" {
 			return errors.New(problem)
 		}
+		if attribute := p.unreadID(e, visibility{schema: s}); attribute != "" {
+			return errors.New(withheld(attribute, e.DN))
+		}
 	}
 
-	filled, err := p.probeAll(l, setGroupsBase.Name(), p.groupBases, "(&"+filter+"(|(member=*)(uniqueMember=*)(memberUid=*)))")
-	if err == nil && !filled {
+	filled, err := p.listGroups(l, "(&"+filter+"(|(member=*)(uniqueMember=*)(memberUid=*)))", []string{noAttributes})
+	if err != nil {
+		return err
+	} else if len(filled) == 0 {
 		return errors.New("no group lists a member: unless all are empty, " + withheld("member, uniqueMember or memberUid", groups[0].DN))
+	}
+
+	hasMembers := map[string]bool{}
+	for _, e := range filled {
+		hasMembers[e.DN] = true
+	}
+	empty := slices.DeleteFunc(groups, func(e *ldap.Entry) bool { return hasMembers[e.DN] })
+	for _, e := range empty[:min(len(empty), maxEmptyGroups)] {
+		if err := p.checkEmptyGroup(l, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *plan) listGroups(l *link, filter string, attributes []string) (all []*ldap.Entry, err error) {
+	err = pagesUnder(l, p.groupBases, subtreeSearch(filter, attributes), func(e *ldap.Entry) bool {
+		all = append(all, e)
+		return true
+	})
+	if isLimit(err) {
+		return nil, errLimit
+	}
+	return all, err
+}
+
+// checkEmptyGroup fails if a group only looks empty. Active Directory then still has users that name it in memberOf,
+// and other servers do not confirm that the attribute is absent.
+func (p *plan) checkEmptyGroup(l *link, e *ldap.Entry) error {
+	if has(e, "objectGUID") {
+		named, err := p.probeAll(l, setBase.Name(), p.bases, "(memberOf="+ldap.EscapeFilter(e.DN)+")")
+		if named {
+			return errors.New(withheld("member", e.DN))
+		}
+		return err
+	}
+
+	attribute := "member"
+	if hasClass(e, "groupOfUniqueNames") {
+		attribute = "uniqueMember"
+	} else if hasClass(e, "posixGroup") && !hasClass(e, "groupOfNames") {
+		attribute = "memberUid"
+	}
+	confirmed, err := readEntry(l, e.DN, "(!("+attribute+"=*))", []string{noAttributes})
+	if err == nil && confirmed == nil {
+		return errors.New(withheld(attribute, e.DN))
 	}
 	return err
 }

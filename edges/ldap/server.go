@@ -20,6 +20,10 @@ import (
 const (
 	maxIdle  = 8           // that wait for the next log-in
 	idleTime = time.Minute // after which one is not trusted any more: directories and load balancers close it
+
+	// bindLifetime limits the reuse of the search account's connections. Active Directory evaluates group memberships
+	// at the bind, so an older connection lacks the rights that were granted since.
+	bindLifetime = time.Minute
 )
 
 // server is one of the directory's, with the connections to it that are open.
@@ -43,6 +47,7 @@ type link struct {
 	*ldap.Conn
 	server *server
 	search bool // logged in as the account that searches
+	opened time.Time
 	used   time.Time
 }
 
@@ -110,7 +115,7 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 		return nil, err
 	}
 	conn.SetTimeout(timeout)
-	return &link{Conn: conn, server: s}, raw.SetDeadline(time.Time{})
+	return &link{Conn: conn, server: s, opened: time.Now()}, raw.SetDeadline(time.Time{})
 }
 
 // idleLink returns a connection that waits, of the wanted sort; nil if there is none.
@@ -123,7 +128,8 @@ func (s *server) idleLink(search bool) *link {
 			continue
 		}
 		s.idle = append(s.idle[:i], s.idle[i+1:]...)
-		if !l.IsClosing() && time.Since(l.used) < idleTime {
+		outdated := search && time.Since(l.opened) >= bindLifetime
+		if !l.IsClosing() && !outdated && time.Since(l.used) < idleTime {
 			return l
 		}
 		go l.Close() // it may wait for the network

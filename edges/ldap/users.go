@@ -23,6 +23,8 @@ func (d *Directory) ReadUsers(ctx context.Context, domains []string) ([]person.E
 	if p.whose.attribute == "" {
 		return nil, fault.New(fault.NotAcceptable, "directory.users", "", "users cannot be listed: directory.filter must compare an attribute with {user} or {address}")
 	}
+	d.Reconnect()
+
 	attributes := slices.Concat([]string{p.whose.attribute}, statusAttributes, p.fields[person.Name], p.fields[person.Email])
 	var all []person.Entry
 	err := d.search(ctx, p, func(l *link) error {
@@ -75,6 +77,9 @@ func (p *plan) userFilters(domains []string) map[string][]string {
 func (p *plan) userEntry(e *ldap.Entry, v visibility, domains []string) person.Entry {
 	text := p.card(e, jid.JID{}).Text
 	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, Name: text[person.Name], Email: text[person.Email]}
+	if !has(e, p.whose.attribute) {
+		out.UnreadName = p.whose.attribute
+	}
 	for _, value := range e.GetEqualFoldAttributeValues(p.whose.attribute) {
 		single := ldap.NewEntry("", map[string][]string{p.whose.attribute: {value}})
 		for _, domain := range domains {

@@ -32,6 +32,7 @@ type people struct {
 type accountPolicy interface {
 	Provision(ctx context.Context, who jid.JID, name, email string) error
 	Observe(ctx context.Context, who jid.JID, seen person.Account)
+	Identify(who jid.JID, seen person.Account) error
 	Addressable(who jid.JID) bool
 	Follows(domain string) bool
 }
@@ -47,6 +48,7 @@ var (
 	_ directory.Client        = people{}
 	_ directory.AccountReader = people{}
 	_ directory.UserReader    = people{}
+	_ directory.Connections   = people{}
 	_ scheme.Directory        = people{}
 	_ search.Directory        = people{}
 	_ vcard.Directory         = people{}
@@ -62,6 +64,7 @@ func (n *Node) openDirectory() {
 	policy := part[accountPolicy](n)
 	if policy != nil {
 		o.Observe = policy.Observe
+		o.Identify = policy.Identify
 	}
 	n.people = people{n, policy, ldap.New(o)}
 }

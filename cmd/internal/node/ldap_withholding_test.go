@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/directory"
+	groupstate "muster/feature/identity/groups/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -147,6 +149,49 @@ func testRestrictedLDAPAccount(t *testing.T) {
 		}
 	})
 
+	nodetest.Step(t, "the connection test tells hidden members from none", func() {
+		b.withhold(secrecy{"trading", "member"})
+		for _, memberOf := range []string{"", bankDNs("trading")} {
+			b.change("theo", "memberOf", memberOf)
+			report := b.do("directory.test", &directory.Query{}).(*operation.TestReport)
+			if strings.Contains(report.Failures(), "cannot read member of cn=trading") != (memberOf != "") {
+				t.Errorf("with memberOf %q: %+v", memberOf, report)
+			}
+		}
+	})
+
+	nodetest.Step(t, "an unknown state is shown as unknown", func() {
+		b.withhold(secrecy{"una", "userAccountControl"})
+		b.addUser("una")
+		preview := b.do("directory.preview", &directory.PreviewRequest{}).(*directory.Preview)
+		status := b.do("directory.sync-users", &directory.PollRequest{}).(*directory.UserStatus)
+		if !strings.Contains(preview.Text, "suspend: 1") || !strings.Contains(status.Problem, "start suspended") {
+			t.Errorf("%+v, %+v", preview, status)
+		}
+
+		list := b.do("directory.suspended", &operation.None{}).(*directory.SuspendedList)
+		if !slices.Contains(list.Suspended, directory.Suspended{User: "una@x.test", Status: "unknown"}) {
+			t.Errorf("%+v", list)
+		}
+	})
+
+	nodetest.Step(t, "an administrator creates no account outside its wall", func() {
+		create := map[string]any{"body": []any{map[string]any{"jid": "max@x.test", "directory": true}}}
+		b.withhold(secrecy{"desk", laterRange})
+		b.addUser("max")
+		b.change("desk", "member", bankDNs("tara", "tim", "max"))
+		b.check(b.call("user.create", create))
+		if b.account("max").Active() {
+			t.Error("created while the group is unreadable")
+		}
+
+		b.withhold()
+		b.check(b.call("user.create", create))
+		if !b.account("max").Active() || !b.walled("max") {
+			t.Errorf("%+v, behind the wall: %v", b.account("max"), b.walled("max"))
+		}
+	})
+
 	nodetest.Step(t, "no account starts outside its wall", func() {
 		b.set("directory.make_accounts", "true")
 		b.addUser("nina")
@@ -164,6 +209,67 @@ func testRestrictedLDAPAccount(t *testing.T) {
 		time.Sleep(time.Second)
 		if !b.walled("nina") {
 			t.Error("the new account is outside the wall")
+		}
+	})
+}
+
+func TestUnreadableIDs(t *testing.T) { nodetest.Run(t, testUnreadableIDs) }
+
+func testUnreadableIDs(t *testing.T) {
+	b := newBank(t)
+	nodetest.Step(t, "nobody logs in to an account whose entry cannot be identified", func() {
+		password := func(name string) error { return b.people.Check(t.Context(), jid.MustParse(name), labPassword) }
+		singleSignOn := part[ldapStatus](b.Node).ConfirmAccount
+		b.withhold(secrecy{"eve", "objectGUID"})
+		if err := password("eve@x.test"); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("with a password: %v", err)
+		}
+
+		b.check(b.synchronize())
+		if err := singleSignOn("eve@x.test"); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("without a password: %v", err)
+		}
+		b.check(singleSignOn("theo@x.test"))
+
+		b.withhold()
+		b.check(password("eve@x.test"))
+		b.check(singleSignOn("eve@x.test"))
+	})
+
+	nodetest.Step(t, "a wall stays with a group that loses its ID", func() {
+		groups := len(groupstate.All(b.State()))
+		b.withhold(secrecy{"trading", "objectGUID"})
+		b.addUser("nina")
+		b.change("trading", "member", bankDNs("dora", "desk", "eve", "nina"))
+		b.check(b.synchronize())
+		time.Sleep(5 * time.Second)
+
+		for _, name := range []string{"theo", "eve", "nina"} {
+			m, _ := groupstate.MemberOf(b.State(), hex.EncodeToString([]byte("trading")), name+"@x.test")
+			if !b.walled(name) || !m.Restricted {
+				t.Errorf("%s is outside the wall, or has the group's rights: %+v", name, m)
+			}
+		}
+		if all := groupstate.All(b.State()); len(all) != groups {
+			t.Errorf("groups: %+v", all)
+		}
+		report := b.do("directory.test", &directory.Query{}).(*operation.TestReport)
+		if !strings.Contains(report.Failures(), "objectGUID of cn=trading") || !strings.Contains(b.directoryAlarms(), "objectGUID") {
+			t.Errorf("%+v, alarms: %s", report, b.directoryAlarms())
+		}
+	})
+
+	nodetest.Step(t, "a wall stays with a group that gains its ID", func() {
+		b.withhold(secrecy{"sales", "objectGUID"})
+		b.addGroup("sales", 4, "dora")
+		b.check(b.synchronize())
+		b.apply(`walls: {deal: {side_a: ["group:sales"], side_b: ["ldap:research"]}}`)
+
+		b.withhold()
+		b.change("sales", "member", bankDNs("dora", "theo"))
+		b.check(b.synchronize())
+		if !b.walled("theo") {
+			t.Error("the new member is outside the wall")
 		}
 	})
 }

@@ -65,11 +65,13 @@ func (f *Feature) suspendedInDoubt(ctx context.Context, who jid.JID, known user.
 // describeUnknown says what a poll could not learn, or returns "".
 func describeUnknown(names []jid.JID, users map[jid.JID]user.User, states map[jid.JID]person.Account, byName bool) string {
 	var unread, ambiguous []jid.JID
+	refused := false
 	attributes := map[string]bool{}
 	for _, who := range names {
 		a := states[who]
 		if unidentified(users[who].Directory, a, byName) {
 			a.Unread = append(slices.Clip(a.Unread), a.UnreadID)
+			refused = true
 		}
 		for _, name := range a.Unread {
 			attributes[name] = true
@@ -85,7 +87,13 @@ func describeUnknown(names []jid.JID, users map[jid.JID]user.User, states map[ji
 	switch {
 	case len(unread) > 0:
 		list := strings.Join(slices.Sorted(maps.Keys(attributes)), ", ")
-		return textUnknownAttributes.Text(list, len(unread), unread[0].String())
+		text := textUnknownAttributes
+		if refused {
+			text = textUnknownIdentity
+		} else if attributes["accountExpires"] && !attributes["userAccountControl"] {
+			text = textUnknownCatalog
+		}
+		return text.Text(list, len(unread), unread[0].String())
 	case len(ambiguous) > 0:
 		return textUnknownAmbiguous.Text(len(ambiguous), ambiguous[0].String())
 	}

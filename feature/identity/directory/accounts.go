@@ -15,6 +15,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
@@ -186,8 +187,9 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 		return nil, err
 	}
 
+	f.announceIDs(ctx, users, states) // after replaced entries are recorded
 	problem := describeUnknown(names, users, states, f.router.Live().Bool(setMatchByName))
-	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: f.suspended()}, nil
+	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: f.suspended(states)}, nil
 }
 
 func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {
@@ -225,11 +227,20 @@ func accountChanges(users map[jid.JID]user.User, states map[jid.JID]person.Accou
 	return c
 }
 
-func (f *Feature) suspended() []Suspended {
+// statusUnknown is shown for a user who is stored as disabled, while LDAP does not reveal whether that is so.
+const statusUnknown = "unknown"
+
+func (f *Feature) suspended(states map[jid.JID]person.Account) []Suspended {
 	all := []Suspended{}
 	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		if u.Directory.Status != user.DirectoryActive {
-			all = append(all, Suspended{u.Name, u.Directory.Status.String()})
+		status := u.Directory.Suspension()
+		if u.Directory.Status == user.DirectoryDisabled {
+			if a := states[jid.MustParse(u.Name)]; a.Exists == fact.Yes && a.Blocked() == fact.Unknown {
+				status = statusUnknown
+			}
+		}
+		if status != "" {
+			all = append(all, Suspended{u.Name, status})
 		}
 		return true
 	})
@@ -312,6 +323,10 @@ func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport,
 		return nil, fault.New(fault.NotAcceptable, "directory.poll", "",
 			"polling requires cluster version 5, directory.servers and directory.base; with directory.user_dn it also requires directory.bind_dn")
 	}
+	if f.connections != nil {
+		f.connections.Reconnect()
+	}
+
 	report, err := f.poll(ctx, allUsers, in.Confirm, nil)
 	if err != nil {
 		return nil, err
@@ -334,8 +349,23 @@ type SuspendedList struct {
 	Suspended []Suspended `json:"suspended"`
 }
 
-func (f *Feature) listSuspended(context.Context, *operation.None) (*SuspendedList, error) {
-	return &SuspendedList{f.suspended()}, nil
+func (f *Feature) listSuspended(ctx context.Context, _ *operation.None) (*SuspendedList, error) {
+	stored := f.suspended(nil)
+	var disabled []jid.JID
+	for _, s := range stored {
+		if who, u, ok := f.ldapUser(s.User); ok && u.Directory.Status == user.DirectoryDisabled && f.accounts.Polls(who.Domain) {
+			disabled = append(disabled, who)
+		}
+	}
+	if len(disabled) == 0 {
+		return &SuspendedList{stored}, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	slices.SortStableFunc(disabled, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
+	states, _ := f.accounts.Accounts(ctx, disabled) // during an outage, the stored status is listed
+	return &SuspendedList{f.suspended(states)}, nil
 }
 
 // Account is the input of directory.accept.

@@ -14,7 +14,8 @@ import (
 	"muster/internal/model/person"
 )
 
-// Without polling, a user's LDAP entry is read when a long-lived credential is used.
+// Without polling, a user's LDAP entry is read when a long-lived credential is used. With polling, that is
+// necessary only while LDAP may be withholding entry IDs.
 const (
 	confirmedFor   = time.Minute      // the default polling interval
 	confirmRetry   = 10 * time.Second // after the directory did not respond
@@ -33,6 +34,14 @@ type confirmations struct {
 type confirmation struct {
 	refusal error
 	until   time.Time
+}
+
+func (c *confirmations) forgetAdmitted() {
+	for name, cached := range c.byUser.Range {
+		if last, _ := cached.(confirmation); last.refusal == nil {
+			c.byUser.Delete(name)
+		}
+	}
 }
 
 // ldapUser returns the account of a user who authenticates against LDAP.
@@ -54,22 +63,35 @@ func (f *Feature) Unconfirmable(name string) bool {
 // ConfirmAccount implements auth.LDAPStatus. As with polling, the last result stands while the directory is unreachable.
 func (f *Feature) ConfirmAccount(name string) error {
 	who, u, ok := f.ldapUser(name)
-	if !ok || f.Follows(who.Domain) || !f.accounts.Polls(who.Domain) || scheme.IsPlanned(f.router.State(), name) {
+	if !ok || !f.accounts.Polls(who.Domain) || scheme.IsPlanned(f.router.State(), name) {
 		return nil
 	}
+	polled := f.Follows(who.Domain)
+	if polled && (f.idsWithheld() == fact.No || u.Directory.ID == "") {
+		return nil
+	}
+
 	cached, _ := f.confirmed.byUser.Load(name)
 	last, _ := cached.(confirmation)
 	if time.Now().Before(last.until) {
 		return last.refusal
 	}
 	next := confirmation{until: time.Now().Add(confirmedFor)}
-	switch seen, err := f.readAccount(who); {
+	seen, err := f.readAccount(who)
+	switch doubt := f.Identify(who, seen); {
+	case doubt != nil:
+		f.Observe(context.Background(), who, seen)
+		next = confirmation{doubt, time.Now().Add(confirmRetry)}
 	case err != nil:
 		f.router.Logger().Warn("directory_failed", "account", name, "error", err)
 		next = confirmation{last.refusal, time.Now().Add(confirmRetry)}
+	case polled: // the poll decides everything else
+		if nextState(u.Directory, seen, f.router.Live().Bool(setMatchByName)).Status == user.DirectoryReplaced {
+			next.refusal = fault.New(fault.Forbidden, "directory.confirm", name, "the account belongs to another LDAP entry: ask your administrator")
+		}
 	case seen.Exists == fact.Yes:
 		f.Observe(context.Background(), who, seen)
-		if seen.Blocked() == fact.Unknown {
+		if seen.Blocked() == fact.Unknown && fault.Is(last.refusal, fault.Forbidden) {
 			next.refusal = last.refusal
 		} else if seen.Blocked() == fact.Yes {
 			next.refusal = fault.New(fault.Forbidden, "directory.confirm", name, "the LDAP account is disabled or has expired: ask your administrator")

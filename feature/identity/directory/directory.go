@@ -43,6 +43,12 @@ type Client interface {
 	ReadGroups(ctx context.Context, domains []string, anew bool, tell func(people, groups int)) ([]person.Group, error)
 }
 
+// Connections is the pool of LDAP connections.
+type Connections interface {
+	// Reconnect makes the next search bind again, and thus use rights that were just granted.
+	Reconnect()
+}
+
 // Feature has the operations.
 type Feature struct {
 	router     *router.Router
@@ -59,6 +65,9 @@ type Feature struct {
 	preparing  preparation
 	newcomers  atomic.Bool // there are accounts that the last reading did not know
 	reused     atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
+
+	connections Connections
+	withheldIDs atomic.Pointer[bool] // see idsWithheld
 }
 
 var (
@@ -89,12 +98,14 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.client, f.accounts = router.Part[Client](reg.Env()), router.Part[AccountReader](reg.Env())
 	f.users, f.router = router.Part[UserReader](reg.Env()), reg.Router()
+	f.connections = router.Part[Connections](reg.Env())
 	f.mesh.Handle(methodAccounts, f.serveAccounts)
 	reg.OnCallNode(callUserSync, f.answerUserSync)
 	reg.Schedule(f.groupsJob())
 	reg.Schedule(f.accountsJob())
 	reg.OnCallNode(callSessions, f.unavailableUsers)
 	reg.OnCallNode(callUnknown, f.answerUnknown)
+	reg.OnCallNode(callIDsWithheld, f.answerIDsWithheld)
 	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	for _, t := range append([]*fsm.Table{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored

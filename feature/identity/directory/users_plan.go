@@ -94,6 +94,10 @@ func (pl *userPlan) skip(name, reason string) {
 
 // chooseJID returns an entry's JID in the first preferred domain that has one, or else in its only domain.
 func (pl *userPlan) chooseJID(e *person.Entry, preferred ...string) (name string, ok bool) {
+	if e.UnreadName != "" {
+		pl.skip(e.DN, textUnknownID.Text(e.UnreadName))
+		return "", false
+	}
 	if len(e.JIDs) == 0 {
 		pl.skip(e.DN, textUsersNoJID.Text())
 		return "", false
@@ -184,6 +188,15 @@ func firstState(e *person.Entry) user.Directory {
 		d.Status = user.DirectoryDisabled
 	}
 	return d
+}
+
+func countSuspended(users []user.User) (n int) {
+	for _, u := range users {
+		if u.Directory.Status != user.DirectoryActive {
+			n++
+		}
+	}
+	return n
 }
 
 // mostlyUnidentified tells a site that has lost access to the entry IDs from one whose accounts were always matched by DN.

@@ -64,6 +64,12 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 	}
 	for _, u := range pl.creations {
 		add(actionCreate, u.Name, u.DisplayName+" "+u.Email)
+		if u.Directory.Status != user.DirectoryActive {
+			add(actionSuspend, u.Name, statusUnknown)
+		}
+	}
+	if suspended := countSuspended(pl.creations); suspended > 0 {
+		out.Problem = strings.TrimSpace(out.Problem + "\n" + textUnknownCreated.Text(suspended))
 	}
 	for _, u := range pl.updates {
 		add(actionUpdate, u.Name, u.DisplayName+" "+u.Email)

@@ -174,6 +174,7 @@ func (s *syncRun) rename(ctx context.Context, pl *userPlan, batch []usersync.Ren
 // create creates accounts and records their entry IDs. If the node fails in between, the next poll records them.
 func (s *syncRun) create(ctx context.Context, batch []user.User) error {
 	done, err := s.writeAudited(ctx, "directory.create-users", batch, user.CreateEntry)
+	s.counts.CreatedSuspended += countSuspended(done)
 	if s.counts.Created += len(done); len(done) > 0 {
 		_, err = s.write(ctx, done, func(u user.User) *log.Entry { return user.DirectoryEntry(u, u.Directory) })
 	}

@@ -7,9 +7,11 @@ import (
 
 	"muster/feature/identity/groups/state"
 	"muster/fsm/config"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/internal/operation"
 )
 
 // preparation lets concurrent first logins share one reading of the groups.
@@ -17,6 +19,19 @@ type preparation struct {
 	turn  chan struct{}
 	began time.Time // of the last finished reading
 	err   error     // its result
+}
+
+// PrepareLDAPAccounts must succeed before an administrator's operation creates LDAP users. It puts them behind their walls.
+func (f *Feature) PrepareLDAPAccounts(ctx context.Context) error {
+	// The operation's audit entry, which its context carries, belongs with the accounts.
+	own, cancel := context.WithCancel(operation.As(context.Background(), operation.Caller{Name: "directory", Surface: "system"}))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+
+	if err := f.prepareWalls(own); err != nil {
+		return fault.New(fault.Unavailable, "directory.account", "", textUnknownWalls.Text(fault.Public(err)))
+	}
+	return nil
 }
 
 // prepareWalls adds the newest LDAP users to the groups of walls. No account may be created unless it succeeds.

@@ -39,7 +39,8 @@ type Plan struct {
 // Compare plans a synchronization. confirmed also removes the members whose removal is in doubt.
 func (f *Feature) Compare(r fsm.Reader, source state.Source, reported []person.Group, confirmed bool) *Plan {
 	stored := state.All(r)
-	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed, accounts: map[string]bool{}}
+	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed,
+		accounts: map[string]bool{}, byName: map[string]bool{}}
 	unreported := map[string]state.Group{}
 	for _, g := range stored {
 		if g.Source() == source {
@@ -47,7 +48,7 @@ func (f *Feature) Compare(r fsm.Reader, source state.Source, reported []person.G
 			c.memberships += g.Members
 		}
 	}
-	for _, g := range reported {
+	for _, g := range c.identify(unreported, reported) {
 		c.group(unreported[g.ID], g)
 		delete(unreported, g.ID)
 	}
@@ -66,6 +67,7 @@ type comparison struct {
 	uses      uses
 	confirmed bool
 	accounts  map[string]bool // caches hasAccount
+	byName    map[string]bool // IDs of the groups that are matched only by name, and so grant nothing new
 }
 
 // hasAccount reports whether a JID is that of a local user or of a peer cluster's user.
@@ -129,6 +131,10 @@ func (c *comparison) members(old state.Group, g person.Group) (put, leavers []st
 		if old.Role != "" && old.Source() == state.LDAP {
 			u, _ := user.Get(c.r, name)
 			want.LocalPassword = u.HasPassword()
+		}
+		if c.byName[g.ID] {
+			stored, was := state.MemberOf(c.r, g.ID, name)
+			want.Restricted = want.Restricted || !was || stored.Restricted
 		}
 		if has || walled { // the wall applies from the moment the account is created
 			wanted[name] = want

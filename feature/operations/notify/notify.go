@@ -26,6 +26,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
+	"muster/internal/security/certs"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -47,6 +48,7 @@ type Feature struct {
 	host  Host
 	vault router.Secrets
 	hub   *outside.Hub
+	certs *certs.Set // nil: no client certificate
 	began time.Time
 	leads atomic.Bool
 	lines []*line
@@ -81,6 +83,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	f.host = router.Part[Host](reg.Env())
+	f.certs = router.Part[*certs.Set](reg.Env())
 	f.r = reg.Router()
 	for _, l := range f.lines {
 		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster test alarm " + l.channel, OwnAlarm: true,
@@ -192,7 +195,7 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 		s, set = m, fmt.Sprint(m)
 	case syslog:
 		to, _ := parseServer(set, syslogPorts)
-		s = newSyslog(to, f.host.Name(), authorities)
+		s = newSyslog(to, f.host.Name(), authorities, f.certs)
 	case snmp:
 		second, err := draft.Secret(ctx, secretName(privacySecret), f.vault.Open)
 		if err != nil {

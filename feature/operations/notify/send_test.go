@@ -254,7 +254,7 @@ func TestSyslog(t *testing.T) {
 			got <- string(b)
 		}()
 		tr := &trail{channel: syslog}
-		if err := newSyslog(to, "n1", authority).send(t.Context(), tr, []Message{example}); err != nil {
+		if err := newSyslog(to, "n1", authority, nil).send(t.Context(), tr, []Message{example}); err != nil {
 			t.Fatal(err, tr.steps)
 		}
 		if g := <-got; g != fmt.Sprintf("%d %s\n", len(want)+1, want) {
@@ -267,13 +267,43 @@ func TestSyslog(t *testing.T) {
 	}
 	defer c.Close()
 	_, port, _ := net.SplitHostPort(c.LocalAddr().String())
-	if err := newSyslog(server{"udp", "127.0.0.1", port}, "n1", "").send(t.Context(), &trail{}, []Message{example}); err != nil {
+	if err := newSyslog(server{"udp", "127.0.0.1", port}, "n1", "", nil).send(t.Context(), &trail{}, []Message{example}); err != nil {
 		t.Fatal(err)
 	}
 	buffer := make([]byte, 4096)
 	_ = c.SetReadDeadline(time.Now().Add(limit))
 	if n, _, err := c.ReadFrom(buffer); err != nil || string(buffer[:n]) != want {
 		t.Errorf("udp: %q %v", buffer[:n], err)
+	}
+}
+
+func TestSyslogClientCertificate(t *testing.T) {
+	for _, mode := range []tls.ClientAuthType{tls.RequireAnyClientCert, tls.VerifyClientCertIfGiven} { // the latter does not know the CA
+		secure, authority := own(t)
+		secure.ClientAuth = mode
+		source, err := certs.Static(secure.Certificates[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		ln, to := listen(t, "tls", secure)
+		got := make(chan string, 2)
+		go func() {
+			for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+				if b, err := io.ReadAll(c); err == nil {
+					got <- string(b)
+				}
+				c.Close()
+			}
+		}()
+
+		s := newSyslog(to, "n1", authority, certs.NewSet(source, "", nil))
+		if err := s.send(t.Context(), &trail{channel: syslog}, []Message{example}); err != nil {
+			t.Fatalf("%v: %v", mode, err)
+		}
+		if text := <-got; !strings.Contains(text, "n3 is down") {
+			t.Errorf("%v: got %q", mode, text)
+		}
 	}
 }
 

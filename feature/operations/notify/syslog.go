@@ -7,9 +7,11 @@ import (
 	"io"
 	"net"
 	"os"
-
 	"strings"
 	"time"
+
+	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 )
 
 // newSyslog sends alarms to a syslog server: RFC 5424, over TLS as RFC 5425 says, over TCP with the same frames, over UDP (RFC 5426).
-func newSyslog(to server, node, authorities string) sender {
+func newSyslog(to server, node, authorities string, own *certs.Set) sender {
 	return one(func(ctx context.Context, t *trail, m Message) error {
 		text := syslogLine(node, m)
 		if to.scheme == "udp" {
@@ -31,22 +33,36 @@ func newSyslog(to server, node, authorities string) sender {
 			_, err = c.Write([]byte(strings.ToValidUTF8(text[:min(len(text), maxPacket)], "")))
 			return t.did("send the message (UDP delivery is unconfirmed)", err)
 		}
-		secure := trust(to.host, authorities)
 		if to.scheme == "tcp" {
-			secure = nil
+			return sendFrame(ctx, t, to, nil, text)
 		}
-		c, err := dial(ctx, t, "tcp", to, secure)
-		if err != nil {
+
+		// The first attempt is without a certificate: a receiver for which it is optional may refuse one that it does not know.
+		secure := trust(to.host, authorities)
+		before := len(t.steps)
+		err := sendFrame(ctx, t, to, secure, text)
+		if connected := len(t.steps) > before+1; err == nil || !connected || own == nil || ctx.Err() != nil {
 			return err
 		}
-		defer c.Close()
 
-		text += "\n" // counted too, for receivers that split at line feeds instead
-		if _, err = fmt.Fprintf(c, "%d %s", len(text), text); err == nil {
-			err = refused(c)
-		}
-		return t.did("send the message", err)
+		t.steps = t.steps[:before]
+		secure.Identity = own
+		return sendFrame(ctx, t, to, secure, text)
 	})
+}
+
+func sendFrame(ctx context.Context, t *trail, to server, secure *tlspolicy.Link, text string) error {
+	c, err := dial(ctx, t, "tcp", to, secure)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	text += "\n" // counted too, for receivers that split at line feeds instead
+	if _, err = fmt.Fprintf(c, "%d %s", len(text), text); err == nil {
+		err = refused(c)
+	}
+	return t.did("send the message", err)
 }
 
 // refused says that there is no more, and waits a moment for the receiver's side: it answers nothing, but it may break off.

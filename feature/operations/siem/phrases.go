@@ -5,7 +5,7 @@ import "muster/internal/phrase"
 var (
 	textNoConnection = phrase.New("siem.no-connection", "cannot connect to %s (%s); check siem.server and the firewall")
 	textNoHandshake  = phrase.New("siem.no-handshake", "the TLS handshake with %s failed (%s); check siem.authorities and the receiver's certificate")
-	textClosed       = phrase.New("siem.closed", "%s closed the connection early (%s); it is stopping, or it rejects this node's server certificate as a client certificate")
+	textClosed       = phrase.New("siem.closed", "%s closed the connection early (%s); it is stopping, or it rejects the client certificate that this node presents")
 	textNoClientAuth = phrase.New("siem.no-client-auth", "%s. The server certificate does not allow client authentication; put a client certificate from a CA that the receiver trusts in certificates.folder")
 	textStalled      = phrase.New("siem.stalled", "%s does not read its input or does not answer the TLS close_notify alert, so delivery is unconfirmed")
 	textUnconfirmed  = phrase.New("siem.unconfirmed", "this restored cluster sends no events until muster backup confirm-restore is run")

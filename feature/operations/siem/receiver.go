@@ -1,12 +1,14 @@
 package siem
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
+	"muster/internal/security/certs"
 	"muster/internal/security/tlspolicy"
 )
 
@@ -30,46 +33,88 @@ const (
 
 // receiver is a syslog server.
 type receiver struct {
-	address   string
-	link      tlspolicy.Link
-	policy    *tlspolicy.Policy
-	anonymous *atomic.Value // Feature.anonymous
+	address  string
+	link     tlspolicy.Link
+	policy   *tlspolicy.Policy
+	accepted *atomic.Value // Feature.accepted
 }
 
 func (f *Feature) receiver(live *config.Live, server string) receiver {
 	address := audit.Address(server)
 	host, _, _ := net.SplitHostPort(address) // an invalid address fails in connect
 	link := tlspolicy.Link{Host: host, CAs: live.String(setAuthorities), Identity: f.certs}
-	return receiver{address, link, live.TLS(), &f.anonymous}
+	return receiver{address, link, live.TLS(), &f.accepted}
 }
 
 // deliver returns nil only if the receiver has read all frames and was still running settleTime later.
 // It calls frames whenever the receiver is connected. Without frames, it only tests the connection.
 //
-// A node without a suitable client certificate tries both its server certificate and none: a receiver may require
-// a certificate and ignore its key usage, or check the key usage of an optional one. Its request does not say which.
+// If the server certificate is not for client authentication, the node tries each identity, beginning with the one that
+// worked last. A receiver may ignore the key usage, or refuse an optional certificate. Its request does not say which.
 func (r receiver) deliver(ctx context.Context, frames func() []byte) error {
-	present, asked := r.anonymous.Load() != r.address, false
+	own := r.link.Identity
+	if own == nil || certs.ForClients(own.Certificate().Leaf) {
+		return r.attempt(ctx, frames)
+	}
+
+	identities := []identity{serverCertificate, noCertificate}
+	if len(own.ClientSubstitutes(own.Certificate().Leaf)) > 0 {
+		identities = slices.Insert(identities, 0, clientCertificate)
+	}
+	start := 0
+	if last, _ := r.accepted.Load().(acceptance); last.address == r.address && last.choices == len(identities) {
+		start = slices.Index(identities, last.identity)
+	}
+
+	var first error
+	for _, id := range slices.Concat(identities[start:], identities[:start]) {
+		mayBeRefused, err := r.attemptAs(ctx, id, frames)
+		if err == nil {
+			r.accepted.Store(acceptance{r.address, id, len(identities)})
+			return nil
+		}
+		if !mayBeRefused || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	return failure(textNoClientAuth.Text(fault.Public(first)), first)
+}
+
+// identity is what the node presents to a receiver that asks for a certificate.
+type identity int
+
+const (
+	clientCertificate identity = iota // from certificates.folder
+	serverCertificate
+	noCertificate
+)
+
+// acceptance is the identity with which the last delivery succeeded.
+type acceptance struct {
+	address  string
+	identity identity
+	choices  int // so that a client certificate is tried as soon as there is one
+}
+
+// attemptAs is attempt with one identity. It also reports whether that can be the cause of a failure.
+func (r receiver) attemptAs(ctx context.Context, id identity, frames func() []byte) (mayBeRefused bool, err error) {
+	if id == clientCertificate {
+		return true, r.attempt(ctx, frames)
+	}
+
+	server, err := certs.Static(*r.link.Identity.Certificate())
+	if err != nil {
+		return false, err
+	}
+	r.link.Identity = certs.NewSet(server, "", nil)
 	r.link.Unsuitable = func() bool {
-		asked = true
-		return present
-	}
-	err := r.attempt(ctx, frames)
-	if err == nil || !asked || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		return err
+		mayBeRefused = true
+		return id == serverCertificate
 	}
 
-	present = !present
-	if r.attempt(ctx, frames) != nil {
-		return failure(textNoClientAuth.Text(fault.Public(err)), err)
-	}
-
-	if present {
-		r.anonymous.Store("")
-	} else {
-		r.anonymous.Store(r.address)
-	}
-	return nil
+	err = r.attempt(ctx, frames)
+	return mayBeRefused, err
 }
 
 func (r receiver) attempt(ctx context.Context, frames func() []byte) error {

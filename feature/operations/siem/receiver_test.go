@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +21,12 @@ import (
 	"muster/internal/testutil/testca"
 )
 
-func TestCertificateWithoutClientAuth(t *testing.T) {
+func TestCertificateWithoutClientAuth(t *testing.T) { testIdentities(t, false) }
+
+// TestForeignClientCertificate: a client certificate that is meant for another peer stops no delivery.
+func TestForeignClientCertificate(t *testing.T) { testIdentities(t, true) }
+
+func testIdentities(t *testing.T, foreign bool) {
 	for mode, delivered := range map[tls.ClientAuthType]int64{
 		tls.RequireAnyClientCert:       2,
 		tls.VerifyClientCertIfGiven:    2,
@@ -39,9 +46,24 @@ func TestCertificateWithoutClientAuth(t *testing.T) {
 			}
 			defer listener.Close()
 
+			folder := t.TempDir()
+			if foreign { // its CA has the same name, so that the receiver's request does not exclude it
+				text, err := certs.PEM(testca.New(t, "CA").Issue("n1", x509.ExtKeyUsageClientAuth))
+				if err := errors.Join(err, os.WriteFile(filepath.Join(folder, "client.pem"), text, 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			pinned := func(s tls.ConnectionState) error {
+				if len(s.PeerCertificates) > 0 && !s.PeerCertificates[0].Equal(own.Certificate().Leaf) {
+					return errors.New("unknown certificate")
+				}
+				return nil
+			}
+
 			var received, refused atomic.Int64
 			serve := func(conn net.Conn) {
-				c := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: mode, ClientCAs: ca.Pool()})
+				c := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: mode, ClientCAs: ca.Pool(),
+					VerifyConnection: pinned})
 				defer c.Close()
 				n, err := io.Copy(io.Discard, c)
 				received.Add(n)
@@ -55,8 +77,8 @@ func TestCertificateWithoutClientAuth(t *testing.T) {
 				}
 			}()
 
-			link := tlspolicy.Link{Host: "x.test", CAs: ca.PEM(), Identity: certs.NewSet(own, "", nil)}
-			r := receiver{address: receiverAddress, link: link, anonymous: new(atomic.Value)}
+			link := tlspolicy.Link{Host: "x.test", CAs: ca.PEM(), Identity: certs.NewSet(own, folder, nil)}
+			r := receiver{address: receiverAddress, link: link, accepted: new(atomic.Value)}
 			for range 2 {
 				refused.Store(0)
 				err = r.deliver(t.Context(), func() []byte { return []byte("x") })

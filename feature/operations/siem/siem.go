@@ -51,7 +51,7 @@ type Feature struct {
 	spool  *spool
 	server string // that the send job used last; owned by that job
 
-	anonymous atomic.Value // string: the address of a receiver that works only without a client certificate
+	accepted atomic.Value // acceptance
 }
 
 var (

@@ -40,7 +40,8 @@ type Card struct {
 
 // Group is a group as LDAP or CUCM reports it.
 type Group struct {
-	ID       string // never changes
+	ID       string // never changes, unless it is the DN
+	DN       string // in LDAP, normalized; it stands in for a permanent ID that is absent
 	Name     string
 	Rostered bool      // its members are to appear in each other's rosters
 	Members  []Member  // one for each user and IM domain, with or without an account
@@ -79,7 +80,7 @@ type Account struct {
 
 	ID       string // survives renames and moves, unless it is DNID
 	DNID     string // stands in for a permanent ID that is absent
-	UnreadID string // the attribute with the permanent ID, if the server withholds it
+	UnreadID string // the attribute without which the entry cannot be identified, if the server withholds it
 
 	UnreadPrimary string // an absent attribute without which the user's primary group is unknown
 }
@@ -93,7 +94,8 @@ type Entry struct {
 	DN          string
 	JIDs        []jid.JID // with which the entry's user could log in
 	Name, Email string
+	UnreadName  string // the attribute with the user name, if the server withholds it
 }
 
-// AccessStep is the step of the LDAP connection test that reports unreadable attributes. Logins work without them.
+// AccessStep is the step of the LDAP connection test that reports unreadable attributes. It does not fail the test.
 const AccessStep = "read access"

@@ -96,6 +96,7 @@ type Parts struct {
 	Presence     Presence
 	Aliases      names.Index // nil: imports find users only by JID
 	PeerRosters  PeerRosters // nil: no peer clusters
+	LDAPWalls    LDAPWalls   // nil: no LDAP groups
 	Runner       Services
 	Alarms       *monitor.Alarms
 	Certificates func() []adminapi.Certificate // that the node uses, that of clients first

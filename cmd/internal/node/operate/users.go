@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/auth"
@@ -142,12 +143,21 @@ func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.
 
 var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. See muster peer duplicates")
 
+// LDAPWalls puts LDAP users behind their ethical walls before they have an account.
+type LDAPWalls interface {
+	PrepareLDAPAccounts(ctx context.Context) error
+}
+
 // CreateUsers creates all users in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
+	prepareWalls := sync.OnceValue(func() error { return o.p.LDAPWalls.PrepareLDAPAccounts(ctx) })
 	b := newBatch(len(users))
 	for i, u := range users {
 		b.subjects[i] = u.JID
 		e, err := o.createEntry(u)
+		if err == nil && u.Directory && o.p.LDAPWalls != nil && !user.Exists(o.p.State, jid.MustParse(u.JID).String()) {
+			err = prepareWalls()
+		}
 		if err != nil {
 			b.fail(i, err)
 			continue
