@@ -41,7 +41,14 @@ func (n *Node) givenCertificate() (last *certs.Given) {
 
 // takeCertificate puts what was given in force. A certificate that cannot be used leaves the old one, and the alarm says why.
 func (n *Node) takeCertificate() {
-	if err := n.certs.Give(n.givenCertificate()); err != nil {
+	given := n.givenCertificate()
+
+	// A start reads the state before it replays the log, and must find the certificate there even after a crash.
+	if err := n.state.Flush(); err != nil {
+		n.logger.Error("certificate_reload_failed", "error", err)
+	}
+
+	if err := n.certs.Give(given); err != nil {
 		n.logger.Error("certificate_reload_failed", "error", err)
 		return
 	}

@@ -166,6 +166,8 @@ func (n *Node) certificateAlarms() {
 			refused := ""
 			if c.refused {
 				refused = c.Problem
+			} else {
+				n.acceptedAt.Store(time.Now().UnixNano())
 			}
 			n.refused.Store(&refused)
 		}

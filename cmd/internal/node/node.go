@@ -124,6 +124,7 @@ type Node struct {
 		names map[string]bool // alarms about certificates, as of the last look
 	}
 	refused    atomic.Pointer[string] // why clients refuse the certificate; nil or "": they do not
+	acceptedAt atomic.Int64           // when the certificate was last found acceptable, in Unix nanoseconds
 	odd        atomic.Pointer[string] // how this node's tables differ from the majority's; nil: they do not
 	ctx        context.Context
 	cancel     context.CancelFunc

@@ -24,7 +24,7 @@ func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
 	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Clock: n.wrongClock(), Services: n.runner.Report(),
 		ClientService: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if f.Certificate = textOf(&n.refused); f.Certificate != "" {
-		f.BetterElsewhere = betterElsewhere(n.identity.NodeID, n.health.control())
+		f.BetterElsewhere = n.betterElsewhere(t, n.health.control())
 	}
 	ready, reason := n.readiness.Ready(f)
 	return monitor.NodeVerdict{Ready: ready, Reason: reason, Unfit: cmp.Or(f.Clock, f.Unfit, f.NoCommit())}

@@ -85,6 +85,7 @@ func TestCertificatesAreJudged(t *testing.T) { nodetest.Run(t, testCertificatesA
 
 func testCertificatesAreJudged(t *testing.T) {
 	n := opened(t)
+	n.certificateAlarms()
 	if a := n.alarms.Active(); len(a) != 0 {
 		t.Fatalf("a good certificate raises %+v", a)
 	}
@@ -99,8 +100,24 @@ func testCertificatesAreJudged(t *testing.T) {
 	if ok, why := n.ready(); !ok {
 		t.Errorf("the only node is not ready, which helps nobody: %s", why)
 	}
-	if n.health.control(); !betterElsewhere(1, []replication.NodeHealth{{Node: 1, Reachable: true}, {Node: 2, Reachable: true}}) ||
-		betterElsewhere(1, []replication.NodeHealth{{Node: 1, Reachable: true}, {Node: 2}, {Node: 3, Reachable: true, Notices: notices}}) {
+
+	better := func(ready bool, other replication.NodeHealth) bool {
+		topology := n.topology()
+		report := topology.Reports[1]
+		report.State.Ready = ready
+		topology.Reports[2] = report
+
+		other.Node = 2
+		return n.betterElsewhere(topology, []replication.NodeHealth{{Node: 1, Reachable: true}, other})
+	}
+	good := replication.NodeHealth{Reachable: true}
+	if better(true, good) {
+		t.Error("a report from before the new domain is trusted")
+	}
+
+	time.Sleep(3 * healthStep)
+	if !better(true, good) || better(false, good) || better(true, replication.NodeHealth{}) ||
+		better(true, replication.NodeHealth{Reachable: true, Notices: notices}) {
 		t.Error("who has a better certificate is judged wrongly")
 	}
 	if _, err := n.propose(t.Context(), config.RemoveDomainEntry("other.test")); err != nil {

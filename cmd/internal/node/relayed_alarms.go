@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"muster/auth"
 	"muster/feature/telephony/cucm"
@@ -75,9 +76,15 @@ func (n *Node) noticeAlarms(health []replication.NodeHealth) {
 }
 
 // betterElsewhere reports whether another node serves clients a certificate that they do not refuse.
-func betterElsewhere(self uint32, health []replication.NodeHealth) bool {
+func (n *Node) betterElsewhere(t monitor.Topology, health []replication.NodeHealth) bool {
+	// An expiry or a new domain affects all nodes at once, so the others must have had time to notice and report it.
+	if time.Since(time.Unix(0, n.acceptedAt.Load())) < 3*healthStep {
+		return false
+	}
+
 	return slices.ContainsFunc(health, func(h replication.NodeHealth) bool {
-		return h.Node != self && h.Reachable && !slices.ContainsFunc(h.Notices, func(a replication.Notice) bool {
+		serves := h.Node != t.Self && h.Reachable && t.Reports[h.Node].State.Ready
+		return serves && !slices.ContainsFunc(h.Notices, func(a replication.Notice) bool {
 			return a.Name == alarmCertificate && a.Severity == string(monitor.Critical)
 		})
 	})

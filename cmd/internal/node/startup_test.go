@@ -15,6 +15,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/network/sockets"
 	"muster/monitor"
+	"muster/replication"
 )
 
 // startResult returns a function that gives the status with which the node's start ended; "" until then.
@@ -83,8 +84,15 @@ func testNextStart(t *testing.T) {
 	check(err)
 	nodetest.Await(t, "unused files raise the alarm", func() bool { return !blocked("") })
 
+	nodetest.Await(t, "the certificate is not served", func() bool { return n.certs.Certificate().Leaf.Equal(installed.Leaf) })
+	state, crashed := replication.StateDir(c.Data, replication.ControlLog), t.TempDir()
+	check(os.CopyFS(crashed, os.DirFS(state))) // without what only a clean stop writes
+
 	for _, files := range []string{"missing", "damaged"} {
 		nodetest.Stop(t, n)
+		check(os.RemoveAll(state))
+		check(os.CopyFS(state, os.DirFS(crashed)))
+
 		n = nodetest.StartReady(t, Open, o)
 		if !n.certs.Certificate().Leaf.Equal(installed.Leaf) {
 			t.Errorf("with %s files, the installed certificate is not served", files)
