@@ -40,7 +40,7 @@ var (
 	textNoCommit                       = phrase.New("alarm.log-not-committing", "the %s log has committed nothing on this node since %s, so %s fail here; check the free space and the disks of all nodes")
 	textAbstains                       = phrase.New("quorum.abstains", "%s (catching up)")
 	textFaultDown                      = phrase.New("fault.down", "node %s is down")
-	textFaultLink                      = phrase.New("fault.link", "the link between %s and %s is down; check the network and the firewall rules for the cluster port")
+	textFaultLink                      = phrase.New("fault.link", "the link between %s and %s is down; if both nodes are running, check the network and the firewall rules for the cluster port")
 	textFaultUnreachable               = phrase.New("fault.unreachable", "node %s does not answer heartbeats")
 	textHaWithdrawn                    = phrase.New("ha.withdrawn", "it is running but withdrawn from service; %s")
 	textHaDraining                     = phrase.New("ha.draining", "it is draining and accepts no new clients")

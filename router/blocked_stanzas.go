@@ -21,13 +21,25 @@ func (c *Ctx) Stopped(p *stanza.Packet, by Stopper) {
 	}
 }
 
-// OnRejected registers fn to run whenever a filter rejects a message: an admission filter, or else an outbound filter.
-func (g *Registry) OnRejected(fn func(p *stanza.Packet, why *stanza.Error, admission bool)) {
+// Rejection tells why a message was not delivered.
+type Rejection uint8
+
+// The causes of a rejection.
+const (
+	RejectedOutbound  Rejection = iota // by a filter of the sender
+	RejectedAdmission                  // by an admission filter
+	RejectedInbound                    // by a filter of the recipient; a persisted message is still in the queue
+	RejectedNoSession                  // no session can receive it, and it is not persisted
+	RejectedNoAccount
+)
+
+// OnRejected registers fn to run whenever a message is rejected. why is a filter's error, if there is one.
+func (g *Registry) OnRejected(fn func(p *stanza.Packet, why *stanza.Error, cause Rejection)) {
 	g.onRejected = fn
 }
 
-func (r *Router) noteRejected(p *stanza.Packet, why *stanza.Error, admission bool) {
+func (r *Router) noteRejected(p *stanza.Packet, why *stanza.Error, cause Rejection) {
 	if fn := r.reg.onRejected; fn != nil && p.Kind == stanza.KindMessage {
-		fn(p, why, admission)
+		fn(p, why, cause)
 	}
 }

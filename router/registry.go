@@ -99,7 +99,7 @@ type Registry struct {
 	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls             []func(Walls)
 	onStopped           func(*Ctx, *stanza.Packet, Stopper)
-	onRejected          func(p *stanza.Packet, why *stanza.Error, admission bool)
+	onRejected          func(p *stanza.Packet, why *stanza.Error, cause Rejection)
 	presenceFilters     []Filter
 	inboundFilters      []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut         []func(*Ctx, *stanza.Packet) bool

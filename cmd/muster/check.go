@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,6 +77,9 @@ func (c *checkCmd) print(a *app, r health.Report) {
 		r.Count(health.Critical), r.Count(health.Unknown), r.Count(health.Warning), r.Count(health.Skipped), r.Count(health.OK))
 	if n := r.Count(health.Attested); n > 0 {
 		summary += fmt.Sprintf(", %d attested but not verified", n)
+	}
+	if slices.ContainsFunc(r.Checklist, health.Item.Open) {
+		summary += "; the installation checklist has open items"
 	}
 	if r.Status.Bad() {
 		summary = r.Results[0].Title + " (" + summary + ")"

@@ -2,6 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"html"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -114,6 +117,101 @@ func testTicketOfLostMessage(t *testing.T) {
 	}
 }
 
+func (r ticketRig) say(s *xmppSession, to, id, extra string) {
+	r.send(s, "<message type='chat' to='"+to+"' id='"+id+"'><body>"+privateText+"</body>"+extra+"</message>")
+}
+
+func TestTicketOfUndeliveredMessage(t *testing.T) { nodetest.Run(t, testTicketOfUndeliveredMessage) }
+
+func testTicketOfUndeliveredMessage(t *testing.T) {
+	r := newTicketRig(t)
+	const trace = "messages/trace?user=alice&with=bob"
+
+	r.say(r.alice, bob, "transient", "<no-store xmlns='urn:xmpp:hints'/>")
+	r.awaitPage(r.desk, trace, "no-store hint")
+
+	recipient := r.bind(bob)
+	for _, c := range []struct {
+		separate func()
+		why      string
+	}{
+		{func() { r.blocking(recipient, "block", alice) }, "recipient blocks the sender"},
+		{r.buildWall, "ethical wall"},
+	} {
+		r.send(recipient, "<presence><priority>-1</priority></presence>")
+		r.blocking(recipient, "unblock", alice)
+		r.say(r.alice, bob, "carol", "")
+		r.awaitPage(r.desk, trace, "negative priority")
+
+		c.separate()
+		r.send(recipient, "<presence/>")
+		r.awaitPage(r.admin, trace, c.why)
+		lacks(t, r.awaitPage(r.desk, trace, "Bounced"), "Delivered", "Confirmed", "block", "wall")
+	}
+
+	// The ID is also a user's name.
+	contains(t, r.shell().must("message", "trace", "carol", "--json"), `"id": "carol"`)
+	contains(t, r.shell().must("message", "trace", "carol"), "bounced:", "trace carol@x.test")
+
+	carol := r.bind("carol@x.test")
+	r.request(carol, "<query xmlns='jabber:iq:privacy'><list name='l'><item action='deny' order='1'><message/></item></list></query>")
+	r.request(carol, "<query xmlns='jabber:iq:privacy'><default name='l'/></query>")
+	r.say(r.alice, "carol@x.test", "listed", "")
+	r.awaitPage(r.admin, "messages/trace?user=carol", "privacy list")
+	lacks(t, r.awaitPage(r.desk, "messages/trace?user=carol", "A policy"), "privacy")
+}
+
+func TestTicketOfDeletedUser(t *testing.T) { nodetest.Run(t, testTicketOfDeletedUser) }
+
+func testTicketOfDeletedUser(t *testing.T) {
+	r := newTicketRig(t)
+	const trace = "messages/trace?user=bob"
+
+	r.say(r.alice, bob, "queued", "")
+	r.say(r.bind(bob), "nobody@x.test", "rejected", "")
+	r.awaitPage(r.desk, trace, "2 messages")
+	time.Sleep(time.Second)
+
+	r.shell().must("user", "disable", bob)
+	r.awaitPage(r.desk, trace, "inactive account")
+	r.shell().must("user", "delete", "--yes", bob)
+	contains(t, r.awaitPage(r.desk, trace, "Recipient deleted"), "nobody")
+
+	r.createUser(bob, "")
+	page := r.awaitPage(r.desk, trace, "0 messages")
+	lacks(t, page, "may not have sent")
+	contains(t, r.awaitPage(r.desk, traceLink(page), "2 messages"), "Recipient deleted", "nobody")
+	contains(t, r.shell().must("message", "trace", "alice", "bob"), "trace bob#deleted-")
+}
+
+// traceLink returns the path of the first message trace to which a page links; "" if there is none.
+func traceLink(page string) string {
+	return html.UnescapeString(regexp.MustCompile(`messages/trace\?[^"]*`).FindString(page))
+}
+
+func TestTracePagesReachEveryMessage(t *testing.T) { nodetest.Run(t, testTracePagesReachEveryMessage) }
+
+func testTracePagesReachEveryMessage(t *testing.T) {
+	r := newTicketRig(t)
+	const sent = 140
+	for i := range sent {
+		r.say(r.alice, bob, fmt.Sprint(i), "")
+		if i%7 == 6 { // a page ends within messages of the same time
+			time.Sleep(time.Second)
+		}
+	}
+
+	shown, pages := 0, 0
+	for path := "messages/trace?user=bob"; path != "" && pages < 3; pages++ {
+		page := r.awaitPage(r.desk, path, "Queued")
+		shown += strings.Count(page, "<h3>Queued")
+		path = traceLink(page)
+	}
+	if shown != sent || pages != 2 {
+		t.Errorf("%d messages on %d pages, want %d on 2", shown, pages, sent)
+	}
+}
+
 func TestTicketOfWrongStatus(t *testing.T) { nodetest.Run(t, testTicketOfWrongStatus) }
 
 func testTicketOfWrongStatus(t *testing.T) {
@@ -153,6 +251,9 @@ func testTicketOfWrongStatus(t *testing.T) {
 	for _, path := range []string{"users?search=bob", "users/" + alice, "users/" + bob} {
 		r.awaitPage(r.desk, path, "In a meeting")
 	}
+
+	contains(t, r.awaitPage(r.desk, trace, "(priority 0)"), `do-not-disturb "In a meeting"`)
+	r.awaitPage(r.desk, "presence/trace?watcher=alice&contact=x@remote.test", "trace it there")
 
 	r.awaitPage(r.desk, "presence/trace?watcher=carol&contact=bob", "has no presence subscription")
 	r.send(r.alice, "<presence type='subscribe' to='carol@x.test'/>")

@@ -10,9 +10,7 @@ import (
 	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/model/tracing"
-	"muster/internal/operation"
 )
 
 type messageCmd struct {
@@ -24,7 +22,7 @@ type messageCmd struct {
 type messageTraceCmd struct {
 	Of    string        `arg:"" name:"id|user" help:"Name or JID of a user, or a message ID (stanza id attribute, origin-id or stanza-id)."`
 	With  string        `arg:"" optional:"" help:"Only messages exchanged with this user."`
-	ID    bool          `help:"Read the argument as a message ID, even if it is also a user's name."`
+	ID    bool          `help:"Read the argument as a message ID, even if it contains @. Without @, it is a user's name only if no message has that ID."`
 	Since time.Duration `default:"24h" help:"How far back to search for a user's messages."`
 	At    string        `help:"Search 15 minutes before and after this time instead: 15:04 (today) or 2006-01-02T15:04."`
 	Limit int           `default:"50" help:"Maximum number of recent messages."`
@@ -33,15 +31,7 @@ type messageTraceCmd struct {
 
 // Run shows where messages went.
 func (c *messageTraceCmd) Run(a *app) error {
-	user, err := c.user(a)
-	if err != nil {
-		return err
-	}
-
-	q := tracing.TraceQuery{User: user, With: c.With, Since: time.Now().Add(-c.Since), Limit: c.Limit}
-	if user == "" {
-		q.ID = c.Of
-	}
+	q := tracing.TraceQuery{With: c.With, Since: time.Now().Add(-c.Since), Limit: c.Limit}
 	if c.At != "" {
 		at, err := moment(c.At, time.Now())
 		if err != nil {
@@ -49,7 +39,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 		}
 		q.Since, q.Until = at.Add(-15*time.Minute), at.Add(15*time.Minute)
 	}
-	got, err := call(a, operate.MessageTrace, adminapi.Body[tracing.TraceQuery]{Body: q})
+	got, err := c.search(a, &q)
 	if err != nil {
 		return err
 	}
@@ -62,6 +52,9 @@ func (c *messageTraceCmd) Run(a *app) error {
 	if len(got.Messages) == 0 {
 		fmt.Fprintln(a.out, foundNothing(&q))
 	}
+	for _, name := range got.Former {
+		fmt.Fprintln(a.out, "a deleted or renamed account had this JID before; to see its messages, trace "+name)
+	}
 	if got.More {
 		fmt.Fprintln(a.out, "older messages are left out: raise --limit, or use --at")
 	}
@@ -71,41 +64,48 @@ func (c *messageTraceCmd) Run(a *app) error {
 	return nil
 }
 
-// user returns the JID that the argument stands for; "" if it is a message ID.
-func (c *messageTraceCmd) user(a *app) (string, error) {
+// search completes the query and runs it. An argument without @ is first of all a message ID, as scripts expect.
+func (c *messageTraceCmd) search(a *app, q *tracing.TraceQuery) (got tracing.Traces, err error) {
+	trace := func() (tracing.Traces, error) {
+		return call(a, operate.MessageTrace, adminapi.Body[tracing.TraceQuery]{Body: *q})
+	}
+	if !c.ID && (c.With != "" || strings.Contains(c.Of, "@")) {
+		if q.User, err = a.address(c.Of); err != nil {
+			return got, err
+		}
+		return trace()
+	}
+
+	q.ID = c.Of
+	if got, err = trace(); err != nil || c.ID {
+		return got, err
+	}
+
+	user, ok := a.existingUser(c.Of)
 	switch {
-	case c.ID:
-		return "", nil
-	case c.With != "" || strings.Contains(c.Of, "@"):
-		return a.address(c.Of)
+	case ok && len(got.Messages) == 0:
+		q.ID, q.User = "", user
+		return trace()
+	case ok && !c.JSON:
+		fmt.Fprintln(a.out, c.Of+" is a message ID; for the user of that name, trace "+user)
 	}
+	return got, nil
+}
 
-	domains, err := call(a, operate.DomainList, operation.None{})
-	if err != nil {
-		return "", err
+// existingUser returns the JID that a name without a domain stands for, if it is known to have an account.
+func (a *app) existingUser(name string) (string, bool) {
+	user, err := a.address(name)
+	if err == nil {
+		_, err = call(a, operate.UserShow, adminapi.ByUser{User: user})
 	}
-	for _, domain := range domains {
-		name, invalid := jid.New(c.Of, domain, "")
-		if invalid != nil || name.Local == "" {
-			break
-		}
-
-		_, err := call(a, operate.UserShow, adminapi.ByUser{User: name.String()})
-		if err == nil {
-			return a.address(c.Of)
-		}
-		if !fault.Is(err, fault.NotFound) {
-			return "", err
-		}
-	}
-	return "", nil
+	return user, err == nil
 }
 
 // foundNothing says what it means that there is nothing to show.
 func foundNothing(q *tracing.TraceQuery) string {
 	switch {
 	case q.User == "":
-		return "no such message or user: an ID is found only while its message is recent; search by the sender's JID instead"
+		return "no such message: an ID is found only while its message is recent; to search by user, give a JID (name@domain)"
 	case q.With != "":
 		return "no messages between " + q.User + " and " + q.With + " were found in this period; change it with --since or --at"
 	case q.Until.IsZero():
@@ -138,7 +138,7 @@ func way(t *tracing.Trace) string {
 		b.WriteString("    the sender is on the peer cluster " + t.FromPeer + "\n")
 	}
 	for _, s := range t.ShownSteps() {
-		fmt.Fprintf(&b, "    %s  %s at %s", clock(s.At), s.What, s.Node)
+		fmt.Fprintf(&b, "    %s  %s at %s", clock(s.At), s.Shown(), s.Node)
 		if s.Client != "" {
 			b.WriteString(" to " + sessionName(s.ClientName, s.Client))
 		}
@@ -156,15 +156,19 @@ func way(t *tracing.Trace) string {
 
 func outcomeOf(t *tracing.Trace) string {
 	return map[tracing.Outcome]string{
-		tracing.Rejected:     "rejected: the cluster did not accept it",
-		tracing.Bounced:      "bounced: it could not be delivered, and the sender was sent an error",
-		tracing.Queued:       "queued: no client of the recipient has acknowledged it",
-		tracing.QueuedPeer:   "queued: the peer cluster " + t.ToPeer + " has not acknowledged it",
-		tracing.QueuedRemote: "queued: the remote server has not taken it",
-		tracing.SentToPeer:   "forwarded to the peer cluster " + t.ToPeer + ": trace it there to see its delivery",
-		tracing.SentToRemote: "forwarded to the remote server: its delivery there is unknown",
-		tracing.Received:     "delivered: a client of the recipient received it or can fetch it from the archive",
-		tracing.Dequeued:     "no longer queued: it was delivered or bounced, and its trace has expired",
-		tracing.Deleted:      "deleted: by retention limits, or delivered and not archived",
+		tracing.Rejected:       "rejected: the cluster did not accept it",
+		tracing.Bounced:        "bounced: it could not be delivered, and the sender was sent an error",
+		tracing.Queued:         "queued: no client of the recipient has acknowledged it",
+		tracing.QueuedPeer:     "queued: the peer cluster " + t.ToPeer + " has not acknowledged it",
+		tracing.QueuedRemote:   "queued: the remote server has not taken it",
+		tracing.SentToPeer:     "forwarded to the peer cluster " + t.ToPeer + ": trace it there to see its delivery",
+		tracing.SentToRemote:   "forwarded to the remote server: its delivery there is unknown",
+		tracing.Received:       "delivered: a client of the recipient confirmed it",
+		tracing.InArchive:      "left to the archive: a client logged in that loads the archive itself; its delivery is unknown",
+		tracing.QueuedDeleted:  "not delivered: the recipient's account is deleted; only muster user restore can change that",
+		tracing.QueuedInactive: "queued: the recipient cannot log in; see muster user show",
+		tracing.QueuedPriority: "queued: all clients of the recipient have a negative priority; one needs 0 or more",
+		tracing.Dequeued:       "no longer queued: no node that answered knows whether it was delivered or bounced",
+		tracing.Deleted:        "deleted: no queue or archive has it, and its delivery is unknown",
 	}[t.Outcome()]
 }

@@ -27,3 +27,19 @@ func TestTraceOfBouncedMessage(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTraceClaimsDeliveryOnlyOnEvidence(t *testing.T) {
+	for steps, want := range map[string]string{
+		"accepted,confirmed":            "no longer queued:", // how earlier releases report a discarded message
+		"accepted,delivered":            "no longer queued:",
+		"left to the archive,confirmed": "left to the archive:",
+		"delivered,confirmed":           "delivered:",
+	} {
+		trace := tracing.Trace{Kept: true}
+		for what := range strings.SplitSeq(steps, ",") {
+			trace.Steps = append(trace.Steps, tracing.TraceStep{What: what, Number: 1})
+		}
+		contains(t, way(&trace), want)
+	}
+	lacks(t, way(&tracing.Trace{Kept: true, Remote: true, Steps: []tracing.TraceStep{{What: "accepted"}}}), "forwarded")
+}

@@ -26,6 +26,7 @@ func upgradedShell(t *testing.T) *shell {
 	w := operatetest.NewAt(t, 6)
 	s := &shell{t: t, w: w, data: w.Serve(t)}
 	lacks(t, s.must("upgrade", "status"), "cluster-version", "account.deleted_retention") // node2 cannot run them yet
+	s.fails(fault.NotFound, "upgrade all nodes first", "recommendation", "apply", fmt.Sprint("cluster-version-", log.NewestVersion))
 
 	w.Rig.Must(cluster.StartEntry(2, "1.0", log.NewestVersion))
 	return s
@@ -35,7 +36,7 @@ func TestRecommendationsFinishAnUpgrade(t *testing.T) {
 	s, raise := upgradedShell(t), fmt.Sprint("cluster-version-", log.NewestVersion)
 	status := s.must("upgrade", "status")
 	contains(t, status, "the upgrade is not finished", raise, "security fixes", "account.deleted_retention: change from 0s to 30d")
-	lacks(t, status, "Begin an upgrade")
+	lacks(t, status, "no upgrade is in progress")
 	contains(t, s.must("upgrade", "status", "--json"), `"nodes"`, `"requires": "`+raise)
 
 	s.fails(fault.NotAcceptable, "apply "+raise+" too", "recommendation", "apply", "presence.auto_approve", "search.rate")
@@ -48,6 +49,7 @@ func TestRecommendationsFinishAnUpgrade(t *testing.T) {
 	for range 2 { // a retry succeeds
 		s.must("recommendation", "apply", "search.rate", raise)
 	}
+	s.fails(fault.NotFound, "not among", "recommendation", "dismiss", "search.rate")
 	s.must("recommendation", "dismiss", "presence.auto_approve", "backup.deduplicate")
 	s.must("recommendation", "restore", "backup.deduplicate")
 	s.must("recommendation", "apply", "--all")
@@ -58,7 +60,7 @@ func TestRecommendationsFinishAnUpgrade(t *testing.T) {
 	}
 
 	status = s.must("upgrade", "status")
-	contains(t, status, "Dismissed recommendations: presence.auto_approve")
+	contains(t, status, "no upgrade is in progress", "Dismissed recommendations: presence.auto_approve")
 	lacks(t, status, "not finished", "Benefit")
 }
 

@@ -66,7 +66,7 @@ func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode, ra
 	case plan.Next == "":
 		fmt.Fprintf(a.out, "All nodes run release %s.\n", plan.Target)
 	case plan.Target == "":
-		fmt.Fprintf(a.out, "All nodes run the same release. Begin an upgrade with %s: %s.\n", next.Node, stopAdvice(next))
+		fmt.Fprintf(a.out, "All nodes run the same release, and no upgrade is in progress. A future upgrade would begin with %s: %s.\n", next.Node, stopAdvice(next))
 	default:
 		fmt.Fprintf(a.out, "Upgrading to release %s. Next is %s: %s.\n", plan.Target, next.Node, stopAdvice(next))
 	}

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/network/sockets"
 	"muster/monitor/health"
 )
 
@@ -20,6 +22,10 @@ var (
 		Passed: "The SRV records %s list every node", Failed: "The SRV records %s lack %s",
 		Problem: "Clients and servers that use these records cannot fail over to the missing nodes.",
 		Fix:     "Add the records that muster domain list --dns prints, and delete those of removed nodes."})
+	ruleExtraTargets = health.Declare(health.Rule{Name: "dns-extra-targets", Group: health.Network, Severity: health.Warning,
+		Failed:  "The SRV records %s also list %s, which is not a node",
+		Problem: "The address accepts no connections, which delays the clients and servers that choose it.",
+		Fix:     "Delete the records of removed nodes. muster domain list --dns prints those that are needed."})
 	ruleNodeRecordsSkipped = health.Declare(health.Rule{Name: "dns-nodes-skipped", Group: health.Network,
 		Severity: health.Skipped, Failed: "The SRV records %s were not compared with the nodes: %s"})
 )
@@ -39,12 +45,19 @@ func (f *Feature) checkRecords(ctx context.Context) ([]health.Result, error) {
 	if f.r.Live().String(policy) == closed {
 		wanted = slices.DeleteFunc(wanted, func(r Record) bool { return strings.Contains(r.Record, "-server._tcp.") })
 	}
-	return compareRecords(ctx, net.DefaultResolver, wanted), nil
+	return compareRecords(ctx, net.DefaultResolver, accepts, wanted), nil
+}
+
+// accepts reports whether a TCP connection to an address succeeds.
+func accepts(ctx context.Context, address string) bool {
+	c, err := sockets.Dial(ctx, "tcp", address)
+	return err == nil && c.Close() == nil
 }
 
 // compareRecords judges each SRV name that points to some of the nodes. One that points to none is unused, or belongs
 // to a load balancer or another server; the check dns-targets covers those.
-func compareRecords(ctx context.Context, dns resolver, wanted []Record) (all []health.Result) {
+func compareRecords(ctx context.Context, dns resolver, accepts func(context.Context, string) bool,
+	wanted []Record) (all []health.Result) {
 	z := zone{dns, map[string][]string{}}
 	var names []string
 	targets := map[string][]string{}
@@ -59,16 +72,35 @@ func compareRecords(ctx context.Context, dns resolver, wanted []Record) (all []h
 		}
 	}
 
+	var extra []srvTarget
 	for _, name := range slices.Compact(names) {
-		missing, err := z.missing(ctx, name, targets[name])
+		missing, others, err := z.compare(ctx, name, targets[name])
 		if err != nil {
 			all = append(all, ruleNodeRecordsSkipped.Result(false, name, err.Error()))
 		} else if len(missing) < len(targets[name]) {
 			all = append(all, ruleNodeRecords.Result(len(missing) == 0, name, strings.Join(missing, ", ")))
+			extra = append(extra, others...)
+		}
+	}
+
+	// A target that answers may be a load balancer or a peer cluster. A silent one must not use up the others' time.
+	answers := make([]bool, len(extra))
+	var probes sync.WaitGroup
+	for i, t := range extra {
+		probes.Go(func() { answers[i] = accepts(ctx, t.address) })
+	}
+	probes.Wait()
+
+	for i, t := range extra {
+		if !answers[i] {
+			all = append(all, ruleExtraTargets.Result(false, t.name, t.address))
 		}
 	}
 	return all
 }
+
+// srvTarget is the HOST:PORT of an SRV record.
+type srvTarget struct{ name, address string }
 
 // zone remembers the IP addresses of hosts during one check.
 type zone struct {
@@ -76,20 +108,28 @@ type zone struct {
 	addresses map[string][]string
 }
 
-// missing returns the targets (HOST:PORT) that the SRV records of a name lack, also under another host name.
-func (z zone) missing(ctx context.Context, name string, targets []string) ([]string, error) {
+// compare returns the targets (HOST:PORT) that the SRV records of a name lack, also under another host name, and the
+// records that match no target.
+func (z zone) compare(ctx context.Context, name string, targets []string) (missing []string, extra []srvTarget, _ error) {
 	_, published, err := z.dns.LookupSRV(ctx, "", "", name+".")
 	if dns, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !dns.IsNotFound) {
-		return nil, err
+		return nil, nil, err
 	}
 
-	missing := slices.DeleteFunc(slices.Clone(targets), func(target string) bool {
-		host, port, _ := net.SplitHostPort(target)
-		return slices.ContainsFunc(published, func(r *net.SRV) bool {
-			return strconv.Itoa(int(r.Port)) == port && z.sameHost(ctx, host, strings.TrimSuffix(r.Target, "."))
-		})
-	})
-	return missing, ctx.Err()
+	missing = slices.Clone(targets)
+	for _, r := range published {
+		host, port := strings.TrimSuffix(r.Target, "."), strconv.Itoa(int(r.Port))
+		matches := func(target string) bool {
+			wantedHost, wantedPort, _ := net.SplitHostPort(target)
+			return port == wantedPort && z.sameHost(ctx, wantedHost, host)
+		}
+
+		missing = slices.DeleteFunc(missing, matches)
+		if !slices.ContainsFunc(targets, matches) {
+			extra = append(extra, srvTarget{name, net.JoinHostPort(host, port)})
+		}
+	}
+	return missing, extra, ctx.Err()
 }
 
 func (z zone) sameHost(ctx context.Context, a, b string) bool {

@@ -31,16 +31,19 @@ func TestRecordsAreComparedWithNodes(t *testing.T) {
 		{Name: "im1", Addrs: map[string]string{"client": "im1.corp:5222"}},
 		{Name: "im4", Addrs: map[string]string{"client": "192.0.2.4:5222"}},
 	})
+	accepts := func(_ context.Context, address string) bool { return address != "im2.corp:5222" }
 	for published, want := range map[srvTargets]string{
-		"IM1 im4":  "ok list every node",
-		"both":     "ok list every node",
-		"im1 im3":  "warning lack im4.corp:5222",
-		"timeout":  "skipped were not compared with the nodes: lookup corp: timeout",
-		"balancer": "",
-		"":         "",
+		"IM1 im4":          "ok list every node",
+		"both":             "ok list every node",
+		"im1 im3":          "warning lack im4.corp:5222",
+		"im1 im2 im4":      "ok list every node" + "warning also list im2.corp:5222, which is not a node",
+		"im1 im4 balancer": "ok list every node",
+		"timeout":          "skipped were not compared with the nodes: lookup corp: timeout",
+		"balancer":         "",
+		"":                 "",
 	} {
 		got := ""
-		for _, r := range compareRecords(t.Context(), published, wanted) {
+		for _, r := range compareRecords(t.Context(), published, accepts, wanted) {
 			got += string(r.Status) + strings.TrimPrefix(r.Title, "The SRV records _xmpp-client._tcp.corp")
 		}
 		if got != want {

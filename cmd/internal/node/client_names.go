@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/edges/http/adminapi"
 	"muster/feature/presence/composed"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -41,6 +42,19 @@ func (c clientNamer) ClientNames(ctx context.Context, users ...jid.JID) map[stri
 		askAll(ctx, c.n, askClientNames, clientNamesTime, accounts, func(given map[string]string) { maps.Copy(names, given) })
 	}
 	return names
+}
+
+// Disconnected implements composed.ClientNamer.
+func (c clientNamer) Disconnected(ctx context.Context, user jid.JID) (resources []string) {
+	ctx, cancel := context.WithTimeout(ctx, clientNamesTime)
+	defer cancel()
+
+	for _, s := range c.n.askAboutLogins(ctx, adminapi.LoginQuery{User: user.String()}).Open {
+		if !s.Connected {
+			resources = append(resources, s.Resource)
+		}
+	}
+	return resources
 }
 
 // softwareOf returns the URI by which a presence identifies its software (XEP-0115), without the scheme. It is all

@@ -24,6 +24,7 @@ type messageTracePage struct {
 	tracing.Traces
 	Ran       bool
 	Zone      string
+	Older     string   // URL of the next page
 	Strangers []string // given JIDs without an account here, which may be mistyped
 }
 
@@ -32,10 +33,16 @@ func traceMessages(q *request) error {
 	page := messageTracePage{Zone: q.zone.String()}
 	query, err := q.traceQuery()
 	if err == nil && query.User != "" {
-		page.Traces, err = execute(q, opMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: query})
+		page.Traces, err = q.tracePage(query)
 		page.Ran = err == nil
 	}
 	q.problem = err
+
+	if page.More {
+		values := q.URL.Query()
+		values.Set("before", page.Messages[0].Time.UTC().Format(time.RFC3339Nano))
+		page.Older = Root + "messages/trace?" + values.Encode()
+	}
 
 	slices.Reverse(page.Messages)
 	for _, name := range []string{query.User, query.With} {
@@ -46,13 +53,34 @@ func traceMessages(q *request) error {
 	return q.page("messagetrace", page)
 }
 
+// tracePage returns the newest messages before the previous page. Pages are divided by time, so messages that were
+// stored together stay on one page.
+func (q *request) tracePage(query tracing.TraceQuery) (got tracing.Traces, err error) {
+	if before, invalid := time.Parse(time.RFC3339Nano, q.FormValue("before")); invalid == nil {
+		query.Until = before
+	}
+
+	for _, query.Limit = range []int{tracedPerPage + 1, 10 * tracedPerPage} {
+		got, err = execute(q, opMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: query})
+		if err != nil || !got.More {
+			break
+		}
+
+		oldest := got.Messages[0].Time
+		if i := slices.IndexFunc(got.Messages, func(t tracing.Trace) bool { return t.Time.After(oldest) }); i > 0 {
+			got.Messages = got.Messages[i:]
+			break
+		}
+	}
+	return got, err
+}
+
 func (q *request) traceQuery() (tracing.TraceQuery, error) {
 	domains := config.Domains(q.c.o.State)
 	query := tracing.TraceQuery{
 		User:  operation.CompleteUser(q.FormValue("user"), domains),
 		With:  operation.CompleteUser(q.FormValue("with"), domains),
 		Since: q.c.now().Add(-tracedRecent),
-		Limit: tracedPerPage,
 	}
 
 	day, clock := q.FormValue("day"), q.FormValue("time")
@@ -80,9 +108,9 @@ func (v *view) OutcomeIcon(o tracing.Outcome) string {
 	switch o {
 	case tracing.Received:
 		return "ok"
-	case tracing.Rejected, tracing.Bounced:
+	case tracing.Rejected, tracing.Bounced, tracing.QueuedDeleted:
 		return "bad"
-	case tracing.Queued, tracing.QueuedPeer, tracing.QueuedRemote:
+	case tracing.Queued, tracing.QueuedPeer, tracing.QueuedRemote, tracing.QueuedInactive, tracing.QueuedPriority:
 		return "wait"
 	}
 	return "info"

@@ -18,7 +18,7 @@ var (
 			"and CUCM's OAuth logins need jabber.cucm_tokens. Neither is checked here",
 		Failed:  "No _cuplogin or _cisco-uds DNS record found for %s",
 		Problem: "Users must enter the server's host name in their clients.",
-		Fix: "Add the _cuplogin records that muster federation dns prints to your DNS zone. Alternatively, point _cisco-uds to CUCM and name this cluster's nodes in its service profile. " +
+		Fix: "Add the _cuplogin records that muster domain list --dns prints to your DNS zone. Alternatively, point _cisco-uds to CUCM and name this cluster's nodes in its service profile. " +
 			"Sites that use CUCM's OAuth logins also need jabber.cucm_tokens."})
 )
 

@@ -107,7 +107,7 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		}
 	}
 	if len(reads) > 0 {
-		f.Acknowledged(router.Acknowledged{User: c.User(), Numbers: reads})
+		f.leaveToArchive(c.User(), reads)
 	}
 	_ = c.SetAttr(at, backlog, mode) // a few bytes: there is room
 }

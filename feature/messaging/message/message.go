@@ -19,7 +19,6 @@ import (
 	"slices"
 	"time"
 
-	bots "muster/feature/identity/bots/state"
 	"muster/feature/messaging/message/state"
 	"muster/feature/records/capture"
 	"muster/fsm"
@@ -135,13 +134,8 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
 		f.unkept(p, tracing.Left, reasonNoResource.Text())
 	case !f.r.FilterPersisted(to, p).Passes():
-		if u, _ := user.Get(f.r.State(), to.String()); !u.Live() {
-			f.unkept(p, tracing.Refused, reasonInactive.Text(u.Status().String()))
-		} else if bots.BotID(f.r.State(), to.String()) != 0 {
-			f.unkept(p, tracing.Refused, reasonBot.Text())
-		} else {
-			f.unkept(p, tracing.Left, reasonBlocked.Text())
-		}
+		what, reason := f.refusal(p)
+		f.unkept(p, what, reason)
 	default:
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/feature/messaging/message/state"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
 	"muster/router/stanza"
@@ -66,57 +67,76 @@ func (f *Feature) stored(q *tracing.TraceQuery) []state.Message {
 
 // Trace combines what the log knows of messages with the events that ask collects from the nodes' TraceSteps.
 func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (steps []tracing.TraceStep, missing []string)) tracing.Traces {
-	r := f.r.Messages()
-	found := f.stored(&q)
 	ways := map[uint64]*tracing.Trace{}
 	var all []*tracing.Trace
-	for i := range found {
-		m := &found[i]
-		t := f.traceOf(m)
-		ways[m.Number], all, q.Numbers = t, append(all, t), append(q.Numbers, m.Number)
+
+	asked := q // journals have the JIDs that the accounts had then
+	asked.User, asked.With = user.OriginalJID(q.User), user.OriginalJID(q.With)
+	add := func(number uint64, t *tracing.Trace) {
+		ways[number] = t
+		all = append(all, t)
+		asked.Numbers = append(asked.Numbers, number)
 	}
 
-	steps, missing := ask(q)
+	found := f.stored(&q)
+	for i := range found {
+		add(found[i].Number, f.traceOf(&found[i]))
+	}
+
+	steps, missing := ask(asked)
 	for _, s := range steps {
-		if s.Number != 0 && ways[s.Number] == nil && selects(&q, s.From, s.To, s.ID) {
-			q.Numbers = append(q.Numbers, s.Number)
+		if s.Number == 0 || ways[s.Number] != nil {
+			continue
+		}
+		if t := f.traceOfStep(&q, s); t != nil {
+			add(s.Number, t)
 		}
 	}
-	if len(q.Numbers) > len(found) { // deliveries are found only by number, and no archive had these
-		steps, missing = ask(q)
+	if len(all) > len(found) { // deliveries are found only by number, and no archive had these
+		steps, missing = ask(asked)
 	}
 
 	slices.SortStableFunc(steps, func(a, b tracing.TraceStep) int { return cmp.Or(a.At.Compare(b.At), strings.Compare(a.Node, b.Node)) })
 	for _, s := range steps {
-		if t := returnedOf(all, s); t != nil {
+		t := cmp.Or(returnedOf(all, s), ways[s.Number])
+		if t == nil && s.Number == 0 {
+			if t = f.traceOfStep(&q, s); t != nil {
+				all = append(all, t)
+			}
+		}
+		if t != nil {
 			t.Steps = append(t.Steps, s)
-			continue
 		}
-		t := ways[s.Number]
-		if t == nil || s.Number == 0 {
-			if s.From == "" || !selects(&q, s.From, s.To, s.ID) {
-				continue // of a message that is not asked for: nodes of earlier releases ignore With
-			}
-			t = &tracing.Trace{Time: s.At, From: s.From, To: s.To, ID: s.ID, Gone: s.Number != 0}
-			if m, ok := state.ByNumber(r, s.Number); ok && s.Number != 0 { // only the other party's archive has it
-				t = f.traceOf(&m)
-			}
-			if all = append(all, t); s.Number != 0 {
-				ways[s.Number] = t
-			}
-		}
-		t.Steps = append(t.Steps, s)
 	}
+
 	slices.SortStableFunc(all, func(a, b *tracing.Trace) int { return a.Time.Compare(b.Time) })
 	out := tracing.Traces{Messages: []tracing.Trace{}, Missing: missing, More: len(all) > q.Limit}
+	out.Former = f.formerHolders(&q)
 	for _, t := range all[max(0, len(all)-q.Limit):] {
 		t.FromPeer, t.ToPeer = f.peerOf(t.From), f.peerOf(t.To)
 		if to, err := jid.Parse(t.To); err == nil {
 			t.Remote = t.ToPeer == "" && f.r.IsRemote(to)
+			if t.Waits && f.r.IsLocal(to) {
+				t.Obstacle = f.obstacle(to.Bare())
+			}
 		}
 		out.Messages = append(out.Messages, *t)
 	}
 	return out
+}
+
+// traceOfStep returns the message that a step names; nil if the query does not ask for it. Nodes also return the steps
+// of a JID's other accounts, and those of earlier releases ignore With.
+func (f *Feature) traceOfStep(q *tracing.TraceQuery, s tracing.TraceStep) *tracing.Trace {
+	from, to := f.holderAt(s.From, s.At), f.holderAt(s.To, s.At)
+	if s.From == "" || !selects(q, from, to, s.ID) {
+		return nil
+	}
+
+	if m, ok := state.ByNumber(f.r.Messages(), s.Number); ok && s.Number != 0 { // only the other party's archive has it
+		return f.traceOf(&m)
+	}
+	return &tracing.Trace{Time: s.At, From: from, To: to, ID: s.ID, Gone: s.Number != 0}
 }
 
 // returnedOf returns the message that a peer cluster's bounce refers to by its ID; nil for any other step.

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/internal/model/tracing"
 	"muster/router"
 	"muster/router/stanza"
@@ -102,7 +103,7 @@ func (f *Feature) Journal() *Journal { return &f.journal }
 
 // outcome notes what became of a message from a client.
 func (f *Feature) outcome(p *stanza.Packet, number uint64, err error) {
-	e := Event{What: tracing.Accepted, Number: number, From: p.From.String(), To: p.To.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)])}
+	e := Event{What: tracing.Accepted, Number: number, From: p.From.String(), To: p.To.String(), ID: journalID(p)}
 	if err != nil {
 		e.What, e.Reason = tracing.Refused, fault.Public(err)
 	}
@@ -111,7 +112,7 @@ func (f *Feature) outcome(p *stanza.Packet, number uint64, err error) {
 
 // unkept notes why the sender's home does not keep a message.
 func (f *Feature) unkept(p *stanza.Packet, what, reason string) {
-	f.journal.add(Event{What: what, From: p.From.String(), To: p.To.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)]), Reason: reason})
+	f.journal.add(Event{What: what, From: p.From.String(), To: p.To.String(), ID: journalID(p), Reason: reason})
 }
 
 // Delivered implements router.MessageStore.
@@ -128,3 +129,14 @@ func (f *Feature) Acknowledged(t router.Acknowledged) {
 	}
 	f.taken.add(t)
 }
+
+// leaveToArchive removes messages from the offline queue that a client is to load from the archive.
+func (f *Feature) leaveToArchive(owner jid.JID, numbers []uint64) {
+	for _, n := range numbers {
+		f.journal.add(Event{What: tracing.LeftToArchive, Number: n})
+	}
+	f.Acknowledged(router.Acknowledged{User: owner, Numbers: numbers})
+}
+
+// journalID copies a message's ID, so that the journal does not retain the stanza.
+func journalID(p *stanza.Packet) string { return strings.Clone(p.ID[:min(len(p.ID), journalText)]) }

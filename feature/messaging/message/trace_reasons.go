@@ -1,8 +1,13 @@
 package message
 
 import (
+	"slices"
 	"strings"
 
+	blocking "muster/feature/contacts/blocking/state"
+	bots "muster/feature/identity/bots/state"
+	"muster/feature/messaging/message/state"
+	"muster/fsm/user"
 	"muster/internal/model/tracing"
 	"muster/internal/phrase"
 	"muster/router"
@@ -15,6 +20,7 @@ var (
 	reasonInactive  = phrase.New("trace.inactive", "the recipient's account is %s")
 	reasonBot       = phrase.New("trace.bot", "the recipient is a bot, which receives no messages")
 	reasonBlocked   = phrase.New("trace.blocked", "the recipient blocks the sender")
+	reasonList      = phrase.New("trace.privacy-list", "a privacy list of the recipient rejects the message")
 	reasonOutbound  = phrase.New("trace.outbound", "the sender was told: %s")
 	reasonAdmission = phrase.New("trace.admission",
 		"the compliance server or the external archive did not admit it (%s)")
@@ -22,25 +28,65 @@ var (
 		"the recipient was offline, and offline messages are turned off (offline.enabled)")
 	reasonNoResource = phrase.New("trace.no-resource",
 		"the addressed resource is offline, and the message cannot be delivered to another one")
+	reasonNoStore = phrase.New("trace.no-store",
+		"no client of the recipient could receive it, and the sender's client forbade storing it (no-store hint)")
 	reasonPolicy = phrase.New("trace.policy",
 		"a policy does not allow it; an administrator or a compliance officer can see which one")
 )
 
-// rejected records a filter's rejection of a message that would have been persisted.
-func (f *Feature) rejected(p *stanza.Packet, why *stanza.Error, admission bool) {
+// rejected records the rejection of a message that a user would miss.
+func (f *Feature) rejected(p *stanza.Packet, why *stanza.Error, cause router.Rejection) {
+	transient := lasting(p) == live
 	switch {
-	case p.To.Local == "" || lasting(p) == live:
-	case admission: // a compliance server's text can quote the message
+	case p.To.Local == "" || transient && !isConversation(p):
+	case cause == router.RejectedAdmission: // a compliance server's text can quote the message
 		f.unkept(p, tracing.Refused, reasonAdmission.Text(string(why.Condition)))
-	default:
+	case cause == router.RejectedOutbound:
 		f.unkept(p, tracing.Refused, reasonOutbound.Text(why.Text))
+	case cause == router.RejectedInbound && why == nil: // withheld without a bounce, such as a call during do not disturb
+	case cause == router.RejectedInbound && p.Number != 0:
+		if slices.Contains(state.Queue(f.r.Messages(), p.To.Bare().String()), p.Number) { // else it was only replayed
+			_, reason := f.refusal(p)
+			f.Bounced(p, reason)
+		}
+	case !transient: // entryIfKept has recorded it
+	case cause == router.RejectedNoSession:
+		f.unkept(p, tracing.Refused, reasonNoStore.Text())
+	case cause == router.RejectedNoAccount:
+		f.unkept(p, tracing.Refused, reasonNoUser.Text())
+	default:
+		_, reason := f.refusal(p)
+		f.unkept(p, tracing.Refused, reason)
 	}
+}
+
+// isConversation reports whether a message is one-to-one text, unlike a chat state or a notification.
+func isConversation(p *stanza.Packet) bool {
+	typ := p.MessageType()
+	return (typ == stanza.TypeChat || typ == stanza.TypeNormal) && p.Has(stanza.NSClient, "body")
+}
+
+// refusal says why the recipient's filters reject a message, and which step that is at the sender's home node.
+func (f *Feature) refusal(p *stanza.Packet) (what, reason string) {
+	control, to := f.r.State(), p.To.Bare()
+	switch u, _ := user.Get(control, to.String()); {
+	case !u.Live():
+		return tracing.Refused, reasonInactive.Text(u.Status().String())
+	case bots.BotID(control, to.String()) != 0:
+		return tracing.Refused, reasonBot.Text()
+	case f.r.Separated(p.From, to):
+		return tracing.Left, reasonOutbound.Text(router.WallText)
+	case blocking.Blocked(blocking.List(control, to), p.From):
+		return tracing.Left, reasonBlocked.Text()
+	}
+	return tracing.Left, reasonList.Text()
 }
 
 // ConcealPolicy makes the steps of ethical walls, blocks and privacy lists look alike, for a role that may not see them.
 func ConcealPolicy(s *tracing.TraceStep) {
 	_, outbound := reasonOutbound.Match(s.Reason)
-	if !outbound && s.Reason != reasonBlocked.Text() && !strings.Contains(s.Reason, router.WallText) {
+	inbound := s.Reason == reasonBlocked.Text() || s.Reason == reasonList.Text()
+	if !outbound && !inbound && !strings.Contains(s.Reason, router.WallText) {
 		return
 	}
 

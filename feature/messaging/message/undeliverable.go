@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
@@ -97,6 +96,6 @@ func (f *Feature) NoteReturned(_ *router.Ctx, p *stanza.Packet) bool {
 	if text := failure.Find(stanza.NSStanzas, "text").Text(); text != "" {
 		reason += fmt.Sprintf(" (%.200q)", text)
 	}
-	f.journal.add(Event{What: tracing.ReturnedByPeer, From: p.To.String(), To: p.From.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)]), Reason: reason})
+	f.journal.add(Event{What: tracing.ReturnedByPeer, From: p.To.String(), To: p.From.String(), ID: journalID(p), Reason: reason})
 	return false
 }

@@ -3,7 +3,9 @@ package composed
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/internal/fault"
@@ -45,7 +47,7 @@ type Traced struct {
 type Watching struct {
 	Client string   `json:"client"` // its software, or else its resource; "": any session
 	State  State    `json:"state"`
-	Sent   []string `json:"sent"` // each resource of the contact, with its state
+	Sent   []string `json:"sent"` // each resource of the contact, with its state, status text and priority
 	Why    string   `json:"why"`
 }
 
@@ -68,9 +70,12 @@ func (f *Feature) trace(ctx context.Context, in *Pair) (*Traced, error) {
 		}
 	}
 
+	lost := f.disconnected(ctx, contact, t.names)
 	switch isolated, _ := f.router.Isolated(); {
 	case isolated:
 		out.Text = textPartitioned.Text()
+	case len(lost) > 0:
+		out.Text = textConnectionLost.Text(strings.Join(lost, ", "))
 	case !f.router.IsLocal(watcher):
 		out.Text = textRemoteWatcher.Text()
 	case len(out.Sessions) == 0:
@@ -93,7 +98,7 @@ func (f *Feature) pair(in *Pair) (watcher, contact jid.JID, err error) {
 
 	contact, err = f.user(in.Contact)
 	switch {
-	case remote(contact):
+	case remote(contact), contact.Local != "" && !f.router.IsLocalDomain(contact.Domain):
 		err = fault.New(fault.NotFound, "presence.trace", in.Contact, textRemoteContact.Text(in.Contact))
 	case err == nil && contact == watcher:
 		err = fault.New(fault.BadRequest, "presence.trace", in.Contact, textSameUser.Text())
@@ -116,7 +121,15 @@ func (t tracer) session(client jid.JID, active uint64) Watching {
 	for _, row := range rows {
 		in := clientInput(row)
 		states[in.State] = true
-		out.Sent = append(out.Sent, cmp.Or(t.names.of(t.contact, row.Resource), row.Resource)+": "+string(in.State))
+
+		sent := cmp.Or(t.names.of(t.contact, row.Resource), row.Resource) + ": " + string(in.State)
+		if in.Note != "" {
+			sent += fmt.Sprintf(" %.200q", in.Note)
+		}
+		if len(rows) > 1 || row.Priority != 0 { // most clients display the resource with the highest
+			sent += fmt.Sprintf(" (priority %d)", row.Priority)
+		}
+		out.Sent = append(out.Sent, sent)
 	}
 
 	// Phones, calendars and overrides reach XMPP clients only through the account's own resource.

@@ -16,6 +16,8 @@ var (
 			"unknown.")
 	textWatcherOffline = phrase.New("presence.watcher-offline",
 		"The watcher has no available XMPP client. This is what one would be sent at login.")
+	textConnectionLost = phrase.New("presence.connection-lost",
+		"The contact's client %s has lost its connection. Its last presence is sent until the session is resumed or expires.")
 	textRemoteContact = phrase.New("presence.remote-contact",
 		"another server decides who sees the presence of %s, so trace it there")
 	textSameUser   = phrase.New("presence.same-user", "the watcher and the contact are the same user")

@@ -46,6 +46,7 @@ type Trace struct {
 	FromPeer string      `json:"from_peer,omitempty"` // the peer cluster that has the sender now
 	ToPeer   string      `json:"to_peer,omitempty"`   // the peer cluster that has the recipient now
 	Remote   bool        `json:"remote,omitempty"`    // the recipient is on a federated server or a component
+	Obstacle Outcome     `json:"obstacle,omitempty"`  // why it stays queued, if a login is not enough
 	Steps    []TraceStep `json:"steps"`
 }
 
@@ -53,5 +54,6 @@ type Trace struct {
 type Traces struct {
 	Messages []Trace  `json:"messages"`
 	Missing  []string `json:"missing,omitempty"` // nodes that gave no answer
+	Former   []string `json:"former,omitempty"`  // the present names of other accounts that had the JIDs in the period
 	More     bool     `json:"more,omitempty"`    // the limit has left out older messages
 }

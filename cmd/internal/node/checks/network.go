@@ -16,7 +16,7 @@ import (
 // networkTimeout limits one connection attempt or the DNS lookups of one domain.
 const networkTimeout = 3 * time.Second
 
-const fixDNS = "Add the records that muster federation dns prints to your DNS zone."
+const fixDNS = "Add the records that muster domain list --dns prints to your DNS zone."
 
 var (
 	rulePort = health.Declare(health.Rule{Name: "client-port", Group: health.Network, Severity: health.Warning, Page: nodePage,
@@ -80,7 +80,14 @@ func records(ctx context.Context, domain string, advertised []string) health.Res
 	ours := slices.ContainsFunc(targets, func(target string) bool { return slices.Contains(advertised, target) }) ||
 		slices.ContainsFunc(targets, func(target string) bool { // another name of a node, or a load balancer
 			host, _, _ := net.SplitHostPort(target)
-			return strings.HasSuffix(host, "."+domain) && connect(ctx, target) == nil
+			return resolvesTo(ctx, target, advertised) || strings.HasSuffix(host, "."+domain) && connect(ctx, target) == nil
 		})
 	return ruleTargets.Result(ours, domain).Because(health.List(targets))
+}
+
+// resolvesTo reports whether a HOST:PORT is a name for one of the addresses.
+func resolvesTo(ctx context.Context, target string, addresses []string) bool {
+	host, port, _ := net.SplitHostPort(target)
+	ips, _ := net.DefaultResolver.LookupHost(ctx, host) // a name without an address is no node's
+	return slices.ContainsFunc(ips, func(ip string) bool { return slices.Contains(addresses, net.JoinHostPort(ip, port)) })
 }

@@ -37,6 +37,8 @@ var (
 	textNoneSelected   = phrase.New("recommendation.none-selected", "select at least one recommendation")
 	textNotRecommended = phrase.New("recommendation.unknown",
 		"%s is not among this cluster's recommendations; nothing was changed")
+	textOldNodes = phrase.New("recommendation.old-nodes",
+		"%s cannot be applied while a node runs an earlier release; upgrade all nodes first (muster upgrade status)")
 	textRaiseFirst = phrase.New("recommendation.raise-first",
 		"%s needs a higher cluster version, so apply %s too; nothing was changed")
 )
@@ -110,8 +112,9 @@ func advisedValue(name string) string {
 	return ""
 }
 
-// choose returns the named recommendations, the raise first. It skips those that are in force, so a request can be retried.
-func (o *Operator) choose(v adminapi.ClusterVersion, names []string) ([]adminapi.Recommendation, error) {
+// choose returns the named recommendations, the raise first. When applying, it skips those that are in force,
+// so a request can be retried.
+func (o *Operator) choose(v adminapi.ClusterVersion, names []string, applying bool) ([]adminapi.Recommendation, error) {
 	if len(names) == 0 {
 		return nil, fault.New(fault.BadRequest, "recommendation", "", textNoneSelected.Text())
 	}
@@ -121,7 +124,11 @@ func (o *Operator) choose(v adminapi.ClusterVersion, names []string) ([]adminapi
 		value, _, _ := config.Effective(o.p.State, name, 0)
 		isSet := value != "" && value == advisedValue(name)
 		listed := slices.ContainsFunc(all, func(r adminapi.Recommendation) bool { return r.Name == name })
-		if !listed && !isSet && name != raiseName(v.Version) {
+		switch {
+		case listed, applying && (isSet || name == raiseName(v.Version)):
+		case applying && name == raiseName(v.Newest):
+			return nil, fault.New(fault.NotFound, "recommendation", name, textOldNodes.Text(name))
+		default:
 			return nil, fault.New(fault.NotFound, "recommendation", name, textNotRecommended.Text(name))
 		}
 	}
@@ -134,7 +141,7 @@ func (o *Operator) applyRecommendations(ctx context.Context, in *adminapi.Choose
 	if err != nil {
 		return done, err
 	}
-	chosen, err := o.choose(v, in.Body.Names)
+	chosen, err := o.choose(v, in.Body.Names, true)
 	if err != nil || len(chosen) == 0 {
 		return done, err
 	}
@@ -170,7 +177,7 @@ func setDismissed(dismiss bool) func(*Operator, context.Context, *adminapi.Choos
 		if err != nil {
 			return done, err
 		}
-		if _, err := o.choose(v, in.Body.Names); err != nil {
+		if _, err := o.choose(v, in.Body.Names, false); err != nil {
 			return done, err
 		}
 
