@@ -25,7 +25,7 @@ func nextState(known user.Directory, a person.Account, byName bool) user.Directo
 	seen := user.Directory{Status: known.Status, ID: a.ID, PasswordSet: cmp.Or(a.PasswordSet, known.PasswordSet)}
 	if a.Blocked() == fact.Yes {
 		seen.Status = user.DirectoryDisabled
-	} else if a.Blocked() == fact.No || a.Disabled == fact.No && knownOnlyFromCatalog(known, a) {
+	} else if a.Blocked() == fact.No || enabledInCatalog(a) {
 		seen.Status = user.DirectoryActive
 	}
 
@@ -40,10 +40,10 @@ func nextState(known user.Directory, a person.Account, byName bool) user.Directo
 	return known.Observe(seen)
 }
 
-// knownOnlyFromCatalog reports whether no server has ever shown more of an account than a global catalog has. Its
-// suspension is then not due to an expiry.
-func knownOnlyFromCatalog(known user.Directory, a person.Account) bool {
-	return a.Catalog && known.PasswordSet == 0 && a.PasswordSet == 0
+// enabledInCatalog reports whether a site that uses only global catalogs has enabled an entry. They never show an
+// expiry, so waiting for one would keep every re-enabled user suspended.
+func enabledInCatalog(a person.Account) bool {
+	return a.Catalog && a.Disabled == fact.No
 }
 
 // unidentified reports whether it is unknown if an entry is the one that an account belongs to.

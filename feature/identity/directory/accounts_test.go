@@ -43,14 +43,11 @@ func TestUnknownKeepsEveryState(t *testing.T) {
 }
 
 func TestGlobalCatalogReactivates(t *testing.T) {
-	enabled := person.Account{Exists: fact.Yes, ID: "guid", Disabled: fact.No, Catalog: true}
-	known := user.Directory{ID: "guid", Status: user.DirectoryDisabled}
-	if got := nextState(known, enabled, false); got.Status != user.DirectoryActive {
-		t.Errorf("a user whom the catalog had suspended: %+v", got)
-	}
-
-	known.PasswordSet = 1_700_000_000
-	if got := nextState(known, enabled, false); got != known {
-		t.Errorf("a user whom a domain controller may have shown as expired: %+v", got)
+	known := user.Directory{ID: "guid", Status: user.DirectoryDisabled, PasswordSet: 1_700_000_000}
+	for _, disabled := range []fact.Fact{fact.No, fact.Yes, fact.Unknown} {
+		got := nextState(known, person.Account{Exists: fact.Yes, ID: "guid", Disabled: disabled, Catalog: true}, false)
+		if active := got.Status == user.DirectoryActive; active != (disabled == fact.No) {
+			t.Errorf("with Disabled %v: %+v", disabled, got)
+		}
 	}
 }
