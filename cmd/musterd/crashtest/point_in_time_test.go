@@ -86,7 +86,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	out := n.mustMuster(restore(until)...)
 	t.Log(out)
 	for _, p := range deleted {
-		if !regexp.MustCompile(p.user.JID() + " +the account was deleted").MatchString(out) {
+		if !regexp.MustCompile(p.user.JID() + ` +user\.delete +local:`).MatchString(out) {
 			t.Errorf("the deletion of %s is not listed", p.user.JID())
 		}
 	}
