@@ -56,6 +56,24 @@ func printChanges(w io.Writer, heading string, all []backup.Undone, repeated boo
 		return nil
 	}
 	fmt.Fprintf(w, "\n%s:\n", heading)
+	t := newTable(w, "TIME", "SUBJECT", "CHANGE")
+	for _, u := range all {
+		lines := wrapSubject(u.Subject)
+		t.row(clock(u.Time), lines[0], withoutControls(u.Change))
+		for _, line := range lines[1:] {
+			t.row("", line, "")
+		}
+	}
+	return t.flush()
+}
+
+// printAllChanges lists every later change with its author.
+func printAllChanges(w io.Writer, all []backup.Undone) error {
+	if len(all) == 0 {
+		return nil
+	}
+
+	fmt.Fprint(w, "\nAll undone changes, apart from any revocations that were applied again:\n")
 	t := newTable(w, "TIME", "SUBJECT", "CHANGE", "BY")
 	for _, u := range all {
 		lines := wrapSubject(u.Subject)
@@ -94,7 +112,8 @@ func printUndone(w io.Writer, r *backup.Report) error {
 	if l := r.Log; l != nil {
 		known = l.UndoneUntil
 		if err := errors.Join(printChanges(w, "Later revocations that were applied again; to undo them too, restore with --undo-revocations", l.Undone, true),
-			printChanges(w, "Undone changes, apart from any revocations above; repeat those that must stay in force", l.Undone, false)); err != nil {
+			printChanges(w, "Undone revocations, legal holds and settings; repeat those that must stay in force", l.Undone, false),
+			printAllChanges(w, l.Changes)); err != nil {
 			return err
 		}
 		if l.Problem != "" {

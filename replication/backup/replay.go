@@ -37,9 +37,10 @@ type LogReport struct {
 	Lacks    string    `json:"lacks,omitempty"`
 	Archived time.Time `json:"archived,omitzero"`
 
-	Undone      []Undone  `json:"undone,omitempty"`
-	UndoneUntil time.Time `json:"undone_until"`      // end of the period that the Undone list covers; later changes are unknown
-	Problem     string    `json:"problem,omitempty"` // error that stopped the reading of records after the restored time, so the Undone list may be incomplete
+	Undone      []Undone  `json:"undone,omitempty"`  // the later revocations, and a summary of the other changes that affect access
+	Changes     []Undone  `json:"changes,omitempty"` // every later change, by its audit entry or log entry
+	UndoneUntil time.Time `json:"undone_until"`      // end of the period that both lists cover; later changes are unknown
+	Problem     string    `json:"problem,omitempty"` // error that stopped the reading of records after the restored time, so the lists may be incomplete
 }
 
 // Undone is a change, such as a revocation, that was made after the restored time. Unless the restore has repeated it,
@@ -176,7 +177,8 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 	}
 	r.report.Until = later(r.target.until.UTC(), b.m.Created)
 	r.report.UndoneUntil, r.report.Estimated = later(b.chain.until, r.report.Until), !r.target.floor.Cut.Covers(r.target.ceiling.Cut)
-	r.report.Undone, b.revocations = r.later.list(), r.later.revocations
+	r.report.Undone, r.report.Changes = r.later.summary, r.later.undone.finish()
+	b.revocations = r.later.revocations
 	b.replayed = &r.report
 	for _, s := range r.states[:len(b.m.parts())] {
 		err = errors.Join(err, s.save())

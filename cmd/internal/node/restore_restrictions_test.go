@@ -93,7 +93,7 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 	l.commit(user.UpdateEntry("erika@x.test", user.Update{IM: new(true)}))
 	expect("logs in once enabled", logsIn, map[string]bool{"erika": true})
 
-	list := fmt.Sprint(report.Log.Undone)
+	list := fmt.Sprint(report.Log.Undone, report.Log.Changes)
 	t.Log(strings.ReplaceAll(list, "} {", "\n"))
 	expect("is listed", func(text string) bool { return strings.Contains(list, text) }, map[string]bool{
 		"nils@x.test the user joined the group Trading": true, "leaver@x.test the user left the group Desk": true,
