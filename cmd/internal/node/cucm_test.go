@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	callmanagerstate "muster/feature/identity/cucm/state"
 	"muster/feature/telephony/cucm"
+	"muster/fsm/audit"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/operation"
@@ -162,6 +164,17 @@ func testCallManagersPeopleAreUsers(t *testing.T) {
 	p.await("no alarm tells of the losses", func() bool { return p.alarm("sync-losses") })
 	p.do("sync.confirm", &operation.None{})
 	p.await("a confirmation changes nothing", func() bool { return p.enabled() == 30 && p.status().State == cucm.StateGood })
+
+	var audited []string
+	audit.ScanBack(p.State(), 0, func(e audit.Event) bool {
+		if e.Operation == "sync.disable" {
+			audited = append(audited, strings.Split(e.Subject, ", ")...)
+		}
+		return true
+	})
+	if len(audited) != 10 || !slices.Contains(audited, "user00020@x.test") {
+		t.Errorf("the audit log names %q", audited)
+	}
 
 	if old := p.do("sync.forget", &cucm.Old{Days: 1, Delete: true}).(*cucm.Forgotten); len(old.Users) != 0 || !user.Exists(p.State(), "user00001@x.test") {
 		t.Errorf("who has just gone is forgotten: %+v", old)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"muster/feature/contacts/roster/state"
 	peering "muster/feature/identity/peers/state"
@@ -80,7 +81,9 @@ func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte)
 	r, refused := f.reg.Router(), map[int]string{}
 	var entries []*log.Entry
 	var rows []int
+	var targets []string
 	subscribe := func(row int, from, to jid.JID) {
+		targets = append(targets, from.String()+" to "+to.String())
 		for _, q := range []state.Request{{From: from, To: to, Type: state.Subscribe}, {From: to, To: from, Type: state.Subscribed}} {
 			e := state.SubscriptionEntry(q)
 			e.Idempotent = true
@@ -104,7 +107,10 @@ func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte)
 	}
 	if len(entries) > 0 {
 		ctx = operation.As(ctx, operation.Caller{Name: "peer " + f.importPeers.PeerName(peerID), Surface: "system"})
-		audited, done := r.Executor().Attach(ctx, importMethod, fmt.Sprintf("%d subscriptions", len(entries)/2))
+		audited, done := r.Executor().Attach(ctx, importMethod, fmt.Sprintf("%d subscriptions", len(targets)))
+		slices.Sort(targets)
+		operation.NameTargets(audited, targets)
+
 		results, err := r.Proposer().Propose(audited, entries...)
 		if done(err); err != nil {
 			return nil, err

@@ -431,7 +431,7 @@ func (f *follower) put(ctx context.Context, steps []step) (refused []refusal, er
 		entries, of = append(entries, s.entry), append(of, s)
 	}
 	if len(entries) > 0 {
-		results, err := f.r.Proposer().Propose(ctx, entries...)
+		results, err := f.proposeSteps(ctx, of, entries)
 		if err != nil {
 			return nil, err
 		}
