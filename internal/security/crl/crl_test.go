@@ -4,9 +4,11 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"math/big"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/internal/testutil/testca"
 )
@@ -71,6 +73,31 @@ func TestCheck(t *testing.T) {
 	} {
 		if err := set.Check(c.chain); (err != nil) != c.revoked {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestExpiredDeltaReleasesNoHold(t *testing.T) {
+	ca := testca.New(t, "CA")
+	leaf, cas := ca.Issue("a").Leaf, []*x509.Certificate{ca.Certificate}
+	base := ca.CustomCRL(func(l *x509.RevocationList) {
+		l.Number, l.ThisUpdate = big.NewInt(1), time.Now().Add(-3*time.Hour)
+		l.RevokedCertificateEntries[0].ReasonCode = certificateHold
+	}, leaf)
+
+	for remaining, held := range map[time.Duration]bool{time.Hour: false, -time.Hour: true} {
+		delta := ca.CustomCRL(func(l *x509.RevocationList) {
+			l.Number, l.ThisUpdate, l.NextUpdate = big.NewInt(2), time.Now().Add(-2*time.Hour), time.Now().Add(remaining)
+			l.ExtraExtensions = []pkix.Extension{{Id: oidDeltaIndicator, Critical: true, Value: []byte{2, 1, 1}}}
+			l.RevokedCertificateEntries[0].ReasonCode = removeFromCRL
+		}, leaf)
+		lists, err := Parse(slices.Concat(asPEM(base), asPEM(delta)), cas)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if err := NewSet(lists, cas).Check([]*x509.Certificate{leaf}); (err != nil) != held {
+			t.Errorf("delta CRL that expires in %v: %v", remaining, err)
 		}
 	}
 }

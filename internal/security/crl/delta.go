@@ -3,6 +3,7 @@ package crl
 import (
 	"bytes"
 	"slices"
+	"time"
 )
 
 // A delta CRL lists the changes since a base CRL (RFC 5280 section 5.2.4). Its revocations apply even without that base.
@@ -34,9 +35,10 @@ func (l *List) Omits(earlier *List) bool {
 	return l.IsDelta() && earlier.IsDelta() && l.SameIssuer(earlier) && l.base.Cmp(earlier.base) > 0
 }
 
-// releases reports whether l ends the hold that another list has placed on a serial number.
+// releases reports whether l ends the hold that another list has placed on a serial number. An expired list does
+// not, because the CA may have placed the hold again since.
 func (l *List) releases(holder *List, serial string) bool {
-	if !holder.Precedes(l) {
+	if !holder.Precedes(l) || l.Stale(time.Now()) {
 		return false
 	}
 	if l.IsDelta() {
