@@ -37,17 +37,18 @@ func newSyslog(to server, node, authorities string, own *certs.Set) sender {
 			return sendFrame(ctx, t, to, nil, text)
 		}
 
-		// The first attempt is without a certificate: a receiver for which it is optional may refuse one that it does not know.
 		secure := trust(to.host, authorities)
-		before := len(t.steps)
-		err := sendFrame(ctx, t, to, secure, text)
-		if connected := len(t.steps) > before+1; err == nil || !connected || own == nil || ctx.Err() != nil {
-			return err
-		}
-
-		t.steps = t.steps[:before]
 		secure.Identity = own
-		return sendFrame(ctx, t, to, secure, text)
+
+		before := len(t.steps)
+		var last error // the trail shows the last attempt
+		fallback := tlspolicy.Fallback{AnonymousFirst: true}
+		_, _ = fallback.Try(ctx, to.host, *secure, func(link tlspolicy.Link) error {
+			t.steps = t.steps[:before]
+			last = sendFrame(ctx, t, to, &link, text)
+			return last
+		})
+		return last
 	})
 }
 

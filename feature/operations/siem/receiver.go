@@ -1,22 +1,18 @@
 package siem
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"os"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"muster/fsm/audit"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
-	"muster/internal/security/certs"
 	"muster/internal/security/tlspolicy"
 )
 
@@ -36,85 +32,27 @@ type receiver struct {
 	address  string
 	link     tlspolicy.Link
 	policy   *tlspolicy.Policy
-	accepted *atomic.Value // Feature.accepted
+	fallback *tlspolicy.Fallback
 }
 
 func (f *Feature) receiver(live *config.Live, server string) receiver {
 	address := audit.Address(server)
 	host, _, _ := net.SplitHostPort(address) // an invalid address fails in connect
 	link := tlspolicy.Link{Host: host, CAs: live.String(setAuthorities), Identity: f.certs}
-	return receiver{address, link, live.TLS(), &f.accepted}
+	return receiver{address, link, live.TLS(), &f.fallback}
 }
 
 // deliver returns nil only if the receiver has read all frames and was still running settleTime later.
 // It calls frames whenever the receiver is connected. Without frames, it only tests the connection.
-//
-// If the server certificate is not for client authentication, the node tries each identity, beginning with the one that
-// worked last. A receiver may ignore the key usage, or refuse an optional certificate. Its request does not say which.
 func (r receiver) deliver(ctx context.Context, frames func() []byte) error {
-	own := r.link.Identity
-	if own == nil || certs.ForClients(own.Certificate().Leaf) {
+	exhausted, err := r.fallback.Try(ctx, r.address, r.link, func(link tlspolicy.Link) error {
+		r.link = link
 		return r.attempt(ctx, frames)
+	})
+	if exhausted {
+		return failure(textNoClientAuth.Text(fault.Public(err)), err)
 	}
-
-	identities := []identity{serverCertificate, noCertificate}
-	if len(own.ClientSubstitutes(own.Certificate().Leaf)) > 0 {
-		identities = slices.Insert(identities, 0, clientCertificate)
-	}
-	start := 0
-	if last, _ := r.accepted.Load().(acceptance); last.address == r.address && last.choices == len(identities) {
-		start = slices.Index(identities, last.identity)
-	}
-
-	var first error
-	for _, id := range slices.Concat(identities[start:], identities[:start]) {
-		mayBeRefused, err := r.attemptAs(ctx, id, frames)
-		if err == nil {
-			r.accepted.Store(acceptance{r.address, id, len(identities)})
-			return nil
-		}
-		if !mayBeRefused || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			return err
-		}
-		first = cmp.Or(first, err)
-	}
-	return failure(textNoClientAuth.Text(fault.Public(first)), first)
-}
-
-// identity is what the node presents to a receiver that asks for a certificate.
-type identity int
-
-const (
-	clientCertificate identity = iota // from certificates.folder
-	serverCertificate
-	noCertificate
-)
-
-// acceptance is the identity with which the last delivery succeeded.
-type acceptance struct {
-	address  string
-	identity identity
-	choices  int // so that a client certificate is tried as soon as there is one
-}
-
-// attemptAs is attempt with one identity. It also reports whether that can be the cause of a failure.
-func (r receiver) attemptAs(ctx context.Context, id identity, frames func() []byte) (mayBeRefused bool, err error) {
-	if id == clientCertificate {
-		return true, r.attempt(ctx, frames)
-	}
-
-	server, err := certs.Static(*r.link.Identity.Certificate())
-	if err != nil {
-		return false, err
-	}
-	r.link.Identity = certs.NewSet(server, "", nil)
-	r.link.Unsuitable = func() bool {
-		mayBeRefused = true
-		return id == serverCertificate
-	}
-
-	err = r.attempt(ctx, frames)
-	return mayBeRefused, err
+	return err
 }
 
 func (r receiver) attempt(ctx context.Context, frames func() []byte) error {

@@ -78,7 +78,7 @@ func testIdentities(t *testing.T, foreign bool) {
 			}()
 
 			link := tlspolicy.Link{Host: "x.test", CAs: ca.PEM(), Identity: certs.NewSet(own, folder, nil)}
-			r := receiver{address: receiverAddress, link: link, accepted: new(atomic.Value)}
+			r := receiver{address: receiverAddress, link: link, fallback: new(tlspolicy.Fallback)}
 			for range 2 {
 				refused.Store(0)
 				err = r.deliver(t.Context(), func() []byte { return []byte("x") })

@@ -10,7 +10,6 @@ package siem
 import (
 	"context"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"muster/auth"
@@ -23,6 +22,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/security/certs"
+	"muster/internal/security/tlspolicy"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -51,7 +51,7 @@ type Feature struct {
 	spool  *spool
 	server string // that the send job used last; owned by that job
 
-	accepted atomic.Value // acceptance
+	fallback tlspolicy.Fallback
 }
 
 var (

@@ -30,9 +30,10 @@ type Link struct {
 	Identity *certs.Set
 	// Domain selects that domain's server certificate whatever its key usage, as XMPP servers expect.
 	Domain string
-	// Unsuitable is called if the server asks for a certificate, and Identity has none for client authentication.
-	// It returns whether to present the server certificate, which some servers accept. nil: true.
-	Unsuitable func() (present bool)
+
+	// Set by Fallback.
+	presents credential
+	asked    *bool // whether the server has asked for a certificate
 }
 
 // Config returns the configuration for one handshake of a library that opens the connection itself. Do not store it.
@@ -97,25 +98,4 @@ func (p *Policy) trusted(l Link) string {
 		return l.CAs
 	}
 	return p.orTrustStore(l.CAs)
-}
-
-func (l Link) certificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	if l.Domain != "" {
-		return l.Identity.For(l.Domain), nil
-	}
-
-	own := l.Identity.Certificate()
-	if certs.ForClients(own.Leaf) {
-		return own, nil
-	}
-	for _, other := range l.Identity.ClientSubstitutes(own.Leaf) {
-		if request.SupportsCertificate(other) == nil {
-			return other, nil
-		}
-	}
-
-	if l.Unsuitable != nil && !l.Unsuitable() {
-		return &tls.Certificate{}, nil
-	}
-	return own, nil
 }

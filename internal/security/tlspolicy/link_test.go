@@ -47,7 +47,7 @@ func TestClientCertificate(t *testing.T) {
 		"from an accepted CA":   {Link{Identity: identity(t, server, untrusted, client)}, client.Leaf},
 		"with the same names":   {Link{Identity: identity(t, server, both)}, both.Leaf},
 		"not of another domain": {Link{Identity: identity(t, server, ca.Issue("y.test"))}, server.Leaf},
-		"withheld":              {Link{Identity: identity(t, server), Unsuitable: func() bool { return false }}, nil},
+		"withheld":              {Link{Identity: identity(t, server), presents: noCertificate}, nil},
 		"XMPP federation":       {Link{Identity: identity(t, server, client), Domain: "x.test"}, server.Leaf},
 	} {
 		var got atomic.Pointer[x509.Certificate]
