@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/internal/fault"
+	"muster/replication/pki"
 )
 
 // writesData marks the offline commands that create files in the data directory.
@@ -99,18 +100,29 @@ func (s serviceUser) giveData() error {
 		return ignoreMissing(err)
 	}
 	defer root.Close()
-	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		if err == nil {
-			info, err = root.Lstat(path)
-		}
+
+	give := func(path string) error {
+		info, err := root.Lstat(path)
 		if err == nil {
 			if uid, _ := ownerIDs(info); uid == 0 {
 				err = root.Lchown(path, s.uid, s.gid)
 			}
 		}
 		return ignoreMissing(err) // a running node deletes files
+	}
+
+	err = fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || path == pki.FileIdentity {
+			return ignoreMissing(err)
+		}
+		return give(path)
 	})
+	if err != nil {
+		return err
+	}
+
+	// A service that waits for its cluster starts as soon as it can read this file.
+	return give(pki.FileIdentity)
 }
 
 func ignoreMissing(err error) error {

@@ -21,7 +21,7 @@ func awaitCluster(file string, conf bootstrap.Config, manager *systemd.Notifier)
 	}
 	slog.Warn("start_waits_for_cluster", "dir", conf.Data, "reason", fault.Public(err))
 
-	// The identity is unreadable until a command that runs as root hands its files to the service user.
+	// The identity is unreadable until a command that runs as root has handed all other files to the service user.
 	for err != nil {
 		manager.Ready("Not serving: " + fault.Public(err))
 		time.Sleep(awaitStep)
@@ -30,7 +30,5 @@ func awaitCluster(file string, conf bootstrap.Config, manager *systemd.Notifier)
 			_, err = pki.Load(conf.Data)
 		}
 	}
-
-	time.Sleep(awaitStep) // for the remaining files
 	return conf
 }

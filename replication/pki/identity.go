@@ -38,7 +38,7 @@ type Identity struct {
 
 // The files of an identity, in the node's data folder.
 const (
-	fileIdentity   = "identity.json"
+	FileIdentity   = "identity.json"
 	fileKey        = "node.key"
 	FileCert       = "node.crt"
 	FileCA         = "ca.crt"
@@ -54,7 +54,7 @@ func (id *Identity) TLSCertificate() *tls.Certificate {
 
 // Exists reports whether dir holds an identity.
 func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, fileIdentity))
+	_, err := os.Stat(filepath.Join(dir, FileIdentity))
 	return err == nil
 }
 
@@ -77,7 +77,7 @@ func (id *Identity) Save(dir string) error {
 		{FileCert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: id.Cert.Raw})},
 		{FileCA, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: id.CA.Raw})},
 		{fileClusterKey, []byte(fmt.Sprintf("%x\n", []byte(id.ClusterKey)))},
-		{fileIdentity, append(doc, '\n')},
+		{FileIdentity, append(doc, '\n')},
 	}
 	for _, f := range files {
 		if err := writeFile(filepath.Join(dir, f.name), f.data); err != nil {
@@ -110,7 +110,7 @@ func writeFile(path string, data []byte) error {
 // match each other, are rejected with an error that names the remedy.
 func Load(dir string) (*Identity, error) {
 	var id Identity
-	doc, err := readFile(dir, fileIdentity)
+	doc, err := readFile(dir, FileIdentity)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.NotFound, "pki.load", dir, "this data directory does not belong to a cluster yet: run muster setup, muster cluster init or muster node join")
 	}
@@ -118,7 +118,7 @@ func Load(dir string) (*Identity, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(doc, &id); err != nil {
-		return nil, damaged(fileIdentity, err)
+		return nil, damaged(FileIdentity, err)
 	}
 	if err := id.loadKeys(dir); err != nil {
 		return nil, err

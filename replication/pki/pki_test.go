@@ -222,9 +222,9 @@ func TestBadIdentityFilesAreRefused(t *testing.T) {
 		{"key no PEM", write(fileKey, "zzz"), "damaged"},
 		{"certificate cut", write(FileCert, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), "damaged"},
 		{"cluster key short", write(fileClusterKey, "abcd"), "damaged"},
-		{"identity no JSON", write(fileIdentity, "{"), "damaged"},
-		{"identity of another node", write(fileIdentity, `{"cluster_id":"c1","node_id":4}`), "damaged"},
-		{"identity huge", write(fileIdentity, strings.Repeat(" ", maxIdentityFile+1)), "damaged"},
+		{"identity no JSON", write(FileIdentity, "{"), "damaged"},
+		{"identity of another node", write(FileIdentity, `{"cluster_id":"c1","node_id":4}`), "damaged"},
+		{"identity huge", write(FileIdentity, strings.Repeat(" ", maxIdentityFile+1)), "damaged"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
