@@ -43,7 +43,7 @@ func (f *Feature) checkRecords(ctx context.Context) ([]health.Result, error) {
 
 	wanted := f.nodeRecords(cluster.Serving(cluster.Nodes(f.r.State())))
 	if f.r.Live().String(policy) == closed {
-		wanted = slices.DeleteFunc(wanted, func(r Record) bool { return strings.Contains(r.Record, "-server._tcp.") })
+		wanted = slices.DeleteFunc(wanted, func(r Record) bool { return strings.Contains(r.name, "-server._tcp.") })
 	}
 	return compareRecords(ctx, net.DefaultResolver, accepts, wanted), nil
 }
@@ -62,13 +62,11 @@ func compareRecords(ctx context.Context, dns resolver, accepts func(context.Cont
 	var names []string
 	targets := map[string][]string{}
 	for _, r := range wanted {
-		fields := strings.Fields(strings.ToLower(r.Record)) // NAME TTL IN TYPE DATA
-		name, last := strings.TrimSuffix(fields[0], "."), strings.TrimSuffix(fields[len(fields)-1], ".")
-		if fields[3] != "srv" {
-			z.addresses[name] = []string{last}
-		} else if !health.IsTestDomain(name) {
-			names = append(names, name)
-			targets[name] = append(targets[name], net.JoinHostPort(last, fields[6]))
+		if r.port == "" {
+			z.addresses[r.name] = []string{r.host}
+		} else if !health.IsTestDomain(r.name) {
+			names = append(names, r.name)
+			targets[r.name] = append(targets[r.name], net.JoinHostPort(r.host, r.port))
 		}
 	}
 

@@ -220,6 +220,8 @@ type Records struct {
 // Record is a line of a DNS zone.
 type Record struct {
 	Record string `json:"record"`
+
+	name, host, port string // of an address record: host is the IP address, and port is empty
 }
 
 // browsers are the ways by which clients in browsers connect, as the DNS calls them, with the setting for each and where every node has it.
@@ -242,7 +244,7 @@ func (f *Feature) webRecords(domain string) (out []Record) {
 			}
 		}
 		for _, address := range all {
-			out = append(out, Record{"_xmppconnect." + jid.ASCIIDomain(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
+			out = append(out, Record{Record: "_xmppconnect." + jid.ASCIIDomain(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
 		}
 	}
 	return out
@@ -334,11 +336,14 @@ func records(domains []string, clients func(domain string) bool, nodes []cluster
 						kind = "A"
 					}
 					host = strings.ToLower(n.Name) + "." + jid.ASCIIDomain(domains[0])
-					if name := (Record{host + ". 3600 IN " + kind + " " + address.String()}); !slices.Contains(names, name) {
+					name := Record{Record: host + ". 3600 IN " + kind + " " + address.String(), name: host, host: address.String()}
+					if !slices.Contains(names, name) {
 						names = append(names, name)
 					}
 				}
-				out = append(out, Record{s.name + "._tcp." + jid.ASCIIDomain(domain) + ". 3600 IN SRV 10 10 " + port + " " + strings.TrimSuffix(host, ".") + "."})
+
+				name, host := s.name+"._tcp."+jid.ASCIIDomain(domain), strings.TrimSuffix(host, ".")
+				out = append(out, Record{name + ". 3600 IN SRV 10 10 " + port + " " + host + ".", name, strings.ToLower(host), port})
 			}
 		}
 	}

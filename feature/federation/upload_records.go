@@ -25,8 +25,8 @@ func (f *Feature) inUploadURLs(domain string) bool {
 // domain itself, which the SRV records do not make resolvable. lookup resolves a node's host name.
 func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []Record) {
 	add := func(line string) {
-		if !slices.Contains(out, Record{line}) {
-			out = append(out, Record{line})
+		if !slices.Contains(out, Record{Record: line}) {
+			out = append(out, Record{Record: line})
 		}
 	}
 	for _, n := range nodes {
