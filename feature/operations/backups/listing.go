@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -114,6 +115,16 @@ func finished(files, others []backupfile.File) []backupfile.File {
 	})
 }
 
+// markUnreachable removes the restorable range of the backups whose shared files a restore cannot open, and says why.
+func markUnreachable(dir backupstore.Directory, files []backupfile.File) (why error) {
+	for i, b := range files {
+		if err := dir.CheckSymlinks(b.Needs); err != nil && !b.Foreign {
+			files[i].Restorable, why = nil, err
+		}
+	}
+	return why
+}
+
 // local returns the backups of this node, the latest first, and those that were handed over.
 func (f *Feature) local() ([]backupfile.File, error) {
 	var writing []backupfile.File // taken first, so that it is listed whenever its retention has not run yet
@@ -122,7 +133,9 @@ func (f *Feature) local() ([]backupfile.File, error) {
 		writing = append(writing, *f.writes)
 	}
 	f.mu.Unlock()
-	files, err := f.inventory(context.Background(), f.directory())
+	dir := f.directory()
+	files, err := f.inventory(context.Background(), dir)
+	err = cmp.Or(err, markUnreachable(dir, files))
 	f.annotate(files)
 	files = append(writing, finished(files, writing)...)
 	name := f.node()

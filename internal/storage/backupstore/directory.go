@@ -72,7 +72,7 @@ func (d Directory) open(_ context.Context, name string, offset int64) (io.ReadCl
 		return nil, version{}, fault.New(fault.NotFound, "backup.open", name, name+" does not exist in "+d.Path)
 	}
 	if err != nil {
-		return nil, version{}, cmp.Or(d.checkSymlinks(name), d.failed("read", name, err))
+		return nil, version{}, cmp.Or(d.CheckSymlinks(name), d.failed("read", name, err))
 	}
 	info, err := f.Stat()
 	if err == nil {
@@ -87,7 +87,7 @@ func (d Directory) open(_ context.Context, name string, offset int64) (io.ReadCl
 
 // List implements Store.
 func (d Directory) List(_ context.Context, dir string, deep bool, fn func(Object)) error {
-	if err := d.checkSymlinks(dir); err != nil { // walk follows none below dir
+	if err := d.CheckSymlinks(dir); err != nil { // walk follows none below dir
 		return err
 	}
 	return walk(d.readDir, dir, deep, fn)

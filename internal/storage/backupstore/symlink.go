@@ -13,8 +13,8 @@ import (
 // ErrSymlink is wrapped by the error for a symbolic link that a Directory does not follow.
 var ErrSymlink = errors.New("unsupported symbolic link")
 
-// checkSymlinks fails if a name passes through a symbolic link that Get cannot follow, such as one that leaves d.Path.
-func (d Directory) checkSymlinks(name string) error {
+// CheckSymlinks fails if a name passes through a symbolic link that Get cannot follow, such as one that leaves d.Path.
+func (d Directory) CheckSymlinks(name string) error {
 	prefix := ""
 	for part := range strings.SplitSeq(name, "/") {
 		prefix = filepath.Join(prefix, part)
