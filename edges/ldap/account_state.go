@@ -2,6 +2,7 @@ package ldap
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"slices"
 	"strconv"
@@ -61,7 +62,8 @@ func (p *plan) onlyCatalogs() bool {
 // otherwise anyone could end a user's sessions.
 func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
 	a := person.Account{Exists: fact.Yes, ID: digest(idOf(e)), DNID: digest(folded(e.DN)), PasswordSet: passwordSet(e),
-		Unread: p.unreadState(e, v), UnreadID: p.unreadID(e, v), UnreadPrimary: p.unreadPrimary(e), Catalog: p.onlyCatalogs()}
+		Unread: p.unreadState(e, v), UnreadID: p.unreadID(e, v), UnreadPrimary: p.unreadPrimary(e), Catalog: p.onlyCatalogs(),
+		Builtin: isBuiltin(e)}
 	answer := func(yes bool, attributes ...string) fact.Fact {
 		if !yes && slices.ContainsFunc(attributes, func(name string) bool { return slices.Contains(a.Unread, name) }) {
 			return fact.Unknown
@@ -77,6 +79,20 @@ func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
 	expires := fileTime(value("accountExpires"))
 	a.Expired = answer(expires != 0 && expires <= time.Now().Unix(), "accountExpires")
 	return a
+}
+
+// isBuiltin reports whether an entry is Guest, krbtgt or DefaultAccount, under any name.
+func isBuiltin(e *ldap.Entry) bool {
+	const guest, defaultAccount = 501, 503
+	rid, _ := ridOf(e.GetEqualFoldRawAttributeValue("objectSid"))
+	return rid >= guest && rid <= defaultAccount
+}
+
+func ridOf(sid []byte) (rid uint32, ok bool) {
+	if len(sid) <= ridSize {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint32(sid[len(sid)-ridSize:]), true
 }
 
 func digest(id string) string {

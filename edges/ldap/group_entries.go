@@ -2,7 +2,6 @@ package ldap
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/hex"
 	"regexp"
 	"slices"
@@ -71,8 +70,8 @@ func isGroup(e *ldap.Entry) bool {
 func (p *plan) readGroup(l *link, e *ldap.Entry) (*groupEntry, error) {
 	g := &groupEntry{id: idOf(e), permanent: hasID(e), stamp: stampOf(e), partial: p.unreadPrimaryKey(e)}
 	g.name = cmp.Or(plainText(commonName(e)), g.id)
-	if sid, gid := e.GetEqualFoldRawAttributeValue("objectSid"), e.GetEqualFoldAttributeValue("gidNumber"); len(sid) > ridSize {
-		rid := binary.LittleEndian.Uint32(sid[len(sid)-ridSize:])
+	sid, gid := e.GetEqualFoldRawAttributeValue("objectSid"), e.GetEqualFoldAttributeValue("gidNumber")
+	if rid, ok := ridOf(sid); ok {
 		g.primaryKey, g.primaryFilter = string(sid), "(primaryGroupID="+strconv.FormatUint(uint64(rid), 10)+")"
 	} else if gid != "" {
 		g.primaryKey, g.primaryFilter = "gid:"+gid, "(gidNumber="+ldap.EscapeFilter(gid)+")"

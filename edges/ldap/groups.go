@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -26,7 +25,7 @@ const groupTimeouts = 10
 
 // groupCache holds what earlier synchronizations have read, so that the next one reads only changed groups.
 type groupCache struct {
-	mu      sync.Mutex // held during a synchronization
+	turn    chan struct{} // held during a synchronization
 	plan    *plan
 	began   time.Time
 	entries map[string]*memberEntry // by folded DN: the members that are not groups
@@ -76,8 +75,13 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	}
 
 	c := &d.groups
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return nil, errSlow()
+	}
+
 	if anew || c.plan != p || time.Since(c.began) > fullAfter {
 		c.reset(p)
 	}
@@ -241,8 +245,9 @@ func (r *groupReading) flatten(root *groupEntry, jidsOf func(name string) []jid.
 		if len(g.members)+len(g.names) == 0 {
 			out.Empty = append(out.Empty, g.name)
 		}
-		out.UnreadNested = out.UnreadNested || g != root && g.unread != ""
-		out.Problem = cmp.Or(out.Problem, g.unread, g.partial, r.problems[g.primaryKey])
+		unlisted := cmp.Or(g.unread, g.partial, r.problems[g.primaryKey])
+		out.Partial = out.Partial || unlisted != ""
+		out.Problem = cmp.Or(out.Problem, unlisted)
 	}
 	return out
 }

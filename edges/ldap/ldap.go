@@ -51,6 +51,8 @@ type Options struct {
 	Observe func(ctx context.Context, who jid.JID, seen person.Account)
 	// Identify returns an error if an entry whose password is correct may not be the account's; may be nil.
 	Identify func(who jid.JID, seen person.Account) error
+	// Confirm reports whether a cached successful login may stand in for a bind; nil: always.
+	Confirm func(who jid.JID) bool
 }
 
 // Directory is a company's directory as the settings describe it. While they name no server it does nothing.
@@ -78,6 +80,7 @@ func New(o Options) *Directory {
 		o.Dial = dialTCP
 	}
 	d := &Directory{o: o, places: make(chan struct{}, maxChecks), memory: newMemory(), reading: reading{places: make(chan struct{}, maxReads)}}
+	d.groups.turn = make(chan struct{}, 1)
 	d.system = o.Outside.System(d.spec())
 	return d
 }
@@ -130,7 +133,7 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 		epoch = d.o.Epoch(who)
 	}
 	tag := d.memory.tag(who, epoch, password)
-	if person, err, ok := d.memory.recall(tag); ok {
+	if person, err, ok := d.memory.recall(tag); ok && (err != nil || d.o.Confirm == nil || d.o.Confirm(who)) {
 		return person, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxTime)

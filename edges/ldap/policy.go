@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -169,9 +171,24 @@ func (d *Directory) ask(ctx context.Context, p *plan, login func(context.Context
 
 // search runs searches that logins do not depend on: a server that is too slow for them still checks passwords.
 func (d *Directory) search(ctx context.Context, p *plan, fn func(*link) error) error {
-	err := d.system.Do(outside.Optional(ctx), p.exchange(0, d.login(p), fn))
-	if ctx.Err() != nil && !answered(err) {
-		return errSlow()
+	exchange := p.exchange(0, d.login(p), fn)
+	var hung error // the first server that did not respond in time
+	err := d.system.Do(outside.Optional(ctx), func(ctx context.Context, server string) error {
+		begun := time.Now()
+		err := exchange(ctx, server)
+		if timedOut := ctx.Err() != nil || isTimeout(err); hung == nil && timedOut && !answered(err) {
+			hung = fmt.Errorf("%s timed out after %s (directory.timeout allows %s for each response)",
+				server, time.Since(begun).Round(time.Second), p.timeout)
+		}
+		return err
+	})
+	if hung != nil && outside.ClassOf(err) == outside.Temporary {
+		return &fault.Error{Code: fault.Unavailable, Op: "directory.read", Text: fault.Public(errSlow()), Err: hung}
 	}
 	return err
+}
+
+// isTimeout reports whether a server did not respond. The LDAP library has no error value for that.
+func isTimeout(err error) bool {
+	return err != nil && (os.IsTimeout(err) || strings.Contains(err.Error(), "ldap: connection timed out"))
 }

@@ -33,12 +33,13 @@ func (s DirectoryStatus) String() string {
 	return [...]string{"active", "disabled", "missing", "replaced"}[s]
 }
 
-// Directory is the state of a user's LDAP entry, as last recorded by the cluster. It applies only to users who have no
-// local password.
+// Directory is the state of a user's LDAP entry, as last recorded by the cluster. It applies only to users for whom
+// FollowsDirectory is true.
 type Directory struct {
 	Status      DirectoryStatus
 	ID          string // unique ID of the LDAP entry; empty if the entry was never read
 	PasswordSet int64  // time of the last password change in Unix seconds; 0: unknown
+	Attached    bool   // the entry governs the account although it has a local password
 }
 
 // Suspension returns why the user's LDAP entry blocks logins: "disabled", "missing" or "replaced". It returns "" if the
@@ -61,9 +62,9 @@ func (d Directory) Observe(seen Directory) Directory {
 	case d.ID != "" && seen.ID != d.ID:
 		d.Status = DirectoryReplaced
 	case seen.PasswordSet == MustChangePassword:
-		d = seen
+		d = Directory{seen.Status, seen.ID, seen.PasswordSet, d.Attached}
 	default: // keep the later password change time, because a lagging LDAP replica may report an older one
-		d = Directory{seen.Status, seen.ID, max(d.PasswordSet, seen.PasswordSet)}
+		d = Directory{seen.Status, seen.ID, max(d.PasswordSet, seen.PasswordSet), d.Attached}
 	}
 	return d
 }
@@ -93,11 +94,11 @@ func (d Directory) encode() *userpb.Directory {
 	if d == (Directory{}) {
 		return nil
 	}
-	return &userpb.Directory{Status: uint32(d.Status), Id: fsm.Text(d.ID), PasswordSet: d.PasswordSet}
+	return &userpb.Directory{Status: uint32(d.Status), Id: fsm.Text(d.ID), PasswordSet: d.PasswordSet, Attached: d.Attached}
 }
 
 func decodeDirectory(d *userpb.Directory) Directory {
-	return Directory{DirectoryStatus(d.GetStatus()), d.GetId(), d.GetPasswordSet()}
+	return Directory{DirectoryStatus(d.GetStatus()), d.GetId(), d.GetPasswordSet(), d.GetAttached()}
 }
 
 func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry, body *userpb.SetDirectory) error {
@@ -110,7 +111,7 @@ func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry, body *userpb.SetDirectory)
 	switch {
 	case !after.valid():
 		return errDirectory("user.directory", body.Name)
-	case row.Sha256 != nil || row.Sha1 != nil:
+	case (row.Sha256 != nil || row.Sha1 != nil) && !isAttached(tx, row.Directory):
 		return fault.New(fault.Stale, "user.directory", body.Name, "the user has a local password")
 	case before.Status == DirectoryActive && after.Status != DirectoryActive,
 		before.PasswordSet != 0 && after.PasswordSet != 0 && after.PasswordSet != before.PasswordSet && EndOnPassword.Get(tx, 0):

@@ -313,7 +313,8 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 		row.Generation = tx.Index()
 	}
 	setEmailOrigin(tx, row, body.EmailOrigin)
-	if tx.Version() >= SinceAccountIDs && body.Directory != nil && row.Sha256 == nil && row.Sha1 == nil {
+	passwordless := row.Sha256 == nil && row.Sha1 == nil
+	if tx.Version() >= SinceAccountIDs && body.Directory != nil && (passwordless || isAttached(tx, body.Directory)) {
 		if row.Directory = body.Directory; !decodeDirectory(row.Directory).valid() {
 			return errDirectory("user.create", body.Name)
 		}
@@ -408,9 +409,10 @@ func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry, body *userpb.Password) erro
 		return err
 	}
 	lost := lostByPassword(tx, row, body)
-	if row.Sha256, row.Sha1 = body.Sha256, body.Sha1; lost != 0 {
-		row.Directory = nil
+	if lost != 0 {
+		row.Directory = directoryAfter(tx, row, body)
 	}
+	row.Sha256, row.Sha1 = body.Sha256, body.Sha1
 	h.save(tx, body.Name, row, lost, body.Sha256.GetKeepResource())
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"strings"
 
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -103,6 +104,8 @@ type session struct {
 
 	domains      []string // the IM domains of the cluster and of the file
 	listedGroups []string // IDs of the local groups in the file, which may move between user_groups and roster_groups
+
+	holders map[string][]groups.Group // caches holdersByName
 }
 
 func (c Cluster) export(ctx context.Context, _ *operation.None) (*Export, error) {

@@ -91,6 +91,8 @@ type rights struct {
 	CreateRooms bool   `yaml:"create_rooms,omitempty"`
 }
 
+func rightsOf(g state.Group) rights { return rights{canonicalRole(string(g.Role)), g.CreatesRooms} }
+
 func (r rights) describe() string {
 	if r == (rights{}) {
 		return ""
@@ -104,11 +106,12 @@ var groupRights = section[rights]{
 		items := map[string]rights{}
 		for _, g := range state.All(s.State) {
 			if g.Role != "" || g.CreatesRooms {
-				items[uniqueName(s, g)] = rights{canonicalRole(string(g.Role)), g.CreatesRooms}
+				items[uniqueName(s, g)] = rightsOf(g)
 			}
 		}
 		return items, nil
 	},
+	flatten: keepRenamedHolders,
 	canonical: func(s *session, name *string, r *rights) error {
 		r.Role = canonicalRole(r.Role)
 		if *r == (rights{}) || r.Role != "" && !slices.Contains(roleNames[1:], r.Role) {
@@ -129,9 +132,9 @@ var groupRights = section[rights]{
 	},
 }
 
-// uniqueName returns a group's name, or its ID if other groups have that name too.
+// uniqueName returns a group's name, or its ID if the name could mean another group.
 func uniqueName(s *session, g state.Group) string {
-	if len(state.Named(s.State, g.Name)) > 1 || g.Gone {
+	if len(state.Named(s.State, g.Name)) > 1 || g.Gone || hasRenamedNamesake(s, g) {
 		return g.ID
 	}
 	return g.Name

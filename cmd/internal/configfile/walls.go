@@ -10,7 +10,6 @@ import (
 	wallfeature "muster/feature/compliance/walls"
 	"muster/feature/contacts/blocking/state"
 	groups "muster/feature/identity/groups/state"
-	"muster/internal/jid"
 )
 
 var wallGroups = section[[]string]{
@@ -75,38 +74,19 @@ type wall struct {
 	SideB  []string `yaml:"side_b"`
 	Reason string   `yaml:"reason,omitempty"`
 
-	stored state.Wall // has the names that the groups had when the wall was set
-}
-
-// asSet returns an existing wall as it was written, so that a group's rename is no difference from an unchanged file.
-func (w wall) asSet() wall {
-	var sides [2][]string
-	for i, side := range w.stored.Sides {
-		for _, p := range side {
-			sides[i] = append(sides[i], p.String())
-		}
-	}
-	return wall{SideA: sides[0], SideB: sides[1], Reason: w.Reason}
+	present [2][]string // the sides with the present names of renamed groups
 }
 
 func (w wall) describe() string {
 	if len(w.SideA)+len(w.SideB) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%q | %q reason=%q", canonicalSide(w.SideA), canonicalSide(w.SideB), w.Reason)
+	return fmt.Sprintf("%q | %q reason=%q", canonicalSide(w.present[0]), canonicalSide(w.present[1]), w.Reason)
 }
 
-// canonicalSide removes the differences in spelling that wall.set ignores.
 func canonicalSide(parties []string) (side []string) {
 	for _, party := range parties {
-		kind, name, _ := strings.Cut(party, ":")
-		kind, name = strings.ToLower(strings.TrimSpace(kind)), strings.TrimSpace(name)
-		if j, err := jid.Parse(name); kind == state.Domain && err == nil {
-			name = j.String()
-		} else if kind == state.LDAPGroup {
-			name = strings.ToLower(name)
-		}
-		side = append(side, kind+":"+name)
+		side = append(side, wallfeature.CanonicalParty(party))
 	}
 	return sortedSet(side)
 }
@@ -116,22 +96,20 @@ var walls = section[wall]{
 	read: func(ctx context.Context, s *session) (map[string]wall, error) {
 		var list wallfeature.WallList
 		err := s.Executor.Call(ctx, "wall.list", struct{}{}, &list)
-		stored := map[string]state.Wall{}
-		for _, w := range state.AllWalls(s.State) {
-			stored[w.Name] = w
-		}
-
 		items := map[string]wall{}
 		for _, w := range list.Walls {
-			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason, stored[w.Name]}
+			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason, [2][]string{w.SideA, w.SideB}}
 		}
 		return items, err
 	},
-	canonical: func(_ *session, name *string, _ *wall) error {
+	canonical: func(s *session, name *string, w *wall) error {
 		*name = strings.TrimSpace(*name)
+		for i, side := range [][]string{w.SideA, w.SideB} {
+			w.present[i] = wallfeature.PresentNames(s.State, *name, i, side)
+		}
 		return nil
 	},
-	differ: func(old, wanted wall) string { return transition(old.asSet().describe(), wanted.describe()) },
+	differ: func(old, wanted wall) string { return transition(old.describe(), wanted.describe()) },
 	put: func(ctx context.Context, s *session, name string, _, w wall) error {
 		return s.Executor.Call(wallfeature.KeepRenamed(ctx), "wall.set", wallfeature.WallInput{Name: name, SideA: w.SideA, SideB: w.SideB, Reason: w.Reason}, nil)
 	},

@@ -14,7 +14,5 @@ func accountHasData(control, messages fsm.Reader, u user.User) bool {
 		return true
 	}
 
-	_, _, archived := message.Ends(messages, u.Name)
-	external, _ := message.Moved(messages)
-	return archived || len(message.Queue(messages, u.Name)) > 0 || external.Time.After(u.Created)
+	return message.MayHaveMessagesSince(messages, u.Name, u.Created) || len(message.Queue(messages, u.Name)) > 0
 }

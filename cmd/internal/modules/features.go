@@ -143,6 +143,7 @@ func Features(release string) []router.Feature {
 	userGroups := usergroups.New(blockingstate.EachWallGroup, roomstate.EachGroup)
 	ldap := directory.New(peers, userGroups, directory.Dependents{Walls: []*fsm.Table{blockingstate.Walls, blockingstate.PeerWalls}, Push: pushstate.Services})
 	staff.UseLDAP(ldap)
+	accounts.UseLDAPWalls(ldap.PrepareImport)
 	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
 	rosters.UseImportPeers(relayed)
@@ -209,7 +210,7 @@ func Features(release string) []router.Feature {
 		logs.New(),
 		userGroups,
 		ldap,
-		cucm.New(userGroups).UsePresence(presences),
+		cucm.New(userGroups).UseLDAPWalls(ldap.PrepareAccounts).UsePresence(presences),
 		scheme.New(),
 		index,
 		staff,

@@ -167,4 +167,12 @@ func testCUCMUserGroups(t *testing.T) {
 	if len(groups.Of(p.State(), "cleo@x.test")) == 0 {
 		t.Error("the new user is outside the wall")
 	}
+
+	configure() // the group looks empty
+	p.cm.Change("add", "dirk")
+	time.Sleep(cucm.Interval(p.live))
+	p.await("an emptied group postpones the account", func() bool { return user.Exists(p.State(), "dirk@x.test") })
+	if len(groups.Of(p.State(), "dirk@x.test")) == 0 {
+		t.Error("the new user is outside the wall of an emptied group")
+	}
 }

@@ -33,6 +33,7 @@ type accountPolicy interface {
 	Provision(ctx context.Context, who jid.JID, name, email string) error
 	Observe(ctx context.Context, who jid.JID, seen person.Account)
 	Identify(who jid.JID, seen person.Account) error
+	ConfirmAccount(name string) error
 	Addressable(who jid.JID) bool
 	Follows(domain string) bool
 }
@@ -65,6 +66,9 @@ func (n *Node) openDirectory() {
 	if policy != nil {
 		o.Observe = policy.Observe
 		o.Identify = policy.Identify
+		o.Confirm = func(who jid.JID) bool { // without an account, nothing would revoke the cached login
+			return user.Exists(n.machine, who.String()) && policy.ConfirmAccount(who.String()) == nil
+		}
 	}
 	n.people = people{n, policy, ldap.New(o)}
 }

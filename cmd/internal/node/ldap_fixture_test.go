@@ -1,11 +1,13 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +34,9 @@ type bank struct {
 	mu       sync.Mutex
 	entries  map[string]ldapEntry // by the name in the DN
 	withheld []secrecy
+
+	searches atomic.Int64
+	hangs    atomic.Bool
 }
 
 const bankWall = `walls: {deal: {side_a: ["group:trading"], side_b: ["ldap:research"], reason: %s}}`
@@ -87,6 +92,11 @@ func (b *bank) withhold(all ...secrecy) {
 }
 
 func (b *bank) search(request *ber.Packet) (map[string]ldapEntry, int) {
+	b.searches.Add(1)
+	if b.hangs.Load() {
+		<-b.t.Context().Done()
+	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	base, unlimited := request.Children[0].Value, request.Children[3].Value == int64(0)
@@ -150,6 +160,17 @@ func (b *bank) apply(file string) {
 func (b *bank) account(name string) user.User {
 	u, _ := user.Get(b.State(), name+"@x.test")
 	return u
+}
+
+func (b *bank) logIn(name string) error {
+	return b.people.Check(b.t.Context(), jid.MustParse(name+"@x.test"), labPassword)
+}
+
+// logInDisabled is logIn with the answer that Active Directory gives to the bind of a disabled user.
+func (b *bank) logInDisabled(name string) error {
+	b.bindError.Store(&ldap.Error{ResultCode: ldap.LDAPResultInvalidCredentials, Err: errors.New("error, data 533, v1")})
+	defer b.bindError.Store(nil)
+	return b.logIn(name)
 }
 
 func (b *bank) walled(name string) bool {

@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/configfile"
 	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/directory"
 	groupstate "muster/feature/identity/groups/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -68,6 +70,9 @@ func testLDAPWithholdsAtRandom(t *testing.T) {
 		_ = b.synchronize() // the alarms report a failure
 		time.Sleep(5 * time.Second)
 
+		if b.logInDisabled("nina") == nil { // a new account has no other credential
+			t.Fatalf("without %v, nina logs in", withheld)
+		}
 		for _, name := range []string{"dora", "eve", "nina"} {
 			if b.account(name).Active() {
 				t.Fatalf("without %v, %s has access", withheld, name)
@@ -160,57 +165,77 @@ func testRestrictedLDAPAccount(t *testing.T) {
 		}
 	})
 
-	nodetest.Step(t, "an unknown state is shown as unknown", func() {
+	nodetest.Step(t, "a new user with an unknown state can use single sign-on", func() {
 		b.withhold(secrecy{"una", "userAccountControl"})
 		b.addUser("una")
-		preview := b.do("directory.preview", &directory.PreviewRequest{}).(*directory.Preview)
-		status := b.do("directory.sync-users", &directory.PollRequest{}).(*directory.UserStatus)
-		if !strings.Contains(preview.Text, "suspend: 1") || !strings.Contains(status.Problem, "start suspended") {
-			t.Errorf("%+v, %+v", preview, status)
+		b.check(b.synchronize())
+		b.check(part[ldapStatus](b.Node).ConfirmAccount("una@x.test"))
+		if !b.account("una").Active() {
+			t.Errorf("%+v", b.account("una"))
 		}
+	})
 
+	nodetest.Step(t, "an unknown state is shown beside the stored one", func() {
+		_ = b.logInDisabled("una") // it suspends her
 		list := b.do("directory.suspended", &operation.None{}).(*directory.SuspendedList)
-		if !slices.Contains(list.Suspended, directory.Suspended{User: "una@x.test", Status: "unknown"}) {
+		if !slices.Contains(list.Suspended, directory.Suspended{User: "una@x.test", Status: "disabled", Unreadable: true}) {
 			t.Errorf("%+v", list)
 		}
 	})
 
-	nodetest.Step(t, "an administrator creates no account outside its wall", func() {
-		create := map[string]any{"body": []any{map[string]any{"jid": "max@x.test", "directory": true}}}
-		b.withhold(secrecy{"desk", laterRange})
-		b.addUser("max")
-		b.change("desk", "member", bankDNs("tara", "tim", "max"))
-		b.check(b.call("user.create", create))
-		if b.account("max").Active() {
-			t.Error("created while the group is unreadable")
-		}
-
-		b.withhold()
-		b.check(b.call("user.create", create))
-		if !b.account("max").Active() || !b.walled("max") {
-			t.Errorf("%+v, behind the wall: %v", b.account("max"), b.walled("max"))
+	nodetest.Step(t, "built-in and disabled accounts raise no alarm", func() {
+		b.withhold(secrecy{"una", "userAccountControl"}, secrecy{"krbtgt", "userAccountControl"})
+		b.addUser("krbtgt")
+		b.change("krbtgt", "objectSid", "sid-\xf6\x01\x00\x00")
+		b.commit(user.UpdateEntry("una@x.test", user.Update{IM: new(false)}))
+		b.check(b.synchronize())
+		if report := b.do("directory.poll", &directory.PollRequest{}).(*directory.AccountReport); report.Problem != "" {
+			t.Error(report.Problem)
 		}
 	})
 
-	nodetest.Step(t, "no account starts outside its wall", func() {
-		b.set("directory.make_accounts", "true")
-		b.addUser("nina")
-		login := func() error { return b.people.Check(t.Context(), jid.MustParse("nina@x.test"), labPassword) }
-		for _, part := range []secrecy{{"trading", laterPages}, {"trading", laterRange}, {"desk", laterRange}, {"desk", "member"}} {
-			b.withhold(part)
-			b.change("desk", "member", bankDNs("tara", "tim", "nina"))
-			if b.synchronize() == nil || login() == nil || b.account("nina").Active() {
-				t.Errorf("an account is created without %s", part)
-			}
-		}
-
-		b.withhold()
-		b.check(login())
-		time.Sleep(time.Second)
-		if !b.walled("nina") {
-			t.Error("the new account is outside the wall")
+	nodetest.Step(t, "a hung poll names the server and the timeout", func() {
+		b.hangs.Store(true)
+		text := fault.Public(b.call("directory.poll", nil))
+		if !strings.Contains(text, "ldaps://") || !strings.Contains(text, "directory.timeout") {
+			t.Error(text)
 		}
 	})
+}
+
+func TestLDAPLoginsWithoutPolling(t *testing.T) { nodetest.Run(t, testLDAPLoginsWithoutPolling) }
+
+func testLDAPLoginsWithoutPolling(t *testing.T) {
+	b := newBank(t)
+	b.set("directory.accounts_interval", "0s")
+	b.set("directory.make_accounts", "true")
+	b.addUser("nina")
+	for _, name := range []string{"tara", "tim", "dora", "paul", "nina"} { // the node caches these logins
+		b.check(b.logIn(name))
+	}
+
+	b.change("theo", "objectGUID", "successor of theo")
+	b.change("tara", "objectGUID", "successor of tara")
+	b.withhold(secrecy{"tim", "objectGUID"}, secrecy{"nina", wholeEntry})
+	b.commit(user.EraseEntry("nina@x.test"))
+	for _, name := range []string{"theo", "tara", "tim", "nina"} {
+		if b.logIn(name) == nil {
+			t.Errorf("%s logs in", name)
+		}
+	}
+	b.change("dora", "userAccountControl", "514")
+	if b.logInDisabled("dora") == nil {
+		t.Error("the disabled user logs in")
+	}
+
+	b.hangs.Store(true)
+	b.check(b.logIn("paul"))
+	b.hangs.Store(false)
+
+	time.Sleep(6 * time.Minute)
+	if !strings.Contains(b.directoryAlarms(), "directory-replaced") {
+		t.Errorf("alarms: %s", b.directoryAlarms())
+	}
 }
 
 func TestUnreadableIDs(t *testing.T) { nodetest.Run(t, testUnreadableIDs) }
@@ -310,9 +335,20 @@ func TestConfigurationFileFollowsRenamedGroup(t *testing.T) {
 
 func testConfigurationFileFollowsRenamedGroup(t *testing.T) {
 	b := newBank(t)
+	exportIsCurrent := func() {
+		var export configfile.Export
+		var diff struct{ Changes []any }
+		ctx := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
+		b.check(b.router.Executor().Call(ctx, "config.export", nil, &export))
+		b.check(b.router.Executor().Call(ctx, "config.diff", map[string]any{"body": export}, &diff))
+		if len(diff.Changes) > 0 {
+			t.Errorf("a fresh export differs: %v", diff.Changes)
+		}
+	}
+
 	b.addGroup("other", 4, "eve")
 	for _, names := range [][2]string{{"trading", "markets"}, {"markets", "dealers"}} {
-		file := strings.Replace(bankWall, "trading", names[0], 1)
+		file := strings.Replace(bankWall, "trading", names[0], 1) + "\ngroup_rights: {" + names[0] + ": {role: auditor}}"
 		b.apply(fmt.Sprintf(file, "first"))
 		b.change("trading", "cn", names[1])
 		b.change("other", "cn", names[0])
@@ -323,11 +359,21 @@ func testConfigurationFileFollowsRenamedGroup(t *testing.T) {
 			if !b.walled("theo") || b.walled("eve") {
 				t.Errorf("renamed to %s, with the %s reason: the wall has moved", names[1], reason)
 			}
+			if other, _ := groupstate.Get(b.State(), hex.EncodeToString([]byte("other"))); other.Role != "" {
+				t.Errorf("renamed to %s: the role has moved", names[1])
+			}
 		}
+		exportIsCurrent()
 	}
 
 	b.apply(`walls: {deal: {side_a: ["group:dealers", "group:markets"], side_b: ["ldap:research"]}}`)
 	if !b.walled("theo") || !b.walled("eve") {
 		t.Error("the wall lacks one of the two groups")
 	}
+
+	b.apply(`group_rights: {dealers: {role: auditor}, markets: {role: reader}}`)
+	if other, _ := groupstate.Get(b.State(), hex.EncodeToString([]byte("other"))); other.Role != operation.Reader {
+		t.Errorf("the group that took the name: %+v", other)
+	}
+	exportIsCurrent()
 }

@@ -123,7 +123,7 @@ func (n *Node) Operator() *operate.Operator {
 		Router: n.router, Presence: n.hot, Runner: served{n.runner, n}, Alarms: n.alarms, Certificates: n.shownCertificates, Reload: n.ReloadCertificates,
 		Run: n.run, Certs: n.certs, Figures: n.askAboutFigures, Seal: vault{n}.Seal,
 		NewToken: n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
-		Aliases: part[names.Index](n), PeerRosters: part[operate.PeerRosters](n), LDAPWalls: part[operate.LDAPWalls](n),
+		Aliases: part[names.Index](n), PeerRosters: part[operate.PeerRosters](n), LDAPAccounts: part[operate.LDAPAccounts](n),
 		Trace: n.traceMessages, Logger: n.logger, EndSessions: n.endSessions, ClientNames: clientNamer{n}.ClientNames,
 		Open:           vault{n}.Open,
 		ServedDomains:  n.servedDomains,

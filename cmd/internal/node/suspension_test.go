@@ -31,9 +31,11 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 	reset := func(token string) int {
 		return l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", token, "Content-Type", "application/json").StatusCode
 	}
-	if status := reset("Bearer desk"); status != nethttp.StatusForbidden || l.user().HasPassword() {
-		t.Errorf("help desk detaches an active account: status %d", status)
+	if status := reset("Bearer desk"); status != nethttp.StatusOK || !l.user().HasPassword() {
+		t.Errorf("help desk, for an active account: status %d", status)
 	}
+	l.expect("the password from help desk", l.plainLogin("lea", "local password"), "<success")
+	l.setPassword("her own password")
 	l.ldap.Store("userAccountControl", "514")
 	l.await("the user is not suspended", func() bool { return !l.user().Active() })
 
@@ -49,7 +51,7 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 	if status := reset("Bearer desk"); status != nethttp.StatusForbidden || l.user().Active() {
 		t.Errorf("help desk: status %d, active %v", status, l.user().Active())
 	}
-	if status := reset(l.tokenOf("bob@x.test", "admin")); status != nethttp.StatusOK || !l.user().Active() {
+	if status := reset(l.tokenOf("bob@x.test", "admin")); status != nethttp.StatusOK || !l.user().Active() || l.user().FollowsDirectory() {
 		t.Errorf("administrator: status %d, active %v", status, l.user().Active())
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/operation"
+	"muster/log"
 )
 
 func membersOf(jids ...jid.JID) (all []person.Member) {
@@ -127,6 +128,33 @@ func TestWallSurvivesHeldRemovals(t *testing.T) {
 			w.change("x", false, append(broken, research)...)
 			w.wantWall("theo tara tim", "None was removed")
 
+			w.change("x", false, append(others, ldapGroup("trading", "theo"))...)
+			w.wantWall("theo tara tim", "have not returned")
+		})
+	}
+}
+
+// TestDoubtOutlivesOtherProblems: an emptied group is refused before it is half refilled. Version 7 stores no cause.
+func TestDoubtOutlivesOtherProblems(t *testing.T) {
+	for _, version := range []log.ClusterVersion{state.Since, state.SinceDoubts} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newClusterAt(t, version, 1)
+			defer w.close()
+			for _, name := range []string{"theo", "tara", "tim", "rita"} {
+				w.addUser(name, false)
+			}
+			research := ldapGroup("research", "rita")
+			others := []person.Group{research}
+			for i := range 8 { // their loss holds all removals
+				others = append(others, ldapGroup(fmt.Sprint("team", i), "theo", "tara", "tim"))
+			}
+			w.change("x", false, append(others, ldapGroup("trading", "theo", "tara", "tim"))...)
+			w.do("wall.set", []string{"name=deal", "side_a=group:trading", "side_b=ldap:research"})
+
+			refused := ldapGroup("trading")
+			refused.Unread, refused.Problem = true, "access denied"
+			w.change("x", false, research, ldapGroup("trading"))
+			w.change("x", false, research, refused)
 			w.change("x", false, append(others, ldapGroup("trading", "theo"))...)
 			w.wantWall("theo tara tim", "have not returned")
 		})

@@ -94,6 +94,7 @@ type User struct {
 	Sessions        []Session `json:"sessions,omitempty"`
 	Password        bool      `json:"password"`                   // has one here
 	Directory       bool      `json:"directory"`                  // has none here, and so that of the company's directory
+	Attached        bool      `json:"attached,omitempty"`         // the LDAP entry governs the account despite its local password
 	Suspended       string    `json:"suspended,omitempty"`        // status of the LDAP entry: disabled, missing or replaced
 	EmailUnverified bool      `json:"email_unverified,omitempty"` // the email address is not a login name: help desk set it, or LDAP withdrew it
 	Bot             bool      `json:"bot,omitempty"`              // a bot account, which cannot log in

@@ -159,7 +159,7 @@ func (f *Feature) parties(ctx context.Context, text string) (all []state.Party, 
 func (f *Feature) setWall(ctx context.Context, in *WallInput) (*WallInfo, error) {
 	w := state.Wall{Name: strings.TrimSpace(in.Name), Reason: in.Reason}
 	for i, side := range [][]string{in.SideA, in.SideB} {
-		renamed := f.renamedParties(ctx, w.Name, i, side)
+		renamed := f.keptParties(ctx, w.Name, i, side)
 		for _, text := range side {
 			if kept := renamed[partyKey(text)]; kept != nil {
 				w.Sides[i] = append(w.Sides[i], kept...)

@@ -49,7 +49,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 var (
 	alarmWall = monitor.DeclareAlarm("wall-incomplete", monitor.Warning,
-		"A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but new ones may be missing.",
+		"A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but users who have joined since may be missing. New accounts are presumed to be members of a group that cannot be listed.",
 		"Find the cause with `muster wall status`, and repair the group or change the wall with `muster wall set`.")
 	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s. See muster wall status for all affected groups")
 	textNoGroup   = phrase.New("wall.no-group", "the group does not exist")
@@ -60,6 +60,8 @@ var (
 type side struct {
 	wall  int   // index in walls.all
 	which uint8 // bit set: 1 is side A, 2 side B
+
+	presumed bool // only presumed memberships give the position, so that of the domain counts too
 }
 
 // wall is a wall of this cluster or of a peer.
@@ -100,6 +102,7 @@ type walls struct {
 func join(sides []side, s side) []side {
 	if n := len(sides) - 1; n >= 0 && sides[n].wall == s.wall {
 		sides[n].which |= s.which
+		sides[n].presumed = sides[n].presumed && s.presumed
 		return sides
 	}
 	return append(sides, s)
@@ -112,10 +115,10 @@ func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
 	if len(w.all) == 0 {
 		return nil
 	}
-	reported, known := reportedMembers(r), map[string][]jid.JID{}
+	reported, known := reportedMembers(r), map[string][]member{}
 	for n, wall := range w.all {
 		for i, parties := range wall.Sides {
-			s, empty := side{n, 1 << i}, true
+			s, empty := side{wall: n, which: 1 << i}, true
 			for _, p := range parties {
 				if p.Kind == state.Domain {
 					w.domains[p.Name], empty = join(w.domains[p.Name], s), false
@@ -125,8 +128,9 @@ func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
 				if _, ok := known[key]; !ok {
 					known[key] = meshMembers(r, reported, &wall, p)
 				}
-				for _, j := range known[key] {
-					w.users[j], empty = join(w.users[j], s), false
+				for _, m := range known[key] {
+					w.users[m.who] = join(w.users[m.who], side{n, s.which, m.presumed})
+					empty = false
 				}
 				w.groups[p.GroupID()] = true
 				w.checkGroup(r, &wall, p)
@@ -144,14 +148,22 @@ func isLocalParty(w *wall, p state.Party) bool {
 	return p.Kind == state.LDAPGroup || p.Kind == state.LocalGroup && w.peerID == ""
 }
 
+// member is a user in a party.
+type member struct {
+	who      jid.JID
+	presumed bool
+}
+
 // meshMembers returns the members of a party on this cluster and on its peers.
-func meshMembers(r fsm.Reader, reported map[group][]string, w *wall, p state.Party) (all []jid.JID) {
-	members := slices.Clip(reported[groupOf(w.peerID, p.Key())])
-	if isLocalParty(w, p) {
-		members = append(members, groups.JIDs(r, p.GroupID())...)
+func meshMembers(r fsm.Reader, reported map[group][]string, w *wall, p state.Party) (all []member) {
+	for _, text := range reported[groupOf(w.peerID, p.Key())] {
+		all = append(all, member{who: jid.MustParse(text)})
 	}
-	for _, text := range members {
-		all = append(all, jid.MustParse(text))
+	if isLocalParty(w, p) {
+		groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
+			all = append(all, member{jid.MustParse(m.JID), m.Presumed()})
+			return true
+		})
 	}
 	return all
 }
@@ -209,7 +221,7 @@ func (w *walls) withDomains(sides []side, j jid.JID) []side {
 			if w.all[s.wall].peerID != "" && (domain != j.Domain || j.Local == "") && w.peerDomain(domain) {
 				continue
 			}
-			if !slices.ContainsFunc(sides, func(have side) bool { return have.wall == s.wall }) {
+			if !slices.ContainsFunc(sides, func(have side) bool { return have.wall == s.wall && !have.presumed }) {
 				sides = append(sides, s)
 			}
 		}
@@ -257,7 +269,7 @@ func (w *walls) SeparatesDeleted(j, deleted jid.JID, groups []string) bool {
 				case !isLocalParty(wall, p): // a peer does not report who was in its wall groups
 					return true
 				case slices.Contains(groups, p.GroupID()):
-					former = join(former, side{at.wall, 1 << i})
+					former = join(former, side{wall: at.wall, which: 1 << i})
 				}
 			}
 		}

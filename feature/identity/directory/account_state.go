@@ -68,6 +68,10 @@ func describeUnknown(names []jid.JID, users map[jid.JID]user.User, states map[ji
 	refused := false
 	attributes := map[string]bool{}
 	for _, who := range names {
+		if !users[who].IM { // the entry cannot give this user access
+			continue
+		}
+
 		a := states[who]
 		if unidentified(users[who].Directory, a, byName) {
 			a.Unread = append(slices.Clip(a.Unread), a.UnreadID)

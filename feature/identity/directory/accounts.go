@@ -72,6 +72,8 @@ type AccountReport struct {
 type Suspended struct {
 	User   string `json:"user"`
 	Status string `json:"status"`
+
+	Unreadable bool `json:"unreadable,omitempty"` // LDAP does not reveal whether the entry is still disabled
 }
 
 func (f *Feature) recordsAccounts() bool {
@@ -148,7 +150,7 @@ func (f *Feature) syncFirst() bool {
 	return false
 }
 
-// poll reads the LDAP entries of the selected users without a local password and records the changes. If unusually many entries
+// poll reads the LDAP entries of the selected users and records the changes. If unusually many entries
 // are missing, which suggests a wrong search base or lost permissions, those users keep their access unless confirmed.
 // If users have lost their entry and postpone, which may be nil, returns true, they are left alone and the report is nil.
 func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, postpone func() bool) (*AccountReport, error) {
@@ -159,7 +161,7 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 	var names []jid.JID
 	users := map[jid.JID]user.User{}
 	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		if who, err := jid.Parse(u.Name); err == nil && !u.HasPassword() && scope(who, u) && slices.Contains(domains, who.Domain) && !scheme.IsPlanned(f.router.State(), u.Name) {
+		if who, err := jid.Parse(u.Name); err == nil && u.FollowsDirectory() && scope(who, u) && slices.Contains(domains, who.Domain) && !scheme.IsPlanned(f.router.State(), u.Name) {
 			names, users[who] = append(names, who), u
 		}
 		return true
@@ -189,7 +191,7 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 
 	f.announceIDs(ctx, users, states) // after replaced entries are recorded
 	problem := describeUnknown(names, users, states, f.router.Live().Bool(setMatchByName))
-	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: f.suspended(states)}, nil
+	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: markUnreadable(f.suspended(), states)}, nil
 }
 
 func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {
@@ -227,23 +229,22 @@ func accountChanges(users map[jid.JID]user.User, states map[jid.JID]person.Accou
 	return c
 }
 
-// statusUnknown is shown for a user who is stored as disabled, while LDAP does not reveal whether that is so.
-const statusUnknown = "unknown"
-
-func (f *Feature) suspended(states map[jid.JID]person.Account) []Suspended {
+func (f *Feature) suspended() []Suspended {
 	all := []Suspended{}
 	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		status := u.Directory.Suspension()
-		if u.Directory.Status == user.DirectoryDisabled {
-			if a := states[jid.MustParse(u.Name)]; a.Exists == fact.Yes && a.Blocked() == fact.Unknown {
-				status = statusUnknown
-			}
-		}
-		if status != "" {
-			all = append(all, Suspended{u.Name, status})
+		if status := u.Directory.Suspension(); status != "" {
+			all = append(all, Suspended{User: u.Name, Status: status})
 		}
 		return true
 	})
+	return all
+}
+
+func markUnreadable(all []Suspended, states map[jid.JID]person.Account) []Suspended {
+	for i, s := range all {
+		a := states[jid.MustParse(s.User)]
+		all[i].Unreadable = a.Exists == fact.Yes && a.Blocked() == fact.Unknown
+	}
 	return all
 }
 
@@ -253,8 +254,7 @@ func (f *Feature) Observe(ctx context.Context, who jid.JID, seen person.Account)
 	u, ok := user.Get(f.router.State(), who.String())
 	next := nextState(u.Directory, seen, f.router.Live().Bool(setMatchByName))
 	f.confirmed.byUser.Delete(who.String())
-	unalarmed := u.Active() && next.Status == user.DirectoryReplaced && f.router.Live().Duration(setAccountsInterval) == 0 // only a poll raises directory-replaced
-	if !ok || u.HasPassword() || next == u.Directory || !f.recordsAccounts() || unalarmed {
+	if !ok || !u.FollowsDirectory() || next == u.Directory || !f.recordsAccounts() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"}), observeTimeout)
@@ -350,7 +350,7 @@ type SuspendedList struct {
 }
 
 func (f *Feature) listSuspended(ctx context.Context, _ *operation.None) (*SuspendedList, error) {
-	stored := f.suspended(nil)
+	stored := f.suspended()
 	var disabled []jid.JID
 	for _, s := range stored {
 		if who, u, ok := f.ldapUser(s.User); ok && u.Directory.Status == user.DirectoryDisabled && f.accounts.Polls(who.Domain) {
@@ -365,7 +365,7 @@ func (f *Feature) listSuspended(ctx context.Context, _ *operation.None) (*Suspen
 	defer cancel()
 	slices.SortStableFunc(disabled, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
 	states, _ := f.accounts.Accounts(ctx, disabled) // during an outage, the stored status is listed
-	return &SuspendedList{f.suspended(states)}, nil
+	return &SuspendedList{markUnreadable(stored, states)}, nil
 }
 
 // Account is the input of directory.accept.
@@ -391,7 +391,7 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 	if u.Directory.Status != user.DirectoryReplaced {
 		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "there is nothing to accept, because the user's LDAP entry was not replaced; see muster ldap suspended")
 	}
-	if err := f.router.Propose(ctx, user.DirectoryEntry(u, user.Directory{})); err != nil {
+	if err := f.router.Propose(ctx, user.DirectoryEntry(u, user.Directory{Attached: u.Directory.Attached})); err != nil {
 		return nil, err
 	}
 	return &Done{"The account now belongs to the new LDAP entry."}, nil

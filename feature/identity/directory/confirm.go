@@ -7,6 +7,7 @@ import (
 
 	"muster/auth"
 	scheme "muster/feature/identity/scheme/state"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -44,14 +45,14 @@ func (c *confirmations) forgetAdmitted() {
 	}
 }
 
-// ldapUser returns the account of a user who authenticates against LDAP.
+// ldapUser returns the account of a user whose access depends on an LDAP entry.
 func (f *Feature) ldapUser(name string) (who jid.JID, u user.User, ok bool) {
 	who, err := jid.Parse(name)
 	if err != nil || f.accounts == nil || !f.accounts.Serves(who.Domain) {
 		return who, u, false
 	}
 	u, ok = user.Get(f.router.State(), name)
-	return who, u, ok && !u.HasPassword()
+	return who, u, ok && u.FollowsDirectory()
 }
 
 // Unconfirmable implements auth.LDAPStatus.
@@ -79,6 +80,8 @@ func (f *Feature) ConfirmAccount(name string) error {
 	next := confirmation{until: time.Now().Add(confirmedFor)}
 	seen, err := f.readAccount(who)
 	switch doubt := f.Identify(who, seen); {
+	case polled && fault.Is(doubt, fault.Forbidden): // the poll records it, unless it finds a rename
+		next = confirmation{doubt, time.Now().Add(confirmRetry)}
 	case doubt != nil:
 		f.Observe(context.Background(), who, seen)
 		next = confirmation{doubt, time.Now().Add(confirmRetry)}
@@ -86,9 +89,6 @@ func (f *Feature) ConfirmAccount(name string) error {
 		f.router.Logger().Warn("directory_failed", "account", name, "error", err)
 		next = confirmation{last.refusal, time.Now().Add(confirmRetry)}
 	case polled: // the poll decides everything else
-		if nextState(u.Directory, seen, f.router.Live().Bool(setMatchByName)).Status == user.DirectoryReplaced {
-			next.refusal = fault.New(fault.Forbidden, "directory.confirm", name, "the account belongs to another LDAP entry: ask your administrator")
-		}
 	case seen.Exists == fact.Yes:
 		f.Observe(context.Background(), who, seen)
 		if seen.Blocked() == fact.Unknown && fault.Is(last.refusal, fault.Forbidden) {
@@ -118,4 +118,17 @@ func (f *Feature) readAccount(who jid.JID) (person.Account, error) {
 		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name, or the name is not readable; diagnose with muster test ldap")
 	}
 	return seen, err
+}
+
+// PrepareLocalPassword reports whether a user's LDAP entry can govern the account once its logins involve no bind. It
+// records the entry's ID, without which a deletion of the entry would go unnoticed.
+func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
+	if !cluster.AtLeast(f.router.State(), user.SinceAttached) || f.bindOnly(who.Domain) {
+		return false
+	}
+
+	if u, _ := user.Get(f.router.State(), who.String()); u.Directory.ID == "" {
+		f.RecordEntryID(context.Background(), who)
+	}
+	return true
 }

@@ -24,7 +24,8 @@ type pollScope func(who jid.JID, u user.User) bool
 
 func allUsers(jid.JID, user.User) bool { return true }
 
-// scheduledScope selects the users of a scheduled poll. It includes suspended users, so that they are reactivated.
+// scheduledScope selects the users of a scheduled poll. It includes suspended users, so that they are reactivated,
+// and those whose logins do not involve LDAP because of a local password.
 func (f *Feature) scheduledScope(ctx context.Context) pollScope {
 	if f.router.Live().Duration(setAccountsInterval) > 0 {
 		return allUsers
@@ -41,7 +42,7 @@ func (f *Feature) scheduledScope(ctx context.Context) pollScope {
 		connected[fsm.SplitKey(key)[0]] = true
 	}
 	return func(who jid.JID, u user.User) bool {
-		return connected[u.Name] || f.router.PresenceStore().Online(who) || u.Directory.Status != user.DirectoryActive
+		return connected[u.Name] || f.router.PresenceStore().Online(who) || u.Directory.Status != user.DirectoryActive || u.HasPassword()
 	}
 }
 

@@ -174,6 +174,7 @@ func (f *Feature) isReader(yes bool) {
 
 // read makes the stored groups equal to those in LDAP; with synchronization off, there are none.
 func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
+	began := f.router.State().Index()
 	var reported []person.Group
 	if on {
 		f.reading.set(func(p *Progress) { p.State, p.People, p.Groups = reads, 0, 0 })
@@ -189,6 +190,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 		}
 	}
 	plan := f.userGroups.Compare(f.router.State(), state.LDAP, reported, agreed)
+	plan.SpareNewcomers(f.router.State(), began)
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
 	err := plan.Write(ctx, f.router, "muster ldap sync-groups --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 
 const callIDsWithheld = "directory.ids-withheld"
 
-// Identify fails with Unavailable if the entry that a login has read cannot be compared with the account's stored ID.
+// Identify fails with Unavailable if the entry that a login has read cannot be compared with the account's stored ID,
+// and with Forbidden if it is another entry. That does not depend on Observe, which needs a quorum.
 func (f *Feature) Identify(who jid.JID, seen person.Account) error {
 	u, _ := user.Get(f.router.State(), who.String())
 	byName := f.router.Live().Bool(setMatchByName)
@@ -25,6 +26,9 @@ func (f *Feature) Identify(who jid.JID, seen person.Account) error {
 	if unidentified(u.Directory, seen, byName) || unread && u.Directory.ID != "" && !byName {
 		return fault.New(fault.Unavailable, "directory.identify", who.String(),
 			"the ID of your LDAP entry cannot be read, so you cannot log in now: try again later or ask your administrator")
+	}
+	if nextState(u.Directory, seen, byName).Status == user.DirectoryReplaced {
+		return fault.New(fault.Forbidden, "directory.identify", who.String(), "the account belongs to another LDAP entry: ask your administrator")
 	}
 	return nil
 }

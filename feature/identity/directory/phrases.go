@@ -48,9 +48,8 @@ var (
 // Messages about what LDAP does not reveal.
 var (
 	textUnknownAmbiguous  = phrase.New("alarm.directory-unreadable.ambiguous", "several LDAP entries have the same user name (affected users: %d, such as %s). These users keep their last known state; narrow directory.base or directory.filter")
-	textUnknownAttributes = phrase.New("alarm.directory-unreadable.attributes", "LDAP does not return %s (affected users: %d, such as %s). These users keep their last known state, so a leaver may stay logged in, and new accounts that may be disabled start suspended. Let directory.bind_dn read these attributes")
+	textUnknownAttributes = phrase.New("alarm.directory-unreadable.attributes", "LDAP does not return %s (affected users: %d, such as %s). These users keep their last known state, so a leaver may stay logged in. Let directory.bind_dn read these attributes, or disable unused accounts with muster user disable")
 	textUnknownIdentity   = phrase.New("alarm.directory-unreadable.identity", "LDAP does not return %s (affected users: %d, such as %s). Users whose entry cannot be identified cannot log in, and a leaver may stay logged in. Let directory.bind_dn read these attributes")
-	textUnknownCreated    = phrase.New("directory.unknown-created", "New accounts that start suspended, because LDAP does not reveal whether they are disabled: %d. A password login activates each. Find the unreadable attributes with muster test ldap")
 	textUnknownCatalog    = phrase.New("alarm.directory-unreadable.catalog", "LDAP does not return %s (affected users: %d, such as %s). These users keep their last known state, so a leaver may stay logged in. Let directory.bind_dn read these attributes, and replicate them to the global catalog if you use one")
 	textUnknownID         = phrase.New("directory.unknown-id", "LDAP does not return %s, so the entry cannot be matched to an account: let directory.bind_dn read it")
 	textUnknownPolled     = phrase.New("directory.unknown-polled", "Some account states are unknown.")

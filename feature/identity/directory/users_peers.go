@@ -89,7 +89,7 @@ func (f *Feature) dropPeerUsers(ctx context.Context, pl *userPlan) error {
 // RecordEntryID links an account that arrives from a peer to its LDAP entry, so that a rename right after the move is
 // recognized. The source's ID is not used, because it may come from another directory. A failure is left to the next poll.
 func (f *Feature) RecordEntryID(ctx context.Context, who jid.JID) {
-	if u, ok := user.Get(f.router.State(), who.String()); !ok || u.HasPassword() || !f.recordsAccounts() || !f.accounts.Polls(who.Domain) {
+	if u, ok := user.Get(f.router.State(), who.String()); !ok || !u.FollowsDirectory() || !f.recordsAccounts() || !f.accounts.Polls(who.Domain) {
 		return
 	}
 	lookup, cancel := context.WithTimeout(ctx, observeTimeout)

@@ -65,7 +65,7 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 		if u.Directory.ID == "" || byName {
 			e = pl.byJID[name]
 		}
-		if e == nil || u.HasPassword() {
+		if e == nil || !u.FollowsDirectory() {
 			continue
 		}
 		hasAccount[e] = true
@@ -76,7 +76,7 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 	pl.dropBlockedRenames(r)
 	pl.lostIDs = pl.mostlyUnidentified(byName)
 	for i := range entries {
-		if e := &entries[i]; !hasAccount[e] && e.Blocked() != fact.Yes {
+		if e := &entries[i]; !hasAccount[e] && getsAccount(e) {
 			pl.create(r, e, domain)
 		}
 	}
@@ -168,7 +168,7 @@ func (pl *userPlan) create(r fsm.Reader, e *person.Entry, domain string) {
 	name, ok := pl.chooseJID(e, domain)
 	switch holder, taken := pl.accounts[name]; {
 	case !ok:
-	case taken && holder.HasPassword():
+	case taken && !holder.FollowsDirectory():
 		pl.skip(name, textUsersLocalPassword.Text())
 	case e.UnreadID != "" && (pl.lostIDs || taken && pl.targets[name] == ""):
 		pl.skip(name, textUnknownID.Text(e.UnreadID))
@@ -176,27 +176,14 @@ func (pl *userPlan) create(r fsm.Reader, e *person.Entry, domain string) {
 		pl.skip(name, textUsersOtherEntry.Text())
 	default:
 		pl.creations = append(pl.creations, user.User{Name: name, IM: true, Presence: true, DisplayName: fit(e.Name, user.MaxDisplayName),
-			Email: fit(e.Email, user.MaxEmail), EmailOrigin: user.EmailListed, Directory: firstState(e)})
+			Email: fit(e.Email, user.MaxEmail), EmailOrigin: user.EmailListed, Directory: user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}})
 	}
 }
 
-// firstState returns the state of a new account. One that may be disabled is suspended until LDAP reveals its state or
-// accepts its password. An unknown expiry alone does not suspend it, because that applies to all users of a global catalog.
-func firstState(e *person.Entry) user.Directory {
-	d := user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}
-	if e.Disabled != fact.No {
-		d.Status = user.DirectoryDisabled
-	}
-	return d
-}
-
-func countSuspended(users []user.User) (n int) {
-	for _, u := range users {
-		if u.Directory.Status != user.DirectoryActive {
-			n++
-		}
-	}
-	return n
+// getsAccount reports whether an entry is given an account. An unknown state does not prevent it: a new account has no
+// credentials, so LDAP or the identity provider decides on its first login.
+func getsAccount(e *person.Entry) bool {
+	return e.Blocked() != fact.Yes && (!e.Builtin || e.Disabled == fact.No)
 }
 
 // mostlyUnidentified tells a site that has lost access to the entry IDs from one whose accounts were always matched by DN.

@@ -64,12 +64,6 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 	}
 	for _, u := range pl.creations {
 		add(actionCreate, u.Name, u.DisplayName+" "+u.Email)
-		if u.Directory.Status != user.DirectoryActive {
-			add(actionSuspend, u.Name, statusUnknown)
-		}
-	}
-	if suspended := countSuspended(pl.creations); suspended > 0 {
-		out.Problem = strings.TrimSpace(out.Problem + "\n" + textUnknownCreated.Text(suspended))
 	}
 	for _, u := range pl.updates {
 		add(actionUpdate, u.Name, u.DisplayName+" "+u.Email)
@@ -93,7 +87,7 @@ func (pl *userPlan) statusChanges(byName bool, add func(action, name, detail str
 	for _, name := range slices.Sorted(maps.Keys(pl.accounts)) {
 		u := pl.accounts[name]
 		e, listed := pl.byJID[cmp.Or(pl.targets[name], name)]
-		if u.HasPassword() || listed && e == nil {
+		if !u.FollowsDirectory() || listed && e == nil {
 			continue
 		}
 		seen := person.Account{Exists: fact.No}

@@ -3,7 +3,6 @@ package directory
 import (
 	"context"
 	"encoding/json"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +21,7 @@ const (
 )
 
 // UserCounts is the progress or result of a synchronization.
-type UserCounts struct{ Entries, Created, CreatedSuspended, Updated, Renamed, Skipped int }
+type UserCounts struct{ Entries, Created, Updated, Renamed, Skipped int }
 
 // UserStatus is the output of directory.users and directory.sync-users.
 type UserStatus struct {
@@ -123,9 +122,6 @@ func (f *Feature) answerUserSync(body []byte) []byte {
 	}
 	if _, held := state.Losses(f.router.State(), time.Now()); held > 0 {
 		out.Problem = textUsersHeld.Text(held)
-	}
-	if suspended := s.counts.CreatedSuspended; suspended > 0 {
-		out.Problem = strings.TrimSpace(out.Problem + "\n" + textUnknownCreated.Text(suspended))
 	}
 	answer, _ := json.Marshal(out) // texts and flags
 	return answer

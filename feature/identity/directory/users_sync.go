@@ -108,11 +108,9 @@ func (s *syncRun) apply(ctx context.Context) error {
 	}
 	postponed := s.dropPeerUsers(ctx, pl)
 	s.skipped = append(s.skipped, pl.skipped...)
-	if len(pl.creations) > 0 {
-		if err := s.prepareWalls(ctx); err != nil {
-			pl.creations = nil
-			postponed = fault.New(fault.Unavailable, "directory.users", "", textUnknownWalls.Text(fault.Public(err)))
-		}
+	if err := s.prepareWalls(ctx, syncPace, namesOf(pl.creations)...); err != nil {
+		pl.creations = nil
+		postponed = err
 	}
 	for batch := range slices.Chunk(pl.creations, recordBatch) {
 		if err := s.create(ctx, batch); err != nil {
@@ -174,7 +172,6 @@ func (s *syncRun) rename(ctx context.Context, pl *userPlan, batch []usersync.Ren
 // create creates accounts and records their entry IDs. If the node fails in between, the next poll records them.
 func (s *syncRun) create(ctx context.Context, batch []user.User) error {
 	done, err := s.writeAudited(ctx, "directory.create-users", batch, user.CreateEntry)
-	s.counts.CreatedSuspended += countSuspended(done)
 	if s.counts.Created += len(done); len(done) > 0 {
 		_, err = s.write(ctx, done, func(u user.User) *log.Entry { return user.DirectoryEntry(u, u.Directory) })
 	}
@@ -210,15 +207,18 @@ func (s *syncRun) write(ctx context.Context, users []user.User, entry func(user.
 
 // writeAudited is write with one audit entry that names the users.
 func (s *syncRun) writeAudited(ctx context.Context, what string, users []user.User, entry func(user.User) *log.Entry) ([]user.User, error) {
-	names := make([]string, len(users))
-	for i, u := range users {
-		names[i] = u.Name
-	}
-
-	ctx, done := s.router.Executor().Attach(ctx, what, strings.Join(names, ", "))
+	ctx, done := s.router.Executor().Attach(ctx, what, strings.Join(namesOf(users), ", "))
 	written, err := s.write(ctx, users, entry)
 	if len(written) > 0 {
 		done(nil)
 	}
 	return written, err
+}
+
+func namesOf(users []user.User) []string {
+	names := make([]string, len(users))
+	for i, u := range users {
+		names[i] = u.Name
+	}
+	return names
 }

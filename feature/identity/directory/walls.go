@@ -3,8 +3,11 @@ package directory
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -12,56 +15,96 @@ import (
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
 	"muster/internal/operation"
+	"muster/internal/process/pause"
 )
 
-// preparation lets concurrent first logins share one reading of the groups.
-type preparation struct {
-	turn  chan struct{}
-	began time.Time // of the last finished reading
-	err   error     // its result
+// pace limits the readings of the groups that new accounts cause on a node.
+type pace struct {
+	timeout time.Duration // after which the memberships count as unknown
+	gap     time.Duration // since the previous reading, so that concurrent callers share the next
+	reuse   time.Duration // for which the previous reading suffices
 }
 
-// PrepareLDAPAccounts must succeed before an administrator's operation creates LDAP users. It puts them behind their walls.
-func (f *Feature) PrepareLDAPAccounts(ctx context.Context) error {
-	// The operation's audit entry, which its context carries, belongs with the accounts.
+// readingTimeout keeps a login or an operation within its own timeout while LDAP hangs.
+const readingTimeout = 4 * time.Second
+
+var (
+	syncPace      = pace{timeout: pollTimeout}
+	operationPace = pace{timeout: readingTimeout}
+	loginPace     = pace{timeout: readingTimeout, gap: time.Second}
+	importPace    = pace{timeout: readingTimeout, reuse: newcomerPause} // it creates long-standing users, one after the other
+)
+
+// preparation is the last reading of the groups for new accounts.
+type preparation struct {
+	begun    atomic.Uint64 // counts the readings
+	turn     chan struct{} // guards the rest
+	pace     pace
+	ended    time.Time
+	complete groups.Complete
+}
+
+// PrepareAccounts puts the JIDs of future accounts behind the walls that use LDAP groups; see groups.Feature.Presume.
+func (f *Feature) PrepareAccounts(ctx context.Context, names ...string) error {
+	return f.prepareWalls(ctx, operationPace, names...)
+}
+
+// PrepareImport is PrepareAccounts for one of a long series of accounts.
+func (f *Feature) PrepareImport(ctx context.Context, name string) error {
+	return f.prepareWalls(ctx, importPace, name)
+}
+
+func (f *Feature) prepareWalls(ctx context.Context, p pace, names ...string) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return f.accounts != nil && !f.accounts.Serves(domainOf(name)) })
+	if len(names) == 0 || f.client == nil || len(f.userGroups.InWalls(f.router.State(), state.LDAP)) == 0 {
+		return nil
+	}
+
+	// An operation's audit entry, which its context carries, belongs with the accounts.
 	own, cancel := context.WithCancel(operation.As(context.Background(), operation.Caller{Name: "directory", Surface: "system"}))
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 
-	if err := f.prepareWalls(own); err != nil {
+	if err := f.userGroups.Presume(own, state.LDAP, f.readForNewcomers(own, p), names); err != nil {
 		return fault.New(fault.Unavailable, "directory.account", "", textUnknownWalls.Text(fault.Public(err)))
 	}
 	return nil
 }
 
-// prepareWalls adds the newest LDAP users to the groups of walls. No account may be created unless it succeeds.
-func (f *Feature) prepareWalls(ctx context.Context) error {
-	r := f.router.State()
-	if f.client == nil || f.client.GroupsWanted() == "" || !f.userGroups.InWalls(r, state.LDAP) {
+// readForNewcomers adds the newest LDAP users to the groups of walls. The groups job raises the alarm for a failure.
+func (f *Feature) readForNewcomers(ctx context.Context, p pace) groups.Complete {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+
+	last := &f.preparing
+	asked := last.begun.Load()
+	select {
+	case last.turn <- struct{}{}:
+		defer func() { <-last.turn }()
+	case <-ctx.Done():
 		return nil
 	}
 
-	asked := time.Now()
-	select {
-	case f.preparing.turn <- struct{}{}:
-		defer func() { <-f.preparing.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	recent := last.pace == p && time.Since(last.ended) < p.reuse
+	if recent || last.begun.Load() > asked {
+		return last.complete
 	}
-	if f.preparing.began.After(asked) {
-		return f.preparing.err
+	if pause.For(ctx, time.Until(last.ended.Add(p.gap))) != nil {
+		return nil
 	}
 
-	began := time.Now()
-	reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {})
+	last.begun.Add(1)
+	last.complete = nil
+	reported, err := f.client.ReadGroups(ctx, config.Domains(f.router.State()), false, func(int, int) {})
 	if err == nil {
-		err = f.userGroups.RestrictNewcomers(ctx, state.LDAP, reported)
+		last.complete, err = f.userGroups.RestrictListed(ctx, state.LDAP, reported)
+	}
+	if err != nil {
+		f.router.Logger().Warn("directory_failed", "error", err)
 	}
 
-	if ctx.Err() == nil { // this caller's timeout is no result for the others
-		f.preparing.began, f.preparing.err = began, err
-	}
-	return err
+	last.pace, last.ended = p, time.Now()
+	return last.complete
 }
 
 // checkPrimaryLeavers looks up the users who seem to have left their primary group. A group does not list them, so

@@ -58,12 +58,12 @@ func (c *comparison) identify(stored map[string]state.Group, reported []person.G
 // merge returns a group with the members of all groups that may be the stored one.
 func merge(old state.Group, namesakes []person.Group) person.Group {
 	out := person.Group{ID: old.ID, Name: old.Name, Rostered: old.Rostered, Problem: textUnidentified.Text(namesakes[0].DN)}
+	out.Partial = true // it may have been renamed, and be none of them
 	for _, g := range namesakes {
 		out.Members = append(out.Members, g.Members...)
 		out.Others = append(out.Others, g.Others...)
 		out.Empty = append(out.Empty, g.Empty...)
 		out.Unread = out.Unread || g.Unread
-		out.UnreadNested = out.UnreadNested || g.UnreadNested
 	}
 	return out
 }

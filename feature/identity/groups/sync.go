@@ -28,10 +28,9 @@ const (
 type Plan struct {
 	// Additions come first, so that a user who changes sides is never outside a wall.
 	additions, removals []state.Update
-	ifRefused           []state.Update // written in place of removals that await a confirmation
 
 	unified              bool
-	wallUnknown          bool // a wall's group may have new members that the source does not show
+	hiding, shrinking    []string // IDs of the groups that may hide new members, and of those that lose members
 	memberships, leavers int
 	Oversized            []string // below state.Since: the groups that are too large to be stored
 }
@@ -90,24 +89,24 @@ func (c *comparison) group(old state.Group, g person.Group) {
 		c.rosterGroup(old, g)
 		return
 	}
-	if g.Unread || g.UnreadNested {
-		c.doubtNewcomers(g.ID)
-	}
 
-	add, problem := state.Update{ID: g.ID, Name: g.Name}, g.Problem
-	if !g.Unread {
+	add, found := state.Update{ID: g.ID, Name: g.Name}, reportedProblem(g)
+	if g.Unread {
+		found.doubt = max(found.doubt, old.Doubt)
+	} else {
 		var leavers []state.Member
 		add.Put, leavers = c.members(old, g)
-		problem = cmp.Or(problem, c.leave(old, g, leavers))
+		found = c.leave(old, g, leavers)
 	}
-	if len(add.Put) > 0 || old.Name != g.Name || old.Rostered != g.Rostered || old.Problem != problem || old.Gone {
-		add.Rostered, add.Problem, add.Gone = &g.Rostered, &problem, new(false)
+	if found.doubt.HidesNewcomers() {
+		c.hiding = append(c.hiding, g.ID)
+	}
+
+	if len(add.Put) > 0 || old.Name != g.Name || old.Rostered != g.Rostered || !c.isStored(found, old) || old.Gone {
+		add.Rostered, add.Gone = &g.Rostered, new(false)
+		add.Problem, add.Doubt = &found.text, found.doubt
 		c.additions = append(c.additions, add)
 	}
-}
-
-func (c *comparison) doubtNewcomers(id string) {
-	c.wallUnknown = c.wallUnknown || c.uses.has(id, byWall)
 }
 
 // members returns the members that are new or have changed, and the stored ones that the source no longer lists.
@@ -165,77 +164,6 @@ func same(a, b state.Member) bool {
 		slices.Equal(a.Path, b.Path)
 }
 
-// leave removes or restricts the members whom the source no longer lists. It returns what an administrator has to confirm.
-func (c *comparison) leave(old state.Group, g person.Group, leavers []state.Member) (problem string) {
-	closed, others := c.failsClosed(g.ID) && !c.confirmed, map[uint64]bool{}
-	for _, entry := range g.Others {
-		others[entry] = entry != 0
-	}
-	unseen := map[string]bool{}
-	for _, who := range g.Unseen {
-		unseen[who.String()] = closed && c.hasAccount(who.String())
-	}
-
-	// The return of some members says nothing about the others: the group may be half refilled.
-	// They are not marked as restricted while the synchronization's removals await a confirmation.
-	_, notBack := textNotBack.Match(old.Problem)
-	refilling := notBack || saysEmptied(old.Problem)
-	unconfirmed := (old.Problem != "" || old.Gone) && slices.ContainsFunc(leavers, func(m state.Member) bool {
-		return (m.Restricted || refilling) && c.hasAccount(m.JID) && !unseen[m.JID]
-	})
-
-	u, lost := state.Update{ID: g.ID}, 0
-	for _, m := range leavers {
-		if others[m.Entry] && !user.Exists(c.r, m.JID) && c.hasAccount(m.JID) {
-			continue // the source still lists the user, who is outside this cluster's scope since moving to a peer
-		}
-		doubt := ""
-		if closed {
-			doubt = cmp.Or(g.Problem, doubtOf(g, m, others[m.Entry]))
-		}
-		if closed && saysEmptied(doubtOf(g, m, false)) {
-			c.doubtNewcomers(g.ID)
-		}
-		if closed && unconfirmed && (m.Restricted || refilling) && doubt == "" {
-			doubt = textNotBack.Text(g.Name)
-		}
-		switch problem = cmp.Or(problem, doubt); {
-		case doubt == "" && !unseen[m.JID]:
-			if u.Remove = append(u.Remove, m.JID); !m.Restricted {
-				lost++
-			}
-		case !m.Restricted:
-			m.Restricted = true
-			u.Put = append(u.Put, m)
-		}
-	}
-	c.remove(u, lost)
-	return problem
-}
-
-func saysEmptied(problem string) bool {
-	_, emptied := textEmptied.Match(problem)
-	return emptied
-}
-
-// doubtOf returns why a member who is missing from a complete result may not have left, or "". A server that denies
-// access to an attribute omits it without an error.
-func doubtOf(g person.Group, m state.Member, stillListed bool) string {
-	path := append([]string{g.Name}, m.Path...)
-	if m.Primary {
-		path = path[:len(path)-1]
-	}
-	switch at := slices.IndexFunc(path, func(name string) bool { return slices.Contains(g.Empty, name) }); {
-	case at >= 0:
-		return textEmptied.Text(path[at])
-	case len(g.Members) == 0:
-		return textEmptied.Text(g.Name)
-	case stillListed:
-		return textNoUser.Text(m.JID)
-	}
-	return ""
-}
-
 func (c *comparison) remove(u state.Update, leavers int) {
 	if c.leavers += leavers; len(u.Put)+len(u.Remove) > 0 || u.Delete || u.Gone != nil {
 		c.removals = append(c.removals, u)
@@ -263,8 +191,9 @@ func (c *comparison) vanished(g state.Group) {
 		if !g.Gone {
 			u.Gone = new(true)
 		}
-		if !g.Gone && c.uses.has(g.ID, byWall) && !saysEmptied(g.Problem) {
-			c.ifRefused = append(c.ifRefused, state.Update{ID: g.ID, Problem: new(textEmptied.Text(g.Name))})
+		c.hiding = append(c.hiding, g.ID)
+		if found := emptied(g.Name); !g.Gone && c.uses.has(g.ID, byWall) && !c.isStored(found, g) { // also if removals are held
+			c.additions = append(c.additions, state.Update{ID: g.ID, Problem: &found.text, Doubt: found.doubt})
 		}
 	}
 	if g.Gone {
@@ -294,35 +223,9 @@ func (c *comparison) rosterGroup(old state.Group, g person.Group) {
 	}
 }
 
-// InWalls reports whether an ethical wall uses a group of a source.
-func (f *Feature) InWalls(r fsm.Reader, source state.Source) bool {
-	for id := range f.wallUses(r) { // order: any
-		if g, ok := state.Get(r, id); ok && g.Source() == source {
-			return state.Unified(r)
-		}
-	}
-	return false
-}
-
-// RestrictNewcomers puts the reported members without an account behind their walls. It fails if the source has refused
-// the members of a wall's group, or if that group has become empty and nobody has confirmed it.
-func (f *Feature) RestrictNewcomers(ctx context.Context, source state.Source, reported []person.Group) error {
-	plan := f.Compare(f.r.State(), source, reported, false)
-	if plan.wallUnknown {
-		return fault.New(fault.Unavailable, "usergroup.sync", "", textUnread.Text()) // without the name, which is confidential
-	}
-	return plan.restrictions().Write(ctx, f.r, "", func(int) {})
-}
-
-// restrictions returns the part of the plan that puts JIDs without an account behind walls.
-func (p *Plan) restrictions() *Plan {
-	part := &Plan{unified: p.unified}
-	for _, u := range p.additions {
-		if put := slices.DeleteFunc(slices.Clone(u.Put), func(m state.Member) bool { return !m.Restricted }); len(put) > 0 {
-			part.additions = append(part.additions, state.Update{ID: u.ID, Put: put})
-		}
-	}
-	return part
+// losesTooMany reports whether so many members leave that the source may be in error.
+func (p *Plan) losesTooMany() bool {
+	return p.leavers > fewLeavers && p.leavers*leaverShare > p.memberships
 }
 
 // Changes returns the number of updates in the plan.
@@ -332,8 +235,8 @@ func (p *Plan) Changes() int { return len(p.additions) + len(p.removals) }
 // it applies only the additions and fails with Conflict, naming the command that confirms the rest; without a command, there is no such limit.
 func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand string, progress func(written int)) error {
 	updates, refusal := slices.Concat(p.additions, p.removals), error(nil)
-	if confirmCommand != "" && p.leavers > fewLeavers && p.leavers*leaverShare > p.memberships {
-		updates = slices.Concat(p.additions, p.ifRefused)
+	if confirmCommand != "" && p.losesTooMany() {
+		updates = p.additions
 		refusal = fault.New(fault.Conflict, "usergroup.sync", "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
 	}
 	var batch []*log.Entry

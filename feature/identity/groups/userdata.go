@@ -48,7 +48,7 @@ func (f *Feature) importWall(im *userdata.Import, el *stanza.Element) {
 	}
 	if !exists || !state.Unified(im.State) {
 		im.Skip(it, "this cluster has no such user group, so its ethical walls do not apply to the user")
-	} else if _, member := state.MemberOf(im.State, id, name); member {
+	} else if m, member := state.MemberOf(im.State, id, name); member && !m.Presumed() {
 		im.Report.Have(migrate.Other)
 	} else if it, fresh := im.Fresh(it.Kind, it.What, []byte(id)); fresh {
 		im.Add(it, state.Update{ID: id, Name: g.Name, Put: []state.Member{{JID: name, Restricted: true}}}.Entry())

@@ -100,7 +100,7 @@ func (f *Feature) newJIDs(ctx context.Context, scheme, domain string, local bool
 			if add(u.Name, sourceCUCM, p.UserID, p.URI); p.Gone != "" && lines[len(lines)-1].To == "" {
 				lines = lines[:len(lines)-1] // deprovisioned: nobody logs in with it
 			}
-		} else if !u.HasPassword() && f.directory != nil && f.directory.Serves(who.Domain) {
+		} else if u.FollowsDirectory() && f.directory != nil && f.directory.Serves(who.Domain) {
 			lines, inLDAP = append(lines, Line{User: u.Name, Source: sourceLDAP}), append(inLDAP, who)
 		} else if local && bots.BotID(r, u.Name) == 0 {
 			add(u.Name, sourceLocal, jid.Unescape(who.Local), u.Email)
@@ -119,7 +119,7 @@ func (f *Feature) newJIDs(ctx context.Context, scheme, domain string, local bool
 		if to, ok := found[who]; ok {
 			lines[i].To = to.String()
 		}
-		if u, _ := user.Get(r, line.User); lines[i].To != "" && !u.HasPassword() && f.directory.Serves(who.Domain) {
+		if u, _ := user.Get(r, line.User); lines[i].To != "" && u.FollowsDirectory() && f.directory.Serves(who.Domain) {
 			if to := jid.MustParse(lines[i].To).Domain; !f.directory.Serves(to) {
 				lines[i].Problem = "LDAP does not authenticate " + to + "; add it to directory.domains"
 			}

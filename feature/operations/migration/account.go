@@ -68,6 +68,10 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 	}
 	u = exported
 	unusable := setPassword(&u, password, keys)
+	if u.Directory.Attached && im.Version() < user.SinceAttached { // the password would detach the account
+		u.SHA256, u.SHA1, u.Directory.Attached = user.Verifier{}, user.Verifier{}, false
+		unusable = errors.New("an LDAP user's password from help desk requires cluster version 8")
+	}
 	if !im.DryRun {
 		if err := im.create(ctx, u); fault.Is(err, fault.Conflict) {
 			return im.account(ctx, in) // created meanwhile
@@ -111,7 +115,19 @@ func (im *imported) newUser() (user.User, error) {
 	return u, nil
 }
 
+// LDAPWalls puts the JID of a future account behind the ethical walls that use LDAP groups.
+type LDAPWalls func(ctx context.Context, name string) error
+
+// UseLDAPWalls must be called before Setup.
+func (f *Feature) UseLDAPWalls(prepare LDAPWalls) { f.ldapWalls = prepare }
+
 func (im *imported) create(ctx context.Context, u user.User) error {
+	if im.f.ldapWalls != nil && !bots.WasBot(u) {
+		if err := im.f.ldapWalls(ctx, u.Name); err != nil {
+			return err
+		}
+	}
+
 	had := uint64(0)
 	if im.f.r.MessageLog() != nil {
 		had = message.Last(im.f.r.Messages())

@@ -21,6 +21,7 @@ func accountFields(u *user.User) []field {
 		enumField("email-origin", &u.EmailOrigin, "", "ldap", "unverified"),
 		textField("ldap-id", &u.Directory.ID, user.MaxDirectoryID),
 		enumField("ldap-status", &u.Directory.Status, "", "disabled", "missing", "replaced"),
+		flagField("ldap-attached", &u.Directory.Attached),
 		boolField("disabled", !u.IM, func(v bool) { u.IM = !v }),
 		boolField("presence", u.Presence, func(v bool) { u.Presence = v }),
 	}
@@ -75,6 +76,15 @@ func boolField(name string, value bool, set func(bool)) field {
 		}
 		return true
 	}}
+}
+
+// flagField is a boolField that is written only if it is true.
+func flagField(name string, value *bool) field {
+	f := boolField(name, *value, func(v bool) { *value = v })
+	if !*value {
+		f.value = ""
+	}
+	return f
 }
 
 // Portable encodes the declared fields of an account for user.AdmitEntry.

@@ -31,6 +31,7 @@ func TestPortable(t *testing.T) {
 
 func TestExportKeepsLDAPEntryAndEmailOrigin(t *testing.T) {
 	u := user.User{Email: "mo@example.org", EmailOrigin: user.EmailUnverified, Directory: user.Directory{ID: "4711", Status: user.DirectoryMissing}}
+	u.Directory.Attached = true
 	b := stanza.NewBuilder("").Open("user", userdata.NS)
 	writeAccount(b, &u, "")
 	el, err := stanza.ParseElement(b.Bytes())
@@ -40,6 +41,9 @@ func TestExportKeepsLDAPEntryAndEmailOrigin(t *testing.T) {
 	im := imported{Import: userdata.Import{User: jid.MustParse("mo@example.com")}, el: el}
 	got, err := im.newUser()
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := setPassword(&got, "from help desk", nil); err != nil {
 		t.Fatal(err)
 	}
 	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module())

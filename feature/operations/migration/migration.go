@@ -34,6 +34,7 @@ type Feature struct {
 	external archive.External // nil: none
 
 	roomAudit roomAudit
+	ldapWalls LDAPWalls // nil: no LDAP groups
 }
 
 var (

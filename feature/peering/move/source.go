@@ -64,7 +64,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 	if !ok {
 		return fault.New(fault.NotFound, "move.copy", m.User, "the user was deleted")
 	}
-	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
+	offered := offer{refOf(m), u.FollowsDirectory() && f.usesLDAP()}
 	if m.Phase == state.Queued {
 		if peers.Confirmable(f.r.State(), m.Peer, math.MaxUint64) { // the target would take a renamed user for a duplicate of the moved account
 			return fault.New(fault.Unavailable, "move.copy", m.User, "the cluster "+m.PeerName+" has not confirmed all renames and deletions yet; see muster status peer")

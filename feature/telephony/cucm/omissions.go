@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/feature/identity/cucm/state"
 	"muster/fsm"
@@ -72,18 +73,10 @@ func (pl *plan) keepUnknown(people map[string]Person, known map[string]state.Per
 // keepCTIDenials keeps CTI control denied for the numbers whose permission CUCM no longer reports. It returns that
 // omission by CUCM cluster.
 func (c census) keepCTIDenials(r fsm.Reader) map[string]omissions {
-	denied := map[[2]string]bool{} // CUCM cluster, number; the partition may be unknown too
-	state.EachHolder(r, func(h state.Holder) {
-		for _, l := range h.Lines {
-			if l.NoCTI {
-				denied[[2]string{l.Source, l.Number}] = true
-			}
-		}
-	})
-
+	denied := sync.OnceValue(func() map[[2]string]bool { return ctiDenials(r) })
 	omitted := map[string]omissions{}
 	for source, byPerson := range c.lines { // order: each goes to its own place
-		inDoubt := func(l Line) bool { return l.Primary && l.CTI == fact.Unknown && denied[[2]string{source, l.Number}] }
+		inDoubt := func(l Line) bool { return l.Primary && l.CTI == fact.Unknown && denied()[[2]string{source, l.Number}] }
 		for id, lines := range byPerson { // order: each goes to its own place
 			if !slices.ContainsFunc(lines, inDoubt) {
 				continue
@@ -103,4 +96,17 @@ func (c census) keepCTIDenials(r fsm.Reader) map[string]omissions {
 		}
 	}
 	return omitted
+}
+
+// ctiDenials returns the stored denials by CUCM cluster and number, because the partition may be unknown too.
+func ctiDenials(r fsm.Reader) map[[2]string]bool {
+	denied := map[[2]string]bool{}
+	state.EachHolder(r, func(h state.Holder) {
+		for _, l := range h.Lines {
+			if l.NoCTI {
+				denied[[2]string{l.Source, l.Number}] = true
+			}
+		}
+	})
+	return denied
 }

@@ -67,3 +67,10 @@ func TestOmittedLDAPFlagsAreKept(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownCTIPermissionsReadNoState(t *testing.T) {
+	c := census{lines: map[string]map[string][]Line{"": {"ann": {{Number: "2001", Primary: true, CTI: fact.Yes}}}}}
+	if omitted := c.keepCTIDenials(nil); len(omitted) > 0 {
+		t.Errorf("omitted %v", omitted)
+	}
+}

@@ -87,45 +87,74 @@ func (f *Feature) retireUserGroups(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
+// LDAPWalls puts the JIDs of future accounts behind the ethical walls that use LDAP groups.
+type LDAPWalls func(ctx context.Context, names ...string) error
+
+// UseLDAPWalls must be called before Setup.
+func (f *Feature) UseLDAPWalls(prepare LDAPWalls) *Feature {
+	f.ldapWalls = prepare
+	return f
+}
+
 // prepareWalls puts new users behind their walls before their accounts are created, or else postpones the creation.
 func (f *follower) prepareWalls(ctx context.Context, src Source, pl *plan) {
-	names := userGroupNames(setUserGroups.Get(f.r.State(), 0))
-	if len(names) == 0 {
-		return
-	}
-
 	walled := map[string]bool{}
 	for name := range f.cm.All() { // order: a set
-		walled[name] = f.userGroups.InWalls(f.r.State(), groupstate.CUCMSource(name))
+		walled[name] = len(f.userGroups.InWalls(f.r.State(), groupstate.CUCMSource(name))) > 0
 	}
 
-	var newcomers []step
-	pl.steps = slices.DeleteFunc(pl.steps, func(s step) bool {
-		held := s.entry != nil && s.entry.Kind == log.UserCreate && walled[s.said.Source]
-		if held && s.said.Source == f.name { // the followers of other CUCM clusters create their own
-			newcomers = append(newcomers, s)
-		}
-		return held
+	creates := func(s step) bool { return s.entry != nil && s.entry.Kind == log.UserCreate }
+	pl.steps = slices.DeleteFunc(pl.steps, func(s step) bool { // the followers of other CUCM clusters create their own
+		return creates(s) && walled[s.said.Source] && s.said.Source != f.name
 	})
-	if len(newcomers) == 0 {
-		return
+
+	var own []step
+	var all []string
+	for _, s := range pl.steps {
+		if creates(s) {
+			all = append(all, s.address)
+		}
+		if creates(s) && s.said.Source == f.name {
+			own = append(own, s)
+		}
 	}
 
-	reported, err := f.readUserGroups(ctx, src, names, newcomers)
-	if err == nil {
-		err = f.userGroups.RestrictNewcomers(ctx, groupstate.CUCMSource(f.name), reported)
+	var err error
+	if f.ldapWalls != nil {
+		err = f.ldapWalls(ctx, all...)
+	}
+	if err == nil && walled[f.name] && len(own) > 0 {
+		err = f.restrictNewcomers(ctx, src, own)
 	}
 	if err == nil {
-		pl.steps = append(pl.steps, newcomers...)
-		f.config.due = time.Time{} // so that they become full members
 		return
 	}
 
 	f.unfinished = true
-	for _, s := range newcomers {
-		why := "gets no account until the access control groups are synchronized: " + fault.Public(err)
+	pl.steps = slices.DeleteFunc(pl.steps, creates)
+	for _, s := range own {
+		why := "gets no account until the groups of ethical walls are synchronized: " + fault.Public(err)
 		pl.refused = append(pl.refused, refusal{state.Refusal{UserID: s.said.UserID, Why: why}, f.name})
 	}
+}
+
+func (f *follower) restrictNewcomers(ctx context.Context, src Source, newcomers []step) error {
+	source := groupstate.CUCMSource(f.name)
+	f.config.due = time.Time{} // that reading settles the memberships, or reports why it cannot
+
+	var complete groups.Complete
+	if reported, err := f.readUserGroups(ctx, src, userGroupNames(setUserGroups.Get(f.r.State(), 0)), newcomers); err == nil {
+		complete, err = f.userGroups.RestrictListed(ctx, source, reported)
+		if err != nil {
+			return err
+		}
+	}
+
+	var names []string
+	for _, s := range newcomers {
+		names = append(names, s.address)
+	}
+	return f.userGroups.Presume(ctx, source, complete, names)
 }
 
 func (f *follower) readUserGroups(ctx context.Context, src Source, names []string, newcomers []step) (all []person.Group, err error) {

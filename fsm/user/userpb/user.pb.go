@@ -356,6 +356,7 @@ type Password struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Sha256        *Verifier              `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	Sha1          *Verifier              `protobuf:"bytes,3,opt,name=sha1,proto3" json:"sha1,omitempty"`
+	Attached      *bool                  `protobuf:"varint,4,opt,name=attached,proto3,oneof" json:"attached,omitempty"` // see Directory; absent: unchanged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -409,6 +410,13 @@ func (x *Password) GetSha1() *Verifier {
 		return x.Sha1
 	}
 	return nil
+}
+
+func (x *Password) GetAttached() bool {
+	if x != nil && x.Attached != nil {
+		return *x.Attached
+	}
+	return false
 }
 
 type Delete struct {
@@ -886,6 +894,7 @@ type Directory struct {
 	Status        uint32                 `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	PasswordSet   int64                  `protobuf:"varint,3,opt,name=password_set,json=passwordSet,proto3" json:"password_set,omitempty"` // Unix seconds
+	Attached      bool                   `protobuf:"varint,4,opt,name=attached,proto3" json:"attached,omitempty"`                          // the entry governs the account despite a local password; from cluster version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -939,6 +948,13 @@ func (x *Directory) GetPasswordSet() int64 {
 		return x.PasswordSet
 	}
 	return 0
+}
+
+func (x *Directory) GetAttached() bool {
+	if x != nil {
+		return x.Attached
+	}
+	return false
 }
 
 type SetDirectory struct {
@@ -1486,11 +1502,13 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\t_presenceB\b\n" +
 	"\x06_adminB\x0f\n" +
 	"\r_display_nameB\b\n" +
-	"\x06_email\"\x80\x01\n" +
+	"\x06_email\"\xae\x01\n" +
 	"\bPassword\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
-	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"P\n" +
+	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\x12\x1f\n" +
+	"\battached\x18\x04 \x01(\bH\x00R\battached\x88\x01\x01B\v\n" +
+	"\t_attached\"P\n" +
 	"\x06Delete\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tretention\x18\x02 \x01(\x03R\tretention\x12\x14\n" +
@@ -1533,11 +1551,12 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\n" +
 	"renamed_to\x18\x05 \x01(\tR\trenamedToJ\x04\b\x02\x10\x03\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"r\n" +
 	"\tDirectory\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
-	"\fpassword_set\x18\x03 \x01(\x03R\vpasswordSet\"\\\n" +
+	"\fpassword_set\x18\x03 \x01(\x03R\vpasswordSet\x12\x1a\n" +
+	"\battached\x18\x04 \x01(\bR\battached\"\\\n" +
 	"\fSetDirectory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"W\n" +
@@ -1634,6 +1653,7 @@ func file_fsm_user_userpb_user_proto_init() {
 		return
 	}
 	file_fsm_user_userpb_user_proto_msgTypes[2].OneofWrappers = []any{}
+	file_fsm_user_userpb_user_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

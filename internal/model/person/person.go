@@ -50,8 +50,7 @@ type Group struct {
 	Empty    []string  // names of the groups within it, itself included, that list nobody
 	Problem  string    // why members may be missing
 	Unread   bool      // nothing is known of its members
-
-	UnreadNested bool // the same for a group within it
+	Partial  bool      // a part of it cannot be listed, such as a nested group or the members by primary group
 }
 
 // Member is a direct or nested member of a group.
@@ -76,6 +75,7 @@ type Account struct {
 	Disabled, Expired fact.Fact
 	PasswordSet       int64    // see user.Directory
 	Unread            []string // the attributes behind the above that the server withholds
+	Builtin           bool     // an account of Active Directory itself, which is disabled by default
 	Catalog           bool     // all servers are global catalogs, which by default have no expiry and no PasswordSet
 
 	ID       string // survives renames and moves, unless it is DNID

@@ -94,9 +94,9 @@ type Parts struct {
 	Logs         []Log // the logs beside the control log
 	Router       Router
 	Presence     Presence
-	Aliases      names.Index // nil: imports find users only by JID
-	PeerRosters  PeerRosters // nil: no peer clusters
-	LDAPWalls    LDAPWalls   // nil: no LDAP groups
+	Aliases      names.Index  // nil: imports find users only by JID
+	PeerRosters  PeerRosters  // nil: no peer clusters
+	LDAPAccounts LDAPAccounts // nil: no LDAP
 	Runner       Services
 	Alarms       *monitor.Alarms
 	Certificates func() []adminapi.Certificate // that the node uses, that of clients first

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/auth"
@@ -70,7 +69,8 @@ func (o *Operator) show(u user.User, names map[uint32]string) adminapi.User {
 	a, _ := cluster.AssignmentOf(o.p.State, u.Name)
 	bot := bots.BotID(o.p.State, u.Name) != 0
 	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, EmailUnverified: u.Email != u.LoginEmail(), IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
-		Created: u.Created, Bot: bot, Password: u.HasPassword() && !bot, Directory: !u.HasPassword() && o.inDirectory(u.Name), Home: names[a.Home], Backup: names[a.Backup]}
+		Created: u.Created, Bot: bot, Password: u.HasPassword() && !bot, Directory: !u.HasPassword() && o.inDirectory(u.Name),
+		Attached: u.Directory.Attached, Home: names[a.Home], Backup: names[a.Backup]}
 }
 
 // inDirectory reports whether people of a user's domain may have their passwords in the company's directory.
@@ -143,20 +143,23 @@ func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.
 
 var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. See muster peer duplicates")
 
-// LDAPWalls puts LDAP users behind their ethical walls before they have an account.
-type LDAPWalls interface {
-	PrepareLDAPAccounts(ctx context.Context) error
+// LDAPAccounts ties accounts to the LDAP directory.
+type LDAPAccounts interface {
+	// PrepareAccounts puts the JIDs of future accounts behind their ethical walls.
+	PrepareAccounts(ctx context.Context, names ...string) error
+	// PrepareLocalPassword reports whether an account with a local password can stay attached to its LDAP entry.
+	PrepareLocalPassword(who jid.JID) bool
 }
 
 // CreateUsers creates all users in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
-	prepareWalls := sync.OnceValue(func() error { return o.p.LDAPWalls.PrepareLDAPAccounts(ctx) })
+	var newcomers []string
 	b := newBatch(len(users))
 	for i, u := range users {
 		b.subjects[i] = u.JID
 		e, err := o.createEntry(u)
-		if err == nil && u.Directory && o.p.LDAPWalls != nil && !user.Exists(o.p.State, jid.MustParse(u.JID).String()) {
-			err = prepareWalls()
+		if j, _ := bare(u.JID); err == nil && !user.Exists(o.p.State, j.String()) {
+			newcomers = append(newcomers, j.String())
 		}
 		if err != nil {
 			b.fail(i, err)
@@ -164,6 +167,13 @@ func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([
 		}
 		b.add(i, e)
 	}
+
+	if o.p.LDAPAccounts != nil {
+		if err := o.p.LDAPAccounts.PrepareAccounts(ctx, newcomers...); err != nil {
+			return nil, err
+		}
+	}
+
 	out, err := b.run(ctx, o)
 	created := map[int]string{}
 	for i := range out {
@@ -224,7 +234,8 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
 			textUserSuspendedOverride.Text(u.Name))
 	}
-	if c.Password != nil && !u.HasPassword() && o.inDirectory(u.Name) && !operation.CallerOf(ctx).May(operation.Administrator) {
+	attached := c.Password != nil && u.FollowsDirectory() && o.inDirectory(u.Name) && !operation.CallerOf(ctx).May(operation.Administrator)
+	if attached && (o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name))) {
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
 	}
 	var entries []*log.Entry
@@ -263,7 +274,7 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		before := o.p.Logins(ctx, adminapi.LoginQuery{User: u.Name})
 		done.Sessions, done.Uncounted = before.Sessions, before.Missing
 		done.Kept = c.KeepSessions && !c.Directory || !user.EndOnPassword.Get(o.p.State, o.p.Self)
-		entries = append(entries, user.PasswordEntryRetaining(u.Name, v256, v1, keep))
+		entries = append(entries, user.ResetEntry(u.Name, v256, v1, keep, attached))
 	}
 	if len(entries) == 0 {
 		return adminapi.Done{}, fault.New(fault.BadRequest, "admin.user", u.Name, "nothing to change: the request sets no new value for this user")

@@ -86,6 +86,13 @@ func decodeWall(row *blockingpb.Wall) Wall {
 	return w
 }
 
+// GetWall returns a wall, or one without parties if none has the name.
+func GetWall(r fsm.Reader, name string) Wall {
+	var row blockingpb.Wall
+	fsm.Load(r, Walls, []byte(name), &row)
+	return decodeWall(&row)
+}
+
 // AllWalls returns the walls in order of name.
 func AllWalls(r fsm.Reader) (all []Wall) {
 	for _, row := range fsm.Rows[blockingpb.Wall](r, Walls, nil) {

@@ -99,6 +99,7 @@ type Group struct {
 	CreatesRooms bool
 	Problem      string // why its members may be incomplete
 	Gone         bool   // its source no longer has it, but it is in use
+	Doubt        Doubt  // the cause of Problem or Gone
 }
 
 // Source returns where the group's members come from.
@@ -137,7 +138,7 @@ func loadGroup(r fsm.Reader, id string) (*groupspb.GroupRow, bool) {
 }
 
 func groupOf(id string, row *groupspb.GroupRow) Group {
-	return Group{id, row.Name, int(row.Members), row.Rostered, row.Oversized, operation.Role(row.Role), row.CreatesRooms, row.Problem, row.Gone}
+	return Group{id, row.Name, int(row.Members), row.Rostered, row.Oversized, operation.Role(row.Role), row.CreatesRooms, row.Problem, row.Gone, doubtOf(row)}
 }
 
 func decodeMember(name string, value []byte) Member {

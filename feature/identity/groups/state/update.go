@@ -6,7 +6,6 @@ import (
 
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
-	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -26,6 +25,7 @@ type Update struct {
 	Role         *operation.Role
 	CreatesRooms *bool
 	Problem      *string
+	Doubt        Doubt // changes with Problem
 	Gone         *bool
 	Put          []Member // a local JID without an account is skipped, unless it is restricted
 	Remove       []string
@@ -40,6 +40,7 @@ func (u Update) encode() *groupspb.Update {
 		Gone: u.Gone, Remove: u.Remove, Delete: u.Delete}
 	if u.Problem != nil {
 		body.Problem = new(fsm.Text(*u.Problem))
+		body.Doubt = uint32(u.Doubt)
 	}
 	for _, m := range u.Put {
 		body.Put = append(body.Put, m.encode())
@@ -92,7 +93,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	} else if !exists {
 		row.Created = tx.Index()
 	}
-	formerRole, changed := row.Role, u.Remove
+	formerName, formerRole, changed := row.Name, row.Role, u.Remove
 	if u.Name != "" {
 		row.Name = u.Name
 	}
@@ -101,6 +102,12 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	assign(&row.CreatesRooms, u.CreatesRooms)
 	assign(&row.Problem, u.Problem)
 	assign(&row.Gone, u.Gone)
+	if tx.Version() >= SinceDoubts {
+		recordName(row, formerName)
+		if u.Problem != nil {
+			row.Doubt = u.Doubt
+		}
+	}
 	if u.Delete {
 		changed = JIDs(tx, u.Id)
 	}
@@ -114,7 +121,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 			changed = append(changed, m.Jid)
 		}
 	}
-	compliance.HoldMembers(tx, u.Id, changed[removed:])
+	holdMembers(tx, u.Id, changed[removed:])
 	project(tx, u.Id, row)
 	if u.Delete {
 		tx.Delete(Groups, []byte(u.Id))

@@ -5,7 +5,6 @@ import (
 
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
-	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/log"
@@ -41,7 +40,7 @@ func derive(tx *fsm.Tx, name string) error {
 		return nil
 	}
 	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, _ Member) {
-		compliance.HoldMembers(tx, id, []string{name})
+		holdMembers(tx, id, []string{name})
 		project(tx, id, row)
 	})
 	return deriveRoles(tx, name)

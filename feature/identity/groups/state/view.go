@@ -149,6 +149,8 @@ func Status(r fsm.Reader, m Member) string {
 	switch {
 	case m.Restricted && !user.Exists(r, m.JID) && !user.HeldByPeer(r, m.JID):
 		return "walls only: no account"
+	case m.Presumed():
+		return "walls only: presumed"
 	case m.Restricted:
 		return "walls only: unconfirmed"
 	case m.Disabled:
@@ -160,12 +162,12 @@ func Status(r fsm.Reader, m Member) string {
 }
 
 // Users returns the sorted JIDs of a group's members who have an account on this cluster, including the restricted ones.
-// A group that its source has deleted has none.
+// Presumed members do not count, and a group that its source has deleted has none.
 func Users(r fsm.Reader, id string) []string {
 	if g, _ := Get(r, id); g.Gone {
 		return nil
 	}
-	return slices.DeleteFunc(JIDs(r, id), func(name string) bool { return !user.Exists(r, name) })
+	return slices.DeleteFunc(withoutPresumed(r, id, JIDs(r, id)), func(name string) bool { return !user.Exists(r, name) })
 }
 
 // Names returns the names of groups. A deleted group's ID stands for its name.

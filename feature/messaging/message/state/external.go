@@ -37,9 +37,15 @@ func Moved(r fsm.Reader) (Boundary, bool) {
 
 // MayHaveMessages reports whether an owner may have archived messages, on the nodes or moved.
 func MayHaveMessages(r fsm.Reader, owner string) bool {
+	return MayHaveMessagesSince(r, owner, time.Time{})
+}
+
+// MayHaveMessagesSince is MayHaveMessages for an owner that was created at a given time.
+func MayHaveMessagesSince(r fsm.Reader, owner string, created time.Time) bool {
 	moved, _ := Moved(r)
 	_, _, local := Ends(r, owner)
-	return local || moved.Number > 0
+	external := moved.Number > 0 && moved.Time.After(created)
+	return local || external
 }
 
 // MoveEntry removes the exported messages below a number from the archives on the nodes, MaxSweep at a time, and advances

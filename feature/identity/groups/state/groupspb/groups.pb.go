@@ -36,6 +36,7 @@ type Update struct {
 	Put           []*Member              `protobuf:"bytes,8,rep,name=put,proto3" json:"put,omitempty"`
 	Remove        []string               `protobuf:"bytes,9,rep,name=remove,proto3" json:"remove,omitempty"`
 	Delete        bool                   `protobuf:"varint,10,opt,name=delete,proto3" json:"delete,omitempty"`
+	Doubt         uint32                 `protobuf:"varint,11,opt,name=doubt,proto3" json:"doubt,omitempty"` // applies with problem; from cluster version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +141,13 @@ func (x *Update) GetDelete() bool {
 	return false
 }
 
+func (x *Update) GetDoubt() uint32 {
+	if x != nil {
+		return x.Doubt
+	}
+	return 0
+}
+
 // Member is also the row, without the JID.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -242,17 +250,21 @@ func (x *Member) GetDeleted() uint64 {
 }
 
 type GroupRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Rostered      bool                   `protobuf:"varint,2,opt,name=rostered,proto3" json:"rostered,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
-	CreatesRooms  bool                   `protobuf:"varint,4,opt,name=creates_rooms,json=createsRooms,proto3" json:"creates_rooms,omitempty"`
-	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
-	Gone          bool                   `protobuf:"varint,6,opt,name=gone,proto3" json:"gone,omitempty"`
-	Members       uint32                 `protobuf:"varint,7,opt,name=members,proto3" json:"members,omitempty"`
-	Oversized     bool                   `protobuf:"varint,8,opt,name=oversized,proto3" json:"oversized,omitempty"`
-	Created       uint64                 `protobuf:"varint,9,opt,name=created,proto3" json:"created,omitempty"`    // log index
-	Revision      uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"` // log index of the last change, also of a member
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Name         string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Rostered     bool                   `protobuf:"varint,2,opt,name=rostered,proto3" json:"rostered,omitempty"`
+	Role         string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	CreatesRooms bool                   `protobuf:"varint,4,opt,name=creates_rooms,json=createsRooms,proto3" json:"creates_rooms,omitempty"`
+	Problem      string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	Gone         bool                   `protobuf:"varint,6,opt,name=gone,proto3" json:"gone,omitempty"`
+	Members      uint32                 `protobuf:"varint,7,opt,name=members,proto3" json:"members,omitempty"`
+	Oversized    bool                   `protobuf:"varint,8,opt,name=oversized,proto3" json:"oversized,omitempty"`
+	Created      uint64                 `protobuf:"varint,9,opt,name=created,proto3" json:"created,omitempty"`    // log index
+	Revision     uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"` // log index of the last change, also of a member
+	// From cluster version 8:
+	Doubt         uint32   `protobuf:"varint,11,opt,name=doubt,proto3" json:"doubt,omitempty"`
+	FormerNames   []string `protobuf:"bytes,12,rep,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"` // oldest first
+	GrantedAs     string   `protobuf:"bytes,13,opt,name=granted_as,json=grantedAs,proto3" json:"granted_as,omitempty"`       // the former name under which the group got its rights
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +367,27 @@ func (x *GroupRow) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *GroupRow) GetDoubt() uint32 {
+	if x != nil {
+		return x.Doubt
+	}
+	return 0
+}
+
+func (x *GroupRow) GetFormerNames() []string {
+	if x != nil {
+		return x.FormerNames
+	}
+	return nil
+}
+
+func (x *GroupRow) GetGrantedAs() string {
+	if x != nil {
+		return x.GrantedAs
+	}
+	return ""
 }
 
 // SourceStatus is the body of usergroup.source.
@@ -744,7 +777,7 @@ var File_feature_identity_groups_state_groupspb_groups_proto protoreflect.FileDe
 
 const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"3feature/identity/groups/state/groupspb/groups.proto\x12\x15muster.feature.groups\"\xe6\x02\n" +
+	"3feature/identity/groups/state/groupspb/groups.proto\x12\x15muster.feature.groups\"\xfc\x02\n" +
 	"\x06Update\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
@@ -756,7 +789,8 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\x03put\x18\b \x03(\v2\x1d.muster.feature.groups.MemberR\x03put\x12\x16\n" +
 	"\x06remove\x18\t \x03(\tR\x06remove\x12\x16\n" +
 	"\x06delete\x18\n" +
-	" \x01(\bR\x06deleteB\v\n" +
+	" \x01(\bR\x06delete\x12\x14\n" +
+	"\x05doubt\x18\v \x01(\rR\x05doubtB\v\n" +
 	"\t_rosteredB\a\n" +
 	"\x05_roleB\x10\n" +
 	"\x0e_creates_roomsB\n" +
@@ -773,7 +807,7 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\aprimary\x18\x05 \x01(\bR\aprimary\x12\x14\n" +
 	"\x05entry\x18\x06 \x01(\x06R\x05entry\x12%\n" +
 	"\x0elocal_password\x18\a \x01(\bR\rlocalPassword\x12\x18\n" +
-	"\adeleted\x18\b \x01(\x04R\adeleted\"\x8f\x02\n" +
+	"\adeleted\x18\b \x01(\x04R\adeleted\"\xe7\x02\n" +
 	"\bGroupRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brostered\x18\x02 \x01(\bR\brostered\x12\x12\n" +
@@ -785,7 +819,11 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\toversized\x18\b \x01(\bR\toversized\x12\x18\n" +
 	"\acreated\x18\t \x01(\x04R\acreated\x12\x1a\n" +
 	"\brevision\x18\n" +
-	" \x01(\x04R\brevision\"@\n" +
+	" \x01(\x04R\brevision\x12\x14\n" +
+	"\x05doubt\x18\v \x01(\rR\x05doubt\x12!\n" +
+	"\fformer_names\x18\f \x03(\tR\vformerNames\x12\x1d\n" +
+	"\n" +
+	"granted_as\x18\r \x01(\tR\tgrantedAs\"@\n" +
 	"\fSourceStatus\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\"t\n" +

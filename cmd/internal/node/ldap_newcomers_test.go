@@ -1,0 +1,135 @@
+package node
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/nodetest"
+	groupstate "muster/feature/identity/groups/state"
+	compliance "muster/feature/records/state"
+	"muster/internal/jid"
+)
+
+func (b *bank) create(name string) error {
+	return b.call("user.create", map[string]any{"body": []any{map[string]any{"jid": name + "@x.test", "directory": true}}})
+}
+
+func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
+	nodetest.Run(t, testNewAccountsStartBehindUnknownWalls)
+}
+
+func testNewAccountsStartBehindUnknownWalls(t *testing.T) {
+	b := newBank(t)
+	b.set("directory.make_accounts", "true")
+	paths := map[string]func(name string) error{
+		"login":  b.logIn,
+		"create": b.create,
+		"sync":   func(string) error { return b.call("directory.sync-users", nil) },
+		"import": func(name string) error { return b.call("user.import", map[string]any{"user": name + "@x.test"}) },
+	}
+
+	for cause, damage := range map[string]func(){
+		"hidden":           func() { b.withhold(secrecy{"trading", wholeEntry}) },
+		"failing":          func() { b.withhold(secrecy{"trading", laterPages}) },
+		"truncated":        func() { b.withhold(secrecy{"trading", laterRange}) },
+		"nested-hidden":    func() { b.withhold(secrecy{"desk", wholeEntry}) },
+		"nested-truncated": func() { b.withhold(secrecy{"desk", laterRange}) },
+		"nested-emptied":   func() { b.withhold(secrecy{"desk", "member"}) },
+		"renamed": func() {
+			b.withhold(secrecy{"trading", "objectGUID"})
+			b.change("trading", "cn", "markets")
+		},
+		"refilled": func() {
+			b.change("trading", "member", "")
+			b.check(b.synchronize())
+			b.change("trading", "member", bankDNs("theo"))
+		},
+	} {
+		expect := func(when string, walled bool, name string) {
+			if !b.account(name).Active() || b.walled(name) != walled {
+				t.Errorf("%s, %s: active: %v, behind the wall: %v", name, when, b.account(name).Active(), b.walled(name))
+			}
+		}
+
+		damage()
+		for path, create := range paths {
+			b.addUser(cause + path)
+			b.check(create(cause + path))
+			time.Sleep(time.Millisecond)
+			expect("at first", true, cause+path)
+		}
+		b.check(b.synchronize())
+		for path := range paths {
+			expect("after a synchronization", true, cause+path)
+		}
+
+		b.withhold()
+		b.addGroup("trading", 1, "theo", "dora", "desk")
+		b.check(b.synchronize())
+		for path := range paths {
+			expect("after the repair", false, cause+path)
+		}
+		time.Sleep(10 * time.Second)
+	}
+}
+
+func TestPresumedMemberGainsNothing(t *testing.T) { nodetest.Run(t, testPresumedMemberGainsNothing) }
+
+func testPresumedMemberGainsNothing(t *testing.T) {
+	b := newBank(t)
+	trading := hex.EncodeToString([]byte("trading"))
+	b.apply(`walls: {deal: {side_a: ["group:trading"], side_b: ["domain:x.test"]}}`)
+	b.check(b.call("compliance.hold", map[string]any{"name": "case", "group": "trading"}))
+	governed := func() (retained, held bool) {
+		return slices.Contains(groupstate.Users(b.State(), trading), "nina@x.test"), slices.Contains(compliance.Holds(b.State())[0].JIDs, "nina@x.test")
+	}
+	reachesTraders := func() bool { return !b.router.Separated(jid.MustParse("nina@x.test"), jid.MustParse("theo@x.test")) }
+
+	b.hangs.Store(true)
+	b.check(b.create("nina"))
+	time.Sleep(time.Second)
+	if retained, held := governed(); retained || held || reachesTraders() || !b.walled("nina") || !b.account("nina").Active() {
+		t.Errorf("presumed: retained %v, held %v, reaches traders %v, walled %v", retained, held, reachesTraders(), b.walled("nina"))
+	}
+
+	b.addUser("nina")
+	b.change("desk", "member", bankDNs("tara", "tim", "nina"))
+	b.hangs.Store(false)
+	time.Sleep(time.Minute)
+	if retained, held := governed(); !retained || !held || !reachesTraders() {
+		t.Errorf("listed: retained %v, held %v, reaches traders %v", retained, held, reachesTraders())
+	}
+}
+
+func TestFirstLoginsShareReadings(t *testing.T) { nodetest.Run(t, testFirstLoginsShareReadings) }
+
+func testFirstLoginsShareReadings(t *testing.T) {
+	const users, groupSearches = 1000, 60
+	b := newBank(t)
+	b.set("directory.make_accounts", "true")
+	for i := range users {
+		b.addUser(fmt.Sprint("new", i))
+	}
+	b.change("desk", "member", bankDNs("tara", "tim", "new0"))
+
+	b.searches.Store(0)
+	var logins sync.WaitGroup
+	for i := range users {
+		logins.Go(func() {
+			time.Sleep(time.Duration(i) * time.Millisecond)
+			if err := b.logIn(fmt.Sprint("new", i)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	logins.Wait()
+
+	t.Log("searches:", b.searches.Load())
+	if b.searches.Load() > users+groupSearches || !b.walled("new0") || b.walled("new1") {
+		t.Errorf("behind the wall: the member %v, another user %v", b.walled("new0"), b.walled("new1"))
+	}
+}
