@@ -74,14 +74,14 @@ type wall struct {
 	SideB  []string `yaml:"side_b"`
 	Reason string   `yaml:"reason,omitempty"`
 
-	present [2][]string // the sides with the present names of renamed groups
+	present func(side int, parties []string) []string // of an existing wall: see wallfeature.PresentNames
 }
 
 func (w wall) describe() string {
 	if len(w.SideA)+len(w.SideB) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%q | %q reason=%q", canonicalSide(w.present[0]), canonicalSide(w.present[1]), w.Reason)
+	return fmt.Sprintf("%q | %q reason=%q", canonicalSide(w.SideA), canonicalSide(w.SideB), w.Reason)
 }
 
 func canonicalSide(parties []string) (side []string) {
@@ -98,18 +98,23 @@ var walls = section[wall]{
 		err := s.Executor.Call(ctx, "wall.list", struct{}{}, &list)
 		items := map[string]wall{}
 		for _, w := range list.Walls {
-			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason, [2][]string{w.SideA, w.SideB}}
+			present := func(side int, parties []string) []string {
+				return wallfeature.PresentNames(s.State, w.Name, side, parties)
+			}
+			items[w.Name] = wall{sortedSet(w.SideA), sortedSet(w.SideB), w.Reason, present}
 		}
 		return items, err
 	},
-	canonical: func(s *session, name *string, w *wall) error {
+	canonical: func(_ *session, name *string, _ *wall) error {
 		*name = strings.TrimSpace(*name)
-		for i, side := range [][]string{w.SideA, w.SideB} {
-			w.present[i] = wallfeature.PresentNames(s.State, *name, i, side)
-		}
 		return nil
 	},
-	differ: func(old, wanted wall) string { return transition(old.describe(), wanted.describe()) },
+	differ: func(old, wanted wall) string {
+		if old.present != nil {
+			wanted.SideA, wanted.SideB = old.present(0, wanted.SideA), old.present(1, wanted.SideB)
+		}
+		return transition(old.describe(), wanted.describe())
+	},
 	put: func(ctx context.Context, s *session, name string, _, w wall) error {
 		return s.Executor.Call(wallfeature.KeepRenamed(ctx), "wall.set", wallfeature.WallInput{Name: name, SideA: w.SideA, SideB: w.SideB, Reason: w.Reason}, nil)
 	},
