@@ -94,11 +94,21 @@ class Company:
         groups = self.node.json("usergroup", "list")["groups"]
         expect([(g["members"], g.get("problem", "")) for g in groups] == [(len(NAMES), "")], groups)
 
+        unidentified = hidden and "entryUUID" in self.directory.hidden
+        expect(await self.logs_in() != unidentified, "only an entry with an unreadable ID is refused")
+        return self.alarm()
+
+    async def logs_in(self) -> bool:
         client = Person(self.node.cluster, {"jid": jid("stayer"), "password": PASSWORD})
         self.clients.append(client)
-        await client.arrive("node1")
+        try:
+            await client.arrive("node1")
+        except AssertionError as error:
+            expect("password was refused" in str(error), error)
+            return False
+
         await client.leave()
-        return self.alarm()
+        return True
 
     async def ordinary(self) -> str:
         self.directory.server.start()
