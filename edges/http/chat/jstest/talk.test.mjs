@@ -5,7 +5,7 @@ import './page.mjs';
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 
-import { talkEvents } from '../static/talk-actions.ts';
+import { talkEvents } from '../static/views/talk-actions.ts';
 import { openConversation } from '../static/views/router.ts';
 import { currentSession } from '../static/views/session.ts';
 import { ns, parse } from '../static/xml.js';
@@ -204,6 +204,29 @@ test('a message is rendered again when the store changes it in place', async () 
   await rendered();
   assert.deepEqual(texts('.say strong'), ['*nine*']);
   assert.match($('.msg time').textContent, / edited$/);
+});
+
+test('a render error stays inside its message or list', async (t) => {
+  const errors = [];
+  globalThis.reportError = (error) => errors.push(error);
+  receive(carla, 'good');
+  s.talks.get(carla).find(receive(carla, 'bad')).reactions = 5;
+  await open(carla);
+  assert.deepEqual([texts('.say'), texts('.turn [role=alert]').length, errors.length], [['good'], 1, 1]);
+
+  await type('for Carla');
+  receive(ben, 'one');
+  receive(ben, 'two');
+  const author = t.mock.method(s.talks.get(ben), 'author', () => { throw new Error('broken'); });
+  await open(ben);
+  assert.deepEqual([texts('.say'), texts('#talk [role=alert]').length, $('#text').value], [[], 1, '']);
+  await type('for Ben');
+  await press('Enter');
+  assert.deepEqual(sent(), [[ben, 'for Ben']]);
+
+  author.mock.restore();
+  await click('#talk [role=alert] button');
+  assert.deepEqual(texts('.say'), ['one', 'two', 'for Ben']);
 });
 
 test('the header offers "Add people" in chats and group chats', async () => {

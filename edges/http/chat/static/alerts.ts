@@ -2,13 +2,37 @@
 // It does not matter whether a message arrived live or was found after a reconnection. Web Push has the same rule.
 
 import { signal } from '@preact/signals';
+import type { Attention } from './attention.ts';
 import { chime } from './chime.ts';
+import type { Conversation } from './conversation.js';
+import type { Conversations } from './conversations.js';
 import { notificationLevel } from './notification-level.js';
 import { closeAlerts, forgetAlerts, setBadge, setQuiet, showAlert, type Alert, type Display, type Kind, type Subject } from './notifications.ts';
+import type { People } from './people.js';
+import type { Preferences } from './preferences.ts';
+import type { Rooms } from './rooms.js';
+import type { Store } from './store.js';
+import type { Stream } from './stream.js';
 import { summary } from './summary.ts';
 import { tr } from './texts.ts';
 import type { Message } from './timeline.js';
-import type { Conversation, Session } from './views/store.d.ts';
+
+interface Session {
+  announcements: { all: unknown[] };
+  attention: Attention;
+  mood: string;
+  people: People;
+  preferences: Preferences;
+  push: { sync(): unknown };
+  rooms: Rooms;
+  settings: { sound: boolean, notify: string, alertBannerDismissed?: boolean };
+  shared: Store;
+  stream: Stream;
+  talks: Conversations;
+  name(jid: string): string;
+  set(settings: object): void;
+  watching(): boolean;
+}
 
 /** A conversation with unread messages, as of the last update. */
 interface Known {

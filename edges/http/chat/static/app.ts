@@ -1,6 +1,6 @@
 // The web chat's entry point: mounts the panes, and logs in if the browser has a token or a single sign-on session.
 
-import './talk-actions.ts';
+import './views/talk-actions.ts';
 import { loadLanguage, tr } from './texts.ts';
 import { Announcements } from './views/announcements.tsx';
 import { startCard } from './views/card-state.ts';

@@ -2,7 +2,7 @@
 
 import { favorites, isFavorite } from './favorites.ts';
 import { compareNames } from './names.js';
-import type { Conversation, Session } from './views/store.d.ts';
+import type { Conversation, Session } from './model.d.ts';
 
 export const isUnread = (s: Session, jid: string): boolean => !!s.talks.all.get(jid)?.unread || s.preferences.markedUnread(jid);
 

@@ -9,7 +9,7 @@ import { referenceID } from './message-facts.ts';
 import { permitted } from './owner.js';
 import { summary } from './summary.ts';
 import type { Message } from './timeline.js';
-import type { Conversation, Session } from './views/store.d.ts';
+import type { Conversation, Session } from './model.d.ts';
 
 export interface Attachment { file: File, preview?: string, tooLarge: boolean }
 

@@ -1,6 +1,6 @@
 // The emoji list: loading, skin tones and search.
 
-import type { Session } from './views/store.d.ts';
+import type { Session } from './model.d.ts';
 
 export type Emoji = [emoji: string, name: string, keywords?: string];
 

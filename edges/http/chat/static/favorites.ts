@@ -2,7 +2,7 @@
 
 import { saveChanges } from './contact-groups.js';
 import { isAlias } from './names.js';
-import type { Session } from './views/store.d.ts';
+import type { Session } from './model.d.ts';
 
 /** The group's name is the same in every language. */
 export const favoritesGroup = 'Favorites';

@@ -1,26 +1,9 @@
 // Group chats: unnamed, members-only MUC rooms. The server recognizes a new one by its JID.
 
-import { compareNames, isExternal } from './names.js';
-import { tr } from './texts.ts';
-import type { Session } from './views/store.d.ts';
+import { otherMembers } from './group-chat-title.ts';
+import type { Session } from './model.d.ts';
+import { isExternal } from './names.js';
 import { ns, xml } from './xml.js';
-
-const namesInTitle = 3;
-
-export const isGroupChatJID = (jid: string): boolean => /^group-chat-[0-9a-f]{24}@/.test(jid);
-
-/** The other members of a room, including those whom the user has just invited. */
-export function otherMembers(s: Session, jid: string): string[] {
-  const room = s.rooms.at(jid);
-  return [...new Set<string>([...room?.members?.keys() ?? [], ...room?.asked ?? []])].filter((member) => member !== s.me);
-}
-
-export function groupChatTitle(s: Session, jid: string): string {
-  const names = otherMembers(s, jid).map((member): string => s.people.name(member)).sort(compareNames);
-  if (!names.length) return tr`Group chat`;
-  const shown = names.slice(0, namesInTitle).join(', '), others = names.length - namesInTitle;
-  return others > 0 ? `${shown} +${others}` : shown;
-}
 
 /** Returns the JID of the group chat with exactly these other members, and creates it if there is none. */
 export async function groupChatWith(s: Session, members: string[]): Promise<string> {

@@ -3,7 +3,7 @@
 import { emojiKey } from './emoji.ts';
 import type { Message } from './timeline.js';
 import { tr } from './texts.ts';
-import type { Conversation, Session } from './views/store.d.ts';
+import type { Conversation, Session } from './model.d.ts';
 
 export interface Reaction { emoji: string, names: string[], own: boolean }
 

@@ -3,7 +3,7 @@
 import { bare } from './message.js';
 import { outdatedFilter } from './search-filter.js';
 import type { Message } from './timeline.js';
-import type { Session } from './views/store.d.ts';
+import type { Session } from './model.d.ts';
 import { child, ns } from './xml.js';
 
 export const pageSize = 50;

@@ -1,13 +1,21 @@
 // What the user has set for single conversations: marked as unread, closed, or muted. Each has an item in a private PEP
 // node (XEP-0223), so all browsers agree, and the server reads the muting for push notifications.
 
+import type { Conversation } from './conversation.js';
 import { readLevel } from './notification-level.js';
-import type { Conversation, Session } from './views/store.d.ts';
+import type { Stream } from './stream.js';
 import { child, children, ns, xml } from './xml.js';
 
 export const preferencesNode = 'urn:muster:chat:conversations';
 const notifyNamespace = 'urn:xmpp:notification-settings:1'; // XEP-0492
 const retryDelay = 5000;
+
+interface Session {
+  open: Conversation | null;
+  stream: Stream;
+  changed(): void;
+  publish(node: string, id: string, content: unknown): Promise<unknown>;
+}
 
 interface Preference { unread?: boolean, closedAt?: number, muted?: boolean }
 

@@ -1,6 +1,6 @@
 // Rooms: the bookmarked ones are entered at log-in, others are found, made, or come as an invitation.
 
-import { groupChatTitle, isGroupChatJID } from './group-chats.ts';
+import { groupChatTitle, isGroupChatJID } from './group-chat-title.ts';
 import { bare, invitationIn, local, resource } from './message.js';
 import { mentionsUser, ownIdentity } from './mentions.js';
 import { readLevel, writeExtensions } from './notification-level.js';

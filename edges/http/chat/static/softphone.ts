@@ -1,12 +1,16 @@
 // What the softphone gateway offers to this user: the right to call, emergency numbers and voice messages.
 
+import type { Conversation } from './conversation.js';
+import type { Conversations } from './conversations.js';
 import { dialable, gatewayOf, isPhone, numberOf, phoneLabel } from './phone-numbers.ts';
+import type { Stream } from './stream.js';
 import type { Message } from './timeline.js';
-import type { Conversation, Session } from './views/store.d.ts';
 import { child, children, ns, xml } from './xml.js';
 
 const maxAge = 300_000; // ms after which the offer is requested again
 const maxRecent = 30; // calls in the list, and conversations that are loaded for it
+
+interface Session { calls: { enabled: boolean }, domain: string, stream: Stream, talks: Conversations, changed(): void }
 
 export interface Voicemail { waiting: boolean, count: number }
 
@@ -83,7 +87,7 @@ export class Softphone {
   label(jid: string, id?: string): string { return phoneLabel(jid, id || numberOf(jid) ? this.callerName(jid, id) : ''); }
 
   /** The conversations with numbers, latest first. */
-  conversations(): Conversation[] { return (this.#session.talks.recent() as Conversation[]).filter((talk) => isPhone(talk.jid)).slice(0, maxRecent); }
+  conversations(): Conversation[] { return this.#session.talks.recent().filter((talk) => isPhone(talk.jid)).slice(0, maxRecent); }
 
   /** The latest calls in those conversations that are loaded, latest first. */
   recentCalls(): { jid: string, m: Message }[] {

@@ -4,7 +4,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import { tr } from '../texts.ts';
 import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.tsx';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 type Name = 'microphone' | 'camera' | 'speaker';
 

@@ -7,7 +7,7 @@ import { placeCall } from './call-panel.tsx';
 import { action, attempt, CloseButton, closeDialog, Dialog, openDialog, showProblem } from './dialog.tsx';
 import { Icon } from './icon.tsx';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 let dialing = false; // a double click places one call
 

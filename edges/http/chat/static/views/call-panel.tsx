@@ -5,7 +5,7 @@ import type { RefObject } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { duration } from '../call-log.js';
 import type { Call } from '../call.js';
-import { closeCallNotification, notifyCall } from '../notify.ts';
+import { closeCallNotification, notifyCall } from './notify.ts';
 import { PhoneCall } from '../phone-call.ts';
 import { isPhone } from '../phone-numbers.ts';
 import { playTone } from '../ringtone.js';
@@ -18,7 +18,7 @@ import { Tool } from './icon.tsx';
 import { offerTransfer, Tones } from './phone-controls.tsx';
 import { link } from './router.ts';
 import { useSession } from './session.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 /** The call that the user has just placed. Its button disappears, so the panel takes the focus. */
 const placed = signal<Call>();

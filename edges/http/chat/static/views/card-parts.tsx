@@ -9,7 +9,7 @@ import { chatActions, type ChatAction } from './chat-actions.ts';
 import { action } from './dialog.tsx';
 import { Icon } from './icon.tsx';
 import { useSession } from './session.ts';
-import type { Conversation } from './store.d.ts';
+import type { Conversation } from '../model.d.ts';
 
 export function CardButton({ name, icon, run, children, ...rest }: { name: string, icon?: string, run: () => unknown } & ButtonHTMLAttributes<HTMLButtonElement>) {
   return <button class="button" data-do={name} onClick={action(run)} {...rest}>{icon && <Icon name={icon} />}{children}</button>;

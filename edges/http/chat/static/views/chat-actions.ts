@@ -5,7 +5,7 @@ import { isFavorite, mayBeFavorite, setFavorite } from '../favorites.ts';
 import { notificationLevel, roomDefault } from '../notification-level.js';
 import { tr } from '../texts.ts';
 import { replaceConversation } from './router.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 export interface ChatAction { name: 'favorite' | 'mute' | 'mark-unread' | 'mark-read' | 'close-chat', icon: string, label: string, run: () => Promise<unknown> }
 

@@ -14,7 +14,7 @@ import { openSearch } from './finder.tsx';
 import { Icon, Tool } from './icon.tsx';
 import { link } from './router.ts';
 import { useSession } from './session.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 import { VisibleList, type Position, type Ranges } from './visible-rows.tsx';
 
 const freezeTime = 2000; // ms after the pointer's last movement in which no row moves away from it

@@ -8,7 +8,7 @@ import { continueList, inCodeBlock } from '../formatting.js';
 import { findMentions } from '../mentions.js';
 import { authorName } from '../message-facts.ts';
 import { shortName } from '../names.js';
-import { spoke } from '../notify.ts';
+import { spoke } from './notify.ts';
 import { permitted } from '../owner.js';
 import { pastedText } from '../paste.js';
 import { summary } from '../summary.ts';
@@ -20,7 +20,7 @@ import { Icon, Strokes, Tool } from './icon.tsx';
 import { MentionPicker, useMentionPicker } from './mention-picker.tsx';
 import { fieldOf, type MessageField } from './message-field.ts';
 import { selection, windowOf } from './message-window.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 import { applyFormat, Toolbar } from './toolbar.tsx';
 
 interface Props { s: Session, talk: Conversation }

@@ -4,7 +4,7 @@ import { clock } from '../format.ts';
 import { tr, trn } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { Icon, Strokes } from './icon.tsx';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 const offlineDelay = 2000; // ms without a connection before it is shown
 const stalledDelay = 60_000; // ms for which the server has not accepted a message before that is shown

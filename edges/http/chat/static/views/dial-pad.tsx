@@ -13,7 +13,7 @@ import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.t
 import { Icon, Tool } from './icon.tsx';
 import { invalidNumber, Keypad, NumberField } from './keypad.tsx';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 function voicemailText({ waiting, count }: Voicemail): string {
   if (!waiting) return '';

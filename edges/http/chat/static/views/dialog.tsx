@@ -3,6 +3,7 @@
 import { render, type ComponentChildren, type FormHTMLAttributes, type InputHTMLAttributes, type VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { tr } from '../texts.ts';
+import { Boundary } from './boundary.tsx';
 import { currentSession } from './session.ts';
 
 const element = () => document.querySelector('#sheet') as HTMLDialogElement;
@@ -20,7 +21,8 @@ export function clearDialog(): void {
 export function openDialog(content: VNode): () => void {
   const el = element();
   clearDialog();
-  render(shown = content, el);
+  shown = content;
+  render(<Boundary>{content}</Boundary>, el);
   el.setAttribute('aria-labelledby', 'sheet-title');
   if (!el.open) el.showModal();
   else (el.querySelector<HTMLElement>('[autofocus]') ?? el.querySelector<HTMLElement>('input:not([hidden]), select, button'))?.focus();

@@ -6,7 +6,7 @@ import { loadEmoji, recentEmoji, searchEmoji, withTone, type Emoji } from '../em
 import { tr } from '../texts.ts';
 import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.tsx';
 import { moveFocus } from './move-focus.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 const tones = ['', ...'🏻🏼🏽🏾🏿'];
 const maxResults = 200;

@@ -1,7 +1,7 @@
 import { unmarked } from '../names.js';
 import { isPhone } from '../phone-numbers.ts';
 import { Icon } from './icon.tsx';
-import type { Presence } from './store.d.ts';
+import type { Presence } from '../model.d.ts';
 
 const colors = ['clay', 'ochre', 'moss', 'lake', 'plum', 'slate'];
 const hash = (text: string) => [...text].reduce((sum, c) => (Math.imul(sum, 31) + (c.codePointAt(0) ?? 0)) >>> 0, 7);

@@ -3,6 +3,7 @@
 import { render, type ComponentChildren, type TargetedKeyboardEvent, type VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { tr } from '../texts.ts';
+import { Boundary } from './boundary.tsx';
 import { action, attempt } from './dialog.tsx';
 import { Icon } from './icon.tsx';
 import { link } from './router.ts';
@@ -18,7 +19,7 @@ export function openFinder(content: VNode): void {
   element().ariaLabel = tr`Search`;
   const el = element();
   render(null, el);
-  render(content, el);
+  render(<Boundary>{content}</Boundary>, el);
   el.addEventListener('close', clear);
   if (!el.open) el.showModal();
   el.querySelector<HTMLElement>('#seek')?.focus();

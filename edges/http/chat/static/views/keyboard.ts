@@ -1,13 +1,13 @@
 // The keyboard shortcuts that apply to the whole page.
 
 import { isUnread, listedChats } from '../chat-order.ts';
-import { focusComposer } from '../talk-actions.ts';
+import { focusComposer } from './talk-actions.ts';
 import { uncoverConversation } from './card-state.ts';
 import { toggleSearch } from './finder.tsx';
 import { openConversation } from './router.ts';
 import { currentSession } from './session.ts';
 import { showShortcuts } from './shortcuts.tsx';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 const displayed = (selector: string, within: ParentNode = document) => [...within.querySelectorAll<HTMLElement>(selector)].filter((el) => el.offsetParent);
 

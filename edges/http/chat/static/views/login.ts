@@ -2,18 +2,18 @@
 
 import { signal } from '@preact/signals';
 import { shuffled } from '../dialer.ts';
-import { alertEvents } from '../notify.ts';
+import { alertEvents } from './notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
 import { ssoLogOut, ssoSession } from '../sso.js';
 import { forget, forgetOthers, kept, loggedOut } from '../store.js';
-import { talkEvents } from '../talk-actions.ts';
+import { talkEvents } from './talk-actions.ts';
 import { tr } from '../texts.ts';
 import { unsubscribe } from '../web-push.js';
 import { showProblem } from './dialog.tsx';
 import { replaceConversation, route } from './router.ts';
 import { currentSession, storeChanged } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 import { applyTheme } from './theme.ts';
 
 interface Refusal { condition?: string, text?: string, message?: string, home?: string, jid?: string, withToken?: boolean, ended?: boolean }

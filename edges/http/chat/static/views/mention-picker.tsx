@@ -11,7 +11,7 @@ import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import type { MessageField } from './message-field.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 const visibleRows = 6; // the arrow keys move this window over all matches
 const membersAge = 60_000; // ms after which the room's members are read again

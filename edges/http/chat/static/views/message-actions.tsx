@@ -13,7 +13,7 @@ import { action, CloseButton, closeDialog, Dialog, Field, Form, openDialog } fro
 import { pickEmoji } from './emoji-picker.tsx';
 import { fieldOf } from './message-field.ts';
 import { selection, windowOf } from './message-window.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 export interface Target { s: Session, talk: Conversation, m: Message }
 

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { compositionOf, type Composition } from '../composition.ts';
 import type { Edit, Field } from '../formatting.js';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 const maxUndoLines = 200; // an insertion that can be undone costs a layout for each line
 

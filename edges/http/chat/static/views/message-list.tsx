@@ -8,13 +8,14 @@ import { resource } from '../message.js';
 import { readOccupant } from '../occupant-list.js';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
+import { Boundary } from './boundary.tsx';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { useFocusFallback } from './hooks.ts';
 import { groupMessages, type Row, type Turn } from './message-rows.ts';
 import { select, selection, setViewHeight, windowOf, type Direction } from './message-window.ts';
 import { MessageItem } from './message.tsx';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 interface Props { s: Session, talk: Conversation }
 
@@ -31,7 +32,11 @@ function TurnItem({ s, talk, turn: { key, pending, messages }, latest }: Props &
     <li class={['turn', m.mine && 'mine', pending && 'wait', faced && 'faced'].filter(Boolean).join(' ')} data-key={key}>
       {face}
       <h3 class={faced || m.bot ? undefined : 'sr'}>{shown(name)}{m.bot && <> <small class="bot">{tr`Bot`}</small></>}</h3>
-      <ul>{messages.map((message) => <MessageItem key={message.key} s={s} talk={talk} m={message} latest={message === latest} />)}</ul>
+      <ul>
+        {messages.map((message) => (
+          <Boundary key={message.key} as="li" subject={message.el}><MessageItem s={s} talk={talk} m={message} latest={message === latest} /></Boundary>
+        ))}
+      </ul>
     </li>
   );
 }

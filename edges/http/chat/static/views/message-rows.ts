@@ -3,7 +3,7 @@
 import { dayOf } from '../format.ts';
 import { isPending } from '../message-facts.ts';
 import type { Message } from '../timeline.js';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 /** Consecutive messages of one author. */
 export interface Turn { type: 'turn', key: string, pending: boolean, messages: Message[] }

@@ -10,7 +10,7 @@ import { Face } from './face.tsx';
 import { Combobox, closeFinder, command, openFinder, type Option } from './finder-dialog.tsx';
 import { showMessage } from './message-window.ts';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 const typingPause = 300; // ms before a search starts
 const maxSenders = 1000; // in the filter

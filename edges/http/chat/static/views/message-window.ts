@@ -7,7 +7,7 @@ import { tr } from '../texts.ts';
 import type { Message, Section } from '../timeline.js';
 import { openConversation } from './router.ts';
 import { session } from './session.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 export type Direction = 'older' | 'newer';
 

@@ -1,7 +1,8 @@
 // Picks several users: for a new chat or group chat, or to add them to a conversation.
 
 import { useState } from 'preact/hooks';
-import { groupChatWith, otherMembers } from '../group-chats.ts';
+import { otherMembers } from '../group-chat-title.ts';
+import { groupChatWith } from '../group-chats.ts';
 import { isAlias } from '../names.js';
 import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';

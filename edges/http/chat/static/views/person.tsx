@@ -5,7 +5,7 @@ import { tr } from '../texts.ts';
 import { confirmAction } from './dialog.tsx';
 import { Icon } from './icon.tsx';
 import { link } from './router.ts';
-import type { Presence, Session } from './store.d.ts';
+import type { Presence, Session } from '../model.d.ts';
 
 /** The user's own presence, as others see it. */
 export const ownPresence = (s: Session): Presence => s.people.composed() ?? states[s.mood as keyof typeof states];

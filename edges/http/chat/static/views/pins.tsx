@@ -12,7 +12,7 @@ import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.t
 import { Icon } from './icon.tsx';
 import { showMessage, windowOf } from './message-window.ts';
 import { useSession } from './session.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 interface Props { s: Session, talk: Conversation }
 

@@ -14,7 +14,7 @@ import { PersonLink } from './person.tsx';
 import { manageMembers } from './room-members.tsx';
 import { editTopic, roomSettings } from './room-settings.tsx';
 import { useSession } from './session.ts';
-import type { Conversation, Presence } from './store.d.ts';
+import type { Conversation, Presence } from '../model.d.ts';
 import { useVisibleRanges, VisibleList, type Position } from './visible-rows.tsx';
 import { manageWebhooks } from './webhooks.tsx';
 

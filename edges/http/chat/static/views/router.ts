@@ -2,7 +2,7 @@
 
 import { effect } from '@preact/signals';
 import { currentSession, useSession } from './session.ts';
-import type { Conversation } from './store.d.ts';
+import type { Conversation } from '../model.d.ts';
 
 export interface Route {
   talk: Conversation | null;

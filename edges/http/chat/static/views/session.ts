@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { Component } from 'preact';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 // Signals would skip a component whose props are the same objects, although the store has changed them.
 delete Component.prototype.shouldComponentUpdate;

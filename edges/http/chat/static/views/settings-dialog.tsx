@@ -8,7 +8,7 @@ import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import { logOut } from './login.ts';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 /** The middle of an image, as a square JPEG. */
 async function crop(file: File): Promise<Blob> {

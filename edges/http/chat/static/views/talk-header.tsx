@@ -9,7 +9,7 @@ import { Icon, Tool } from './icon.tsx';
 import { searchMessages } from './message-search.tsx';
 import { addPeople } from './new-conversation.tsx';
 import { PinsButton } from './pins.tsx';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 /** A private chat with a room's occupant has no JID that could be invited. */
 const canAddPeople = (s: Session, { jid, room }: Conversation): boolean => (

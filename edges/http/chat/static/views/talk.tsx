@@ -4,6 +4,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { isAlias } from '../names.js';
 import { isPhone } from '../phone-numbers.ts';
 import { tr, trn } from '../texts.ts';
+import { Boundary } from './boundary.tsx';
 import { Composer } from './composer.tsx';
 import { ConnectionBand } from './connection-band.tsx';
 import { action } from './dialog.tsx';
@@ -16,7 +17,7 @@ import { MessageList } from './message-list.tsx';
 import { windowOf } from './message-window.ts';
 import { link } from './router.ts';
 import { useSession } from './session.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 import { TalkHeader } from './talk-header.tsx';
 
 interface Props { s: Session, talk: Conversation }
@@ -92,15 +93,15 @@ export function Talk() {
   useLayoutEffect(() => { document.querySelector('#talk')?.classList.toggle('idle', !talk); }, [talk]);
   // The keys give each conversation its own elements, so that no undo history, IME input or open file chooser reaches another.
   return <>
-    <header hidden={!talk}>{talk && <TalkHeader s={s} talk={talk} />}</header>
+    <header hidden={!talk}>{talk && <Boundary subject={talk}><TalkHeader s={s} talk={talk} /></Boundary>}</header>
     <div class="bands">
-      <ConnectionBand s={s} />
+      <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
       <div class="first-unread" hidden={!talk?.backlog}>{talk?.backlog && <BacklogButtons s={s} talk={talk} />}</div>
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>
-    {talk ? <MessageList key={`messages ${talk.jid}`} s={s} talk={talk} /> : <div class="stream" hidden><ol class="words" /></div>}
+    {talk ? <Boundary key={`messages ${talk.jid}`}><MessageList s={s} talk={talk} /></Boundary> : <div class="stream" hidden><ol class="words" /></div>}
     {talk && <LatestButton s={s} talk={talk} />}
     <p class="barred" role="status" hidden={!barred}>{barred}</p>
-    {talk && <Composer key={`composer ${talk.jid}`} s={s} talk={talk} hidden={!!barred} />}
+    {talk && <Boundary key={`composer ${talk.jid}`}><Composer s={s} talk={talk} hidden={!!barred} /></Boundary>}
   </>;
 }

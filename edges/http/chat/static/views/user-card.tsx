@@ -1,5 +1,5 @@
 import { isAlias } from '../names.js';
-import { spoke } from '../notify.ts';
+import { spoke } from './notify.ts';
 import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
 import { callFromDeskPhone, offerCall, telURL } from './call-number.tsx';
@@ -10,7 +10,7 @@ import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import { confirmBlock } from './person.tsx';
 import { useSession } from './session.ts';
-import type { Conversation, Presence } from './store.d.ts';
+import type { Conversation, Presence } from '../model.d.ts';
 
 interface VCard { title?: string, phones?: { number: string, cell: boolean }[], mails?: string[] }
 

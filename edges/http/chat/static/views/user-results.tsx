@@ -7,7 +7,7 @@ import { UserSearch } from '../user-search.js';
 import { Face } from './face.tsx';
 import { command, type Option } from './finder-dialog.tsx';
 import { useSession } from './session.ts';
-import type { Session } from './store.d.ts';
+import type { Session } from '../model.d.ts';
 
 export const typingPause = 200; // ms before a search starts
 const firstResults = 8, moreResults = 25;

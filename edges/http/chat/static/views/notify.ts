@@ -1,10 +1,10 @@
 // Alerts for events other than messages.
 
-import { withText } from './alerts.ts';
-import { isGroupChatJID } from './group-chats.ts';
-import { isExternal } from './names.js';
-import { tr } from './texts.ts';
-import { currentSession } from './views/session.ts';
+import { withText } from '../alerts.ts';
+import { isGroupChatJID } from '../group-chat-title.ts';
+import { isExternal } from '../names.js';
+import { tr } from '../texts.ts';
+import { currentSession } from './session.ts';
 
 /** The handlers for the session's events. */
 export const alertEvents = {

@@ -1,16 +1,16 @@
 // Mounts the open conversation and the call panel, and connects them to the router and the session's events.
 
-import { moveCompositions } from './composition.ts';
-import { CallPanel } from './views/call-panel.tsx';
-import { showProblem } from './views/dialog.tsx';
-import { startFileDrop } from './views/file-drop.ts';
-import { fieldOf } from './views/message-field.ts';
-import { selection, windowOf } from './views/message-window.ts';
-import { mount } from './views/mount.tsx';
-import { onRoute, replaceConversation } from './views/router.ts';
-import { currentSession, session } from './views/session.ts';
-import type { Conversation } from './views/store.d.ts';
-import { Talk } from './views/talk.tsx';
+import { moveCompositions } from '../composition.ts';
+import { CallPanel } from './call-panel.tsx';
+import { showProblem } from './dialog.tsx';
+import { startFileDrop } from './file-drop.ts';
+import { fieldOf } from './message-field.ts';
+import { selection, windowOf } from './message-window.ts';
+import { mount } from './mount.tsx';
+import { onRoute, replaceConversation } from './router.ts';
+import { currentSession, session } from './session.ts';
+import type { Conversation } from '../model.d.ts';
+import { Talk } from './talk.tsx';
 
 mount('#call', CallPanel);
 mount('#talk', Talk);

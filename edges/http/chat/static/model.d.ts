@@ -1,22 +1,14 @@
 // The XMPP store as the views see it: the types inferred from its JavaScript modules, and the fields that inference misses.
+// A module that session.js imports declares the part of the session that it uses instead.
 
-import type { Conversation as InferredConversation } from '../conversation.js';
-import type { Session as InferredSession } from '../session.js';
-import type { Stream } from '../stream.js';
+import type { Conversation } from './conversation.js';
+import type { Session as InferredSession } from './session.js';
+import type { Stream } from './stream.js';
 
 /** A presence state: its icon, its CSS class, its name, and the line that includes the status message. */
 export interface Presence { icon: string, look: string, word?: string, line?: string, told?: boolean }
 
-export interface Conversation extends InferredConversation {
-  jid: string;
-  room: boolean;
-  draft: string;
-  since: number | undefined;
-  /** The unread messages at the time of opening. */
-  fresh: InferredConversation['fresh'];
-  /** The key of the message that a search jumped to. */
-  found: string | undefined;
-}
+export type { Conversation };
 
 export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   me: string;
