@@ -272,7 +272,7 @@ try {
     await shows(".say", "Welcome");
     await shows(".pins-button");
     await selectLast();
-    assert.deepEqual(await page.$$eval(".acts button", (all) => all.map((el) => el.dataset.do)), ["reply", "react"]);
+    assert.deepEqual(await page.$$eval(".acts button", (all) => all.map((el) => el.dataset.do)), ["reply", "react", "forward", "save", "message-link"]);
     await keys("Escape");
     await type("@all hello");
     await shows(".compose-hint", "notify nobody");

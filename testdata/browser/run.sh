@@ -141,6 +141,7 @@ packages slapd
 node "$HERE/integrations.mjs"
 node "$HERE/chat-compose.mjs"
 node "$HERE/chat-sending.mjs"
+node "$HERE/chat-finding.mjs"
 node "$HERE/chat-webhooks.mjs"
 node "$HERE/chat-large-room.mjs"
 node "$HERE/chat-basics.mjs"

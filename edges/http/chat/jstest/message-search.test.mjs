@@ -98,3 +98,41 @@ test('the members of a room that was never opened are offered as senders', async
 
   assert(document.querySelector(`[name=sender] [value='${carla}']`));
 });
+
+/** An archive with one match, behind pages without any. A page's ID is its time. */
+function sparseArchive(s, pages, onPage) {
+  s.archive.page = async ({ before, text }) => {
+    const at = before ? Number(before) : pages;
+    if (!text) return { results: [chat(at)] };
+
+    onPage(at);
+    return { results: at === 1 ? [chat(1)] : [], first: String(at - 1), complete: at === 1 };
+  };
+}
+
+test('a search continues by itself, reports its progress, and resumes after a stop', async () => {
+  const s = offlineSession(), search = new MessageSearch(s, { words: 'invoice' }), read = [];
+  sparseArchive(s, 500, (at) => {
+    read.push(at);
+    if (at === 300) search.stop();
+  });
+
+  await search.more();
+  await rendered();
+  assert.deepEqual([read.at(-1), search.reached, search.busy, search.hasMore], [300, 299, false, true]);
+
+  await search.more();
+  assert.deepEqual([read.length, search.hits.length, search.hasMore], [500, 1, false]);
+});
+
+test('files are found by name and listed, but not by their host', async () => {
+  const url = `https://files.example.org/k/${encodeURIComponent('报价单.txt')}`, file = chat(2);
+  file.el = parse(`<message xmlns='${ns.client}' type='chat' from='${ben}'><body>${url}</body><x xmlns='${ns.oob}'><url>${url}</url></x></message>`);
+  const { s } = sessionWith({ '': [chat(1), file] });
+
+  for (const [criteria, count] of [[{ words: '报价' }, 1], [{ words: '', files: true }, 1], [{ words: url }, 1], [{ words: 'example' }, 0]]) {
+    const search = new MessageSearch(s, criteria);
+    await search.more();
+    assert.deepEqual(search.hits.map((hit) => hit.text), Array(count).fill('报价单.txt'));
+  }
+});

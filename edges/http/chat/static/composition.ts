@@ -4,10 +4,7 @@
 import { signal } from '@preact/signals';
 import { visible } from './files.js';
 import { toStyling } from './formatting.js';
-import { mentionElements, roomMembers } from './mentions.js';
-import { referenceID } from './message-facts.ts';
-import { permitted } from './owner.js';
-import { summary } from './summary.ts';
+import { outgoing } from './outgoing.ts';
 import type { Message } from './timeline.js';
 import type { Conversation, Session } from './model.d.ts';
 
@@ -78,18 +75,17 @@ export class Composition {
 
   send(): void {
     if (!this.sendable) return;
-    const { s, talk, reply: { value: reply }, edit: { value: edit } } = this, room = s.rooms.at(talk.jid);
+    const { s, talk, reply: { value: reply }, edit: { value: edit } } = this;
     const text = toStyling(this.text.replace(/^[ \n]+/, '').trimEnd()); // a leading tab is an empty table cell
-    const extra = room && mentionElements(text, roomMembers(s, room), permitted(room, 'mentionAll'));
+    const message = text ? outgoing(s, talk, text, { repliesTo: reply, original: edit?.message }) : undefined;
     clearTimeout(this.#typingTimer);
     talk.wrote = false; // the message carries the chat state
     talk.fresh = undefined;
     this.cancel();
     if (edit) {
-      if (text !== edit.message.text) s.talks.say(talk, { text, extra, replaces: edit.message.origin || edit.message.id });
+      if (text !== edit.message.text) s.talks.say(talk, { ...message, replaces: edit.message.origin || edit.message.id });
       return;
     }
-    const message = text ? { text, extra, reply: reply && { id: referenceID(talk, reply), to: reply.from ?? s.me, text: summary(reply) } } : undefined;
     const files = this.attachments.value.filter((a) => !a.tooLarge);
     files.forEach(({ file }, n) => s.uploads.add(talk, file, n === files.length - 1 ? message : undefined)); // the text follows the last file
     if (message && !files.length) s.talks.say(talk, message);

@@ -344,11 +344,12 @@ export class Conversations {
    * Sends a failed message again, with a new ID.
    * @param {Conversation} talk
    * @param {Message} m
+   * @param {object} [current] the content of a text message, in case its stanza is outdated
    */
-  retry(talk, m) {
+  retry(talk, m, current) {
     const id = crypto.randomUUID();
     this.drop(talk, m);
-    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id)) : this.say(talk, m.file ? { file: m.file } : { text: m.text });
+    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id)) : this.say(talk, m.file ? { file: m.file, forwarded: m.forwarded } : current ?? { text: m.text });
   }
 
   /**

@@ -25,3 +25,5 @@ export const glyph = ({ kind }: { kind?: string }): string => (kind?.startsWith(
 export function nameOf(url: string): string {
   try { return decodeURIComponent(new URL(url).pathname.split('/').pop() ?? '') || tr`File`; } catch { return tr`File`; }
 }
+
+export const fileName = (file: { name?: string, url: string }): string => file.name || nameOf(file.url);

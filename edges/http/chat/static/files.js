@@ -58,8 +58,8 @@ export class Uploads {
   }
 
   /** Sends a file, and then what is said about it: {text, reply}. Both stand in the conversation at once. */
-  add(talk, file, about) {
-    const m = { id: crypto.randomUUID(), from: this.session.me, mine: true, time: Date.now(), state: 'sending', talk, blob: file, about, text: about?.text, file: { name: file.name, kind: file.type || 'application/octet-stream', size: file.size, sent: 0 } };
+  add(talk, file, about, forwarded) {
+    const m = { id: crypto.randomUUID(), from: this.session.me, mine: true, time: Date.now(), state: 'sending', talk, blob: file, about, forwarded, text: about?.text, file: { name: file.name, kind: file.type || 'application/octet-stream', size: file.size, sent: 0 } };
     if (visible.test(file.type)) m.file.preview = URL.createObjectURL(file);
     m.measured = this.#measure(m);
     this.session.talks.show(talk, m);
@@ -89,7 +89,7 @@ export class Uploads {
         if (!this.all.delete(m)) break; // it was stopped
         const { sent, preview, ...file } = m.file;
         this.#forget(m);
-        this.session.talks.say(m.talk, { file: { ...file, url } });
+        this.session.talks.say(m.talk, { file: { ...file, url }, forwarded: m.forwarded });
         if (m.about) this.session.talks.say(m.talk, m.about);
       } catch (error) {
         if (error.passing || ['offline', 'timeout'].includes(error.condition)) { await new Promise((r) => { setTimeout(r, retryTime); }); continue; }

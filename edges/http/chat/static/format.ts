@@ -10,7 +10,7 @@ function formatter(options: Intl.DateTimeFormatOptions): (time: number) => strin
 const weekday = formatter({ weekday: 'short' });
 const shortDate = formatter({ day: 'numeric', month: 'short' });
 const longDate = formatter({ day: 'numeric', month: 'long' });
-const fullDate = formatter({ dateStyle: 'long' });
+export const fullDate = formatter({ dateStyle: 'long' });
 
 /** The midnight at which a time's day begins. */
 export const dayOf = (time: number): number => new Date(time).setHours(0, 0, 0, 0);

@@ -25,6 +25,7 @@ export function read(el) {
       case `${ns.markers} markable`: m.markable = true; break;
       case `${ns.markers} displayed`: m.displayed = id; break;
       case `${ns.reply} reply`: m.reply = { id, to: c.getAttribute('to') }; break;
+      case `${ns.original} original`: m.forwarded = { from: c.getAttribute('from') ?? undefined, name: c.getAttribute('name') ?? '', stamp: c.getAttribute('stamp') ?? '' }; break;
       case `${ns.correct} replace`: m.replaces = id; break;
       case `${ns.retract} retract`: m.retracts = id; m.moderated = !!child(c, 'moderated') && m.type === 'groupchat' && !resource(m.from); m.moderation = m.moderated ? moderation(c) : undefined; break;
       case `${ns.retract} retracted`: m.gone = m.tombstone = true; m.moderation = m.type === 'groupchat' ? moderation(c) : undefined; break;
@@ -41,7 +42,7 @@ export function read(el) {
   const call = !m.gone && !m.text && readCall(el); // a body is never hidden
   if (call) Object.assign(m, { call }, call.action === 'propose' && { notice: 'call', text: callName(call) });
   if (m.gone) Object.assign(m, { text: '', file: undefined });
-  const quote = children(el, 'fallback', ns.fallback).find((f) => f.getAttribute('for') === ns.reply);
+  const quote = children(el, 'fallback', ns.fallback).find((f) => f.getAttribute('for') === (m.forwarded ? ns.original : ns.reply));
   if (quote && m.text !== undefined && !m.notice) m.text = without(m.text, child(quote, 'body'));
   if (m.type === 'groupchat') m.mentioned = readMentions(el);
   if (m.file && !safe(m.file.url)) m.file = undefined;
@@ -84,13 +85,14 @@ export const stamp = (el) => {
   return Number.isNaN(at) ? undefined : at;
 };
 
-/** A message to a person or a room. what: text, reply {id, to, text}, replaces, retracts, reacts {id, with}, file, extra (XML, or a function of the text's offset). */
+/** A message to a person or a room. what: text, reply {id, to, text}, replaces, retracts, reacts {id, with}, file, forwarded {from, name, stamp} with its heading, extra (XML, or a function of the text's offset). */
 export function write(id, to, room, what) {
-  const { reply, file } = what;
+  const { reply, file, forwarded } = what;
+  const quoted = what.heading ?? reply?.text;
   let { text } = what;
   let quote = '';
-  if (reply?.text && text !== undefined) {
-    quote = `${reply.text.split('\n').map((line) => `> ${line}`).join('\n')}\n`;
+  if (quoted && text !== undefined) {
+    quote = `${quoted.split('\n').map((line) => `> ${line}`).join('\n')}\n`;
     text = quote + text;
   }
   if (file) text = file.url;
@@ -100,13 +102,14 @@ export function write(id, to, room, what) {
     text !== undefined && !room && xml`<request xmlns='${ns.receipts}'/>`,
     text !== undefined && xml`<markable xmlns='${ns.markers}'/><active xmlns='${ns.states}'/>`,
     !room && resource(to) && xml`<x xmlns='${ns.mucUser}'/>`,
-    reply && xml`<reply xmlns='${ns.reply}' to='${reply.to}' id='${reply.id}'/>`,
-    quote && xml`<fallback xmlns='${ns.fallback}' for='${ns.reply}'><body start='0' end='${[...quote].length}'/></fallback>`,
+    reply && xml`<reply xmlns='${ns.reply}'${reply.to && xml` to='${reply.to}'`} id='${reply.id}'/>`,
+    forwarded && xml`<original xmlns='${ns.original}'${forwarded.from && xml` from='${forwarded.from}'`} name='${forwarded.name}' stamp='${forwarded.stamp}'/>`,
+    quote && xml`<fallback xmlns='${ns.fallback}' for='${forwarded ? ns.original : ns.reply}'><body start='0' end='${[...quote].length}'/></fallback>`,
     typeof what.extra === 'function' ? what.extra([...quote].length) : what.extra,
     what.replaces && xml`<replace xmlns='${ns.correct}' id='${what.replaces}'/>`,
     what.retracts && xml`<retract xmlns='${ns.retract}' id='${what.retracts}'/><fallback xmlns='${ns.fallback}' for='${ns.retract}'/><body>The sender retracted a message, but your client does not support retractions.</body><store xmlns='${ns.hints}'/>`,
     what.reacts && xml`<reactions xmlns='${ns.reactions}' id='${what.reacts.id}'>${what.reacts.with.map((r) => xml`<reaction>${r}</reaction>`)}</reactions><store xmlns='${ns.hints}'/>`,
-    file && xml`<x xmlns='${ns.oob}'><url>${file.url}</url></x><file-sharing xmlns='${ns.sfs}' disposition='inline'><file xmlns='${ns.file}'><name>${file.name}</name><media-type>${file.kind}</media-type><size>${file.size}</size>${
+    file && xml`<x xmlns='${ns.oob}'><url>${file.url}</url></x><file-sharing xmlns='${ns.sfs}' disposition='inline'><file xmlns='${ns.file}'><name>${file.name}</name>${file.kind && xml`<media-type>${file.kind}</media-type>`}${file.size !== undefined && xml`<size>${file.size}</size>`}${
       file.width && xml`<width>${file.width}</width><height>${file.height}</height>`}</file><sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${file.url}'/></sources></file-sharing>`,
   ]}</message>`;
 }

@@ -24,6 +24,7 @@ import { Ranges } from './ranges.js';
  * @property {string} [text]
  * @property {any} [file]
  * @property {{id: string, to: string}} [reply]
+ * @property {{from?: string, name: string, stamp: string}} [forwarded] the first author and time, as the sender states them
  * @property {'encrypted' | 'call'} [notice] text describes content that cannot be displayed
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call

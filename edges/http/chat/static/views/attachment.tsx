@@ -1,6 +1,6 @@
 // The file of a message: a picture, a player, a download link, or the progress of its upload.
 
-import { describeFile, glyph, nameOf } from '../file-labels.ts';
+import { describeFile, fileName, glyph } from '../file-labels.ts';
 import { visible } from '../files.js';
 import { size } from '../format.ts';
 import { tr } from '../texts.ts';
@@ -48,7 +48,7 @@ interface Props {
 }
 
 export function Attachment({ file, sending, onStop, onLoaded }: Props) {
-  const label = file.name || nameOf(file.url), type = mediaType(file), { near = '' } = file;
+  const label = fileName(file), type = mediaType(file), { near = '' } = file;
   const caption = (detail: string) => <><Icon name={glyph(file)} /><span><b class="clip">{label}</b><small>{detail}</small></span></>;
   if (file.sent !== undefined) {
     return <>

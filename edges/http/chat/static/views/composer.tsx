@@ -144,7 +144,7 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
     if (e.key === 'Tab' && e.shiftKey && !replying && !composition.attachments.value.length) return () => windowOf(s, talk).focus();
     if (e.key === 'Escape' && replying) return () => cancel(field);
     if (e.key !== 'ArrowUp' || field.value || e.altKey) return undefined;
-    const last = talk.messages.findLast((m) => m.mine && !m.gone && !m.notice && m.text);
+    const last = talk.messages.findLast((m) => m.mine && !m.gone && !m.notice && !m.forwarded && m.text);
     return last && (() => { composition.startEdit(last); field.focus(); });
   }
 

@@ -54,13 +54,13 @@ function Password({ jid, name }: { jid: string, name?: string }) {
 }
 
 /** Asks before joining a room that a link names. */
-export function offerToJoin(jid: string): void {
+export function offerToJoin(jid: string, afterwards?: () => unknown): void {
   openDialog(
     <Dialog title={tr`Join “${session().name(jid)}”?`}>
       <p>{tr`You have not joined this room. Its occupants will see you join.`}</p>
       <div class="actions">
         <CloseButton label={tr`Cancel`} />
-        <button type="button" class="button main" data-do="join" data-jid={jid} onClick={action(() => joinRoom(jid))}>{tr`Join`}</button>
+        <button type="button" class="button main" data-do="join" data-jid={jid} onClick={action(() => joinRoom(jid).then(afterwards))}>{tr`Join`}</button>
       </div>
     </Dialog>,
   );

@@ -3,16 +3,24 @@
 import { compositionOf } from '../composition.ts';
 import { emojiKey } from '../emoji.ts';
 import { authorName, isPinned, reactionsOf, referenceID } from '../message-facts.ts';
+import { linkTo, referenceTo } from '../message-references.ts';
 import { isAlias } from '../names.js';
+import { outgoing } from '../outgoing.ts';
 import { mayModerate, moderate, permitted } from '../owner.js';
 import { setPinned } from '../pins.js';
+import { save } from '../saved-messages.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
-import { action, CloseButton, closeDialog, Dialog, Field, Form, openDialog } from './dialog.tsx';
+import { CloseButton, Dialog, Field, Form, openDialog } from './dialog.tsx';
 import { pickEmoji } from './emoji-picker.tsx';
+import { openFinder } from './finder-dialog.tsx';
+import { ForwardPicker } from './forward.tsx';
 import { fieldOf } from './message-field.ts';
+import { LinkDialog } from './message-links.tsx';
 import { selection, windowOf } from './message-window.ts';
+import { showDone } from './progress.tsx';
+import { RetractionDialog } from './retraction.tsx';
 import type { Conversation, Session } from '../model.d.ts';
 
 export interface Target { s: Session, talk: Conversation, m: Message }
@@ -71,19 +79,27 @@ function togglePin(target: Target) {
 }
 
 function confirmRetraction(target: Target) {
-  const { s, talk, m } = target;
-  const retract = () => { closeDialog(); s.talks.say(talk, { retracts: referenceID(talk, m) }); };
   focusMessage(target);
-  openDialog(
-    <Dialog title={tr`Delete this message for everyone?`}>
-      <p class="excerpt">{summary(m)}</p>
-      <p class="mute">{tr`This cannot be undone. Recipients may have read it, and some clients keep showing it.`}</p>
-      <div class="actions">
-        <CloseButton label={tr`Cancel`} />
-        <button type="button" class="button danger" data-do="retract-now" onClick={action(retract)}>{tr`Delete for everyone`}</button>
-      </div>
-    </Dialog>,
-  );
+  openDialog(<RetractionDialog {...target} />);
+}
+
+function pickRecipient(target: Target) {
+  focusMessage(target);
+  openFinder(<ForwardPicker talk={target.talk} m={target.m} />);
+}
+
+async function saveMessage(target: Target) {
+  focusMessage(target);
+  await save(target.s, await referenceTo(target.talk, target.m));
+  showDone(tr`Message saved`);
+}
+
+async function showLink(target: Target) {
+  const { s, talk, m } = target;
+  focusMessage(target);
+
+  const url = await linkTo(s, talk, m);
+  if (s.open === talk) openDialog(<LinkDialog url={url} />);
 }
 
 function confirmModeration(target: Target) {
@@ -102,12 +118,16 @@ function confirmModeration(target: Target) {
 export function actionsOf({ s, talk, m }: Target): MessageAction[] {
   if (m.gone || m.call || m.state === 'failed' || m.state === 'sending' || isAlias(talk.jid)) return [];
   const room = m.sid ? s.rooms.at(talk.jid) : undefined;
+  const shareable = !m.notice && m.state !== 'waiting';
   const all: [offered: unknown, MessageAction][] = [
     [true, { name: 'reply', label: tr`Reply`, icon: 'reply', key: 'r', run: (target) => compose(target, 'startReply') }],
     [true, { name: 'react', label: tr`React`, icon: 'smile', key: 'e', run: () => { selection.value = { key: m.key, reacting: true }; } }],
     [reactionsOf(s, talk, m).length, { name: 'reactors', label: tr`Who reacted`, icon: 'people', run: showReactions }],
     [room?.pins && permitted(room, 'pin'), { name: 'pin', label: isPinned(s, talk, m) ? tr`Unpin` : tr`Pin`, icon: 'pin', key: 'p', run: togglePin }],
-    [m.mine && !m.file && !m.notice, { name: 'edit', label: tr`Edit`, icon: 'pen', run: (target) => compose(target, 'startEdit') }],
+    [shareable, { name: 'forward', label: tr`Forward message`, icon: 'forward', run: pickRecipient }],
+    [shareable, { name: 'save', label: tr`Save message`, icon: 'bookmark', run: saveMessage }],
+    [shareable, { name: 'message-link', label: tr`Link to this message`, icon: 'link', run: showLink }],
+    [m.mine && !m.file && !m.notice && !m.forwarded, { name: 'edit', label: tr`Edit`, icon: 'pen', run: (target) => compose(target, 'startEdit') }],
     [m.mine, { name: 'retract', label: tr`Delete for everyone`, icon: 'undo', run: confirmRetraction }],
     [!m.mine && room && mayModerate(room), { name: 'moderate', label: tr`Remove message`, icon: 'undo', run: confirmModeration }],
   ];
@@ -118,7 +138,7 @@ export function actionsOf({ s, talk, m }: Target): MessageAction[] {
 type Upload = Message & { blob?: File, about?: { text: string } };
 
 export function resend({ s, talk, m }: Target): void {
-  if ((m as Upload).blob) s.uploads.send(m); else s.talks.retry(talk, m);
+  if ((m as Upload).blob) s.uploads.send(m); else s.talks.retry(talk, m, { ...outgoing(s, talk, m.text ?? '', { original: m }), forwarded: m.forwarded });
   s.changed();
 }
 
@@ -126,7 +146,7 @@ export function resend({ s, talk, m }: Target): void {
 export function discard({ s, talk, m }: Target): void {
   const { blob, about } = m as Upload;
   if (blob) s.uploads.stop(m); else s.talks.drop(talk, m);
-  if (!about) return;
+  if (!about || m.forwarded) return;
   compositionOf(s, talk).restore(about.text);
   fieldOf(s, talk).focus();
 }

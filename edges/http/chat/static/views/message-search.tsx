@@ -1,13 +1,16 @@
 // The message search, with its filters.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { briefly } from '../format.ts';
+import { glyph } from '../file-labels.ts';
+import { briefly, fullDate } from '../format.ts';
 import { MessageSearch, type Hit } from '../message-search.ts';
 import { compareNames } from '../names.js';
 import { tr } from '../texts.ts';
+import type { Message } from '../timeline.js';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Combobox, closeFinder, command, openFinder, type Option } from './finder-dialog.tsx';
+import { Icon } from './icon.tsx';
 import { showMessage } from './message-window.ts';
 import { useSession } from './session.ts';
 import type { Session } from '../model.d.ts';
@@ -15,7 +18,7 @@ import type { Session } from '../model.d.ts';
 const typingPause = 300; // ms before a search starts
 const maxSenders = 1000; // in the filter
 
-interface Props { words?: string, conversation?: string }
+interface Props { words?: string, conversation?: string, files?: boolean }
 
 /** Opens the search, in all conversations unless one is given. */
 export function searchMessages(props: Props = {}): void { openFinder(<Messages {...props} />); }
@@ -40,14 +43,15 @@ function Messages(props: Props) {
   const s = useSession();
   const [text, setText] = useState(props.words ?? '');
   const [filter, setFilter] = useState({ conversation: props.conversation ?? '', sender: '', from: '', to: '' });
+  const [files, setFiles] = useState(!!props.files);
   const words = text.trim(), { conversation, sender, from, to } = filter;
   useEffect(() => { for (const jid of conversation ? [conversation] : s.rooms.all.keys()) s.rooms.opened(jid); }, [conversation]); // for the senders
-  const search = useMemo(() => (words.length > 1 || sender || from || to
-    ? new MessageSearch(s, { words, conversation, sender, start: localTime(from, '00:00:00'), end: localTime(to, '23:59:59.999') }) : undefined), [words, filter]);
+  const search = useMemo(() => (words.length > 1 || sender || from || to || files
+    ? new MessageSearch(s, { words, conversation, sender, files, start: localTime(from, '00:00:00'), end: localTime(to, '23:59:59.999') }) : undefined), [words, filter, files]);
   const [started, setStarted] = useState<MessageSearch>();
   useEffect(() => {
     const timer = setTimeout(() => { setStarted(search); void search?.more(); }, words === props.words ? 0 : typingPause);
-    return () => { clearTimeout(timer); search?.cancel(); };
+    return () => { clearTimeout(timer); search?.stop(); };
   }, [search]);
 
   const hits = search?.hits ?? [], busy = !!search && (search.busy || started !== search);
@@ -70,8 +74,27 @@ function Messages(props: Props) {
         <label>{tr`Sender`}<select {...bind('sender')}><option value="">{tr`Anybody`}</option><option value={s.me}>{tr`You`}</option>{senderChoices}</select></label>
         <label>{tr`From date`}<input type="date" max={to} {...bind('from')} /></label>
         <label>{tr`To date`}<input type="date" min={from} {...bind('to')} /></label>
+        <label class="only-files"><input type="checkbox" name="files" checked={files} onChange={() => setFiles(!files)} />{tr`Only files`}</label>
       </div>
+      {search?.busy && <SearchProgress search={search} />}
     </Combobox>
+  );
+}
+
+/** It is outside the status region, so that screen readers do not announce every date. */
+function SearchProgress({ search }: { search: MessageSearch }) {
+  useSession();
+
+  function stop() {
+    document.getElementById('seek')?.focus(); // this button disappears
+    search.stop();
+  }
+
+  return (
+    <p class="search-progress">
+      <span>{search.reached ? tr`Searched back to ${fullDate(search.reached)} …` : tr`Searching …`}</span>
+      <button type="button" class="button small" data-do="search-stop" onClick={stop}>{tr`Stop`}</button>
+    </p>
   );
 }
 
@@ -92,14 +115,26 @@ function Status({ search, busy }: { search: MessageSearch, busy: boolean }) {
   );
 }
 
+/** Who wrote a message, and where. */
+export function byline(s: Session, jid: string, m: Message): string {
+  const name = s.name(jid);
+  if (m.type !== 'groupchat') return m.mine ? tr`You to ${name}` : name;
+
+  const author = m.mine ? tr`You` : s.people.occupantName(m.from, m);
+  return tr`${author} in ${name}`;
+}
+
 function HitRow({ hit: { jid, text, time, message }, words }: { hit: Hit, words: string }) {
   const s = useSession(), name = s.name(jid), room = message.type === 'groupchat';
-  const author = room && (message.mine ? tr`You` : s.people.occupantName(message.from, message));
+  const thisYear = new Date(time).getFullYear() === new Date().getFullYear();
   return (
     <>
       <Face jid={jid} name={name} room={room} picture={s.people.picture(jid)} />
-      <span><b>{room ? tr`${author} in ${name}` : message.mine ? tr`You to ${name}` : name}</b><span class="mute"><Excerpt text={text} words={words} /></span></span>
-      <small>{briefly(time)}</small>
+      <span>
+        <b>{byline(s, jid, message)}</b>
+        <span class="mute">{message.file && <><Icon name={glyph(message.file)} /> </>}<Excerpt text={text} words={words} /></span>
+      </span>
+      <small>{thisYear ? briefly(time) : fullDate(time)}</small>
     </>
   );
 }

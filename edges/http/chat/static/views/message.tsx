@@ -33,6 +33,7 @@ function describe(target: Target, latest: boolean) {
     mentions: m.mentions ? mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned) : undefined,
     quote: quoted && { key: quoted.key, author: authorName(s, talk, quoted), text: summary(quoted) },
     unloadedQuote: !quoted && !m.gone ? m.reply?.id : undefined,
+    forwardedFrom: m.gone ? undefined : m.forwarded?.name,
     edited: !!m.edited && !m.gone,
     pinned: isPinned(s, talk, m),
     found: m.key === talk.found,
@@ -135,6 +136,7 @@ function Body({ target, view }: Props) {
     <li class={view.found ? 'msg found-here' : 'msg'} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
       <div class={media === 'image' || media === 'video' ? 'say shot' : onlyEmoji.test(view.text ?? '') ? 'say large' : 'say'}>
         {(view.quote || view.unloadedQuote !== undefined) && <Quote target={target} view={view} />}
+        {view.forwardedFrom !== undefined && <p class="forwarded"><Icon name="forward" />{tr`Forwarded from ${view.forwardedFrom}`}</p>}
         {content({ target, view })}
         {actions.length > 0 && <ActionBar target={target} actions={actions} reacting={view.reacting} />}
       </div>

@@ -1,10 +1,12 @@
-// Shows that a slow action is under way, without blocking the page.
+// Shows that a slow action is under way, or that an action without a visible result is done, without blocking the page.
 
 import { signal } from '@preact/signals';
-import { Strokes } from './icon.tsx';
+import { Icon, Strokes } from './icon.tsx';
 import { currentSession } from './session.ts';
 
-const running = signal<{ text: string }[]>([]);
+const doneDuration = 3000; // ms
+
+const running = signal<{ text: string, done?: boolean }[]>([]);
 
 currentSession.subscribe(() => { running.value = []; });
 
@@ -18,6 +20,12 @@ export async function withProgress<T>(text: string, work: Promise<T>): Promise<T
   }
 }
 
+export function showDone(text: string): void {
+  const item = { text, done: true };
+  running.value = [...running.peek(), item];
+  setTimeout(() => { running.value = running.peek().filter((other) => other !== item); }, doneDuration);
+}
+
 export function Progress() {
-  return <>{running.value.map(({ text }) => <p><Strokes /><span class="clip">{text}</span></p>)}</>;
+  return <>{running.value.map(({ text, done }) => <p>{done ? <Icon name="check" /> : <Strokes />}<span class="clip">{text}</span></p>)}</>;
 }

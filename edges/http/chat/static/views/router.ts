@@ -1,6 +1,7 @@
 // The owner of the open conversation, which the URL's fragment names. Only the user's own action changes it.
 
 import { effect } from '@preact/signals';
+import { linkPrefix } from '../message-references.ts';
 import { currentSession, useSession } from './session.ts';
 import type { Conversation } from '../model.d.ts';
 
@@ -13,6 +14,7 @@ export interface Route {
 }
 
 const listeners: ((route: Route) => void)[] = [];
+let openLink: ((fragment: string) => void) | undefined;
 let userActions = 0;
 let postponed = false; // until the bookmarks are loaded
 
@@ -28,11 +30,27 @@ function fragment(): string {
   try { return decodeURIComponent(location.hash.slice(1)); } catch { return ''; }
 }
 
+/** Sets the function that opens links to messages. */
+export function onMessageLink(open: (fragment: string) => void): void { openLink = open; }
+
+/** The open conversation stays until the linked message is found. */
+function followMessageLink(open: Conversation | null) {
+  const { hash } = location;
+  history.replaceState(null, '', open ? link(open.jid) : location.pathname + location.search);
+  openLink?.(hash);
+}
+
 /** Opens the conversation that the URL names. */
 export function route(jumping = false): void {
   const s = currentSession.peek();
   let jid = fragment(), unjoined: string | undefined;
   if (!s || jid === 'write' || jid === 'talk') return; // targets of the skip link
+  if (location.hash.startsWith(linkPrefix)) {
+    postponed = !s.ready;
+    if (s.ready) followMessageLink(s.open);
+    return;
+  }
+
   if (s.open) Object.assign(s.open, { fresh: undefined, found: undefined });
   postponed = false;
   const undecided = !s.ready && jid.includes('@') && !jid.endsWith(`@${s.domain}`) && !s.talks.all.has(jid); // it may be a peer cluster's room
@@ -70,11 +88,11 @@ export function replaceConversation(jid?: string): void {
  * Call this when the user starts a slow action, such as a join. The returned function opens a conversation and returns
  * true, unless the user has since opened one, written in one, or started another such action.
  */
-export function deferOpen(): (jid: string) => boolean {
+export function deferOpen({ jumping = false } = {}): (jid: string) => boolean {
   const s = currentSession.peek(), actions = ++userActions, { hash } = location;
   return (jid) => {
     const wanted = s === currentSession.peek() && actions === userActions && hash === location.hash;
-    if (wanted) openConversation(jid);
+    if (wanted) openConversation(jid, { jumping });
     return wanted;
   };
 }

@@ -15,6 +15,7 @@ import { newConversation } from './new-conversation.tsx';
 import { ownPresence } from './person.tsx';
 import { Requests } from './requests.tsx';
 import { openDirectory } from './room-directory.tsx';
+import { SavedButton } from './saved-messages.tsx';
 import { useSession } from './session.ts';
 import { SettingsDialog } from './settings-dialog.tsx';
 import { StatusDialog } from './status-dialog.tsx';
@@ -96,6 +97,7 @@ export function Sidebar() {
     <button class="jump" data-do="leap" onClick={action(openSearch)}><Icon name="search" />{tr`Search`}<kbd>Ctrl K</kbd></button>
     <Lists />
     {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
+    {s.ready && <SavedButton />}
     <DialPadButton />
     <AlertBanner />
     <OwnStatus />

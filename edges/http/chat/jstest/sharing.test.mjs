@@ -1,0 +1,105 @@
+import './page.mjs';
+import { offlineSession, rendered } from './render.mjs';
+
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { h } from 'preact';
+
+import { compositionOf } from '../static/composition.ts';
+import { forward } from '../static/forwarding.ts';
+import { readLink, resolve } from '../static/message-references.ts';
+import { openDialog } from '../static/views/dialog.tsx';
+import { RetractionDialog } from '../static/views/retraction.tsx';
+import { child, ns, parse, textOf } from '../static/xml.js';
+
+const ben = 'ben@example.test', carla = 'carla@example.test', desk = 'desk@conference.example.test';
+let s;
+
+beforeEach(() => {
+  s = offlineSession();
+  s.on.composed = () => {};
+  s.settings.typing = false;
+  s.rooms.all.set(desk, { jid: desk, nick: 'Me', people: new Map(), features: new Set() });
+});
+
+/** @type {(condition: string) => () => Promise<never>} */
+const refuse = (condition) => () => Promise.reject(Object.assign(new Error(condition), { condition }));
+
+/** @type {() => Element} */
+const lastSent = () => parse(s.talks.waiting.at(-1).text);
+
+/** @type {(nick: string, inner: string) => object} Makes a message the only one in every archive. */
+function archived(nick, inner) {
+  const result = { sid: 'a1', time: 1000, el: parse(`<message xmlns='${ns.client}' type='groupchat' id='m1' from='${desk}/${nick}'>${inner}</message>`) };
+  s.archive.page = async () => ({ results: [result], complete: true });
+  return s.talks.parse(result.el, result).m;
+}
+
+test('an edit keeps the reply, its quotation, the thread and the mention of a user who has left', () => {
+  const m = archived('Me', `<body>&gt; when?\n@Ben at 3</body><thread>t</thread><reply xmlns='${ns.reply}' id='q' to='${desk}/Carla'/>
+    <fallback xmlns='${ns.fallback}' for='${ns.reply}'><body start='0' end='8'/></fallback>
+    <reference xmlns='urn:xmpp:reference:0' type='mention' begin='8' end='12' uri='xmpp:${ben}'/>`);
+  const composition = compositionOf(s, s.talks.get(desk, true));
+
+  for (const [text, begin] of [['😀 @Ben at 4', '10'], ['@Benno at 4', undefined]]) {
+    composition.startEdit(m);
+    composition.type(text);
+    composition.send();
+
+    const el = lastSent();
+    assert.deepEqual([textOf(el, 'body'), textOf(el, 'thread'), child(el, 'reply').id, child(el, 'replace').id], [`> when?\n${text}`, 't', 'q', 'm1']);
+    assert.equal(child(el, 'reference')?.getAttribute('begin'), begin);
+  }
+});
+
+test('a forward names the first author, unless the room hides the JID', async () => {
+  const m = archived('Ben', `<body>@all buy</body><x xmlns='${ns.mucUser}'><item jid='${ben}'/></x>`);
+  const room = s.talks.get(desk, true), chat = s.talks.get(carla), author = () => child(lastSent(), 'original').getAttribute('from');
+
+  await forward(s, room, m, chat);
+  assert.equal(author(), null);
+
+  s.rooms.at(desk).features.add('muc_nonanonymous');
+  await forward(s, room, m, chat);
+  await forward(s, chat, chat.messages.at(-1), room);
+  assert.deepEqual([author(), textOf(lastSent(), 'body')], [ben, '> Forwarded from Ben\n> @all buy']);
+});
+
+test('a message that is retracted, expired or behind a wall is neither shown nor forwarded', async () => {
+  const m = archived('Ben', '<body>buy</body>');
+  archived('Ben', `<retracted xmlns='${ns.retract}'/>`);
+
+  for (const page of [s.archive.page, refuse('item-not-found'), refuse('forbidden'), async () => ({ results: [] })]) {
+    s.archive.page = page;
+    assert.equal(await resolve(s, { room: desk, sid: 'a1' }), undefined);
+    await assert.rejects(forward(s, s.talks.get(desk, true), m, s.talks.get(carla)), /was deleted or has expired/);
+  }
+
+  s.archive.page = refuse('timeout');
+  await assert.rejects(resolve(s, { sid: 'a1' }), /timeout/);
+});
+
+test('a malformed link refers to nothing', async () => {
+  for (const fields of ['', 'room=%&id=1', `room=${desk}`, `room=${desk}/x&id=1`, 'time=1e99&id=1', 'time=-1']) {
+    assert.equal(await readLink(s, `#message?${fields}`), undefined);
+  }
+});
+
+for (const [name, fail, text] of [
+  ['the file belongs to another server', () => { s.stream.get = refuse('item-not-found'); }, /link will keep working/],
+  ['an archive does not answer', () => { s.archive.page = refuse('timeout'); }, /Not all conversations/],
+  ['the file cannot be withdrawn', () => { s.stream.set = refuse('timeout'); }, /may still be downloadable/],
+]) {
+  test(`a file's message is not retracted if ${name}`, async () => {
+    const m = archived('Me', `<x xmlns='${ns.oob}'><url>https://files.example.org/files/key/a.txt</url></x>`);
+    s.stream.get = async () => parse('<iq><withdraw uploaded="2026-01-01T00:00:00Z"/></iq>');
+    fail();
+
+    openDialog(h(RetractionDialog, { s, talk: s.talks.get(desk, true), m }));
+    document.querySelector('[data-do=retract-now]').click();
+    await rendered();
+
+    assert.match(document.querySelector('#sheet [role=alert]').textContent, text);
+    assert.deepEqual(s.talks.waiting, []);
+  });
+}
