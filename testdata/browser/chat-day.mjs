@@ -131,8 +131,6 @@ try {
     for (const text of ["in the vault", "deleted this message", "Encrypted message", "Voice call"]) await annLaptop.shows(text);
     assert.doesNotMatch(await annLaptop.page.$eval("#chat", (el) => el.textContent), /is 4711|Wrong window/);
     await screenshot(annLaptop.page, "notices");
-    await annLaptop.click("[data-do=dismiss-unread]");
-    await annLaptop.page.waitForSelector(".first-unread[hidden]");
     await annLaptop.close();
     await expectUnread(ann, { [team]: 1 });
   });
@@ -174,6 +172,8 @@ try {
   await step("the keyboard reaches every message across a gap, with few in the document", async () => {
     const { page } = annLaptop;
     await annLaptop.open(team);
+    await annLaptop.shows("please approve the order", ".since + .turn");
+    await annLaptop.click(".latest");
     await annLaptop.shows("Note 1199.");
     await page.focus(".stream");
     await page.keyboard.press("ArrowUp");
@@ -191,9 +191,7 @@ try {
     await page.keyboard.press("End");
     await annLaptop.shows("Note 1199.", ".msg:focus");
     await screenshot(page, "first-unread");
-    await annLaptop.click("[data-do=first-unread]");
-    await annLaptop.shows("please approve the order", ".found-here");
-    await page.waitForSelector(".first-unread[hidden]");
+    await annLaptop.click("[data-do=read-all]");
     await annLaptop.close();
     await expectUnread(ann, { [ben.jid]: 3, [carla.jid]: 260 });
   });

@@ -73,9 +73,9 @@ export function interruptible() {
  * Logs in to the web chat, by default in a browser profile of its own.
  * @param {import("puppeteer-core").Browser} browser
  * @param {User} user
- * @param {{node?: number, phone?: boolean, context?: import("puppeteer-core").BrowserContext, prepare?: string | (() => void), complain: (text: string) => void}} options prepare runs before the page's scripts
+ * @param {{node?: number, phone?: boolean, stay?: boolean, context?: import("puppeteer-core").BrowserContext, prepare?: string | (() => void), complain: (text: string) => void}} options prepare runs before the page's scripts
  */
-export async function device(browser, user, { node = 0, phone = false, context, prepare, complain }) {
+export async function device(browser, user, { node = 0, phone = false, stay = true, context, prepare, complain }) {
   const page = await (context ?? await browser.createBrowserContext()).newPage(), url = `https://${cluster().nodes[node].addresses.https}/chat/`;
   const wait = (fn, ...args) => page.waitForFunction(fn, { polling: 50 }, ...args);
   const click = (selector) => wait((s) => { const el = document.querySelector(s); el?.click(); return !!el; }, selector);
@@ -89,10 +89,10 @@ export async function device(browser, user, { node = 0, phone = false, context, 
   if (prepare) await page.evaluateOnNewDocument(prepare);
   await page.goto(url);
   await page.waitForSelector("#door:not([hidden])");
-  await page.$eval("#name", (name, { jid, password }) => {
-    [name.value, name.form.password.value, name.form.stay.checked] = [jid, password, true];
+  await page.$eval("#name", (name, { jid, password }, checked) => {
+    [name.value, name.form.password.value, name.form.stay.checked] = [jid, password, checked];
     name.form.requestSubmit();
-  }, user);
+  }, user, stay);
   await page.waitForSelector(".hello h1");
   /** @param {string} jid */
   const open = (jid) => page.evaluate((to) => { location.hash = encodeURIComponent(to); }, jid);

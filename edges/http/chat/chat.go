@@ -50,6 +50,7 @@ func (c *Chat) Routes() []edges.Route {
 	return []edges.Route{
 		{Pattern: "GET /chat", Handler: nethttp.RedirectHandler(Root, nethttp.StatusSeeOther)},
 		{Pattern: "GET " + Root + "{$}", Handler: nethttp.HandlerFunc(c.page)},
+		{Pattern: "GET " + Root + "version", Handler: nethttp.HandlerFunc(c.serveVersion)},
 		{Pattern: "GET " + Root + "{version}/{file}", Handler: nethttp.HandlerFunc(serveFile)},
 	}
 }

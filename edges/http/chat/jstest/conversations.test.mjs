@@ -5,7 +5,6 @@ import { Server } from './simulated-server.mjs';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { firstUnread } from '../static/first-unread.js';
 import { Rooms } from '../static/rooms.js';
 import { ns, parse } from '../static/xml.js';
 
@@ -64,6 +63,7 @@ async function play(seed) {
     () => archive.length && !random(3) && talk.history.locate(pick(archive.filter((r) => r.kind === 'message')).sid),
     () => { const cursor = pick(talk.timeline.sections)[pick(['older', 'newer'])]; if (cursor) talk.history.fill(cursor); },
     () => { session.open = random(3) ? null : talk; talks.count(talk); },
+    () => { if (talk.firstUnread) talks.look(talk, random(3) ? talk.firstUnread : undefined); else talk.loadFirstUnread().catch(() => {}); },
     () => session.stream.online || reconnect(),
     () => { if (!random(2)) { server.disconnect(); for (let n = pick([0, 2, 30]); n > 0; n--) post(); } },
   ];
@@ -170,6 +170,7 @@ for (const missed of [0, 1]) {
     session.open = talk;
     talks.count(talk);
     await server.settle(passTime);
+    talks.look(talk);
     assert.deepEqual([talk.unread, talk.messages.length], [0, 2 + missed]);
   });
 }
@@ -179,9 +180,12 @@ test('a conversation is not marked as read before it has caught up', async () =>
   server.post({ author: 'ben', text: 'missed' }, false);
   session.open = talk;
   talks.take(server.post({ author: 'ben', text: 'live' }, false).el);
+  talks.look(talk);
   assert.equal(talk.seen, '');
   await server.settle(passTime);
   assert.deepEqual(talk.messages.map((m) => m.text), ['missed', 'live']);
+  talks.look(talk);
+  await server.settle(passTime);
   assert.equal(server.marker, server.archive[1].sid);
 });
 
@@ -258,18 +262,31 @@ for (const listed of [true, false]) {
     assert.equal(server.talk.unread, 0);
   });
 
-  test(`the first unread message of ${where} is found after it was marked as read`, async () => {
-    const server = new Server({ room: true, listed }), { talk } = server;
-    for (let n = 0; n < 40; n++) server.post({ author: 'ben', text: `text ${n}` }, false);
-    server.marker = server.archive[6].sid;
-    server.session.open = talk;
-    server.connect();
-    await server.settle(passTime);
-    server.post({ author: 'ben', text: 'later' });
-    const first = firstUnread(talk, talk.backlog);
-    await server.settle(passTime);
-    assert.deepEqual([talk.unread, (await first).text], [0, 'text 7']);
-  });
+  for (const [marker, read] of [['a', 7], ['no', 0], ['an expired', 0]]) {
+    test(`${where} with ${marker} read marker is read from its first unread message on`, async () => {
+      const server = new Server({ room: true, listed }), { talks, talk } = server;
+      for (let n = 0; n < 40; n++) server.post({ author: 'ben', text: n === 20 ? '@me' : `text ${n}` }, false);
+      server.marker = { a: server.archive[6].sid, no: '' }[marker] ?? 'expired';
+      server.session.open = talk;
+      server.connect();
+      await server.settle(passTime);
+      server.post({ author: 'ben', text: 'later' });
+
+      for (let n = read; n < 25; n++) {
+        const first = talk.loadFirstUnread();
+        await server.settle(passTime);
+        assert.deepEqual([(await first).sid, talk.unread, talk.mentioned], [server.archive[n].sid, 41 - n, n <= 20]);
+        talks.look(talk, await first);
+      }
+      await server.settle(passTime);
+      assert.deepEqual([server.marker, talk.timeline.sections.length], [server.archive[24].sid, listed ? 2 : 1]);
+      assert(server.lists <= 2, 'reading does not repeat the conversation list');
+
+      talks.markRead(talk);
+      await server.settle(passTime);
+      assert.deepEqual([talk.unread, server.counts().unread], [0, 0]);
+    });
+  }
 
   test(`the messages of ${where} are unread for a member whom the server has bookmarked`, async () => {
     const server = new Server({ room: true, listed }), { talks, talk } = server;
@@ -280,6 +297,46 @@ for (const listed of [true, false]) {
     assert.deepEqual([talks.recent(), talk.unread, talk.mentioned], [[talk], 30, true]);
   });
 }
+
+test('reading does not move back a marker that another device has put into a gap', async () => {
+  const server = new Server({ room: true }), { talks, talk } = server;
+  for (let n = 0; n < 40; n++) server.post({ author: 'ben', text: `text ${n}` }, false);
+  server.connect();
+  await server.settle(passTime);
+  const first = talk.loadFirstUnread();
+  await server.settle(passTime);
+
+  server.mark(server.archive[20].sid);
+  await server.settle(passTime);
+  talks.look(talk, await first);
+  await server.settle(passTime);
+  assert.deepEqual([server.marker, talk.unread], [server.archive[20].sid, 19]);
+});
+
+test('no displayed marker covers an encrypted message until another client has reported it', async () => {
+  const server = new Server(), { talks, talk, session } = server, reported = [];
+  await loadAll(server);
+  session.settings.receipts = true;
+  session.stream.send = (stanza) => reported.push(parse(String(stanza)).firstElementChild.getAttribute('id'));
+  const receive = (id, inner = '') => (
+    talks.take(server.stanza('ben', id, `<body>text</body>${inner}<markable xmlns='${ns.markers}'/><stanza-id xmlns='${ns.sid}' by='${session.me}' id='s-${id}'/>`)));
+  const read = () => {
+    talks.look(talk);
+    talks.markers.flush();
+    talks.marked(talk.jid, talk.seen);
+    return [talk.unread, ...reported.splice(0)];
+  };
+
+  receive('before');
+  receive('secret', "<encrypted xmlns='urn:xmpp:omemo:2'><payload>AA==</payload></encrypted>");
+  assert.deepEqual(read(), [0, 'before']);
+  receive('after');
+  assert.deepEqual(read(), [0]);
+
+  talks.take(server.stanza('me', 'marker', `<displayed xmlns='${ns.markers}' id='secret'/>`), { carbon: true });
+  receive('later');
+  assert.deepEqual(read(), [0, 'later']);
+});
 
 test('a room is unreachable after a temporary error or without an answer', () => {
   const { session, talks, jid } = new Server({ room: true });

@@ -162,23 +162,32 @@ export class Server {
 
   /** @returns {{unread: number, mentioned: boolean}} */
   counts() {
-    const shown = this.replay();
-    const reply = shown.findLast((m) => m.row.author === 'me' && !this.composed.has(m.row.id)); // from a client without read markers
-    const read = Math.max(this.archive.findIndex((r) => r.sid === this.marker), this.archive.indexOf(reply?.row));
-    const unread = shown.filter((m) => !m.gone && m.row.author !== 'me' && this.archive.indexOf(m.row) > read);
+    const unread = this.#unread();
     return { unread: unread.length, mentioned: this.room && unread.some((m) => m.text.includes('@me')) };
+  }
+
+  #unread() {
+    const read = this.#readIndex();
+    return this.replay().filter((m) => !m.gone && m.row.author !== 'me' && this.archive.indexOf(m.row) > read);
+  }
+
+  #readIndex() {
+    const reply = this.replay().findLast((m) => m.row.author === 'me' && !this.composed.has(m.row.id)); // from a client without read markers
+    return Math.max(this.archive.findIndex((r) => r.sid === this.marker), this.archive.indexOf(reply?.row));
   }
 
   #list() {
     this.lists++;
     const last = this.archive.findLast((r) => r.kind === 'message');
-    return last ? [{ jid: this.jid, room: this.room, counts: { ...this.counts(), id: this.archive.at(-1).sid }, last, invitations: [] }] : [];
+    const read = this.archive.slice(0, this.#readIndex() + 1).findLast((r) => r.kind === 'message')?.sid;
+    const mentions = this.#unread().filter((m) => this.room && m.text.includes('@me')).length;
+    return last ? [{ jid: this.jid, room: this.room, counts: { ...this.counts(), id: this.archive.at(-1).sid, read, mentions }, last, invitations: [] }] : [];
   }
 
   /** @param {{room?: string, before?: string, after?: string, ids?: string[]}} query */
   #page({ room, before, after, ids }) {
     if (this.room && !room) return { results: [], first: '', last: '', complete: true };
-    if (ids) return { results: this.archive.filter((r) => ids.includes(r.sid)) };
+    if (ids) return { results: this.archive.filter((r) => ids.includes(r.sid)), complete: true };
     const at = this.archive.findIndex((r) => r.sid === (before || after));
     if (at < 0 && (before || after)) refuse('item-not-found');
     const rest = before === undefined ? this.archive.slice(at + 1) : this.archive.slice(0, before ? at : undefined);

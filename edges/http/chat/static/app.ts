@@ -17,6 +17,7 @@ import { onMessageLink, onRoute, startRouter } from './views/router.ts';
 import { currentSession } from './views/session.ts';
 import { Sidebar } from './views/sidebar.tsx';
 import { applyTheme } from './views/theme.ts';
+import { UpgradeOffer } from './views/upgrade-offer.tsx';
 
 applyTheme();
 currentSession.subscribe((s) => { (document.querySelector('#chat') as HTMLElement).hidden = !s; });
@@ -28,6 +29,7 @@ startDialogs();
 startKeyboard();
 mount('.skip', () => tr`Skip to the conversation`);
 mount('.announcements', Announcements);
+mount('#upgrade', UpgradeOffer);
 mount('nav.list', Sidebar);
 mount('.card-side', Card);
 mount('#progress', Progress);

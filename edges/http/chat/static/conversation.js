@@ -1,12 +1,11 @@
 // A one-to-one chat or a MUC room: its timeline, and its unread count.
 //
 // The count comes from the timeline if that is loaded back to the read point. Otherwise it is the server's count
-// (the summary) plus the messages that followed it.
+// (the summary) plus the messages that followed it, minus those that have been read since.
 
 import { History } from './history.js';
 import { Timeline, authorOf, unsent } from './timeline.js';
 
-/** @import { Backlog } from './first-unread.js' */
 /** @import { Query } from './history.js' */
 /** @import { Message } from './timeline.js' */
 
@@ -28,7 +27,7 @@ let ticks = 0;
 export const tick = () => ++ticks;
 
 /** @type {(m: Message) => boolean} The server counts the same messages. */
-export const countable = (m) => !m.gone && !m.invites && !m.handled;
+const countable = (m) => !m.gone && !m.invites && !m.handled;
 
 /**
  * Whether a message stands for a read marker, because its client sends none. A tombstone does not reveal that.
@@ -37,6 +36,7 @@ export const countable = (m) => !m.gone && !m.invites && !m.handled;
 const impliesRead = (m) => !!m.mine && !m.markable && !m.tombstone && !m.replaces && !m.invites;
 
 const addedPeriod = 30 * 86_400_000; // ms of a room's history that are unread for a new member, as on the server
+const maxUnreadPages = 50; // that are loaded to find the first unread message
 
 export class Conversation {
   timeline = new Timeline();
@@ -50,8 +50,8 @@ export class Conversation {
   tracked = false;
   /** Whether the server bookmarked the room when the user became a member. */
   added = false;
-  /** @type {Backlog | undefined} what "Jump to first unread message" refers to */
-  backlog;
+  /** @type {Message | undefined} the oldest unread message, if no gap can hold an older one */
+  firstUnread;
   unread = 0;
   mentioned = false;
   /** How many unread messages mention the user. */
@@ -64,7 +64,9 @@ export class Conversation {
   estimated = false;
   /** Whether the timeline reaches back to the read point. */
   exact = false;
-  /** @type {{count: number, first?: Message} | undefined} the messages that were unread when it was opened */
+  /** Whether unread follows the read marker without a new summary, although a gap holds unread messages. */
+  discounted = false;
+  /** @type {Message | undefined} the first message that was unread when it was opened */
   fresh;
   /** @type {string | undefined} the key of the message that a jump highlights */
   found;
@@ -79,6 +81,8 @@ export class Conversation {
   #arrivals = new WeakMap();
   /** @type {Message[]} unread messages that have no archive ID, which the server cannot count */
   #unarchived = [];
+  /** @type {Set<string>} read points that the archive no longer has */
+  #expired = new Set();
 
   /**
    * @param {string} jid
@@ -98,7 +102,7 @@ export class Conversation {
     this.timeline = new Timeline();
     this.history = new History(this.timeline, this.history.query, this.history.changed);
     this.summary &&= { ...this.summary, preview: undefined };
-    this.fresh = this.found = this.backlog = this.since = undefined;
+    this.fresh = this.found = this.firstUnread = this.since = undefined;
     for (const m of unarchived) this.timeline.add(m);
   }
 
@@ -125,7 +129,6 @@ export class Conversation {
    */
   arrived(m) {
     this.#arrivals.set(m, tick());
-    if (this.fresh && !m.mine) this.fresh.count++;
     if (impliesRead(m)) this.#unarchived = [];
     else if (!m.mine && !m.sid) this.#unarchived.push(m);
   }
@@ -142,22 +145,88 @@ export class Conversation {
     return summarized !== loaded;
   }
 
-  /** @returns {Message | undefined} the message that the read marker has moved to */
-  markRead() {
-    const last = this.timeline.newest.messages.findLast((m) => !m.mine && m.sid);
+  /**
+   * @param {Message} [upTo] by default the newest message
+   * @returns {Message | undefined} the message that the read marker has moved to
+   */
+  markRead(upTo) {
+    if (upTo && !this.firstUnread && this.#unloadedPoints().length) return undefined; // another device may have read further
+
+    const end = upTo ? this.#position(upTo.key) : Infinity;
+    const last = this.messages.findLast((m) => !m.mine && m.sid && this.#position(m.key) <= end);
     const moved = last?.sid && this.#position(last.sid) > this.#position(this.seen);
     if (moved) this.seen = last.sid ?? '';
-    this.#unarchived = [];
+
+    this.#unarchived = this.#unarchived.filter((m) => this.#position(m.key) > end);
     this.count();
     return moved ? last : undefined;
+  }
+
+  /**
+   * Loads the surroundings of the read point, but not everything between it and the present.
+   * @returns {Promise<Message | undefined>} the first unread message
+   */
+  async loadFirstUnread() {
+    const { history, timeline } = this;
+    for (let n = 0; n < maxUnreadPages && this.unread && !this.firstUnread; n++) {
+      const [point] = this.#unloadedPoints(), gap = this.#gapAfterReadPoint();
+      if (point) await history.around(point);
+      else if (gap) await history.fill(gap);
+      else break;
+      if (history.error) throw history.error;
+
+      if (point && timeline.position(point) === undefined) this.#expired.add(point);
+      this.count();
+    }
+    return this.firstUnread;
+  }
+
+  #unloadedPoints() { return [this.summary?.read ?? '', this.seen].filter((id) => id && this.#position(id) < 0 && !this.#expired.has(id)); }
+
+  #gapAfterReadPoint() {
+    const section = this.#readSection();
+    if (section) return section.newer;
+
+    const allCounted = this.summary && !this.summary.more;
+    const allUnread = this.#readPosition() < 0 && (this.seen || allCounted);
+    return allUnread ? { after: '' } : this.timeline.newest.older;
+  }
+
+  #readPosition() {
+    const { summary } = this;
+    const points = [this.seen, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
+    return Math.max(...points.map((id) => this.#position(id || '')));
+  }
+
+  /** The section in which the unread messages begin. */
+  #readSection() {
+    const read = this.#readPosition();
+    return this.timeline.sections.findLast(({ older, messages: [first] }) => !older || (first && this.#position(first.key) <= read));
+  }
+
+  /**
+   * Examines a read point that a gap separates from the newest messages.
+   * @returns {{first?: Message, passed?: Message[]}} passed: the read messages that the summary counts, if all are loaded
+   */
+  #beforeGap() {
+    const section = this.#readSection(), { summary } = this;
+    if (!section?.newer || !section.messages.length || this.#unloadedPoints().length) return {};
+
+    const read = this.#readPosition();
+    const incoming = section.messages.filter((m) => m.sid && !m.mine && countable(m));
+    const first = incoming.find((m) => this.#position(m.key) > read);
+
+    const counted = this.#position(summary?.read ?? '');
+    const loaded = summary?.read ? counted >= this.#position(section.messages[0].key) : !section.older;
+    if (!summary || summary.more || !loaded) return { first };
+    return { first, passed: incoming.filter((m) => this.#position(m.key) > counted && this.#position(m.key) <= read) };
   }
 
   count() {
     const { summary, timeline, history } = this;
     const orphan = summary?.preview?.replaces && summary.preview.sid; // the server has found no original for this correction
     if (orphan && this.#position(orphan) >= 0 && !this.find(orphan)) timeline.reveal(orphan);
-    const points = [this.seen, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
-    const read = Math.max(...points.map((id) => this.#position(id || '')));
+    const read = this.#readPosition();
     const beforeJoining = this.room && !summary && !this.seen && !this.tracked;
     const oldest = this.added && !this.seen && !summary ? Date.now() - addedPeriod : -Infinity;
     /** @type {(within: (m: Message) => boolean) => {unread: Message[], found: boolean}} */
@@ -179,17 +248,20 @@ export class Conversation {
     const summaryRead = [summary?.id, summary?.preview?.sid].some((id) => id && (id === this.seen || read >= (timeline.position(id) ?? Infinity)));
     const base = result.found || summaryRead ? undefined : summary;
     const unread = result.unread.concat(this.#unarchived.filter((m) => !m.sid && !m.gone && !m.handled));
-    this.unread = unread.length + (base?.unread ?? 0);
-    this.mentions = unread.filter((m) => m.mentions).length + (base?.mentions ?? Number(!!base?.mentioned));
+    const { first, passed } = result.found ? {} : this.#beforeGap();
+    const listedMentions = base?.mentions ?? Number(!!base?.mentioned), passedMentions = passed?.filter((m) => m.mentions).length ?? 0;
+    this.unread = unread.length + Math.max(0, (base?.unread ?? 0) - (passed?.length ?? 0));
+    this.mentions = unread.filter((m) => m.mentions).length + Math.max(0, listedMentions - passedMentions);
     this.mentioned = this.mentions > 0;
     const previewed = base?.unread && base.preview && !base.preview.mine && !history.current ? [base.preview] : [];
     this.unreadMessages = [...new Set([...unread, ...base?.unread ? loaded : [], ...previewed])];
     this.more = summary ? !!base?.more : !result.found && !timeline.ranges.complete;
     this.estimated = !!base?.unread;
-    if (this.fresh && history.current) {
-      this.fresh.count = Math.max(this.fresh.count, this.unread);
-      this.fresh.first ??= timeline.newest.messages.filter((m) => !m.mine && countable(m)).at(-this.fresh.count);
-    }
+    this.discounted = !!passed && !!base && history.current;
+
+    const allLoaded = history.current ? this.exact || timeline.ranges.complete : !this.estimated && !this.more;
+    const oldestUnread = [(history.current ? loaded : result.unread).at(-1), unread.find((m) => !m.sid)].filter((m) => !!m);
+    this.firstUnread = allLoaded ? oldestUnread.sort((a, b) => this.#position(a.key) - this.#position(b.key))[0] : first;
   }
 
   /** @param {string} id */

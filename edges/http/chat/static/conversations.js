@@ -2,7 +2,6 @@
 
 import { Conversation } from './conversation.js';
 import { ConversationSync, unsupported } from './conversation-sync.js';
-import { backlogOf } from './first-unread.js';
 import { archiveID, bare, read, stamp, write } from './message.js';
 import { Outbox } from './outbox.js';
 import { ReadMarkers } from './read-markers.js';
@@ -120,12 +119,14 @@ export class Conversations {
     const changes = m.replaces || m.retracts;
     if (!(m.sid || hasContent(m) || changes || m.reacts || m.received || m.displayed || m.call)) return;
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
+    const following = talk === session.open && !session.up && !talk.unread && session.watching(); // it appears on the screen
     const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
     if (group && !talk.history.current) this.#countReplayed(talk);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);
     this.count(talk);
+    if (following) this.look(talk);
     if (changes) this.#load(talk, true); // it may concern the preview
     this.#callUpdated(talk, m);
     if (changes || (m.mine && (m.displayed || m.call))) this.sync.outdated(talk);
@@ -306,27 +307,52 @@ export class Conversations {
     const talk = this.all.get(jid);
     this.markers.receive(jid, sid, talk);
     if (talk) this.count(talk);
-    this.sync.outdated(talk);
+    this.sync.outdated(talk?.discounted ? undefined : talk);
   }
 
   /** @param {Conversation} talk */
   count(talk) {
     talk.count();
-    if (talk === this.session.open && this.session.watching()) this.look(talk);
     this.#load(talk);
   }
 
   /**
-   * Marks the open conversation as read, if its newest messages are in view.
+   * Advances the read marker over messages that were on the screen.
+   * @param {Conversation} talk
+   * @param {Message} [upTo] by default the newest message
+   */
+  look(talk, upTo) {
+    const { unread } = talk;
+    if (!unread || !(talk.history.current || this.#excluded(talk))) return;
+
+    const moved = talk.markRead(upTo);
+    if (moved) this.markers.publish(talk);
+    if (moved || talk.unread !== unread) this.session.changed();
+  }
+
+  /**
+   * Marks a whole conversation as read, at the user's request.
    * @param {Conversation} talk
    */
-  look(talk) {
-    const excluded = this.session.rooms.at(talk.jid)?.problem && !this.session.rooms.readable(talk.jid); // from a room, which then cannot catch up
-    if (!(talk.history.current || excluded) || this.session.up || !talk.unread) return;
-    talk.backlog ??= backlogOf(talk);
-    if (talk.markRead()) this.markers.publish(talk);
+  async markRead(talk) {
+    const { history } = talk;
+    if (!history.current && !this.#excluded(talk)) {
+      await history.catchUp();
+      if (history.error) throw history.error;
+    }
+
+    talk.markRead();
+    if (talk.unread) talk.seen = (history.current ? talk.timeline.ranges.last : talk.summary?.id) || talk.seen; // none of them is loaded
+    this.count(talk);
+    if (talk.seen) this.markers.publish(talk);
     this.session.changed();
   }
+
+  /**
+   * Whether the user is excluded from a room, which then cannot catch up.
+   * @param {Conversation} talk
+   */
+  #excluded({ jid }) { return !!this.session.rooms.at(jid)?.problem && !this.session.rooms.readable(jid); }
 
   // ---- sending
 
@@ -457,7 +483,7 @@ export class Conversations {
     const error = child(el, 'error');
     if (error?.getAttribute('type') === 'wait' && m.sent && m.state !== 'failed') {
       talk.timeline.setState(m, 'waiting');
-      this.outbox.defer({ id, to: jid, text: m.sent }, m.time);
+      this.outbox.defer({ id, to: jid, text: m.sent }, m.time, textOf(error, 'text', ns.stanzas));
     } else this.#fail(talk, m, textOf(error, 'text', ns.stanzas) || tr`the message could not be delivered to ${this.session.name(jid)}.`);
     this.count(talk);
   }

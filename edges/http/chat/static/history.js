@@ -62,13 +62,29 @@ export class History {
     const loaded = timeline.find(id);
     if (loaded && (!loaded.sid || timeline.newest.messages.includes(loaded))) return loaded; // else a gap may hold its retraction
     await this.#run(async () => {
-      let page = await this.#page({ before: loaded?.sid ?? id }, context);
+      let page = await this.#surround(loaded?.sid ?? id, context);
       if (!page) return;
-      await this.#page({ after: page.last }, context);
       for (let n = 0; n < maxPages && page && !page.complete && !timeline.find(id); n++) page = await this.#page({ before: page.first }, largePage);
       if (!timeline.find(id)) timeline.reveal(id);
     }, true); // so that the message is not newer than the newest range
     return timeline.find(id);
+  }
+
+  /**
+   * Loads the surroundings of any archive entry, such as a read marker's.
+   * @param {string} sid
+   */
+  around(sid) { return this.#run(() => this.#surround(sid, pageSize), true); }
+
+  /**
+   * Returns the page before the entry, unless the archive lacks the entry.
+   * @param {string} sid
+   * @param {number} context
+   */
+  async #surround(sid, context) {
+    const page = await this.#page({ before: sid }, context);
+    if (page) await this.#page({ after: page.last }, context);
+    return page;
   }
 
   /**

@@ -14,10 +14,12 @@ export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   me: string;
   domain: string;
   stay: boolean;
-  token?: unknown;
+  token?: string;
+  agent: string;
+  place: number;
   /** When the session first came online. */
   since?: number;
-  stream: Stream;
+  stream: Stream & { nodes: string[] };
   /** The open conversation. Only router.ts changes it. */
   open: Conversation | null;
   /** Whether the open conversation's newest message is out of view. */

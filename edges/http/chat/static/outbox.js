@@ -4,7 +4,7 @@
 /** @typedef {{id: string, to: string, text: string}} Stored The format in the browser's storage. text is the stanza. */
 /** @typedef {Stored & {problem: string, time: number}} Refused problem is the reason, time when the user wrote it. */
 /**
- * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean}} Item
+ * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean, reason?: string}} Item
  * attempt names the transmission that is under way. repeat: the server may have it from an earlier one.
  */
 
@@ -59,15 +59,22 @@ export class Outbox {
    * Queues a stanza again after a temporary error, which may arrive before or after its acknowledgement.
    * @param {Stored} stored
    * @param {number} since
+   * @param {string} [reason] the error's text
    */
-  defer(stored, since) {
+  defer(stored, since, reason) {
     const item = this.add(stored, since);
-    Object.assign(item, { attempt: undefined, deferred: true });
+    Object.assign(item, { attempt: undefined, deferred: true, reason });
     setTimeout(() => {
       item.deferred = false;
       this.flush();
     }, retryDelay);
   }
+
+  /**
+   * The server's reason for deferring the messages to a recipient.
+   * @param {string} to
+   */
+  reason(to) { return this.items.find((item) => item.to === to && item.reason)?.reason; }
 
   /** Prepares to send everything again, in a new session. */
   restart() { for (const item of this.items) Object.assign(item, { attempt: undefined, repeat: true }); }

@@ -6,6 +6,7 @@ import { ns, xml } from './xml.js';
 /** @import { Conversation } from './conversation.js' */
 
 const publishDelay = 700; // ms in which markers are combined, since the server stores each
+const scrollingDelay = 3000; // the same while unread messages remain: the user's other pages then count them again
 
 export class ReadMarkers {
   /** @type {Map<string, string>} the archive ID that the server has for each JID */
@@ -14,6 +15,8 @@ export class ReadMarkers {
   #unconfirmed = new Set();
   /** @type {Set<Conversation>} */
   #due = new Set();
+  /** The shortest delay after which they are sent. */
+  #delay = Infinity;
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -39,7 +42,9 @@ export class ReadMarkers {
 
   /** @param {Conversation} talk */
   publish(talk) {
-    if (!this.#due.size) setTimeout(() => this.flush(), publishDelay);
+    const delay = talk.unread ? scrollingDelay : publishDelay;
+    if (delay < this.#delay) setTimeout(() => this.flush(), delay);
+    this.#delay = Math.min(this.#delay, delay);
     this.#due.add(talk);
     this.#unconfirmed.add(talk);
   }
@@ -50,14 +55,30 @@ export class ReadMarkers {
   flush() {
     const { session } = this;
     for (const talk of this.#due) {
-      const last = talk.find(talk.seen);
+      const last = talk.room ? undefined : this.#reportable(talk);
       const marker = markerOf(talk.room ? talk.jid : session.me, talk.seen);
-      if (!talk.room && !isAlias(talk.jid) && last?.markable && last.id && session.settings.receipts) {
+      if (!isAlias(talk.jid) && last?.markable && last.id && session.settings.receipts) {
         const displayed = xml`<displayed xmlns='${ns.markers}' id='${last.id}'/>`;
         session.stream.send(xml`<message type='chat' to='${talk.jid}'>${displayed}${marker}<store xmlns='${ns.hints}'/></message>`);
       } else session.publish(ns.displayed, talk.jid, marker).catch(() => {}); // it stays unconfirmed
     }
     this.#due.clear();
+    this.#delay = Infinity;
+  }
+
+  /**
+   * The message to report to its sender. A displayed marker covers all earlier messages, so it stops before an encrypted
+   * one until another client has reported or answered that.
+   * @param {Conversation} talk
+   */
+  #reportable({ timeline, messages, seen, jid }) {
+    const last = timeline.find(seen), read = last ? messages.slice(0, messages.lastIndexOf(last) + 1) : [];
+    const covered = read.findLastIndex((m) => (m.mine ? m.notice === 'encrypted' : timeline.reported(m)));
+    const encrypted = read.findIndex((m, n) => n > covered && m.notice === 'encrypted');
+    if (encrypted < 0) return last;
+
+    const published = timeline.position(this.stored.get(jid) ?? '') ?? -1;
+    return read.slice(covered + 1, encrypted).findLast((m) => !m.mine && (timeline.position(m.key) ?? -1) > published);
   }
 
   /**

@@ -59,11 +59,11 @@ export class Session {
   }
 
   /** Logs in with a password, a single sign-on session (its bearer token and ID), or the token that this device has. */
-  static async enter(jid, { password, bearer, sso, stay, login }, nodes, on) {
+  static async enter(jid, { password, bearer, sso, stay, login, formerPlace }, nodes, on) {
     const store = new Store(jid, stay);
     const agent = login?.agent ?? store.get('agent') ?? crypto.randomUUID();
     store.set('agent', agent);
-    const s = new Session(jid, { stay, sso, agent, token: login?.token, place: await place(agent) }, nodes, on);
+    const s = new Session(jid, { stay, sso, agent, token: login?.token, place: await place(agent, formerPlace) }, nodes, on);
     // Single sign-on tabs have their own drafts and outboxes, but one user agent ID, by which Web Push finds an open tab.
     s.userAgent = sso ? s.shared.get('agent') ?? crypto.randomUUID() : agent;
     s.shared.set('agent', s.userAgent);
@@ -116,7 +116,6 @@ export class Session {
 
   #attentionChanged() {
     this.status.sync();
-    if (this.open && this.watching()) this.talks.look(this.open);
     this.changed();
   }
 

@@ -15,6 +15,9 @@ const write = (area, key, value) => {
 /** Who stays logged in on this device: {jid, token, agent}. */
 export const kept = { get: () => read(localStorage, 'login'), set: (login) => write(localStorage, 'login', login) };
 
+/** What a page leaves for its reload; see handover.ts. */
+export const handover = { get: () => read(sessionStorage, 'handover'), set: (value) => write(sessionStorage, 'handover', value) };
+
 export const loggedOut = ({ key, newValue }) => key === `${prefix}login` && !newValue;
 
 /** What a session keeps, by account. */
@@ -44,17 +47,17 @@ export const theme = { get: () => read(localStorage, 'theme'), set: (name) => wr
 export const language = { get: () => read(localStorage, 'language'), set: (name) => write(localStorage, 'language', name) };
 
 /** A name for this tab among those that are open with the same log-in, held while it is open: each needs a place of its own. */
-export async function place(agent) {
+export async function place(agent, former) {
   if (!navigator.locks) return 0;
-  for (let n = 0; ; n++) {
-    const mine = await new Promise((resolve) => {
-      navigator.locks.request(`${prefix}${agent}.${n}`, { ifAvailable: true }, (lock) => {
-        resolve(!!lock);
-        return lock && new Promise((done) => { release.push(done); });
-      });
-    });
-    if (mine) return n;
-  }
+  const take = (n, options) => new Promise((resolve, reject) => {
+    navigator.locks.request(`${prefix}${agent}.${n}`, options, (lock) => {
+      resolve(!!lock);
+      return lock && new Promise((done) => { release.push(done); });
+    }).catch(reject);
+  });
+  if (former !== undefined && await take(former, { signal: AbortSignal.timeout(releaseTime) }).catch(() => false)) return former;
+  for (let n = 0; ; n++) if (await take(n, { ifAvailable: true })) return n;
 }
+const releaseTime = 2000; // ms for which a reloaded page waits for its former place, which has its drafts
 const release = [];
 export const leave = () => release.splice(0).forEach((done) => done());

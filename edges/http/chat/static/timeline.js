@@ -163,6 +163,12 @@ export class Timeline {
   own(id) { return this.#byId.get(id)?.findLast((e) => e.m.mine)?.m; }
 
   /**
+   * Whether one of the user's clients has sent a displayed marker for a message.
+   * @param {Message} m
+   */
+  reported(m) { return !!this.#byReference.get(m.id)?.some((e) => e.m.mine && e.m.displayed); }
+
+  /**
    * Returns a number that orders loaded entries, valid until the next change.
    * @param {string} id a key or archive ID
    */

@@ -17,6 +17,12 @@ function mute(s: Session, jid: string, muted: boolean) {
   return s.rooms.save(jid, muted ? 'never' : roomDefault(s.rooms.at(jid).features));
 }
 
+async function markRead(s: Session, jid: string) {
+  const talk = s.talks.all.get(jid);
+  if (talk?.unread) await s.talks.markRead(talk);
+  if (s.preferences.markedUnread(jid)) await s.preferences.markUnread(jid, false);
+}
+
 export function chatActions(s: Session, jid: string): ChatAction[] {
   const talk = s.talks.all.get(jid) as Conversation | undefined;
   const favorite = isFavorite(s, jid), muted = isMuted(s, jid);
@@ -25,7 +31,7 @@ export function chatActions(s: Session, jid: string): ChatAction[] {
     mayBeFavorite(s, jid) && { name: 'favorite', icon: 'star', label: favorite ? tr`Remove from favorites` : tr`Add to favorites`, run: () => setFavorite(s, jid, !favorite) },
     !s.rooms.at(jid)?.problem && { name: 'mute', icon: muted ? 'bell' : 'bell-off', label: muted ? tr`Unmute` : tr`Mute`, run: () => mute(s, jid, !muted) },
     !isUnread(s, jid) && { name: 'mark-unread', icon: 'mail', label: tr`Mark as unread`, run: () => { leave(); return s.preferences.markUnread(jid, true); } },
-    s.preferences.markedUnread(jid) && !talk?.unread && { name: 'mark-read', icon: 'check', label: tr`Mark as read`, run: () => s.preferences.markUnread(jid, false) },
+    isUnread(s, jid) && { name: 'mark-read', icon: 'check', label: tr`Mark as read`, run: () => markRead(s, jid) },
     talk && mayClose(s, talk) && { name: 'close-chat', icon: 'close', label: tr`Close chat`, run: () => { leave(); return s.preferences.close(talk); } },
   ];
   return all.filter((entry) => !!entry);

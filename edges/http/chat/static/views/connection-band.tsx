@@ -1,6 +1,7 @@
 // The notice above the conversation while messages are delayed or may be missing.
 
 import { clock } from '../format.ts';
+import { storageIsFull } from '../message-facts.ts';
 import { tr, trn } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { Icon, Strokes } from './icon.tsx';
@@ -14,7 +15,7 @@ function notice(s: Session) {
   const queued = waiting.length > 0 && trn(waiting.length, '{} message is waiting to be sent.', '{} messages are waiting to be sent.');
   if (s.rooms.unreachable(s.open?.jid)) return <><Icon name="wait" /><span>{tr`Room unreachable. Messages may be missing. Retrying.`}</span></>;
   if (!s.away) {
-    if (waiting.some(({ since }) => now - since > stalledDelay)) {
+    if (waiting.some(({ to, since }) => now - since > stalledDelay && !storageIsFull(s, to))) {
       return <><Icon name="wait" /><span><b>{tr`The server is temporarily not accepting messages.`}</b> {queued}</span></>;
     }
     return sync.failed && <><Icon name="wait" /><span>{tr`The conversation list could not be loaded, so unread messages may be missing. Retrying.`}</span></>;

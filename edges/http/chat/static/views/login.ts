@@ -2,6 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { shuffled } from '../dialer.ts';
+import { leaveHandover, takeHandover } from '../handover.ts';
 import { alertEvents } from './notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
@@ -17,7 +18,7 @@ import type { Session } from '../model.d.ts';
 import { applyTheme } from './theme.ts';
 
 interface Refusal { condition?: string, text?: string, message?: string, home?: string, jid?: string, withToken?: boolean, ended?: boolean }
-interface Credentials { stay: boolean, password?: string, bearer?: string, sso?: string, login?: unknown }
+interface Credentials { stay: boolean, password?: string, bearer?: string, sso?: string, login?: unknown, formerPlace?: number }
 
 const { dataset } = document.documentElement;
 export const domains = (dataset.domains ?? '').split(' ').filter(Boolean);
@@ -30,6 +31,7 @@ export const loginPrompt = signal<{ problem?: string, redirected?: boolean } | n
 export const lastName = signal('');
 
 let singleSignOn = false;
+let reloading = false;
 
 function socketURLs(): string[] {
   const hosts = (dataset.nodes ?? '').split(' ').filter(Boolean), url = (host: string) => `wss://${host}/xmpp-websocket`;
@@ -65,13 +67,14 @@ function refused(refusal: Refusal) {
 function ended(reason: Refusal) {
   currentSession.value?.push.end().catch(() => {});
   currentSession.value?.alerts.clear().catch(() => {});
-  if (reason.condition === 'not-authorized' || reason.condition === 'credentials-expired') kept.set(undefined);
+  const revoked = reason.condition === 'not-authorized' || reason.condition === 'credentials-expired';
+  if (revoked && currentSession.value?.stay !== false) kept.set(undefined);
   refused(reason);
 }
 
-async function begin(jid: string, { stay, password, bearer, sso, login }: Credentials) {
+async function begin(jid: string, { stay, password, bearer, sso, login, formerPlace }: Credentials) {
   const events = { changed: storeChanged, closed: replaceConversation, ended, ...alertEvents, ...talkEvents };
-  const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login }, socketURLs(), events) as unknown as Session;
+  const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login, formerPlace }, socketURLs(), events) as unknown as Session;
   singleSignOn = !!bearer;
   forgetOthers(jid);
   if (stay) keepPage();
@@ -92,9 +95,9 @@ export async function logIn(name: string, password: string, stay: boolean): Prom
   }
 }
 
-async function resumeSingleSignOn() {
+async function resumeSingleSignOn(formerPlace?: number) {
   const found = await ssoSession();
-  if (found) { await begin(found.jid, { bearer: found.token, sso: found.session, stay: false }); return; }
+  if (found) { await begin(found.jid, { bearer: found.token, sso: found.session, stay: false, formerPlace }); return; }
   loginPrompt.value = {};
   await unsubscribe().catch(() => {}); // the cookie ended with the browser, which another user may have opened
 }
@@ -115,19 +118,37 @@ export async function logOut(): Promise<void> {
 
 const wouldLoseData = (s: Session) => s.calls.active?.since || s.uploads.all.size || (!s.stay && s.talks.unsent);
 
+/** Reloads the page without the browser's question. Drafts and unsent messages are stored. */
+export function reloadPage(): void {
+  reloading = true;
+  location.reload();
+}
+
+function unload() {
+  const s = currentSession.value;
+  if (!s) return;
+
+  leaveHandover({ jid: s.store.jid, agent: s.agent, place: s.place, token: s.stay ? undefined : s.token });
+  s.calls.leave();
+  s.talks.markers.flush();
+}
+
 export function startLogin(): void {
   window.addEventListener('storage', (e) => { if (loggedOut(e) && currentSession.value?.stay) logOut(); }); // in another tab
   window.addEventListener('online', () => currentSession.value?.stream.hurry());
-  window.addEventListener('pagehide', () => { currentSession.value?.calls.leave(); currentSession.value?.talks.markers.flush(); });
-  window.addEventListener('beforeunload', (e) => { if (currentSession.value && wouldLoseData(currentSession.value)) e.preventDefault(); });
+  window.addEventListener('pagehide', unload);
+  window.addEventListener('pageshow', (e) => { if (e.persisted) takeHandover(); });
+  window.addEventListener('beforeunload', (e) => { if (currentSession.value && !reloading && wouldLoseData(currentSession.value)) e.preventDefault(); });
 
+  const former = takeHandover(), formerPlace = former?.place;
   const login = methods.password && kept.get();
   const redirected = new URLSearchParams(location.hash.slice(1)).get('login');
   if (redirected) {
     history.replaceState(null, '', location.pathname);
     lastName.value = redirected;
     loginPrompt.value = { redirected: true };
-  } else if (login) begin(login.jid, { stay: true, login }).catch(refused);
-  else if (methods.sso) resumeSingleSignOn().catch(refused);
+  } else if (methods.password && former?.token) begin(former.jid, { stay: false, login: former, formerPlace }).catch(refused);
+  else if (login) begin(login.jid, { stay: true, login, formerPlace }).catch(refused);
+  else if (methods.sso) resumeSingleSignOn(formerPlace).catch(refused);
   else loginPrompt.value = {};
 }

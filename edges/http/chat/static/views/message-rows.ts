@@ -24,7 +24,7 @@ export function groupMessages(s: Session, talk: Conversation, messages: Message[
       keys.add(key);
       rows.push({ type: 'date', key, time: m.time });
     }
-    if (m === talk.fresh?.first) rows.push({ type: 'unread', key: 'since', time: m.time });
+    if (m === talk.fresh) rows.push({ type: 'unread', key: 'since', time: m.time });
     if (!turn || turn !== rows.at(-1) || talk.author(before) !== talk.author(m) || m.time - before.time > turnLength || pending !== turn.pending) {
       rows.push(turn = { type: 'turn', key: '', pending, messages: [] });
     }

@@ -2,7 +2,6 @@
 // and never spans a gap in the timeline: reaching a gap loads it.
 
 import { signal } from '@preact/signals';
-import { firstUnread } from '../first-unread.js';
 import { tr } from '../texts.ts';
 import type { Message, Section } from '../timeline.js';
 import { openConversation } from './router.ts';
@@ -16,6 +15,8 @@ const screens = 4; // in the window: the visible one, a reserve on each side, an
 const screensAtEnd = 2.5; // while it follows the newest message
 const trimStep = 8; // messages that then leave it together: each removal moves and repaints all other rows
 const scrolledUp = 100; // px above the end at which the newest message counts as out of view
+const rounding = 2; // px by which positions may be off
+const unreadMargin = 48; // px that show the context above the unread divider
 
 /** The message whose actions, or quick reactions, are shown. */
 export const selection = signal<{ key: string, reacting?: boolean }>();
@@ -35,10 +36,16 @@ export class MessageWindow {
   scroller: HTMLElement | null = null;
   /** Counts the user's moves to another place in the conversation. */
   navigations = 0;
+  /** Whether unread messages are above the screen. The read marker does not pass them. */
+  readonly skipped = signal(false);
   /** The window's first message; undefined while it follows the newest. */
   #first?: Message;
   #rendered: Message[] = [];
   #jumping = false;
+  /** Whether the move to the read marker waits for the unread count. */
+  #opening = false;
+  /** Whether the user has only scrolled since the first unread message was on the screen, or below it. */
+  #inOrder = false;
   #afterRender: (() => void)[] = [];
   readonly #revision = signal(0);
 
@@ -75,14 +82,37 @@ export class MessageWindow {
     this.#revision.value++;
   }
 
-  /** Returns to the newest message. With `jumping`, a jump follows, so the newest messages stay unread. */
-  toEnd(jumping = false): void {
+  /** Opens the conversation at its read marker. With `jumping`, a jump to another message follows instead. */
+  open(jumping: boolean): void {
+    this.skipped.value = false;
+    this.toEnd();
+    this.#jumping = jumping;
+    this.#opening = !jumping;
+    this.s.up = jumping;
+    this.#finishOpening();
+  }
+
+  #finishOpening() {
+    const { s, talk } = this;
+    if (!this.#opening || !s.talks.ready || !talk.history.current) return;
+
+    this.#opening = false;
+    if (talk.unread) this.toUnread().catch(() => {}); // the messages stay unread, and a button repeats the move
+  }
+
+  #navigate() {
+    this.#opening = this.#jumping = this.#inOrder = false;
+    return ++this.navigations;
+  }
+
+  /** Returns to the newest message. */
+  toEnd(): void {
     const { s } = this;
-    this.navigations++;
+    this.#navigate();
     this.#first = undefined;
     this.#afterRender = [];
     if (this.scroller) this.scroller.scrollTop = 0;
-    s.up = this.#jumping = jumping;
+    s.up = false;
     s.talks.count(this.talk);
     this.#render();
     s.changed();
@@ -90,30 +120,44 @@ export class MessageWindow {
 
   /** Scrolls to a message, however old it is. */
   async jump(id: string): Promise<void> {
-    const { s, talk } = this, navigation = ++this.navigations;
+    const { s, talk } = this, navigation = this.#navigate();
+    this.#jumping = true;
     const m = await talk.history.locate(id);
     if (navigation !== this.navigations || talk !== s.open) return;
     this.#jumping = false;
     s.changed();
     if (!m) throw talk.history.error ?? new Error(tr`This message is no longer in the message history.`);
-    const { messages } = talk.timeline.sections.find((section) => section.messages.includes(m)) ?? talk.timeline.newest;
     const focused = this.scroller?.contains(document.activeElement);
     talk.found = m.key;
-    this.#first = messages[Math.max(0, messages.indexOf(m) - perScreen.value * screens / 2)];
-    this.#render(() => {
+    this.#moveTo(m, () => {
       this.element(m.key)?.scrollIntoView({ block: 'center' });
       if (focused) this.#select(this.element(m.key));
-      this.scrolled();
     });
   }
 
-  async jumpToFirstUnread(): Promise<void> {
-    const { s, talk } = this, m = talk.backlog && await firstUnread(talk, talk.backlog);
-    if (!m || talk !== s.open) return;
-    this.focus();
-    await this.jump(m.key);
-    talk.backlog = undefined;
-    s.changed();
+  /** Scrolls to the first unread message, and puts the divider before it. */
+  async toUnread(): Promise<void> {
+    const { s, talk } = this, navigation = this.#navigate();
+    const m = talk.firstUnread ?? await talk.loadFirstUnread();
+    if (!m || navigation !== this.navigations || talk !== s.open) return;
+
+    talk.fresh = m;
+    this.#moveTo(m, () => {
+      const { scroller } = this, divider = scroller?.querySelector('.since');
+      if (scroller && divider) scroller.scrollTop += divider.getBoundingClientRect().top - scroller.getBoundingClientRect().top - unreadMargin;
+    });
+  }
+
+  /** Renders the window around a message. Nothing counts as read until `scroll` has run. */
+  #moveTo(m: Message, scroll: () => void) {
+    const { timeline } = this.talk, { messages } = timeline.sections.find((section) => section.messages.includes(m)) ?? timeline.newest;
+    this.#first = messages[Math.max(0, messages.indexOf(m) - Math.floor(perScreen.value * (screens - 1) / 2))];
+    this.#jumping = true;
+    this.#render(() => {
+      scroll();
+      this.#jumping = this.#inOrder = false;
+      this.scrolled();
+    });
   }
 
   /** Moves the window by one screen, or loads the gap at its edge. */
@@ -128,22 +172,43 @@ export class MessageWindow {
     this.#render();
   }
 
-  /** Follows the scroll position: records whether the newest message is in view, and extends the window near its edges. */
+  /** Follows the scroll position: records what is in view, and extends the window near its edges. */
   scrolled(): void {
     const { s, talk, scroller } = this;
-    if (!scroller?.clientHeight || talk !== s.open || this.#jumping) return;
+    if (!scroller?.clientHeight || talk !== s.open) return;
+
+    this.#finishOpening();
+    if (this.#jumping) return;
+
     const { scrollTop, scrollHeight, clientHeight } = scroller, { section, from, to } = this.range(), { messages } = section;
     if (to && !(this.#rendered.includes(messages[from]) && this.#rendered.includes(messages[to - 1]))) return; // a render is due, and checks again
-    const up = -scrollTop > scrolledUp || to < messages.length || section !== talk.timeline.newest;
+    const up = -scrollTop > (talk.unread ? rounding : scrolledUp) || to < messages.length || section !== talk.timeline.newest;
     this.#first = up ? messages[from] : undefined;
     if (up !== s.up) {
       s.up = up;
-      s.talks.count(talk);
       s.changed();
     }
+    if (up) this.#opening = false;
+    this.#read(scroller, up);
+
     const loadable = s.stream.online && !talk.history.error && !talk.history.loading;
     if (scrollHeight + scrollTop < 2 * clientHeight && (from > 0 || (section.older && loadable))) this.extend('older');
     else if (-scrollTop < clientHeight && (to < messages.length || (section.newer && loadable))) this.extend('newer');
+  }
+
+  /** Advances the read marker to the last message whose end is on the screen. */
+  #read(scroller: HTMLElement, up: boolean) {
+    const { s, talk } = this, visible = talk.unread && s.talks.ready ? this.#visible() : [];
+    const position = (key = '') => talk.timeline.position(key) ?? NaN;
+    const inOrder = this.#inOrder || position(talk.firstUnread?.key) >= position(visible[0]?.dataset.key);
+    this.#inOrder = inOrder && up; // at the end, new messages scroll by without the user
+    if (!talk.history.loading) this.skipped.value = !inOrder && visible.length > 0;
+    if (!inOrder || !s.watching()) return;
+
+    const bottom = scroller.getBoundingClientRect().bottom + rounding;
+    const last = talk.find(visible.findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
+    const alreadyRead = position(last?.key) < position(talk.firstUnread?.key);
+    if (last && !alreadyRead) s.talks.look(talk, last);
   }
 
   /** Selects the message `step` rows from the focused one, or a visible one if none has the focus. Infinity is the newest. */

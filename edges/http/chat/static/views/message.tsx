@@ -5,7 +5,7 @@ import { isMissed } from '../call-log.js';
 import { near } from '../files.js';
 import { clock, exactly, iso } from '../format.ts';
 import { mentionPattern, ownIdentity } from '../mentions.js';
-import { authorName, isPending, isPinned, reactionsOf, type Reaction } from '../message-facts.ts';
+import { authorName, isPending, isPinned, pendingText, reactionsOf, type Reaction } from '../message-facts.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
 import { Attachment, mediaType, type SharedFile } from './attachment.tsx';
@@ -43,6 +43,7 @@ function describe(target: Target, latest: boolean) {
     sending: m.state === 'sending',
     problem: m.state === 'failed' ? m.problem ?? '' : undefined,
     delivery: latest && !m.call ? (isPending(s, m) ? 'pending' : m.state) : undefined,
+    pending: latest && m.state === 'waiting' && pendingText(s, talk.jid),
     readAt: m.when,
   };
 }
@@ -109,7 +110,7 @@ function Reactions({ target, reactions }: { target: Target, reactions: Reaction[
   );
 }
 
-function deliveryState({ target, view: { call, problem, delivery, readAt } }: Props) {
+function deliveryState({ target, view: { call, problem, delivery, pending, readAt } }: Props) {
   if (problem !== undefined) {
     return call ? <p class="far">{tr`The call could not be placed`}</p> : (
       <p class="far">
@@ -121,7 +122,7 @@ function deliveryState({ target, view: { call, problem, delivery, readAt } }: Pr
       </p>
     );
   }
-  if (delivery === 'pending') return <p class="far"><Icon name="away" />{tr`Pending, will be sent automatically`}</p>;
+  if (delivery === 'pending') return <p class="far"><Icon name="away" />{pending}</p>;
   if (delivery === 'read') return <p class="far">{tr`Read ${clock(readAt ?? 0)}`}</p>;
   return delivery === 'delivered' && <p class="far">{tr`Delivered`}</p>;
 }

@@ -65,7 +65,6 @@ export function route(jumping = false): void {
     talk.since ??= 0;
     s.preferences.opened(talk.jid);
     s.rooms.opened(talk.jid);
-    if (talk.unread) talk.fresh = { count: talk.unread };
   }
   for (const listener of [...listeners]) listener({ talk, jumping, unjoined });
   s.changed();

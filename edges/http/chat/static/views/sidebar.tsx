@@ -10,6 +10,7 @@ import { action, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
 import { Icon, Tool } from './icon.tsx';
+import { MentionsButton } from './mentions-dialog.tsx';
 import { useContainer } from './mount.tsx';
 import { newConversation } from './new-conversation.tsx';
 import { ownPresence } from './person.tsx';
@@ -97,6 +98,7 @@ export function Sidebar() {
     <button class="jump" data-do="leap" onClick={action(openSearch)}><Icon name="search" />{tr`Search`}<kbd>Ctrl K</kbd></button>
     <Lists />
     {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
+    {s.ready && <div class="rooms"><MentionsButton /></div>}
     {s.ready && <SavedButton />}
     <DialPadButton />
     <AlertBanner />

@@ -18,7 +18,7 @@ startFileDrop();
 onRoute(({ talk, jumping }) => {
   selection.value = undefined;
   if (!talk) return;
-  windowOf(session(), talk).toEnd(jumping);
+  windowOf(session(), talk).open(jumping);
   if (matchMedia('(pointer: fine)').matches) focusComposer();
 });
 

@@ -11,10 +11,10 @@ import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
 import { useTick } from './hooks.ts';
-import { Icon } from './icon.tsx';
 import { joinRoom } from './join-room.tsx';
 import { MessageList } from './message-list.tsx';
 import { windowOf } from './message-window.ts';
+import { ReadingButtons } from './reading-buttons.tsx';
 import { link } from './router.ts';
 import { useSession } from './session.ts';
 import type { Conversation, Session } from '../model.d.ts';
@@ -40,26 +40,6 @@ function Welcome({ s }: { s: Session }) {
     </p>
     <p><button type="button" class="button main" data-do="leap" onClick={action(openSearch)}>{tr`Find a colleague`}</button></p>
   </>;
-}
-
-function BacklogButtons({ s, talk }: Props) {
-  const view = windowOf(s, talk);
-  const dismiss = () => { talk.backlog = undefined; view.focus(); s.changed(); };
-  return <>
-    <button type="button" class="button small" data-do="first-unread" onClick={action(() => view.jumpToFirstUnread())}>{tr`Jump to first unread message`}</button>
-    <button type="button" class="button quiet small" data-do="dismiss-unread" onClick={action(dismiss)}>{tr`Dismiss`}</button>
-  </>;
-}
-
-/** Returns to the newest message, and counts those that arrived while it was out of view. */
-function LatestButton({ s, talk }: Props) {
-  const view = windowOf(s, talk), label = tr`Jump to latest messages`;
-  const unread = talk.unread > 0 && trn(talk.unread, 'One new message', '{} new messages');
-  return (
-    <button type="button" class="latest" data-do="latest" hidden={!s.up} aria-label={unread || label} title={label} onClick={action(() => { view.toEnd(); view.focus(); })}>
-      <Icon name="latest" />{unread}
-    </button>
-  );
 }
 
 /** Why the user cannot write in a conversation, and the remedy. It replaces the composer. */
@@ -96,11 +76,10 @@ export function Talk() {
     <header hidden={!talk}>{talk && <Boundary subject={talk}><TalkHeader s={s} talk={talk} /></Boundary>}</header>
     <div class="bands">
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
-      <div class="first-unread" hidden={!talk?.backlog}>{talk?.backlog && <BacklogButtons s={s} talk={talk} />}</div>
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>
     {talk ? <Boundary key={`messages ${talk.jid}`}><MessageList s={s} talk={talk} /></Boundary> : <div class="stream" hidden><ol class="words" /></div>}
-    {talk && <LatestButton s={s} talk={talk} />}
+    {talk && <ReadingButtons s={s} talk={talk} />}
     <p class="barred" role="status" hidden={!barred}>{barred}</p>
     {talk && <Boundary key={`composer ${talk.jid}`}><Composer s={s} talk={talk} hidden={!!barred} /></Boundary>}
   </>;
