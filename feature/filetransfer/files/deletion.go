@@ -110,9 +110,12 @@ func (d *deletion) commit(ctx context.Context) error {
 func (f *Feature) expire(ctx context.Context, peers *claims) error {
 	old, copying := f.newDeletion(), f.r.Live().String(state.CopyTo) != ""
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		if file.Orphan {
+		uncopied := copying && state.WaitsForCopy(f.r.State(), file.ID)
+		switch {
+		case file.Orphan && uncopied && file.Verdict != state.Refused: // an uploader must not prevent the SFTP copy
+		case file.Orphan:
 			old.add(file, compliance.Removal)
-		} else if !copying || !state.WaitsForCopy(f.r.State(), file.ID) {
+		case !uncopied:
 			old.add(file, compliance.Age)
 		}
 		return ctx.Err() == nil

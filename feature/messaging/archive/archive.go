@@ -57,6 +57,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	reg.FilterOut(func(c *router.Ctx, p *stanza.Packet) *stanza.Error { return RefuseForward(c, p, p.To) })
 	if reg.Router().Messages() == nil {
 		return nil // no message log: nothing is archived
 	}

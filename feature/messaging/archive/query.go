@@ -177,11 +177,7 @@ func (req *request) setText(value string) *stanza.Error {
 	}
 	req.search = true
 	req.must(func(p *stanza.Packet) bool {
-		c, ok := p.Child(stanza.NSClient, "body")
-		if !ok {
-			return false
-		}
-		text := plain(p.Element(c).Text())
+		text := plain(searchText(p))
 		for _, w := range words {
 			if !strings.Contains(text, w) {
 				return false

@@ -28,6 +28,9 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 				return false
 			}
 		}
+		if archivedForwardCrossesWall(r, m, reader) {
+			return false
+		}
 		return match == nil || match(m)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/feature/messaging/archive"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/alert"
@@ -165,6 +166,9 @@ func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
 // A webhook posts under its creator's JID, and notifies the creator too.
 func (f *Feature) mayNotify(m roomMessage, who jid.JID) bool {
 	author, _ := jid.Parse(m.Author) // zero: no wall applies
+	if archive.ForwardCrossesWall(f.r, m.p, author, who) {
+		return false
+	}
 	return (who != author || m.p.Has(stanza.NSBot, "bot")) && !f.r.Separated(author, who)
 }
 

@@ -81,6 +81,10 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 		done(refusal)
 		return
 	}
+	if refusal := r.refuseForward(c, p); refusal != nil {
+		done(refusal)
+		return
+	}
 	out := r.said(s.who, p)
 	r.recordOccupants(c)
 	if !lasts(out) {

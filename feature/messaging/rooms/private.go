@@ -46,6 +46,11 @@ func (r *room) toOccupant(c *router.Ctx, q *question, done func(error)) {
 	case r.open(o) && !c.Router().FilterPersisted(o.user, p).Passes(): // where people do not see who somebody is, an answer would tell who blocks
 		refuse(stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
+		if refusal := archive.RefuseForward(c, p, o.user); refusal != nil {
+			refuse(refusal)
+			return
+		}
+
 		p = r.sanitize(p).With(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes())
 		out := p.With(r.idElement(s.who))
 		out.From = r.jid.WithResource(s.who.nick)

@@ -3,9 +3,11 @@ package rooms
 import (
 	"slices"
 
+	"muster/feature/messaging/archive"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/stanza"
 )
 
 // walled reports whether an ethical wall keeps a user out of the room: it separates the user from an earlier occupant,
@@ -22,6 +24,27 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 		}
 	}
 	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return walls.Separates(who, owner) })
+}
+
+// refuseForward refuses a forwarded message whose author an ethical wall separates from an occupant or an owner.
+func (r *room) refuseForward(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+	walls := c.Router().Walls()
+	if walls == nil || !archive.IsForward(p) {
+		return nil
+	}
+
+	index := r.indexWalls(c, walls)
+	readers := slices.Clone(index.owners)
+	for _, side := range index.sides {
+		readers = append(readers, side[0].user)
+	}
+
+	for _, reader := range readers {
+		if refusal := archive.RefuseForward(c, p, reader); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
 }
 
 // wallIndex lets a join check one occupant per combination of wall sides instead of all.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/messaging/archive"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
@@ -139,6 +140,9 @@ func (s *Sender) attempt(t target, n *notification, withText bool) error {
 	}
 	sub, _, ok = s.subscription(t) // the wait may have been long
 	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || s.DoNotDisturb(t.user) || s.r.Separated(n.author, t.user) || !s.r.FilterPersisted(t.user, n.alert.Packet).Passes()) {
+		return nil
+	}
+	if n.Kind == "room" && archive.ForwardCrossesWall(s.r, n.alert.Packet, n.author, t.user) {
 		return nil
 	}
 	if room := n.alert.Packet.From.Bare(); n.Kind == "room" && s.r.Resolve(room).Class == router.ServiceJID {
