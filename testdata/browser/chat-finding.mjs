@@ -141,8 +141,19 @@ try {
   await page.locator("#seek").fill("ubersicht");
   await shows("#sought", "1 found.");
   await inspect("files");
-  await page.keyboard.press("Escape");
   console.log("ok   chat: files are listed, and found by name");
+
+  await page.evaluate(() => { // the page never gets the answer to this search
+    const { send } = WebSocket.prototype;
+    WebSocket.prototype.send = function (text) { send.call(this, text.includes("endless") ? text.replace(" id='", " id='lost-") : text); };
+  });
+  await page.locator("#seek").fill("endless");
+  await shows(".search-progress", "Searching");
+  await inspect("searching");
+  await click("[data-do=search-stop]");
+  await shows("#sought", "Older messages may have more");
+  await page.keyboard.press("Escape");
+  console.log("ok   chat: a search can be stopped");
 
   await forward("Übersicht", room);
   await isOpen("Deals");

@@ -162,7 +162,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(scope, stanza.NSUpload, "request", f.request)
 	reg.Advertise(scope, stanza.NSUpload)
 	reg.DiscoForm(scope, f.limits)
-	reg.HandleIQ(router.Account, nsFiles, "withdraw", withdraw) // also while files.enabled is off
+	reg.HandleIQ(router.Account, nsFiles, "withdraw", f.withdrawUpload) // also while files.enabled is off
 	reg.Watch(state.Files, f.changed)
 	reg.Watch(cluster.NodeTable, func(fsm.Change) { f.nodesChanged() })
 	reg.OnReload(f.nodesChanged)

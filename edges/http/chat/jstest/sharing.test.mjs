@@ -79,6 +79,22 @@ test('a message that is retracted, expired or behind a wall is neither shown nor
   await assert.rejects(resolve(s, { sid: 'a1' }), /timeout/);
 });
 
+test('a file is copied if the cluster can serve it from a peer, and is linked otherwise', async (t) => {
+  const url = 'https://peer.example.org/files/key/a.txt', m = archived('Ben', `<x xmlns='${ns.oob}'><url>${url}</url></x>`);
+  const statuses = [200, 404, 503], send = () => forward(s, s.talks.get(desk, true), m, s.talks.get(carla));
+  const fetched = t.mock.method(globalThis, 'fetch', async () => new Response('42', { status: statuses.shift() }));
+  const uploaded = t.mock.method(s.uploads, 'add', () => {});
+  s.services.upload = { max: 100 };
+
+  await send();
+  assert.equal(fetched.mock.calls[0].arguments[0], `${location.origin}/files/key/a.txt`);
+  assert.deepEqual([uploaded.mock.calls[0].arguments[1].name, s.talks.waiting], ['a.txt', []]);
+
+  await send();
+  assert.equal(textOf(lastSent(), 'body'), url);
+  await assert.rejects(send(), /not forwarded/);
+});
+
 test('a malformed link refers to nothing', async () => {
   for (const fields of ['', 'room=%&id=1', `room=${desk}`, `room=${desk}/x&id=1`, 'time=1e99&id=1', 'time=-1']) {
     assert.equal(await readLink(s, `#message?${fields}`), undefined);

@@ -24,8 +24,13 @@ function originOf(s: Session, talk: Conversation, m: Message): NonNullable<Messa
   return m.forwarded ?? { from: authorJID(s, talk, m), name, stamp: iso(m.time) };
 }
 
-async function download(s: Session, url: string): Promise<Blob> {
-  const response = await fetch(url, { cache: 'no-store' }).catch(() => undefined);
+/** Returns a file of this cluster or, through it, of a peer cluster; undefined for that of another server. */
+async function download(s: Session, url: string): Promise<Blob | undefined> {
+  const own = near(url, s), source = own ?? near(location.origin + new URL(url).pathname, s);
+  if (!source) return undefined;
+
+  const response = await fetch(source, { cache: 'no-store' }).catch(() => undefined);
+  if (!own && response?.status === 404) return undefined;
   if (!response?.ok) throw new Error(tr`The file could not be downloaded, so it was not forwarded. It may have been deleted.`);
 
   const { upload } = s.services;
@@ -45,9 +50,8 @@ export async function forward(s: Session, source: Conversation, displayed: Messa
   const quoted = m.forwarded ? m.text : m.text?.replace(/^/gm, '> '); // names in a quotation alert no one
   const text = m.text ? { text: quoted, forwarded, heading: tr`Forwarded from ${forwarded.name}` } : undefined;
 
-  const local = m.file && near(m.file.url, s);
-  if (local) {
-    const copy = await download(s, local);
+  const copy = m.file && await download(s, m.file.url);
+  if (copy) {
     s.uploads.add(target, new File([copy], fileName(m.file), { type: m.file.kind || copy.type }), text, forwarded);
     return;
   }

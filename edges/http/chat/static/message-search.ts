@@ -41,6 +41,9 @@ interface Cursor {
 /** Removes case and accents, as the server's message search does. */
 const fold = (text: string) => text.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
 
+/** Whether a text is long enough to search for. One Han character is a word. */
+export const isSearchText = (words: string): boolean => words.length > 1 || /\p{sc=Han}/u.test(words);
+
 export class MessageSearch {
   readonly criteria: Criteria;
   readonly #session: Session;

@@ -1,6 +1,7 @@
 // The search for users and rooms, which also leads to the message search.
 
 import { useEffect, useState } from 'preact/hooks';
+import { isSearchText } from '../message-search.ts';
 import { tr } from '../texts.ts';
 import { Face } from './face.tsx';
 import { Combobox, closeFinder, command, finderIsOpen, openFinder, type Option } from './finder-dialog.tsx';
@@ -56,7 +57,7 @@ function Finder() {
     ...shown,
     ...typedJID && !shown.some(({ jid }) => jid === typedJID) ? [user({ jid: typedJID })] : [],
     ...results.showMore(all.length),
-    ...words.length > 1 ? [command('search', 'search', tr`Search messages for “${words}”`, tr`All conversations`, () => searchMessages({ words }))] : [],
+    ...isSearchText(words) ? [command('search', 'search', tr`Search messages for “${words}”`, tr`All conversations`, () => searchMessages({ words }))] : [],
     ...words ? [] : [command('new-group-chat', 'pen', tr`New group chat`, tr`Write to several people`, newConversation)],
     ...roomCommands(words),
   ];

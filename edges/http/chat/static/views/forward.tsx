@@ -1,7 +1,6 @@
 // Picks the conversation to which a message is forwarded, and asks before sending it.
 
 import { useState } from 'preact/hooks';
-import { near } from '../files.js';
 import { forward } from '../forwarding.ts';
 import type { Conversation } from '../model.d.ts';
 import { isAlias } from '../names.js';
@@ -32,7 +31,6 @@ function Confirmation({ talk, m, jid }: Props & { jid: string }) {
   return (
     <Dialog title={tr`Forward to ${s.name(jid)}?`}>
       <p class="excerpt">{summary(m)}</p>
-      {m.file && !near(m.file.url, s) && <p class="mute">{tr`This file is on another server, so only its link is forwarded.`}</p>}
       <div class="actions">
         <CloseButton label={tr`Cancel`} />
         <button type="button" class="button main" data-do="forward-now" autofocus onClick={action(send)}>{tr`Forward message`}</button>
@@ -59,6 +57,7 @@ export function ForwardPicker(props: Props) {
       ? <><Face jid={jid} name={s.name(jid)} room /><span><b>{s.name(jid)}</b></span><small>{s.rooms.isGroupChat(jid) ? tr`Group chat` : tr`Room`}</small></>
       : <UserResult user={users.get(jid) ?? { jid }} />,
     run() {
+      if (!s.rooms.at(jid)) s.people.lookup.request(jid);
       closeFinder();
       openDialog(<Confirmation {...props} jid={jid} />);
     },

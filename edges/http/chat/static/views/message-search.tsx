@@ -3,7 +3,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { glyph } from '../file-labels.ts';
 import { briefly, fullDate } from '../format.ts';
-import { MessageSearch, type Hit } from '../message-search.ts';
+import { isSearchText, MessageSearch, type Hit } from '../message-search.ts';
 import { compareNames } from '../names.js';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
@@ -46,7 +46,7 @@ function Messages(props: Props) {
   const [files, setFiles] = useState(!!props.files);
   const words = text.trim(), { conversation, sender, from, to } = filter;
   useEffect(() => { for (const jid of conversation ? [conversation] : s.rooms.all.keys()) s.rooms.opened(jid); }, [conversation]); // for the senders
-  const search = useMemo(() => (words.length > 1 || sender || from || to || files
+  const search = useMemo(() => (isSearchText(words) || sender || from || to || files
     ? new MessageSearch(s, { words, conversation, sender, files, start: localTime(from, '00:00:00'), end: localTime(to, '23:59:59.999') }) : undefined), [words, filter, files]);
   const [started, setStarted] = useState<MessageSearch>();
   useEffect(() => {

@@ -44,8 +44,8 @@ export function RetractionDialog({ s, talk, m }: { s: Session, talk: Conversatio
   }
 
   const next = obstacle ? obstacle.next : checkAndDelete;
-  async function run() {
-    if (busy) return;
+  async function run({ detail: clicks }: MouseEvent) {
+    if (busy || clicks > 1) return; // a double click must not skip the second question
 
     setBusy(true);
     try {
