@@ -255,6 +255,12 @@ func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliatio
 	if !shown && was != p.Affiliation && max(was, p.Affiliation) >= state.Member {
 		r.announceAffiliation(c, p)
 	}
+	if (was >= state.Member) != (p.Affiliation >= state.Member) && r.servesAllClients(c) {
+		r.announce(c, []int{104}) // clients read the title again
+	}
+	if who, err := jid.Parse(p.JID); err == nil && p.Affiliation < state.Member {
+		r.stopAwaiting(c, who)
+	}
 	if max(was, p.Affiliation) == state.Owner {
 		r.enforceWalls(c)
 	}

@@ -170,7 +170,7 @@ func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 		}
 		r.delivered = p.Number
 		if !p.Has(stanza.NSAttendance, "") {
-			out := r.attributed(p).Clone()
+			out := withNoticeText(r.attributed(p)).Clone()
 			out.Number = 0
 			if f.versioned() {
 				if r.latest == 0 {
@@ -183,6 +183,7 @@ func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 			f.figures.said.Add(1)
 			f.figures.delivered.Add(int64(len(r.seats)))
 			r.spread(c, r.everybody(), out)
+			r.inviteAbsent(c, p)
 		}
 		if text, ok := newSubject(p); ok {
 			r.subject = state.Subject{Text: text, Nick: p.From.Resource, Time: time.Now().UTC()}
@@ -309,11 +310,15 @@ func (r *room) change(c *router.Ctx, ch state.Change, done func(c *router.Ctx, e
 			ch.People = append([]state.Person{{JID: r.founder.String(), Affiliation: state.Owner}}, ch.People...)
 		}
 	}
+	added := r.newMembers(c, ch.People)
 	r.writing++
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
 		r.writing--
 		if res.Err == nil {
 			r.row, r.reserved = true, nil
+			for _, who := range added {
+				r.announceAdded(c, who)
+			}
 		}
 		done(c, res.Err)
 		r.written(c)

@@ -55,6 +55,7 @@ func (f *Feature) receive(c *router.Ctx, p *stanza.Packet) {
 	f.inFrom(c, p.From, func(c *router.Ctx, r *room) {
 		switch {
 		case p.Type == stanza.TypeError && p.Kind != stanza.KindIQ:
+			r.reminderBounced(c, p)
 			r.bounced(c, p)
 		case p.Kind == stanza.KindPresence:
 			r.whenClean(c, func(c *router.Ctx, err error) {
@@ -166,6 +167,9 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if name == "" || !who.may(toDescribe) {
 		name = r.jid.Local
 	}
+	if r.servesAllClients(c) && who.may(toStay) {
+		name = r.groupChatTitle(c, iq.From)
+	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoInfo).Leaf("identity", "", "category", "conference", "type", "text", "name", name)
 	yes := func(on bool, a, z string) string {
 		if on {
@@ -223,6 +227,12 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	}
 	if hash := r.avatarHash(c); hash != "" {
 		field(b, "text-multi", "muc#roominfo_avatarhash", "Avatar hash", hash)
+	}
+	if r.servesAllClients(c) { // the identity has a title, which is not a name
+		field(b, "text-single", prefix+"roomname", "Name", "")
+	}
+	if stored, _ := state.Get(c.State(), r.jid); !cfg.Anonymous && !stored.Disclosed.IsZero() {
+		field(b, "text-single", "{"+nsRooms+"}disclosed", "Non-anonymous since", stored.Disclosed.Format(stampFormat))
 	}
 	writePermissions(b, cfg)
 }

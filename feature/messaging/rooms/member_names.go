@@ -2,6 +2,8 @@ package rooms
 
 import (
 	peering "muster/feature/identity/peers/state"
+	"muster/feature/messaging/rooms/state"
+	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -14,6 +16,9 @@ const nsNick = "http://jabber.org/protocol/nick"
 // maxNameBytes bounds the names in one list, so that it fits into a session's queue.
 const maxNameBytes = 128 << 10
 
+// maxListedIDs bounds the occupant IDs in one list likewise.
+const maxListedIDs = 250
+
 // nameWriter returns a function that adds a member's display name to a list item, if the request asks for names.
 // Federated users get none, and an ethical wall hides the names behind it.
 func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Builder, member string) {
@@ -21,18 +26,40 @@ func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Build
 	if iq.Element(payload).Find(nsNick, "nick") == nil || r.f.isRemote(iq.From) {
 		return func(*stanza.Builder, string) {}
 	}
-	left := maxNameBytes
+
+	// Occupant IDs attribute archived messages to accounts, which JIDs cannot: they are reused. They would also expose
+	// the authors of a time when the room was semi-anonymous.
+	left, idsLeft := maxNameBytes, maxListedIDs
+	if stored, _ := state.Get(c.State(), r.jid); r.config.Anonymous || !stored.Disclosed.IsZero() {
+		idsLeft = 0
+	}
+
 	return func(b *stanza.Builder, member string) {
-		if who, err := jid.Parse(member); left <= 0 || err != nil || r.f.r.Separated(iq.From, who) {
+		who, err := jid.Parse(member)
+		if left <= 0 || err != nil || r.f.r.Separated(iq.From, who) {
 			return
 		}
-		u, local := user.Get(c.State(), member)
-		if !local {
-			u.DisplayName, _ = peering.DisplayName(c.State(), member)
+
+		name := displayName(c.State(), member)
+		if name == "" {
+			return
 		}
-		if u.DisplayName != "" {
-			b.TextElement("nick", nsNick, u.DisplayName)
-			left -= len(nsNick) + len(u.DisplayName)
+		b.TextElement("nick", nsNick, name)
+		left -= len(nsNick) + len(name)
+
+		if idsLeft > 0 {
+			b.Leaf("occupant-id", nsOccupantID, "id", r.occupantID(c, who))
+			idsLeft--
 		}
 	}
+}
+
+// displayName returns the name of a user of this cluster or a peer; "" if there is none.
+func displayName(r fsm.Reader, who string) string {
+	if u, local := user.Get(r, who); local {
+		return u.DisplayName
+	}
+
+	name, _ := peering.DisplayName(r, who)
+	return name
 }

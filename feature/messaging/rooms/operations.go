@@ -310,7 +310,13 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 	if is == state.None && state.PersonOf(f.r.State(), room, who).JID == state.ByGroup {
 		return nil, fault.New(fault.NotAllowed, "room.affiliation", q.JID, textMemberByGroup)
 	}
-	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
+
+	adds := is >= state.Member && state.PersonOf(f.r.State(), room, who).Affiliation < state.Member
+	err = f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
+	if err == nil && adds {
+		f.reportAdded(ctx, room, who.Bare())
+	}
+	return &Done{}, err
 }
 
 // RoomFederation is the input of room.federation.

@@ -162,9 +162,16 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	}
 	ch := state.Change{By: p.From.Bare().String()}
 	info, _ := cluster.Get(c.State())
+	if r.servesAllClients(c) && len(r.users[to.Bare()]) == 0 {
+		ch.Await = []string{r.occupantID(c, to)}
+	}
+
 	switch {
 	case state.PersonOf(c.State(), r.jid, to).Affiliation != state.None || to.Bare() == p.From.Bare():
-		return send, nil
+		return func(c *router.Ctx) {
+			send(c)
+			r.setAwaited(c, ch.Await, nil)
+		}, nil
 	case r.config.MembersOnly:
 		ch.People = []state.Person{{JID: to.Bare().String(), Affiliation: state.Member}}
 	case r.f.isRemote(to) && (!r.f.isRemote(p.From) || s.who.is >= state.Member) && info.Version >= state.AccessSince: // a federated guest cannot extend access

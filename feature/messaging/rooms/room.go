@@ -78,6 +78,7 @@ type room struct {
 	pacer       pacer
 	auditing    int // compliance records of past events in flight
 	attendance  attendanceQueue
+	awaiting    awaitedWrites
 	wallIndex   wallIndex
 	lastHistory historyCache
 }
@@ -246,6 +247,7 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 		r.occupants, r.users[o.user] = append(r.occupants, o), append(r.users[o.user], o)
 		r.wallIndex.add(o)
 		r.f.track(o.user, r.jid, true)
+		r.stopAwaiting(c, o.user)
 	}
 	s.who, s.start = o, r.startOf(c, s.node)
 	o.seats = append(o.seats, s)

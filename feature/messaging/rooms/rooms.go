@@ -181,6 +181,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCall(askAdmits, f.answerAdmits)
 	reg.OnCall(askPost, f.takePost)
 	reg.OnCall(askEnd, f.endRoom)
+	reg.OnCall(askAdded, f.takeAdded)
 	reg.OnCall(askExpire, f.expire)
 	reg.OnCall(askClean, f.clean)
 	reg.OnCall(askShow, f.show)

@@ -154,6 +154,7 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 		}
 		return false
 	}
+	f.applyStatusPrivacy(c, p)
 	if !f.isRoom(p.To) || p.Type != "" && p.Type != stanza.TypeUnavailable {
 		return false
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strconv"
 
 	"muster/feature/messaging/rooms/state/roomspb"
@@ -77,4 +78,12 @@ func uncountRoom(tx *fsm.Tx, room string, c *Config) error {
 	_, isGroupChat := groupChats.get(tx, []byte(room))
 	groupChats.delete(tx, []byte(room))
 	return countPersistent(tx, c.GetPersistent() && !isGroupChat, false, 0)
+}
+
+// setAwaited drops the oldest IDs beyond the limit, which former members can cause.
+func setAwaited(row *roomspb.RoomRow, body *roomspb.Set) {
+	changed := slices.Concat(body.Await, body.Unawait)
+	row.Awaited = slices.DeleteFunc(row.Awaited, func(id string) bool { return slices.Contains(changed, id) })
+	row.Awaited = append(row.Awaited, body.Await...)
+	row.Awaited = row.Awaited[max(0, len(row.Awaited)-MaxGroupChatMembers):]
 }

@@ -149,6 +149,9 @@ type Change struct {
 	By               string // bare JID of the user whose client changes People
 	GroupChatCreator string // bare JID; a new room is created as that user's group chat
 	GroupChatLimit   int
+
+	// From log.GroupChatTitles on: occupant IDs to add to Room.Awaited, and to remove from it.
+	Await, Unawait []string
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
@@ -156,7 +159,7 @@ type Change struct {
 func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
 		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup,
-		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit)}
+		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit), Await: c.Await, Unawait: c.Unawait}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -239,6 +242,12 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		if setGroups(tx, body); len(GroupsOf(tx, jid.MustParse(body.Room))) > MaxGroups {
 			return refuse(fault.TooLarge, "a room is limited to 100 groups")
 		}
+	}
+	if tx.Version() >= log.GroupChatTitles && len(body.Await)+len(body.Unawait) > 0 {
+		if !have && body.Config == nil {
+			return refuse(fault.NotFound, "there is no such room")
+		}
+		setAwaited(&row, body)
 	}
 	had := row.Owners
 	for _, a := range body.Affiliations {

@@ -455,8 +455,11 @@ type Set struct {
 	By               string `protobuf:"bytes,15,opt,name=by,proto3" json:"by,omitempty"`                                                       // bare JID of the user whose client changes the affiliations
 	GroupChatCreator string `protobuf:"bytes,16,opt,name=group_chat_creator,json=groupChatCreator,proto3" json:"group_chat_creator,omitempty"` // bare JID; a new room is created as that user's group chat
 	GroupChatLimit   uint32 `protobuf:"varint,17,opt,name=group_chat_limit,json=groupChatLimit,proto3" json:"group_chat_limit,omitempty"`      // how many group chats that user may have created
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// From cluster version 8: changes of RoomRow.awaited.
+	Await         []string `protobuf:"bytes,18,rep,name=await,proto3" json:"await,omitempty"`
+	Unawait       []string `protobuf:"bytes,19,rep,name=unawait,proto3" json:"unawait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Set) Reset() {
@@ -608,6 +611,20 @@ func (x *Set) GetGroupChatLimit() uint32 {
 	return 0
 }
 
+func (x *Set) GetAwait() []string {
+	if x != nil {
+		return x.Await
+	}
+	return nil
+}
+
+func (x *Set) GetUnawait() []string {
+	if x != nil {
+		return x.Unawait
+	}
+	return nil
+}
+
 // Kick voids a session's membership as of a version.
 type Kick struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -735,6 +752,7 @@ type RoomRow struct {
 	Kicks         []*Kick                `protobuf:"bytes,10,rep,name=kicks,proto3" json:"kicks,omitempty"`          // oldest first
 	Disclosed     int64                  `protobuf:"varint,11,opt,name=disclosed,proto3" json:"disclosed,omitempty"` // when the room last became non-anonymous, in nanoseconds; 0: it never did
 	Pins          []string               `protobuf:"bytes,12,rep,name=pins,proto3" json:"pins,omitempty"`            // archive IDs, oldest pin first
+	Awaited       []string               `protobuf:"bytes,13,rep,name=awaited,proto3" json:"awaited,omitempty"`      // occupant IDs of a group chat's members who were invited and have not joined since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +871,13 @@ func (x *RoomRow) GetPins() []string {
 	return nil
 }
 
+func (x *RoomRow) GetAwaited() []string {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
 type CountRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
@@ -945,7 +970,7 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf0\x04\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa0\x05\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -964,7 +989,9 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\fremove_group\x18\x0e \x01(\tR\vremoveGroup\x12\x0e\n" +
 	"\x02by\x18\x0f \x01(\tR\x02by\x12,\n" +
 	"\x12group_chat_creator\x18\x10 \x01(\tR\x10groupChatCreator\x12(\n" +
-	"\x10group_chat_limit\x18\x11 \x01(\rR\x0egroupChatLimitB\t\n" +
+	"\x10group_chat_limit\x18\x11 \x01(\rR\x0egroupChatLimit\x12\x14\n" +
+	"\x05await\x18\x12 \x03(\tR\x05await\x12\x18\n" +
+	"\aunawait\x18\x13 \x03(\tR\aunawaitB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
 	"_federated\"b\n" +
@@ -974,7 +1001,7 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x05input\x18\x03 \x01(\x04R\x05input\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\"\x1d\n" +
 	"\aDestroy\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\x9e\x03\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xb8\x03\n" +
 	"\aRoomRow\x124\n" +
 	"\x06config\x18\x01 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
 	"\asubject\x18\x02 \x01(\v2\x1d.muster.feature.rooms.SubjectR\asubject\x12\x16\n" +
@@ -988,7 +1015,8 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x05kicks\x18\n" +
 	" \x03(\v2\x1a.muster.feature.rooms.KickR\x05kicks\x12\x1c\n" +
 	"\tdisclosed\x18\v \x01(\x03R\tdisclosed\x12\x12\n" +
-	"\x04pins\x18\f \x03(\tR\x04pins\" \n" +
+	"\x04pins\x18\f \x03(\tR\x04pins\x12\x18\n" +
+	"\aawaited\x18\r \x03(\tR\aawaited\" \n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05countB.Z,muster/feature/messaging/rooms/state/roomspbb\x06proto3"
 

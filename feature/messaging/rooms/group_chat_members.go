@@ -1,0 +1,158 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/rooms/state"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// A group chat tells every client who is in it: by its title, and by a notice when a member is added.
+
+const (
+	namesInTitle = 3 // as in the web chat
+
+	askAdded = "rooms.added" // an administrator has added the member whose JID is the body
+)
+
+// servesAllClients reports whether the room is a group chat with a title, notices and repeated invitations.
+func (r *room) servesAllClients(c *router.Ctx) bool {
+	return r.row && !r.ending && state.IsGroupChatConfig(r.config) && r.isGroupChat(c) && cluster.AtLeast(c.State(), log.GroupChatTitles)
+}
+
+// members returns the users who are members by their own JID, without deleted ones.
+func (r *room) members(c *router.Ctx) (all []jid.JID) {
+	for _, p := range state.People(c.State(), r.jid) {
+		who, err := jid.Parse(p.JID)
+		if err == nil && who.Local != "" && p.Affiliation >= state.Member && !user.IsStandIn(p.JID) {
+			all = append(all, who)
+		}
+	}
+	return all
+}
+
+// refuses reports whether a user's blocklist or privacy list stops messages from a JID.
+func (f *Feature) refuses(who, from jid.JID) bool {
+	return !f.r.FilterPersisted(who, &stanza.Packet{Kind: stanza.KindMessage, From: from, To: who}).Passes()
+}
+
+// apart reports whether an ethical wall or either user's block lies between two users.
+func (f *Feature) apart(a, b jid.JID) bool {
+	return f.r.Separated(a, b) || f.refuses(a, b) || f.refuses(b, a)
+}
+
+// memberName returns the JID if the member or a reader is federated, because those get no display names.
+func (r *room) memberName(c *router.Ctx, who jid.JID, readers ...jid.JID) string {
+	if r.f.isRemote(who) || slices.ContainsFunc(readers, r.f.isRemote) {
+		return who.String()
+	}
+	return cmp.Or(displayName(c.State(), who.String()), jid.Unescape(who.Local))
+}
+
+// groupChatTitle names the other members whom a viewer may see. It is never stored: a name makes the room an ordinary one.
+func (r *room) groupChatTitle(c *router.Ctx, viewer jid.JID) string {
+	const untitled = "Group chat"
+	a := r.access(c, viewer)
+	if !a.may(toStay) || !r.mayRead(&occupant{is: a.affiliation, role: cmp.Or(a.role, r.roleFor(a.affiliation))}, state.Member) {
+		return untitled
+	}
+
+	var names []string
+	for _, who := range r.members(c) {
+		if who != viewer.Bare() && !r.f.apart(viewer.Bare(), who) {
+			names = append(names, r.memberName(c, who, viewer))
+		}
+	}
+	slices.Sort(names)
+
+	if len(names) > namesInTitle {
+		return fmt.Sprintf("%s +%d", strings.Join(names[:namesInTitle], ", "), len(names)-namesInTitle)
+	}
+	return cmp.Or(strings.Join(names, ", "), untitled)
+}
+
+// newMembers returns the users whom a change adds to a group chat that is in use. Its first members need no notice.
+func (r *room) newMembers(c *router.Ctx, people []state.Person) (all []jid.JID) {
+	if len(people) == 0 || !r.servesAllClients(c) {
+		return nil
+	}
+	if _, written := r.spokenBefore(c, math.MaxUint64); !written && len(r.users) <= 1 {
+		return nil
+	}
+
+	for _, p := range people {
+		who, err := jid.Parse(p.JID)
+		if err == nil && p.Affiliation >= state.Member && r.personal(c, who) < state.Member {
+			all = append(all, who)
+		}
+	}
+	return all
+}
+
+// announceAdded archives a notice as the new member's, so that ethical walls apply to it later too. It has no body, and
+// so is never unread. All members get the same notice, so it has a name only if all may see it.
+func (r *room) announceAdded(c *router.Ctx, who jid.JID) {
+	if !r.servesAllClients(c) || who.Local == "" {
+		return
+	}
+
+	members := r.members(c)
+	name := r.memberName(c, who, members...)
+	withheld := r.config.MemberList != 0 || r.keptOut(c, who)
+	if withheld || slices.ContainsFunc(members, func(other jid.JID) bool { return r.f.apart(who, other) }) {
+		name = ""
+	}
+
+	id := rand.Text()
+	inner := stanza.NewBuilder("").Leaf("added", nsRooms, "name", name).Bytes()
+	notice := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, id, r.jid, r.jid, inner)
+	r.record(c, notice, who, message.Origin{ID: id, To: r.jid.String()}, nil, func(err error) { r.f.noticeEnded(r.jid, who, err) })
+}
+
+// noticeEnded logs a failure, which does not undo the membership.
+func (f *Feature) noticeEnded(room, who jid.JID, err error) {
+	if err != nil {
+		f.r.Logger().Warn("group_chat_notice_not_stored", "room", room, "user", who, "error", err)
+	}
+}
+
+// reportAdded has a group chat announce a member whom an administrator has added.
+func (f *Feature) reportAdded(ctx context.Context, room, who jid.JID) {
+	if state.IsGroupChat(f.r.State(), room) && cluster.AtLeast(f.r.State(), log.GroupChatTitles) {
+		_, err := f.r.Call(ctx, room, askAdded, []byte(who.String()))
+		f.noticeEnded(room, who, err)
+	}
+}
+
+// takeAdded answers askAdded.
+func (f *Feature) takeAdded(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	who, _ := jid.Parse(string(body)) // the zero JID is no member
+	f.in(c, func(c *router.Ctx, r *room) {
+		r.stopAwaiting(c, who) // an invitation from an earlier membership does not count
+		r.announceAdded(c, who)
+		reply(nil, nil)
+	})
+}
+
+// withNoticeText gives a notice a body for the clients that are joined. It returns other messages unchanged.
+func withNoticeText(p *stanza.Packet) *stanza.Packet {
+	added, ok := p.Child(nsRooms, "added")
+	if !ok {
+		return p
+	}
+
+	text := cmp.Or(p.Element(added).Attr("name"), "A user") + " was added to the group chat."
+	return p.With(stanza.NewBuilder("").TextElement("body", "", text).Bytes())
+}
