@@ -8,6 +8,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/internal/fault"
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/outside"
@@ -207,9 +208,21 @@ func (p *plan) matching(domain string, terms map[string]string) string {
 			attributes = append([]string{p.whose.attribute}, p.fields[person.Name]...)
 			attributes = append(append(attributes, p.fields[person.First]...), p.fields[person.Last]...)
 		}
-		b.WriteString("(|")
-		for _, a := range attributes {
-			b.WriteString("(" + a + "=" + first + ldap.EscapeFilter(jid.Unescape(terms[field])) + "*)")
+		anyAttribute := func(text string) (filters string) {
+			for _, a := range attributes {
+				filters += "(" + a + "=" + first + ldap.EscapeFilter(text) + "*)"
+			}
+			return filters
+		}
+
+		phrase := jid.Unescape(terms[field])
+		b.WriteString("(|" + anyAttribute(phrase))
+		if words := namematch.Terms(phrase); field != "email" && len(words) > 1 {
+			b.WriteString("(&")
+			for _, word := range words {
+				b.WriteString("(|" + anyAttribute(word) + ")")
+			}
+			b.WriteString(")")
 		}
 		b.WriteString(")")
 	}

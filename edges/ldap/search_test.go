@@ -46,6 +46,8 @@ func TestFind(t *testing.T) {
 			{"a wildcard is a letter", "", map[string]string{"nick": "*"}, ""},
 			{"a filter is no name", "", map[string]string{"nick": ")(uid=*"}, ""},
 			{"user name with an escape", "", map[string]string{"nick": "brien"}, `o\27brien`},
+			{"words in any order", "", map[string]string{"nick": "lidd, alice"}, "alice"},
+			{"words of two people", "", map[string]string{"nick": "lidd bob"}, ""},
 			{"two terms", "", map[string]string{"first": "bob", "email": "corp.test"}, "bob"},
 			{"two terms of two people", "", map[string]string{"first": "bob", "email": "alice"}, ""},
 			{"named by e-mail address", "(mail={address})", map[string]string{"email": "b"}, "bob"},

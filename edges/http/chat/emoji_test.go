@@ -24,5 +24,5 @@ func TestEmojiList(t *testing.T) {
 			t.Errorf("%+q is named %q, want %q", emoji, names[emoji], want)
 		}
 	}
-	t.Logf("%d emoji, %d bytes compressed", len(names), len(emoji().packed()))
+	t.Logf("%d emoji, %d bytes compressed", len(names), len(generated[emojiFile]().packed()))
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
+	"encoding/json"
 	"io/fs"
 	nethttp "net/http"
 	"path"
@@ -14,6 +15,7 @@ import (
 	"sync"
 
 	"muster/edges/http/console"
+	"muster/internal/format/namematch"
 )
 
 //go:embed page.html
@@ -69,11 +71,21 @@ func glob(patterns ...string) (names []string) {
 	return names
 }
 
-// emoji is generated on first use, to keep the start of the program fast.
-var emoji = sync.OnceValue(func() file {
-	b := emojiList()
-	return file{"application/json", b, sync.OnceValue(func() []byte { return pack(b) })}
-})
+// generated holds the tables that the page loads when it needs them.
+var generated = map[string]func() file{emojiFile: generate(emojiList), "pinyin.json": generate(pinyinTable)}
+
+// generate makes a file on first use, to keep the start of the program fast.
+func generate(content func() []byte) func() file {
+	return sync.OnceValue(func() file {
+		b := content()
+		return file{"application/json", b, sync.OnceValue(func() []byte { return pack(b) })}
+	})
+}
+
+func pinyinTable() []byte {
+	b, _ := json.Marshal(namematch.AllReadings()) // strings always encode
+	return b
+}
 
 // source returns a file as it is embedded, nothing if there is none of that name.
 func source(name string) []byte {
@@ -92,8 +104,8 @@ func pack(b []byte) []byte {
 // serveFile also answers for a version that is gone: a page that is open while its node is upgraded may ask for one.
 func serveFile(w nethttp.ResponseWriter, r *nethttp.Request) {
 	f, ok := files[r.PathValue("file")]
-	if r.PathValue("file") == emojiFile {
-		f, ok = emoji(), true
+	if table := generated[r.PathValue("file")]; table != nil {
+		f, ok = table(), true
 		w.Header().Set("Access-Control-Allow-Origin", "*") // public data, which a page loads from another node after a failover
 	}
 	if !ok {

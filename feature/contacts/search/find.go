@@ -8,6 +8,7 @@ import (
 	"muster/auth/names"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/process/panics"
@@ -15,8 +16,30 @@ import (
 
 // found is somebody who was found.
 type found struct {
-	jid  string
-	text map[person.Field]string // what is known of the person
+	jid   string
+	text  map[person.Field]string // what is known of the person
+	loose bool                    // found only by separate words or by another spelling
+}
+
+// truncate keeps the order, and drops loose matches before any other.
+func truncate(all []found, most int) []found {
+	spare := most
+	for _, one := range all {
+		if !one.loose {
+			spare--
+		}
+	}
+
+	kept := all[:0]
+	for _, one := range all {
+		if one.loose {
+			spare--
+		}
+		if !one.loose || spare >= 0 {
+			kept = append(kept, one)
+		}
+	}
+	return kept[:min(len(kept), most)]
 }
 
 // find returns the people of the asker's domain who match all terms and are not behind an ethical wall,
@@ -40,10 +63,10 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.jid, b.jid) })
 	select {
 	case others := <-cards:
-		all = merge(f.r.State(), all, slices.DeleteFunc(others, func(c person.Card) bool { return hidden(c.Who) }))
+		all = merge(f.r.State(), t, all, slices.DeleteFunc(others, func(c person.Card) bool { return hidden(c.Who) }))
 	case <-ctx.Done():
 	}
-	return all[:min(len(all), maxFound)]
+	return truncate(all, maxFound)
 }
 
 // local looks among the accounts.
@@ -51,7 +74,7 @@ func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) []fou
 	r := f.r.State()
 	var conditions []condition
 	for field, text := range t { // order: all must match
-		c := condition{email: field == "email", text: fold(text)}
+		c := newCondition(field == "email", text)
 		if !c.email || strings.Contains(text, "@") {
 			c.named = names.Resolver{State: r, Index: f.aliases}.Local(names.Query{Name: text, Kind: names.UserID, Domain: domain})
 		}
@@ -62,11 +85,11 @@ func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) []fou
 
 func account(address, name, email string) found {
 	first, last := split(name)
-	return found{address, map[person.Field]string{person.Name: name, person.First: first, person.Last: last, person.Email: email}}
+	return found{jid: address, text: map[person.Field]string{person.Name: name, person.First: first, person.Last: last, person.Email: email}}
 }
 
 // merge adds people of the directory. Of who has an account, too, the directory knows best how the name is written, and more.
-func merge(r fsm.Reader, all []found, cards []person.Card) []found {
+func merge(r fsm.Reader, t terms, all []found, cards []person.Card) []found {
 	at := make(map[string]int, len(all))
 	for i := range all {
 		at[all[i].jid] = i
@@ -80,17 +103,29 @@ func merge(r fsm.Reader, all []found, cards []person.Card) []found {
 		i, ok := at[address]
 		if !ok {
 			i, at[address] = len(all), len(all)
-			all = append(all, found{address, map[person.Field]string{}})
+			all = append(all, found{jid: address, text: map[person.Field]string{}})
 			if known {
 				all[i] = account(address, u.DisplayName, u.Email)
 			}
 		}
+		all[i].loose = (!ok || all[i].loose) && t.scatteredIn(card)
 		for field, text := range card.Text { // order: each field once
 			all[i].text[field] = text
 		}
 	}
 	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.jid, b.jid) })
 	return all
+}
+
+// scatteredIn reports whether the LDAP directory has found a card only by the separate words of a term.
+func (t terms) scatteredIn(card person.Card) bool {
+	written := namematch.Fold(card.Text[person.Name] + "\n" + card.Text[person.First] + " " + card.Text[person.Last])
+	for field, text := range t { // order: any
+		if c := newCondition(field == "email", text); len(c.words) > 1 && !strings.Contains(written, c.text) {
+			return true
+		}
+	}
+	return false
 }
 
 // split guesses the parts of a name; clients show both.

@@ -8,6 +8,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 )
 
@@ -20,6 +21,7 @@ type entry struct {
 	address, displayName, email string
 	jid                         jid.JID
 	foldedName, foldedEmail     string
+	written                     int // length of foldedName without its other spellings
 }
 
 func entryOf(u *user.User) entry {
@@ -27,27 +29,45 @@ func entryOf(u *user.User) entry {
 	if err != nil || !u.Live() {
 		return entry{address: u.Name}
 	}
-	return entry{u.Name, u.DisplayName, u.Email, j, fold(u.DisplayName + " " + j.Local), fold(u.Email)}
+
+	name := namematch.Fold(u.DisplayName + " " + j.Local)
+	return entry{u.Name, u.DisplayName, u.Email, j, name + namematch.Spellings(u.DisplayName), namematch.Fold(u.Email), len(name)}
 }
 
 // condition is a search term for one field.
 type condition struct {
 	email bool      // it applies to the email address instead of the name
 	text  string    // folded
+	words []string  // parts of text that may come in any order
 	named []jid.JID // accounts that match anyway, because the term is their user ID or another of their names
 }
 
-func (e *entry) matches(conditions []condition) bool {
+func newCondition(email bool, term string) condition {
+	c := condition{email: email, text: namematch.Fold(term)}
+	c.words = []string{c.text}
+	if !email {
+		c.words = namematch.Terms(c.text)
+	}
+	return c
+}
+
+// matches also reports whether the entry matches only by separate words or by another spelling.
+func (e *entry) matches(conditions []condition) (ok, loose bool) {
 	for _, c := range conditions {
-		in := e.foldedName
+		written, spelled := e.foldedName[:e.written], e.foldedName
 		if c.email {
-			in = e.foldedEmail
+			written, spelled = e.foldedEmail, ""
 		}
-		if !strings.Contains(in, c.text) && !slices.Contains(c.named, e.jid) {
-			return false
+
+		switch {
+		case strings.Contains(written, c.text) || slices.Contains(c.named, e.jid):
+		case namematch.Matches(spelled, c.words):
+			loose = true
+		default:
+			return false, false
 		}
 	}
-	return true
+	return true, loose
 }
 
 // index finds accounts by substrings. It is derived from the control log and held in memory. The first search on a node
@@ -150,13 +170,25 @@ func (x *index) set(slot int, e entry) {
 const maxFilterBytes = 32
 
 // find returns the first maxFound accounts of a domain, in JID order, that meet all conditions and are not hidden.
+// Loose matches only fill the places that the others leave.
 func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden func(jid.JID) bool) []found {
 	x.refresh(r)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	var hits []*entry
+	var hits, looseHits []*entry
 	check := func(slot int) {
-		if e := &x.entries[slot]; e.jid.Domain == domain && e.matches(conditions) && !hidden(e.jid) {
+		e := &x.entries[slot]
+		if e.jid.Domain != domain {
+			return
+		}
+
+		ok, loose := e.matches(conditions)
+		surplus := loose && len(looseHits) >= maxFound && slot < len(x.sorted())
+		switch {
+		case !ok || surplus || hidden(e.jid):
+		case loose:
+			looseHits = append(looseHits, e)
+		default:
 			hits = append(hits, e)
 		}
 	}
@@ -166,7 +198,9 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 		if c.email {
 			filter = x.emails
 		}
-		bitmaps = filter.bitmaps(bitmaps, c.text[:min(len(c.text), maxFilterBytes)])
+		for _, word := range c.words {
+			bitmaps = filter.bitmaps(bitmaps, word[:min(len(word), maxFilterBytes)])
+		}
 	}
 	for word := 0; word*wordBits < len(x.entries); word++ {
 		if len(hits) >= maxFound { // only appended accounts can still come earlier
@@ -185,11 +219,20 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 			}
 		}
 	}
-	slices.SortFunc(hits, func(a, b *entry) int { return strings.Compare(a.address, b.address) })
-	hits = slices.Compact(hits)
-	all := make([]found, min(len(hits), maxFound))
-	for i := range all {
-		all[i] = account(hits[i].address, hits[i].displayName, hits[i].email)
+
+	hits = firstByJID(hits, maxFound)
+	looseHits = firstByJID(looseHits, maxFound-len(hits))
+	all := make([]found, 0, len(hits)+len(looseHits))
+	for _, e := range firstByJID(append(hits, looseHits...), maxFound) {
+		one := account(e.address, e.displayName, e.email)
+		_, one.loose = e.matches(conditions)
+		all = append(all, one)
 	}
 	return all
+}
+
+func firstByJID(hits []*entry, most int) []*entry {
+	slices.SortFunc(hits, func(a, b *entry) int { return strings.Compare(a.address, b.address) })
+	hits = slices.Compact(hits)
+	return hits[:min(len(hits), most)]
 }

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/fsm/goldentest"
 	"muster/fsm/user"
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/log"
 )
@@ -54,8 +55,8 @@ func (a *accounts) word() (w string) {
 
 func (a *accounts) newUser() user.User {
 	first, last := a.word(), a.word()
-	u := user.User{Name: fmt.Sprintf("%s%d@%s", fold(last), len(a.users), domains[a.IntN(10)/9]), IM: true,
-		DisplayName: first + " " + strings.ToUpper(last), Email: fold(first+"."+last) + "@example.com"}
+	u := user.User{Name: fmt.Sprintf("%s%d@%s", namematch.Fold(last), len(a.users), domains[a.IntN(10)/9]), IM: true,
+		DisplayName: first + " " + strings.ToUpper(last), Email: namematch.Fold(first+"."+last) + "@example.com"}
 	a.users = append(a.users, u)
 	return u
 }
@@ -99,7 +100,7 @@ func (a *accounts) conditionsFor(u user.User) (all []condition) {
 			text = []rune(u.Email)
 		}
 		text = text[a.IntN(len(text)):]
-		c.text = fold(string(text[:a.IntN(len(text)+1)]))
+		c = newCondition(c.email, string(text[:a.IntN(len(text)+1)]))
 		if a.IntN(4) == 0 {
 			c.named = []jid.JID{jid.MustParse(a.pick().Name), jid.MustParse(u.Name)}
 		}
@@ -118,14 +119,35 @@ func scan(r fsm.Reader, domain string, conditions []condition, hidden func(jid.J
 			if c.email {
 				in = u.Email
 			}
-			return !strings.Contains(fold(in), c.text) && !slices.Contains(c.named, j)
+			return !strings.Contains(namematch.Fold(in), c.text) && !slices.Contains(c.named, j)
 		}
-		if u.Live() && j.Domain == domain && !hidden(j) && !slices.ContainsFunc(conditions, fails) {
-			all = append(all, account(u.Name, u.DisplayName, u.Email))
+		failsLoosely := func(c condition) bool {
+			return fails(c) && (c.email || !namematch.Matches(namematch.Fold(u.DisplayName+" "+j.Local)+namematch.Spellings(u.DisplayName), c.words))
 		}
-		return len(all) < maxFound
+		if u.Live() && j.Domain == domain && !hidden(j) && !slices.ContainsFunc(conditions, failsLoosely) {
+			one := account(u.Name, u.DisplayName, u.Email)
+			one.loose = slices.ContainsFunc(conditions, fails)
+			all = append(all, one)
+		}
+		return true
 	})
-	return all
+	return truncate(all, maxFound)
+}
+
+func TestPinyinDisplacesNobody(t *testing.T) {
+	a := newAccounts(t, 1)
+	for i := range maxFound + 1 {
+		a.Must(user.CreateEntry(user.User{Name: fmt.Sprintf("a%d@example.com", i), IM: true, DisplayName: "王伟"}))
+	}
+	a.Must(user.CreateEntry(user.User{Name: "zoe@example.com", IM: true, DisplayName: "Zoe Wang"}))
+
+	all := a.index.find(a.M, domains[0], []condition{newCondition(false, "wang")}, func(jid.JID) bool { return false })
+	for _, most := range []int{maxFound, maxPage} {
+		all = truncate(all, most)
+		if len(all) != most || all[most-1].jid != "zoe@example.com" {
+			t.Errorf("%d of %d results, ending with %s", len(all), most, all[len(all)-1].jid)
+		}
+	}
 }
 
 func TestIndexEqualsScan(t *testing.T) {
@@ -214,9 +236,10 @@ func BenchmarkSearch(b *testing.B) {
 				b.ReportMetric(float64(results)/float64(b.N), "results/op")
 			})
 		}
-		run("name", func() condition { return condition{text: fold(a.pick().DisplayName)} })
-		run("email", func() condition { return condition{email: true, text: a.pick().Email} })
-		run("two-letters", func() condition { return condition{text: "an"} })
-		run("no-match", func() condition { return condition{text: "qq"} })
+		run("name", func() condition { return newCondition(false, a.pick().DisplayName) })
+		run("email", func() condition { return newCondition(true, a.pick().Email) })
+		run("two-letters", func() condition { return newCondition(false, "an") })
+		run("no-match", func() condition { return newCondition(false, "qq") })
+		run("pinyin", func() condition { return newCondition(false, "wang") })
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"context"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"muster/auth/names"
 	rolestate "muster/feature/identity/roles/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/router"
@@ -34,7 +34,6 @@ var withDirectory = config.Bool("search.directory", true, config.Cluster,
 const (
 	maxPage  = 100             // people in one answer; the others come page by page (XEP-0059)
 	maxFound = 1000            // people that a search can find
-	minText  = 2               // letters; else everybody is found
 	patience = 5 * time.Second // with the directory
 )
 
@@ -147,6 +146,10 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	page := stanza.ReadPage(query).Trimmed()
 	f.answer(c, iq, func(ctx context.Context) []byte {
 		all := f.find(ctx, iq.From, wanted)
+		if !page.Requested {
+			all = truncate(all, maxPage)
+		}
+
 		shown, index := pageOf(all, page)
 		return render(shown, asForm, resultSet(page, shown, index, len(all)))
 	})
@@ -169,7 +172,7 @@ type terms map[string]string
 
 func (t terms) enough() bool {
 	for _, text := range t { // order: any
-		if utf8.RuneCountInString(text) >= minText && utf8.RuneCountInString(strings.TrimSpace(fold(text))) >= minText {
+		if namematch.Specific(text) {
 			return true
 		}
 	}

@@ -10,9 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
+	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -36,8 +35,8 @@ type User struct {
 type Message struct {
 	room     jid.JID
 	targets  []target
-	explicit bool // the sender's client has resolved short names
-	text     string
+	explicit bool // the sender's client has resolved the names, which overrides the text
+	text     namematch.Text
 }
 
 // target is a reference, an explicit mention or the author of the message that is replied to.
@@ -51,7 +50,7 @@ type target struct {
 
 // Parse reads the mentions of a room's message.
 func Parse(p *stanza.Packet) *Message {
-	m := &Message{room: p.From.Bare(), text: unquoted(p)}
+	m := &Message{room: p.From.Bare(), text: namematch.NewText(unquoted(p))}
 	for _, ch := range p.Children {
 		switch {
 		case ch.Space == nsReference && ch.Local == "reference":
@@ -85,14 +84,10 @@ func (u User) In(m *Message) bool {
 			return !quiet
 		}
 	}
-	for _, name := range u.Names {
-		name = strings.ToLower(name)
-		first, _, _ := strings.Cut(name, " ")
-		if first != "" && (hasWord(m.text, name) || !m.explicit && hasWord(m.text, "@"+first)) {
-			return true
-		}
+	if m.explicit {
+		return false
 	}
-	return !m.explicit && u.JID.Local != "" && hasWord(m.text, "@"+jid.Unescape(u.JID.Local))
+	return slices.ContainsFunc(u.Names, m.text.Names) || m.text.Addresses(jid.Unescape(u.JID.Local))
 }
 
 func jidOfURI(uri string) string {
@@ -125,7 +120,7 @@ func Enforce(p *stanza.Packet, permitted bool) *stanza.Packet {
 	var all, here bool
 	for i, part := range strings.Split(unquoted(p), "`") {
 		if i%2 == 0 { // outside code
-			all, here = all || hasWord(part, "@all"), here || hasWord(part, "@here")
+			all, here = all || namematch.HasWord(part, "@all"), here || namematch.HasWord(part, "@here")
 		}
 	}
 	if !all && !here {
@@ -151,22 +146,4 @@ func unquoted(p *stanza.Packet) string {
 		}
 	}
 	return strings.ToLower(text.String())
-}
-
-// hasWord reports whether a text has a non-empty name that is not part of a longer word. Chinese has no spaces, so its characters end a word.
-func hasWord(text, name string) bool {
-	inWord := func(r rune) bool { return (unicode.IsLetter(r) || unicode.IsDigit(r)) && !unicode.Is(unicode.Han, r) }
-	for at := 0; ; at++ {
-		i := strings.Index(text[at:], name)
-		if i < 0 {
-			return false
-		}
-		at += i
-		before, _ := utf8.DecodeLastRuneInString(text[:at])
-		after, _ := utf8.DecodeRuneInString(text[at+len(name):])
-		compound := name[0] == '@' && (before == '/' || after == '-' || after == '_') // a URL, or @all-hands
-		if !inWord(before) && !inWord(after) && !compound {
-			return true
-		}
-	}
 }

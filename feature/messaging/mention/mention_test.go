@@ -62,14 +62,3 @@ func TestEnforce(t *testing.T) {
 		}
 	}
 }
-
-func FuzzHasWord(f *testing.F) {
-	f.Add("malice, alice", "alice")
-	f.Add("aaaa", "a")
-	f.Add("\xff\xffa", "\xff")
-	f.Fuzz(func(t *testing.T, text, name string) {
-		if name != "" && !hasWord(text+"("+name+")", name) {
-			t.Errorf("%q is not found after %q", name, text)
-		}
-	})
-}

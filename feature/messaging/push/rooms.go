@@ -19,6 +19,7 @@ import (
 	"muster/feature/messaging/wanted"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -282,6 +283,9 @@ func nickOf(at *router.Attached, room jid.JID) string {
 
 // readable reports whether there is something to read in a message of a room.
 func readable(p *stanza.Packet) bool {
+	if p.Has("urn:muster:rooms", "added") { // a group chat's notice is never unread
+		return false
+	}
 	return (p.Has(stanza.NSClient, "body") || encrypted(p)) && !revision.Amends(p)
 }
 
@@ -298,7 +302,12 @@ func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
 	case level == "", level == wanted.Always && policy == "mentions":
 		level = wanted.OnMention
 	}
-	return level.Includes(encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local)))
+	if level != wanted.OnMention {
+		return level.Includes(false)
+	}
+
+	account, _ := user.Get(f.r.State(), who.jid.String())
+	return encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local), account.DisplayName)
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.
