@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Attention } from '../static/attention.ts';
 import { groupChanges } from '../static/contact-groups.js';
-import { isExternalRoom, matches, shortName, unmarked } from '../static/names.js';
+import { matches } from '../static/name-match.ts';
+import { isExternalRoom, shortName, unmarked } from '../static/names.js';
 import { People } from '../static/people.js';
 import { Status, endOf } from '../static/status.js';
 import { visibleRange } from '../static/views/visible-rows.tsx';
@@ -16,7 +17,7 @@ function session() {
   /** @type {any} */
   const s = {
     me, sent: [], stored: [], settings: { show: 'auto', line: '' }, changed() {},
-    rooms: { has: (/** @type {string} */ jid) => jid === room, at() {}, nick: () => 'Ann' },
+    rooms: { all: new Map(), has: (/** @type {string} */ jid) => jid === room, at() {}, nick: () => 'Ann' },
     stream: { online: true, jid: `${me}/tab`, send: (/** @type {string} */ stanza) => s.sent.push(stanza) },
     set: (/** @type {object} */ changes) => Object.assign(s.settings, changes),
     publish: async (/** @type {unknown[]} */ ...args) => s.stored.push(String(args[2])),

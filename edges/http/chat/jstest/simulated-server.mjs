@@ -42,6 +42,7 @@ export class Server {
       uploads: { refused: new Set() },
       on: { composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
+        inCluster: () => false,
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, readable: () => true, nick: () => 'me',
         replays: () => listed, isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),
       },

@@ -132,6 +132,7 @@ test('Enter during IME input sends nothing', async () => {
   await open(ben);
   await type('にほん');
   await press('Enter', { isComposing: true });
+  await press('Enter', { keyCode: 229 }); // Safari has ended the composition by then
   assert.deepEqual([sent(), $('#text').value], [[], 'にほん']);
 });
 

@@ -27,7 +27,7 @@ let ticks = 0;
 export const tick = () => ++ticks;
 
 /** @type {(m: Message) => boolean} The server counts the same messages. */
-const countable = (m) => !m.gone && !m.invites && !m.handled;
+export const countable = (m) => !m.gone && !m.invites && !m.handled && m.notice !== 'added';
 
 /**
  * Whether a message stands for a read marker, because its client sends none. A tombstone does not reveal that.
@@ -111,7 +111,7 @@ export class Conversation {
 
   /** The message to preview in the conversation list. */
   get latest() {
-    const loaded = this.timeline.newest.messages.findLast((m) => !m.gone);
+    const loaded = this.timeline.newest.messages.findLast((m) => !m.gone && m.notice !== 'added');
     const preview = this.summary?.preview;
     if (loaded && (this.history.current || unsent(loaded) || this.#afterSummary(loaded))) return loaded;
     return (this.history.current && this.find(preview?.sid ?? '')) || preview || loaded;

@@ -155,7 +155,7 @@ export class Conversations {
   #typing(talk, m) {
     const who = talk.author(m);
     if (m.chatState !== 'composing') { talk.typing.delete(who); return; }
-    const state = { name: this.session.people.name(talk.room ? m.from : talk.jid), until: Date.now() + typingTimeout };
+    const state = { name: talk.room ? this.session.people.occupantName(m.from, m) : this.session.people.name(talk.jid), until: Date.now() + typingTimeout };
     talk.typing.set(who, state);
     setTimeout(() => { if (talk.typing.get(who) === state && talk.typing.delete(who)) this.session.changed(); }, typingTimeout);
   }

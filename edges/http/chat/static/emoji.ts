@@ -1,6 +1,7 @@
 // The emoji list: loading, skin tones and search.
 
 import type { Session } from './model.d.ts';
+import { loadTable } from './tables.ts';
 
 export type Emoji = [emoji: string, name: string, keywords?: string];
 
@@ -11,11 +12,8 @@ export const emojiKey = (emoji: string): string => emoji.replaceAll('\ufe0f', ''
 
 export const recentEmoji = (s: Session): string[] => [...new Set<string>([...s.store.get('emoji') ?? [], ...common])].slice(0, common.length);
 
-/** Loads the emoji, by category, from the connected node: the page's own node may be down. */
-export async function loadEmoji(s: Session): Promise<Emoji[][]> {
-  const { pathname } = new URL('emoji.json', import.meta.url);
-  return (await fetch(`https://${new URL(s.stream.last ?? location.href).host}${pathname}`)).json();
-}
+/** Loads the emoji, by category. */
+export const loadEmoji = (s: Session): Promise<Emoji[][]> => loadTable(s.stream, 'emoji.json');
 
 /** Keeps one variant of each emoji: that with the skin tone, if there is one. */
 export function withTone(list: Emoji[], tone: string): Emoji[] {

@@ -1,23 +1,17 @@
 // Mentions in rooms: users as XEP-0372 references, @all and @here as XEP-0513 elements. The rules for receivers match feature/messaging/mention.
 
 import { knownOccupants } from './known-occupants.js';
+import { aliases, fold, foldText, letter, matchesStarts, standsAlone, textNames } from './name-match.ts';
 import { fence } from './styling.js';
 import { child, children, xml } from './xml.js';
 
-/** @typedef {{name: string, jid?: string, target: string, present: boolean}} Member `target` is the JID that a reference to the member may disclose. */
+/** @typedef {{name: string, accountName?: string, jid?: string, target: string, present: boolean}} Member `target` is the JID that a reference to the member may disclose. */
 /** @typedef {{users: string[], group?: 'all' | 'here'}} Mentioned `users` holds JIDs and occupant IDs. */
 /** @typedef {{names: string[], localpart: string, ids: string[]}} Identity */
 
 const nsReference = 'urn:xmpp:reference:0', nsMentions = 'urn:xmpp:mentions:0';
-const letter = '(?!\\p{Script=Han})[\\p{L}\\p{N}]'; // Chinese has no spaces, so its characters end a word
-const atSigns = new RegExp(`(?<!${letter}|/)@`, 'gu'), continuesName = new RegExp(`^[-.]?${letter}`, 'u');
+const atSigns = new RegExp(`(?<!${letter}|/)[@＠]`, 'gu');
 const maxName = 64; // characters after an @ that are compared with names
-
-/** @type {(text: string) => string} */
-const fold = (text) => text.normalize('NFD').replace(/(?<=\p{Script=Latin})\p{M}+/gu, '').toLowerCase();
-
-/** @type {(name: string) => string} Directories also write "Lee, Ann" and "Dr. Ann Lee". */
-const firstName = (name) => name.replace(/^[^,\s]+,/, '').trim().split(/\s+/).find((word) => !word.endsWith('.')) ?? name;
 
 /** @type {(text: string) => string} Blanks out quotes and code, keeping all positions. */
 const ownWords = (text) => {
@@ -30,26 +24,30 @@ const ownWords = (text) => {
 
 /** @type {(session: any, room: any) => Member[]} The other occupants, then the absent members. */
 export const roomMembers = (session, room) => [
-  ...knownOccupants(room).filter((p) => p.nick !== room.nick).map((p) => ({ name: p.nick, jid: p.jid, present: true })),
+  ...knownOccupants(room).filter((p) => p.nick !== room.nick).map((p) => ({ name: p.nick, accountName: room.accounts && session.people.knownName(room.accounts.jidOf(p.occupant)), jid: p.jid, present: true })),
   ...session.rooms.absent(room.jid).filter((/** @type {{jid: string}} */ { jid }) => jid.includes('@') && jid !== session.me)
     .map((/** @type {{jid: string}} */ { jid }) => ({ name: room.memberNames?.get(jid) || jid.split('@')[0], jid, present: false })),
 ].map((member) => ({ ...member, target: (room.features?.has('muc_nonanonymous') && member.jid) || `${room.jid}/${member.name}` }));
 
 /** @type {(beforeCursor: string) => string | undefined} What follows the @ of a mention that is being typed. */
 export const mentionQuery = (beforeCursor) => {
-  const typed = new RegExp(`${atSigns.source}(?! )([^@\\n]*)$`, 'u').exec(beforeCursor.slice(-maxName))?.[1];
-  return typed !== undefined && ownWords(beforeCursor).endsWith(`@${typed}`) ? typed : undefined;
+  const typed = new RegExp(`${atSigns.source}(?! )([^@＠\\n]*)$`, 'u').exec(beforeCursor.slice(-maxName))?.[1];
+  return typed !== undefined && ownWords(beforeCursor).endsWith(beforeCursor.slice(-typed.length - 1)) ? typed : undefined;
 };
 
-/** @type {(members: Member[], query: string) => Member[]} The members with a name part that starts with the query; first names rank highest. */
+/** @type {(member: Member) => string[]} */
+const namesOf = ({ name, accountName }) => (accountName && accountName !== name ? [name, accountName] : [name]);
+
+/** @type {(members: Member[], query: string) => Member[]} The members whose name matches the query; first names rank highest. */
 export const matchMembers = (members, query) => {
-  const wanted = fold(query);
+  const wanted = fold(query), wordEnded = /[\s,-]$/.test(wanted);
   /** @type {[Member[], Member[]]} */
   const [best, others] = [[], []];
   for (const member of members) {
-    const name = fold(member.name);
-    if (name.startsWith(wanted)) best.push(member);
-    else if (name.replaceAll('-', ' ').includes(` ${wanted}`) || member.jid?.startsWith(wanted)) others.push(member);
+    const names = namesOf(member), folded = names.map(fold);
+    const complete = wordEnded || folded.some((name) => wanted.startsWith(`${name} `)); // then Enter sends the message
+    if (folded.some((name) => name.startsWith(wanted))) best.push(member);
+    else if (member.jid?.startsWith(wanted) || (!complete && names.some((name) => matchesStarts(name, query)))) others.push(member);
   }
   return [...best, ...others];
 };
@@ -59,12 +57,15 @@ export const matchMembers = (members, query) => {
  * @type {(text: string, members: Member[]) => {begin: number, end: number, targets: Set<string>}[]} Positions are code points.
  */
 export const findMentions = (text, members) => {
-  if (!text.includes('@')) return [];
+  const folded = foldText(text);
+  if (!folded.includes('@')) return [];
   /** @type {Map<string, Set<string>>} */
   const names = new Map();
-  for (const { name, jid, target } of members) {
-    const aliases = target === jid ? [name, firstName(name), jid.split('@')[0], jid] : [name, firstName(name)];
-    for (const alias of aliases.map(fold)) names.set(alias, (names.get(alias) ?? new Set()).add(target));
+  for (const member of members) {
+    const { jid, target } = member, usernames = target === jid ? [jid.split('@')[0], jid] : [];
+    for (const alias of [...namesOf(member).map(foldText).flatMap(aliases), ...usernames.map(foldText)]) {
+      if (folded.includes(`@${alias}`)) names.set(alias, (names.get(alias) ?? new Set()).add(target));
+    }
   }
   for (const group of ['all', 'here']) names.set(group, new Set([group]));
   const found = [];
@@ -73,8 +74,8 @@ export const findMentions = (text, members) => {
     begin += [...text.slice(counted, index)].length;
     counted = index;
     for (let end = Math.min(text.length, index + maxName); end > index + 1; end--) {
-      const targets = !continuesName.test(text.slice(end, end + 3)) && names.get(fold(text.slice(index + 1, end)));
-      if (targets) { found.push({ begin, end: begin + [...text.slice(index, end)].length, targets }); break; }
+      const word = foldText(text.slice(index, end)), targets = names.get(word.slice(1));
+      if (targets && standsAlone('', word, foldText(text.slice(end, end + maxName)))) { found.push({ begin, end: begin + [...text.slice(index, end)].length, targets }); break; }
     }
   }
   return found;
@@ -124,10 +125,9 @@ const isReferenced = ({ ids }, mentioned) => !!mentioned?.users.some((user) => i
 
 /** @type {(identity: Identity, mentioned?: Mentioned) => RegExp} Captures the words that address the user. */
 export const mentionPattern = (identity, mentioned) => {
-  const { names, localpart } = identity, referenced = isReferenced(identity, mentioned);
-  const short = referenced || !mentioned?.users.length ? [localpart, ...names.map((name) => name.split(' ')[0])] : [];
-  const prefixed = [...names, ...short, ...referenced ? names.map(firstName) : [], ...mentioned?.group ? ['all', 'here'] : []];
-  const words = [...prefixed.filter(Boolean).map((name) => `@${name}`), ...names].map((word) => word.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'));
+  const { names, localpart } = identity;
+  const prefixed = [...names.flatMap(aliases), localpart, ...mentioned?.group ? ['all', 'here'] : []].filter(Boolean).sort((a, b) => b.length - a.length);
+  const words = [...prefixed.flatMap((name) => [`@${name}`, `＠${name}`]), ...names].map((word) => word.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'));
   return new RegExp(`(?<!${letter})(${words.join('|') || '(?!)'})(?!${letter})`, 'iu');
 };
 
@@ -135,5 +135,5 @@ export const mentionPattern = (identity, mentioned) => {
 export const mentionsUser = (identity, { text = '', mentioned, live, reply }) => {
   if (reply?.to && isReferenced(identity, { users: [reply.to, reply.to.split('/')[0]] })) return true;
   if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned)) return true;
-  return mentionPattern(identity, { users: mentioned?.users ?? [] }).test(text.replace(/^>.*/gm, ''));
+  return !mentioned?.users.length && textNames(text.replace(/^>.*/gm, ''), identity.names, identity.localpart); // a reference overrides the text
 };

@@ -24,7 +24,7 @@ export function pendingText(s: Session, jid: string): string {
 
 export const isPinned = (s: Session, talk: Conversation, m: Message): boolean => !m.gone && !!s.rooms.at(talk.jid)?.pins?.has(m.sid);
 
-export const authorName = (s: Session, talk: Conversation, m: { mine?: boolean, from?: string }): string => (
+export const authorName = (s: Session, talk: Conversation, m: { mine?: boolean, from?: string, occupant?: string, time?: number }): string => (
   m.mine ? tr`You` : talk.room ? s.people.occupantName(m.from, m) : s.name(talk.jid));
 
 /** The ID by which a reply, reaction or retraction refers to a message. */
@@ -35,7 +35,7 @@ export function reactionsOf(s: Session, talk: Conversation, m: Message): Reactio
   for (const [author, emojis] of m.gone ? [] : m.reactions ?? []) {
     for (const [key, emoji] of new Map(emojis.map((e) => [emojiKey(e), e]))) {
       const reaction = all.get(key) ?? { emoji, names: [], own: false };
-      reaction.names.push(authorName(s, talk, { mine: author === 'me', from: m.reactors?.get(author) }));
+      reaction.names.push(authorName(s, talk, { mine: author === 'me', from: m.reactors?.get(author), occupant: /^id (.*)/.exec(author)?.[1], time: m.time }));
       reaction.own ||= author === 'me';
       all.set(key, reaction);
     }

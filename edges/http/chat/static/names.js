@@ -1,18 +1,9 @@
-// Names of users: the mark for external ones, aliases of deleted ones, sorting and matching.
+// Names of users: the mark for external ones, aliases of deleted ones, and sorting.
 
 import { tr } from './texts.js';
 
 const { domains = '', peers = '' } = document.documentElement.dataset;
 const internal = new Set(`${domains} ${peers}`.split(' ').filter(Boolean));
-
-/** @type {Record<string, string>} */
-const undecomposed = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ı: 'i' };
-
-/** Removes case and accents, as the server's user search does. @type {(text: string) => string} */
-export const fold = (text) => text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').toLowerCase().replace(/[ßæœøłđı]/g, (c) => undecomposed[c]);
-
-/** Whether a text contains all the words, in any order. @type {(text: string, words: string) => boolean} */
-export const matches = (text, words) => fold(words).split(/\s+/).every((word) => fold(text).includes(word));
 
 export const compareNames = new Intl.Collator(undefined, { numeric: true }).compare;
 

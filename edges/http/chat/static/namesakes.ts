@@ -1,7 +1,7 @@
 // Tells apart room members who have the same name, in the mention picker and in the mention that it inserts.
 
 import { findMentions, type Member } from './mentions.js';
-import { fold } from './names.js';
+import { fold } from './name-match.ts';
 
 /** Clients append a number to a nickname that is taken. */
 const baseName = ({ name }: Member) => fold(name).replace(/ \(?\d+\)?$/, '');

@@ -8,9 +8,15 @@ const otherEncryption = ['urn:xmpp:eme:0', 'urn:xmpp:openpgp:0', 'jabber:x:encry
 
 /**
  * @param {Element} el a message stanza
- * @returns {{notice: 'encrypted' | 'call', text: string} | undefined}
+ * @returns {{notice: 'encrypted' | 'call' | 'added', text: string} | undefined}
  */
 export function noticeFor(el) {
+  const added = el.getAttribute('type') === 'groupchat' && !el.getAttribute('from')?.includes('/') && child(el, 'added', 'urn:muster:rooms');
+  if (added) {
+    const name = added.getAttribute('name');
+    return { notice: 'added', text: name ? tr`${name} was added to the group chat.` : tr`A user was added to the group chat.` };
+  }
+
   const find = (/** @type {string[]} */ namespaces) => [...el.children].find((c) => namespaces.includes(c.namespaceURI ?? ''));
   const envelope = find(omemo);
   if (envelope ? child(envelope, 'payload') : find(otherEncryption)) { // OMEMO without a payload only exchanges keys

@@ -44,6 +44,7 @@ export class OccupantList {
       item.setAttribute('from', item.getAttribute('jid')); // an item marks an external user as presence does
       this.session.people.noteOccupant(item);
     }
+    for (const p of items) this.session.rooms.at(this.jid)?.accounts?.learn(p);
     this.count = Number(textOf(set, 'count'));
     return { items, next: Number(child(set, 'first')?.getAttribute('index')) + items.length < this.count ? textOf(set, 'last') : undefined };
   };
@@ -81,6 +82,7 @@ export class OccupantList {
   /** @type {(message: Element) => void} */
   noteAuthor = (message) => {
     const p = readOccupant(resource(message.getAttribute('from')), message);
+    this.session.rooms.at(this.jid)?.accounts?.learn(p);
     if (p.nick && p.occupant !== this.known.get(p.nick)?.occupant) this.known.set(p.nick, p);
   };
 }

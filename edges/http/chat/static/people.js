@@ -4,7 +4,9 @@ import { bare, local, resource } from './message.js';
 import { NameLookup } from './name-lookup.js';
 import { compareNames, isAlias, isExternal, isExternalRoom, markExternal } from './names.js';
 import { isPhone } from './phone-numbers.ts';
+import { setReadingsSource } from './pinyin.ts';
 import { idleNamespace } from './status.js';
+import { loadTable } from './tables.ts';
 import { TemporaryPresence } from './temporary-presence.js';
 import { tr } from './texts.js';
 import { child, children, ns, textOf, xml } from './xml.js';
@@ -17,6 +19,8 @@ export const states = {
   free: { icon: 'online', look: 'free', get word() { return tr`Available`; } }, away: { icon: 'away', look: '', get word() { return tr`Away`; } }, dnd: { icon: 'dnd', look: '', get word() { return tr`Do not disturb`; } },
   phone: { icon: 'phone', look: '', get word() { return tr`On the phone`; } }, off: { icon: 'offline', look: 'off', get word() { return tr`Offline`; } },
 };
+
+export const stateOf = (show) => ({ dnd: states.dnd, away: states.away, xa: states.away })[show] ?? states.free;
 
 export class People {
   constructor(session) {
@@ -33,6 +37,7 @@ export class People {
     this.lookup = new NameLookup(session);
     this.temporary = new TemporaryPresence(session);
     this.outsiders = new Map(); // room and occupant ID or nickname → real JID of an external occupant; '' if the room hides it
+    setReadingsSource(() => loadTable(session.stream, 'pinyin.json'));
   }
 
   changed() {
@@ -146,20 +151,28 @@ export class People {
 
   /** A user's name, marked if the user is external. A JID with a resource is a room's occupant. */
   name(jid) {
-    if (resource(jid)) return this.occupantName(jid);
+    if (resource(jid)) return this.occupantName(jid, {}); // a private chat or a topic may stem from an earlier holder of the nickname
     if (isPhone(jid)) return this.session.calls.softphone.label(jid);
     if (isAlias(jid)) return tr`${local(jid).slice(0, local(jid).lastIndexOf('#'))} (deleted)`;
     const external = isExternal(jid) && (!this.session.rooms.has(jid) || isExternalRoom(jid));
     return external && jid !== this.session.me ? markExternal(this.#plainName(jid), jid) : this.#plainName(jid);
   }
 
-  /** The nickname in room@service/nick, marked likewise. m is a message of that occupant. Another server's room cannot vouch for anybody. */
+  /** The account's name or else the nickname in room@service/nick, marked likewise. m is a message of that occupant. Another server's room cannot vouch for anybody. */
   occupantName(from, m) {
     const room = bare(from), nick = resource(from), id = m?.occupant ?? this.session.rooms.at(room)?.people.get(nick)?.occupant ?? this.session.rooms.at(room)?.list?.known.get(nick)?.occupant;
     if (isExternalRoom(room)) return nick === this.session.rooms.nick(room) ? nick : markExternal(nick);
     const jid = outsider(m?.el) ?? this.outsiders.get(id ? `${room} ${id}` : from);
-    return jid === undefined ? nick : markExternal(nick, jid);
+    if (jid !== undefined) return markExternal(nick, jid);
+
+    const { accounts, opened } = this.session.rooms.at(room) ?? {}, account = accounts?.jidOf(m ? m.occupant : id, m?.time);
+    if (account && opened) this.lookup.request(account);
+    const name = this.knownName(account);
+    return name && name !== nick.replace(/ \(?\d+\)?$/, '') ? name : nick; // the number tells namesakes apart
   }
+
+  /** The name of a user of this cluster or a peer, if the page has it. */
+  knownName(jid) { return jid && !isExternal(jid) ? this.roster.get(jid)?.name || this.names.get(jid) : undefined; }
 
   /** Remembers the sender of a room's presence or message if it is external, for after it has left. */
   noteOccupant(stanza) {
@@ -251,7 +264,7 @@ function outsider(el) {
 
 function describe({ show, status }, composed) {
   const phone = composed && status === 'On the phone'; // so the server says it
-  const state = phone ? states.phone : { dnd: states.dnd, away: states.away, xa: states.away }[show] ?? states.free;
+  const state = phone ? states.phone : stateOf(show);
   if (composed && status === 'Out of office') status = tr`Out of office`;
   const word = phone || ['Available', 'Away', 'Do not disturb'].includes(status) ? state.word : status; // the server's labels are English
   if (composed && status) return { ...state, word, line: word, told: true };

@@ -9,6 +9,8 @@ import { OccupantList, readOccupant } from './occupant-list.js';
 import { configure, readPermissions } from './owner.js';
 import { loadPins } from './pins.js';
 import { isTemporary, keepTrying } from './retry.ts';
+import { RoomAccounts } from './room-accounts.ts';
+import { statusFor } from './room-status.ts';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 import { refusal } from './stream.js';
 import { tr } from './texts.js';
@@ -24,6 +26,11 @@ function roomLocalpart(name) {
   return plain.normalize('NFC').replace(/\p{Default_Ignorable_Code_Point}/gu, '').replace(/[^\p{L}\p{M}\p{N}]+/gu, '-').replace(/^-|-$/g, '') || 'room';
 }
 
+const infoField = (info, name) => children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === name)?.textContent;
+
+/** Whether the name in a group chat's identity is only a list of its members. */
+const isUnnamed = (jid, info) => isGroupChatJID(jid) && infoField(info, 'muc#roomconfig_roomname') === '';
+
 export class Rooms {
   constructor(session) {
     this.session = session;
@@ -31,6 +38,7 @@ export class Rooms {
     this.all = new Map(); // address → {name, nick, here, people, topic, problem, saved, password}
     this.extensions = new Map(); // JID → the extensions element of its bookmark
     this.invitations = new Map(); // address → {room, by, reason, password}
+    this.earlyInvitations = []; // repeated ones from the offline queue; the bookmarks usually make them needless
     this.sentInvitations = new Map(); // message ID → the invited JID
     this.membershipsRead = new Map(); // MUC service → the latest request for memberships
     this.memberships = new Map(); // JID → search result, for the rooms in which the user is a member, admin or owner; read on demand
@@ -124,11 +132,12 @@ export class Rooms {
   }
 
   #knock(room) {
+    room.accounts ??= new RoomAccounts();
     clearTimeout(room.timeout);
     room.timeout = setTimeout(() => { if (!room.here) { room.unreachable = true; this.session.changed(); } }, joinTimeout);
     room.here = false;
     room.people.clear();
-    this.session.stream.send(xml`<presence to='${room.jid}/${room.nick}'><x xmlns='${ns.muc}'><history maxstanzas='0'/>${room.password && xml`<password>${room.password}</password>`}</x></presence>`);
+    this.session.stream.send(xml`<presence to='${room.jid}/${room.nick}'><x xmlns='${ns.muc}'><history maxstanzas='0'/>${room.password && xml`<password>${room.password}</password>`}</x>${statusFor(this.session, room)}</presence>`);
   }
 
   /** A new session is in no room. */
@@ -153,6 +162,7 @@ export class Rooms {
     } else if (!type) {
       room.asked?.delete(bare(item?.getAttribute('jid')));
       room.people.set(nick, readOccupant(nick, el));
+      room.accounts?.learn(room.people.get(nick));
       if (codes.includes('110')) this.#sized(room, !!child(el, 'large', 'urn:muster:rooms'));
       if (codes.includes('110')) { room.nick = nick; this.#in(room, codes.includes('201')); }
     }
@@ -223,8 +233,9 @@ export class Rooms {
     const items = lists.flatMap((answer) => children(child(answer, 'query'), 'item'));
     room.members = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('affiliation')]));
     room.memberNames = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('nick') || textOf(i, 'nick')]));
-    if (this.clusterServices().includes(room.jid.split('@')[1])) { // another server cannot name this cluster's users
+    if (this.inCluster(room.jid)) { // another server cannot name this cluster's users
       for (const i of items) if (textOf(i, 'nick')) this.session.people.names.set(i.getAttribute('jid'), textOf(i, 'nick'));
+      for (const i of items) room.accounts?.learn({ jid: i.getAttribute('jid'), occupant: child(i, 'occupant-id', ns.occupant)?.getAttribute('id') });
     }
     this.session.changed();
   }
@@ -244,11 +255,12 @@ export class Rooms {
     const info = child(await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid), 'query');
     if (!info) return;
     room.features = new Set(children(info, 'feature').map((f) => f.getAttribute('var')));
-    if (room.list) room.list.count = Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'muc#roominfo_occupants')?.textContent) || room.list.count;
+    if (room.list) room.list.count = Number(infoField(info, 'muc#roominfo_occupants')) || room.list.count;
     room.permissions = readPermissions(info);
     this.#refreshPins(room);
     const has = (name) => room.features.has(name);
-    const title = child(info, 'identity')?.getAttribute('name');
+    room.accounts?.describe(has('muc_nonanonymous') && this.inCluster(room.jid), infoField(info, '{urn:muster:rooms}disclosed'));
+    const title = isUnnamed(room.jid, info) ? '' : child(info, 'identity')?.getAttribute('name');
     Object.assign(room, { title: title === room.jid.split('@')[0] ? '' : title, persistent: has('muc_persistent'), closed: has('muc_membersonly') });
     this.session.changed();
   }
@@ -348,7 +360,9 @@ export class Rooms {
   /** Offers the invitation in a live message. Returns true if the message is the room's, and so belongs to no conversation. */
   invitation(el) {
     const invitation = invitationIn(el, this.session.me);
-    if (invitation) this.invited(invitation, true);
+    const repeated = invitation && !invitation.sid && isGroupChatJID(invitation.room);
+    if (repeated && !this.session.ready) this.earlyInvitations.push(invitation);
+    else if (invitation) this.invited(invitation, true);
     return el.getAttribute('type') !== 'groupchat' && !!child(child(el, 'x', ns.mucUser), 'invite');
   }
 
@@ -381,7 +395,7 @@ export class Rooms {
       if (this.invitations.get(invitation.room) !== invitation) return;
       const answer = await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room); // hidden ones do not say
       const name = child(child(answer, 'query'), 'identity')?.getAttribute('name');
-      invitation.name = name === local(invitation.room) ? undefined : name;
+      invitation.name = name === local(invitation.room) || isUnnamed(invitation.room, child(answer, 'query')) ? undefined : name;
       this.session.changed();
     });
     this.session.changed();
@@ -416,6 +430,7 @@ export class Rooms {
 
   /** The MUC services of this cluster and its peers. */
   clusterServices() { return [this.session.services.rooms, ...this.session.services.peerRooms]; }
+  inCluster(jid) { return this.clusterServices().includes(jid.split('@')[1]); }
 
   /** Reads the rooms that the user is affiliated with, including unlisted ones. On failure the last list stays. */
   loadMemberships() { for (const service of this.clusterServices()) this.#loadMemberships(service); }

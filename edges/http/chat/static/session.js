@@ -163,6 +163,7 @@ export class Session {
     const unjoined = talks.sync.mentioningRooms().filter((jid) => !rooms.at(jid)); // the member got no bookmark for them
     for (const jid of unjoined) { rooms.listUnjoined(jid); talks.count(talks.get(jid, true)); }
     if (unjoined.length) rooms.loadMemberships(); // for their names
+    for (const invitation of rooms.earlyInvitations.splice(0)) rooms.invited(invitation, false);
     this.ready = true;
     if (!stream.online) return;
     people.lookup.flush();

@@ -1,5 +1,6 @@
 // The user's own status. It is stored in a private PEP node, so that all browsers and Web Push share it.
 
+import { updateRoomStatus } from './room-status.ts';
 import { child, ns, xml } from './xml.js';
 
 /** @typedef {{show: string, line: string, until?: number}} Choice show is auto, free, away or dnd; until is in ms since 1970 */
@@ -64,7 +65,9 @@ export class Status {
 
   /** Sends the presence if it has changed. */
   update() {
-    if (!this.#announced || !this.session.stream.online || this.#presence() === this.#announced) return;
+    if (!this.#announced || !this.session.stream.online) return;
+    updateRoomStatus(this.session);
+    if (this.#presence() === this.#announced) return;
     this.announce();
     this.session.changed();
   }

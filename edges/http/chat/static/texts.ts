@@ -25,7 +25,12 @@ const browserLanguage = () => navigator.languages.map((tag) => Object.keys(langu
 export const locale = (): string => currentLocale.value;
 const currentLocale = computed(() => {
   const language = tongue();
-  return language === browserLanguage() ? navigator.language : navigator.languages.find((tag) => base(tag) === base(language)) ?? language;
+  const wanted = language === browserLanguage() ? navigator.language : navigator.languages.find((tag) => base(tag) === base(language));
+  try {
+    return Intl.getCanonicalLocales(wanted)[0] ?? language;
+  } catch {
+    return language; // WebKitGTK reports the POSIX locale, which is no language tag
+  }
 });
 
 let requested = '';

@@ -32,7 +32,7 @@ export class UserSearch {
     this.#fields = words.includes('@') ? { email: words } : { nick: words };
   }
 
-  /** Loads the next page. If no name has the words as a phrase, they may come in any order. @returns {Promise<void>} */
+  /** Loads the next page. @returns {Promise<void>} */
   async more() {
     const after = this.users.at(-1)?.jid;
     const page = xml`<set xmlns='${ns.rsm}'><max>${pageSize}</max>${after && xml`<after>${after}</after>`}</set>`;
@@ -43,9 +43,5 @@ export class UserSearch {
     this.users.push(...found);
     this.remaining = found.length && Math.max(0, count - this.users.length);
     this.truncated = count >= serverLimit;
-    const [first, last, ...rest] = this.#fields.nick?.split(/[\s,]+/) ?? [];
-    if (this.users.length || !last || this.#fields.first) return;
-    this.#fields = { first, last, nick: rest.join(' ') };
-    await this.more();
   }
 }

@@ -8,6 +8,7 @@ import { continueList, inCodeBlock } from '../formatting.js';
 import { findMentions } from '../mentions.js';
 import { authorName } from '../message-facts.ts';
 import { shortName } from '../names.js';
+import { isComposing } from './ime.ts';
 import { spoke } from './notify.ts';
 import { permitted } from '../owner.js';
 import { pastedText } from '../paste.js';
@@ -149,7 +150,7 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
   }
 
   function keyDown(e: KeyboardEvent) {
-    const run = !e.isComposing && command(e);
+    const run = !isComposing(e) && command(e);
     selection.value = undefined;
     if (run) action(run)(e);
   }

@@ -3,7 +3,8 @@
 import { useState } from 'preact/hooks';
 import { groupChanges, groupNames, saveChanges } from '../contact-groups.js';
 import { favoritesGroup } from '../favorites.ts';
-import { compareNames, matches } from '../names.js';
+import { matches } from '../name-match.ts';
+import { compareNames } from '../names.js';
 import { tr } from '../texts.ts';
 import { action, closeDialog, Dialog, Field, Form } from './dialog.tsx';
 import { useSession } from './session.ts';

@@ -5,6 +5,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { loadEmoji, recentEmoji, searchEmoji, withTone, type Emoji } from '../emoji.ts';
 import { tr } from '../texts.ts';
 import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.tsx';
+import { isComposing } from './ime.ts';
 import { moveFocus } from './move-focus.ts';
 import type { Session } from '../model.d.ts';
 
@@ -40,7 +41,7 @@ function EmojiDialog({ s, onPick }: { s: Session, onPick: (emoji: string) => voi
   }
 
   function searchKey(e: KeyboardEvent) {
-    if (e.isComposing || (e.key !== 'Enter' && e.key !== 'ArrowDown')) return;
+    if (isComposing(e) || (e.key !== 'Enter' && e.key !== 'ArrowDown')) return;
     e.preventDefault();
     const first = grid.current?.querySelector('button');
     if (e.key === 'Enter') first?.click(); else first?.focus();

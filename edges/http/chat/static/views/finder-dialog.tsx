@@ -6,6 +6,7 @@ import { tr } from '../texts.ts';
 import { Boundary } from './boundary.tsx';
 import { action, attempt } from './dialog.tsx';
 import { Icon } from './icon.tsx';
+import { isComposing } from './ime.ts';
 import { link } from './router.ts';
 import { currentSession } from './session.ts';
 
@@ -70,7 +71,7 @@ export function Combobox({ label, value, onInput, onKey, options, status, childr
 
   function keyDown(event: TargetedKeyboardEvent<HTMLInputElement>) {
     const { key } = event, step = { ArrowDown: 1, ArrowUp: options.length - 1 }[key];
-    if (event.isComposing) return;
+    if (isComposing(event)) return;
     if (key === 'Escape') closeFinder();
     else if (step !== undefined) choose((at + step) % (options.length || 1));
     else if (!onKey?.(key, chosen !== undefined)) {

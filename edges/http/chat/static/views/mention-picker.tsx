@@ -5,7 +5,7 @@ import { matchMembers, mentionQuery, roomMembers, type Member } from '../mention
 import { isExternal } from '../names.js';
 import { hasNamesake, mentionWord } from '../namesakes.ts';
 import { permitted } from '../owner.js';
-import { states } from '../people.js';
+import { stateOf, states } from '../people.js';
 import { tr } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
@@ -42,7 +42,7 @@ export function useMentionPicker(s: Session, talk: Conversation, field: MessageF
     selected: options[index],
     move(step: number) { setHighlight({ query, key: keyOf(options[(index + step + options.length) % options.length]) }); },
     pick(member: Member) {
-      field.apply({ from: field.value.lastIndexOf('@', at - 1), to: at, text: `@${mentionWord(member, members)} ` });
+      field.apply({ from: at - (query?.length ?? 0) - 1, to: at, text: `@${mentionWord(member, members)} ` });
       field.stopSuggesting();
     },
   };
@@ -58,11 +58,11 @@ function Option({ s: { people, rooms }, talk, member, namesake }: { s: Session, 
     </>;
   }
   const room = rooms.at(talk.jid), known = !room?.list || room.people.has(name); // a large room shows only some occupants' presence
-  const state = (jid && people.state(jid)) || (known ? (present ? states.free : states.off) : undefined);
+  const state = (jid && people.state(jid)) || (known ? (present ? stateOf(room?.people.get(name)?.show) : states.off) : undefined);
   const label = present ? people.occupantName(`${talk.jid}/${name}`) : jid && isExternal(jid) ? people.name(jid) : name;
   const details = namesake && jid && [jid, !isExternal(jid) && people.card(jid)?.title].filter(Boolean).join(' · ');
   return <>
-    <Face jid={jid || name} name={name} class="small" state={state} />
+    <Face jid={jid || name} name={member.accountName || name} class="small" state={state} />
     <span class="clip">{label}{details && <small title={details}>{details}</small>}</span>
     <span>{present ? state?.word : known && tr`Not in the room`}</span>
   </>;

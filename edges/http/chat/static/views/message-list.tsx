@@ -24,10 +24,11 @@ const steps: Record<string, number> = { ArrowUp: -1, ArrowDown: 1, PageUp: -10, 
 function TurnItem({ s, talk, turn: { key, pending, messages }, latest }: Props & { turn: Turn, latest?: Message }) {
   const [m] = messages, nick: string = resource(m.from), name = authorName(s, talk, m), faced = talk.room && !m.mine;
   const room = s.rooms.at(talk.jid), author = room?.list && name === nick && m.el && readOccupant(nick, m.el).jid;
-  const jid: string = faced ? author || room?.people.get(name)?.jid || s.people.called(name) || name : '';
+  const account = room?.accounts?.jidOf(m.occupant, m.time), faceName = s.people.knownName(account) || nick;
+  const jid: string = faced ? account || author || room?.people.get(name)?.jid || s.people.called(name) || name : '';
   const picture = faced ? s.people.picture(jid) : undefined;
   const shown = (text: string) => (m.bot ? text.replace(/ \[bot\]$/, '') : text); // the label replaces the nickname's suffix
-  const face = useMemo(() => faced && <Face jid={jid} name={shown(nick)} picture={picture} />, [faced, jid, nick, m.bot, picture]);
+  const face = useMemo(() => faced && <Face jid={jid} name={shown(faceName)} picture={picture} />, [faced, jid, faceName, m.bot, picture]);
   return (
     <li class={['turn', m.mine && 'mine', pending && 'wait', faced && 'faced'].filter(Boolean).join(' ')} data-key={key}>
       {face}
@@ -138,6 +139,7 @@ export function MessageList({ s, talk }: Props) {
         {from > 0 || section.older ? <Edge s={s} talk={talk} direction="older" /> : !messages.length && !behind && <Empty s={s} talk={talk} />}
         {rows.current.map((row) => {
           if (row.type === 'turn') return <TurnItem key={row.key} s={s} talk={talk} turn={row} latest={latest} />;
+          if (row.type === 'notice') return <li key={row.key} class="date" data-key={row.key}>{row.text}</li>;
           if (row.type === 'unread') return <li key={row.key} class="since" data-key={row.key}><span>{tr`New since ${clock(row.time)}`}</span></li>;
           return <li key={row.key} class="date" data-key={row.key}><time dateTime={iso(row.time).slice(0, 10)}>{day(row.time)}</time></li>;
         })}

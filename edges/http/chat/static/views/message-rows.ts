@@ -7,7 +7,7 @@ import type { Conversation, Session } from '../model.d.ts';
 
 /** Consecutive messages of one author. */
 export interface Turn { type: 'turn', key: string, pending: boolean, messages: Message[] }
-export type Row = Turn | { type: 'date' | 'unread', key: string, time: number };
+export type Row = Turn | { type: 'date' | 'unread', key: string, time: number } | { type: 'notice', key: string, text?: string };
 
 const turnLength = 5 * 60_000; // ms between two messages of a turn
 
@@ -16,6 +16,7 @@ let turns = 0;
 /** A turn keeps its key in `previous` while any of its messages stays, and with it focus, selection and playing media. */
 export function groupMessages(s: Session, talk: Conversation, messages: Message[], previous: Row[]): Row[] {
   const rows: Row[] = [], keys = new Set<string>(), dates = messages.map((m) => dayOf(m.time));
+  const author = (m: Message) => `${talk.author(m)} ${s.rooms.at(talk.jid)?.accounts?.jidOf(m.occupant, m.time)}`; // a room can stop being anonymous
   let turn: Turn | undefined;
   messages.forEach((m, n) => {
     const before = messages[n - 1], pending = isPending(s, m);
@@ -25,7 +26,11 @@ export function groupMessages(s: Session, talk: Conversation, messages: Message[
       rows.push({ type: 'date', key, time: m.time });
     }
     if (m === talk.fresh) rows.push({ type: 'unread', key: 'since', time: m.time });
-    if (!turn || turn !== rows.at(-1) || talk.author(before) !== talk.author(m) || m.time - before.time > turnLength || pending !== turn.pending) {
+    if (m.notice === 'added') {
+      rows.push({ type: 'notice', key: m.key, text: m.text });
+      return;
+    }
+    if (!turn || turn !== rows.at(-1) || author(before) !== author(m) || m.time - before.time > turnLength || pending !== turn.pending) {
       rows.push(turn = { type: 'turn', key: '', pending, messages: [] });
     }
     turn.messages.push(m);

@@ -3,7 +3,7 @@ import { compareNames } from '../names.js';
 import { notificationLevel } from '../notification-level.js';
 import type { Occupant, OccupantList } from '../occupant-list.js';
 import { isOwner, mayManage } from '../owner.js';
-import { states } from '../people.js';
+import { stateOf, states } from '../people.js';
 import { tr } from '../texts.ts';
 import { CardButton, ChatButtons, Files } from './card-parts.tsx';
 import { action } from './dialog.tsx';
@@ -23,13 +23,13 @@ const absentListed = 50;
 function Occupants({ jid }: { jid: string }) {
   const s = useSession(), room = s.rooms.at(jid), ranges = useVisibleRanges('.card-side');
   const list: OccupantList | undefined = room.list; // of a large room
-  const occupants: Occupant[] = list?.items.map((p) => room.people.get(p.nick) ?? p) ?? [...room.people.values()].sort((a, b) => compareNames(a.nick, b.nick));
+  const sortName = (p: Occupant): string => s.people.knownName(room.accounts?.jidOf(p.occupant)) || p.nick;
+  const occupants: Occupant[] = list?.items.map((p) => room.people.get(p.nick) ?? p) ?? [...room.people.values()].sort((a, b) => compareNames(sortName(a), sortName(b)));
 
   useLayoutEffect(() => { if (room.here) list?.load(); }, [list, room.here]);
 
   function presence({ jid: user, nick, show }: Occupant): Presence {
-    const shown = show === 'dnd' ? states.dnd : show === 'away' || show === 'xa' ? states.away : undefined;
-    return (user && s.people.state(user)) || shown || (room.people.has(nick) ? states.free : { icon: 'people', look: '' });
+    return (user && s.people.state(user)) || (room.people.has(nick) ? stateOf(show) : { icon: 'people', look: '' });
   }
 
   function row(p: Occupant, position: Position) {
@@ -103,7 +103,7 @@ export function RoomCard({ talk }: { talk: Conversation }) {
   if (!room) return null;
   if (room.problem) return <><section class="reach"><h3>{s.name(jid)}</h3><p>{room.problem}</p></section><Files talk={talk} /></>;
   const groupChat = s.rooms.isGroupChat(jid);
-  const author = room.topicBy && s.people.occupantName(`${jid}/${room.topicBy}`);
+  const author = room.topicBy && s.people.name(`${jid}/${room.topicBy}`);
   return <>
     <section class="reach" data-key="topic">
       <h3>{room.topic || s.name(jid)}</h3>

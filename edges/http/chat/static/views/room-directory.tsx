@@ -1,7 +1,7 @@
 // The room directory: the user's own rooms, then the listed ones, page by page.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { matches } from '../names.js';
+import { matches } from '../name-match.ts';
 import { tr, trn } from '../texts.ts';
 import { CloseButton, Dialog, action, closeDialog, errorText, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';

@@ -1,7 +1,8 @@
 // The users who match what is typed into the search or the user picker: known ones at once, then those of the directory.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { matches } from '../names.js';
+import { isSpecific, matches } from '../name-match.ts';
+import { readings } from '../pinyin.ts';
 import { tr } from '../texts.ts';
 import { UserSearch } from '../user-search.js';
 import { Face } from './face.tsx';
@@ -25,9 +26,10 @@ function knownUsers(s: Session, words: string): FoundUser[] {
 /** Searches users, and pages a list that begins with them. */
 export function useUserResults(words: string) {
   const s = useSession();
-  const search = useMemo(() => ({ known: knownUsers(s, words), directory: new UserSearch(s, words), failed: false }), [s, words]);
+  const known = useMemo(() => knownUsers(s, words), [s, words, readings.value]);
+  const search = useMemo(() => ({ directory: new UserSearch(s, words), failed: false }), [s, words]);
   const [limit, setLimit] = useState(firstResults);
-  const { known, directory, failed } = search;
+  const { directory, failed } = search;
 
   /** Where the search is disabled or forbidden, there are just no results. */
   async function load() {
@@ -38,7 +40,7 @@ export function useUserResults(words: string) {
 
   useEffect(() => {
     setLimit(firstResults);
-    const timer = setTimeout(() => { if (s.stream.online && words.length > 1) void load(); }, typingPause);
+    const timer = setTimeout(() => { if (s.stream.online && isSpecific(words)) void load(); }, typingPause);
     return () => clearTimeout(timer);
   }, [search]);
 
