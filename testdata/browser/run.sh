@@ -12,7 +12,7 @@
 #   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
 #
 # API_EXAMPLES is the number of random requests for each REST API operation (default 20).
-# Chromium and Firefox come from the system's packages; what drives them goes into .cache/ and is kept.
+# Chromium, Firefox, WebKitGTK and Gajim come from the system's packages; what drives them goes into .cache/ and is kept.
 set -euo pipefail
 
 HERE=$(cd "$(dirname "$0")" && pwd)
@@ -44,13 +44,14 @@ install_probe() {
 	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
 }
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
+DESKTOP_PACKAGES=(webkit2gtk-driver gajim xvfb xdotool dbus-daemon)
 if [ "${SOFTPHONE:-}" = only ]; then
 	packages kamailio kamailio-tls-modules baresip-core sip-tester firefox-esr
 	[ "${1:-}" != --install ] || exit 0
 	ONLY='chat-softphone softphone'
 fi
 if [ "${1:-}" = --install ]; then
-	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"
+	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -153,6 +154,10 @@ node "$HERE/chat-languages.mjs"
 node "$HERE/chat-alerts.mjs"
 packages firefox-esr
 node "$HERE/chat-firefox.mjs"
+packages "${DESKTOP_PACKAGES[@]}"
+node "$HERE/chat-webkit.mjs"
+node "$HERE/chat-gajim.mjs"
+node "$HERE/chat-people.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/chat-day.mjs"
 node "$HERE/chat-failover.mjs"
