@@ -42,10 +42,10 @@ const notes = (from, to) => Array.from({ length: to - from }, (_, n) => `Note ${
 const unread = () => page.$eval(".reading", (el) => Number(el.textContent.replace(/\D/g, "")));
 /** @type {(jid: string) => Promise<unknown>} */
 const isRead = (jid) => page.waitForSelector(`.talks [data-key="${jid}"]:not(:has(.unread))`);
-/** @type {() => Promise<number[]>} The numbers of the notes whose ends are on the screen. */
+/** @type {() => Promise<number[]>} The numbers of the notes whose ends are on the screen, above the buttons. */
 const onScreen = () => page.$eval(".stream", (stream) => {
   const { top, bottom } = stream.getBoundingClientRect();
-  const visible = [...stream.querySelectorAll(".msg")].filter((el) => el.getBoundingClientRect().bottom > top && el.getBoundingClientRect().bottom <= bottom + 2);
+  const visible = [...stream.querySelectorAll(".msg")].filter((el) => el.getBoundingClientRect().bottom > top && el.getBoundingClientRect().bottom <= bottom - 40);
   return visible.flatMap((el) => /Note (\d+)/.exec(el.textContent)?.[1] ?? []).map(Number);
 });
 const readToScreenEnd = () => eventually(async () => assert.equal(await unread(), BACKLOG - 1 - (await onScreen()).at(-1)));

@@ -16,6 +16,7 @@ const screensAtEnd = 2.5; // while it follows the newest message
 const trimStep = 8; // messages that then leave it together: each removal moves and repaints all other rows
 const scrolledUp = 100; // px above the end at which the newest message counts as out of view
 const rounding = 2; // px by which positions may be off
+const buttonsHeight = 40; // px that ReadingButtons cover while the newest message is out of view
 const unreadMargin = 48; // px that show the context above the unread divider
 
 /** The message whose actions, or quick reactions, are shown. */
@@ -183,6 +184,7 @@ export class MessageWindow {
     const { scrollTop, scrollHeight, clientHeight } = scroller, { section, from, to } = this.range(), { messages } = section;
     if (to && !(this.#rendered.includes(messages[from]) && this.#rendered.includes(messages[to - 1]))) return; // a render is due, and checks again
     const up = -scrollTop > (talk.unread ? rounding : scrolledUp) || to < messages.length || section !== talk.timeline.newest;
+    if (this.#first && !talk.find(this.#first.key)) this.#inOrder = false; // the timeline was replaced, and the window has lost its place
     this.#first = up ? messages[from] : undefined;
     if (up !== s.up) {
       s.up = up;
@@ -205,7 +207,7 @@ export class MessageWindow {
     if (!talk.history.loading) this.skipped.value = !inOrder && visible.length > 0;
     if (!inOrder || !s.watching()) return;
 
-    const bottom = scroller.getBoundingClientRect().bottom + rounding;
+    const bottom = scroller.getBoundingClientRect().bottom + (up ? -buttonsHeight : rounding);
     const last = talk.find(visible.findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
     const alreadyRead = position(last?.key) < position(talk.firstUnread?.key);
     if (last && !alreadyRead) s.talks.look(talk, last);
