@@ -200,18 +200,28 @@ export class MessageWindow {
 
   /** Advances the read marker to the last message whose end is on the screen. */
   #read(scroller: HTMLElement, up: boolean) {
-    const { s, talk } = this, visible = talk.unread && s.talks.ready ? this.#visible() : [];
-    const position = (key = '') => talk.timeline.position(key) ?? NaN;
-    const inOrder = this.#inOrder || position(talk.firstUnread?.key) >= position(visible[0]?.dataset.key);
+    const { s, talk } = this, unread = talk.unread > 0 && s.talks.ready;
+    const inOrder = this.#inOrder || (unread && !this.#above(scroller, talk.firstUnread));
     this.#inOrder = inOrder && up; // at the end, new messages scroll by without the user
-    if (!talk.history.loading) this.skipped.value = !inOrder && visible.length > 0;
-    if (!inOrder || !s.watching()) return;
+    if (!talk.history.loading) this.skipped.value = unread && !inOrder;
+    if (!unread || !inOrder || !s.watching()) return;
+
+    const reaches = (m?: Message) => !talk.firstUnread || this.#position(m) >= this.#position(talk.firstUnread);
+    if (!reaches(this.#rendered.at(-1))) return;
 
     const bottom = scroller.getBoundingClientRect().bottom + (up ? -buttonsHeight : rounding);
-    const last = talk.find(visible.findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
-    const alreadyRead = position(last?.key) < position(talk.firstUnread?.key);
-    if (last && !alreadyRead) s.talks.look(talk, last);
+    const last = talk.find(this.#elements().findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
+    if (last && reaches(last)) s.talks.look(talk, last);
   }
+
+  /** Whether a message is above the screen, as one that is not loaded may be. */
+  #above(scroller: HTMLElement, m?: Message) {
+    const el = m && this.#rendered.includes(m) && this.element(m.key);
+    if (el) return el.getBoundingClientRect().bottom <= scroller.getBoundingClientRect().top;
+    return this.#position(m) <= this.#position(this.#rendered[0]);
+  }
+
+  #position(m?: Message) { return this.talk.timeline.position(m?.key ?? '') ?? -1; }
 
   /** Selects the message `step` rows from the focused one, or a visible one if none has the focus. Infinity is the newest. */
   step(from: Element, step: number): void {
