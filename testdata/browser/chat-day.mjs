@@ -217,6 +217,7 @@ try {
     await annLaptop.click("[data-do=read-all]");
     const sent = [[ann.jid, await peer.post(ann.jid, ["PIN 1234"])], [team, await peer.post(team, ["PIN 1234"])]];
     await annLaptop.shows("PIN 1234");
+    await page.focus("#text");
     await page.keyboard.press("ArrowUp"); // edits the last own message
     await page.keyboard.type(" a lot");
     await peer.client.stop();
