@@ -150,8 +150,9 @@ func TestGroupChatNamesMembers(t *testing.T) {
 	}
 
 	for name, part := range map[string]func(m *mucRig){
-		"wall":  func(m *mucRig) { m.wallBetween("bob", "carol") },
-		"block": func(m *mucRig) { m.blockJID("carol", at("bob")) },
+		"wall":     func(m *mucRig) { m.wallBetween("bob", "carol") },
+		"disabled": func(m *mucRig) { m.step("disable carol") },
+		"block":    func(m *mucRig) { m.blockJID("carol", at("bob")) },
 	} {
 		withMembers(t, name, log.NewestVersion, func(m *mucRig) {
 			part(m)
@@ -161,6 +162,12 @@ func TestGroupChatNamesMembers(t *testing.T) {
 		})
 	}
 
+	withMembers(t, "a change just before a join", log.NewestVersion, func(m *mucRig) {
+		m.mediate("alice", "invite", at("carol"))
+		m.has(m.join("bob", ""), `code="104"`)
+		m.step("wait 1m")
+		m.lacks(m.join("carol", ""), `code="104"`)
+	})
 	withMembers(t, "authors of an anonymous time", log.NewestVersion, func(m *mucRig) {
 		const list = "<query xmlns='" + nsMUC + "#admin'><item affiliation='member'/><nick xmlns='http://jabber.org/protocol/nick'/></query>"
 		m.has(m.iq("alice", "get", list), "<occupant-id")

@@ -3,6 +3,7 @@ package rooms
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -256,6 +257,7 @@ func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliatio
 		r.announceAffiliation(c, p)
 	}
 	if (was >= state.Member) != (p.Affiliation >= state.Member) && r.servesAllClients(c) {
+		r.retitled = time.Now()
 		r.announce(c, []int{104}) // clients read the title again
 	}
 	if who, err := jid.Parse(p.JID); err == nil && p.Affiliation < state.Member {
@@ -346,10 +348,13 @@ func (r *room) reconfigured(c *router.Ctx) {
 
 // announce tells everybody that something about the room changed.
 func (r *room) announce(c *router.Ctx, codes []int) {
+	r.spread(c, r.everybody(), r.statusMessage(codes))
+}
+
+func (r *room) statusMessage(codes []int) *stanza.Packet {
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser)
 	for _, code := range codes {
 		b.Leaf("status", "", "code", strconv.Itoa(code))
 	}
-	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid, jid.JID{}, b.Bytes())
-	r.spread(c, r.everybody(), p)
+	return stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid, jid.JID{}, b.Bytes())
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
@@ -23,6 +24,9 @@ import (
 
 const (
 	namesInTitle = 3 // as in the web chat
+
+	// titleLead is how long before its join a client may have read the title. It is told of a change in that time.
+	titleLead = 30 * time.Second
 
 	askAdded = "rooms.added" // an administrator has added the member whose JID is the body
 )
@@ -41,6 +45,11 @@ func (r *room) members(c *router.Ctx) (all []jid.JID) {
 		}
 	}
 	return all
+}
+
+func disabled(c *router.Ctx, who jid.JID) bool {
+	status, local := user.StatusOf(c.State(), who.String())
+	return local && !status.Live()
 }
 
 // refuses reports whether a user's blocklist or privacy list stops messages from a JID.
@@ -71,7 +80,7 @@ func (r *room) groupChatTitle(c *router.Ctx, viewer jid.JID) string {
 
 	var names []string
 	for _, who := range r.members(c) {
-		if who != viewer.Bare() && !r.f.apart(viewer.Bare(), who) {
+		if who != viewer.Bare() && !disabled(c, who) && !r.f.apart(viewer.Bare(), who) {
 			names = append(names, r.memberName(c, who, viewer))
 		}
 	}
@@ -110,7 +119,7 @@ func (r *room) announceAdded(c *router.Ctx, who jid.JID) {
 
 	members := r.members(c)
 	name := r.memberName(c, who, members...)
-	withheld := r.config.MemberList != 0 || r.keptOut(c, who)
+	withheld := r.config.MemberList != 0 || disabled(c, who) || r.keptOut(c, who)
 	if withheld || slices.ContainsFunc(members, func(other jid.JID) bool { return r.f.apart(who, other) }) {
 		name = ""
 	}

@@ -138,6 +138,9 @@ func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
 	}
 	all := r.chain(s, stanza.Step{To: s.listed}, r.changesFor(c, s, missed, true), self)
 	all = append(append(all, r.saidBefore(c, p)...), r.subjectMessage())
+	if time.Since(r.retitled) < titleLead {
+		all = append(all, r.statusMessage([]int{104}))
+	}
 	if !s.away {
 		r.sendBatch(c, s, all)
 	}

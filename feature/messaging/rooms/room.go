@@ -51,6 +51,7 @@ type room struct {
 	staying   bool              // the actor is kept
 
 	invitations map[string][]jid.JID // occupant ID of the invitee → bare JIDs of the inviters; until declined
+	retitled    time.Time            // when a group chat's members last changed
 	moved       time.Time            // when the room arrived here with occupants; zero once one was removed
 	recording   int                  // proposals of messages in flight
 	attempts    map[clientInput]int  // unanswered RPCs for each message
