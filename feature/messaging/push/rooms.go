@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/feature/messaging/archive"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/alert"
@@ -18,6 +19,7 @@ import (
 	"muster/feature/messaging/wanted"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -165,6 +167,9 @@ func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
 // A webhook posts under its creator's JID, and notifies the creator too.
 func (f *Feature) mayNotify(m roomMessage, who jid.JID) bool {
 	author, _ := jid.Parse(m.Author) // zero: no wall applies
+	if archive.ForwardCrossesWall(f.r, m.p, author, who) {
+		return false
+	}
 	return (who != author || m.p.Has(stanza.NSBot, "bot")) && !f.r.Separated(author, who)
 }
 
@@ -278,6 +283,9 @@ func nickOf(at *router.Attached, room jid.JID) string {
 
 // readable reports whether there is something to read in a message of a room.
 func readable(p *stanza.Packet) bool {
+	if p.Has("urn:muster:rooms", "added") { // a group chat's notice is never unread
+		return false
+	}
 	return (p.Has(stanza.NSClient, "body") || encrypted(p)) && !revision.Amends(p)
 }
 
@@ -294,7 +302,12 @@ func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
 	case level == "", level == wanted.Always && policy == "mentions":
 		level = wanted.OnMention
 	}
-	return level.Includes(encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local)))
+	if level != wanted.OnMention {
+		return level.Includes(false)
+	}
+
+	account, _ := user.Get(f.r.State(), who.jid.String())
+	return encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local), account.DisplayName)
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.

@@ -46,6 +46,11 @@ func (r *room) toOccupant(c *router.Ctx, q *question, done func(error)) {
 	case r.open(o) && !c.Router().FilterPersisted(o.user, p).Passes(): // where people do not see who somebody is, an answer would tell who blocks
 		refuse(stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
+		if refusal := archive.RefuseForward(c, p, o.user); refusal != nil {
+			refuse(refusal)
+			return
+		}
+
 		p = r.sanitize(p).With(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes())
 		out := p.With(r.idElement(s.who))
 		out.From = r.jid.WithResource(s.who.nick)
@@ -157,9 +162,16 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	}
 	ch := state.Change{By: p.From.Bare().String()}
 	info, _ := cluster.Get(c.State())
+	if r.servesAllClients(c) && len(r.users[to.Bare()]) == 0 {
+		ch.Await = []string{r.occupantID(c, to)}
+	}
+
 	switch {
 	case state.PersonOf(c.State(), r.jid, to).Affiliation != state.None || to.Bare() == p.From.Bare():
-		return send, nil
+		return func(c *router.Ctx) {
+			send(c)
+			r.setAwaited(c, ch.Await, nil)
+		}, nil
 	case r.config.MembersOnly:
 		ch.People = []state.Person{{JID: to.Bare().String(), Affiliation: state.Member}}
 	case r.f.isRemote(to) && (!r.f.isRemote(p.From) || s.who.is >= state.Member) && info.Version >= state.AccessSince: // a federated guest cannot extend access

@@ -51,6 +51,7 @@ type room struct {
 	staying   bool              // the actor is kept
 
 	invitations map[string][]jid.JID // occupant ID of the invitee → bare JIDs of the inviters; until declined
+	retitled    time.Time            // when a group chat's members last changed
 	moved       time.Time            // when the room arrived here with occupants; zero once one was removed
 	recording   int                  // proposals of messages in flight
 	attempts    map[clientInput]int  // unanswered RPCs for each message
@@ -78,6 +79,7 @@ type room struct {
 	pacer       pacer
 	auditing    int // compliance records of past events in flight
 	attendance  attendanceQueue
+	awaiting    awaitedWrites
 	wallIndex   wallIndex
 	lastHistory historyCache
 }
@@ -246,6 +248,7 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 		r.occupants, r.users[o.user] = append(r.occupants, o), append(r.users[o.user], o)
 		r.wallIndex.add(o)
 		r.f.track(o.user, r.jid, true)
+		r.stopAwaiting(c, o.user)
 	}
 	s.who, s.start = o, r.startOf(c, s.node)
 	o.seats = append(o.seats, s)

@@ -3,7 +3,7 @@
 import { emojiKey } from './emoji.ts';
 import type { Message } from './timeline.js';
 import { tr } from './texts.ts';
-import type { Conversation, Session } from './views/store.d.ts';
+import type { Conversation, Session } from './model.d.ts';
 
 export interface Reaction { emoji: string, names: string[], own: boolean }
 
@@ -11,9 +11,20 @@ const pendingDelay = 1500; // ms after which an unacknowledged message is shown 
 
 export const isPending = (s: Session, m: Message): boolean => m.state === 'waiting' && (!s.stream.online || Date.now() - m.time > pendingDelay);
 
+/** Only the error's text distinguishes this from an overloaded server. The second wording is that of older nodes. */
+export const storageIsFull = (s: Session, jid: string): boolean => (
+  /offline storage is full|too many messages wait for the recipient/.test(s.talks.outbox.reason(jid) ?? ''));
+
+export function pendingText(s: Session, jid: string): string {
+  if (storageIsFull(s, jid)) return tr`Pending: the offline storage of ${s.name(jid)} is full. Sending is retried while this page is open.`;
+
+  const reason = s.talks.outbox.reason(jid), text = tr`Pending, will be sent automatically`;
+  return reason ? `${text} (${reason})` : text;
+}
+
 export const isPinned = (s: Session, talk: Conversation, m: Message): boolean => !m.gone && !!s.rooms.at(talk.jid)?.pins?.has(m.sid);
 
-export const authorName = (s: Session, talk: Conversation, m: { mine?: boolean, from?: string }): string => (
+export const authorName = (s: Session, talk: Conversation, m: { mine?: boolean, from?: string, occupant?: string, time?: number }): string => (
   m.mine ? tr`You` : talk.room ? s.people.occupantName(m.from, m) : s.name(talk.jid));
 
 /** The ID by which a reply, reaction or retraction refers to a message. */
@@ -24,7 +35,7 @@ export function reactionsOf(s: Session, talk: Conversation, m: Message): Reactio
   for (const [author, emojis] of m.gone ? [] : m.reactions ?? []) {
     for (const [key, emoji] of new Map(emojis.map((e) => [emojiKey(e), e]))) {
       const reaction = all.get(key) ?? { emoji, names: [], own: false };
-      reaction.names.push(authorName(s, talk, { mine: author === 'me', from: m.reactors?.get(author) }));
+      reaction.names.push(authorName(s, talk, { mine: author === 'me', from: m.reactors?.get(author), occupant: /^id (.*)/.exec(author)?.[1], time: m.time }));
       reaction.own ||= author === 'me';
       all.set(key, reaction);
     }

@@ -24,7 +24,8 @@ import { Ranges } from './ranges.js';
  * @property {string} [text]
  * @property {any} [file]
  * @property {{id: string, to: string}} [reply]
- * @property {'encrypted' | 'call'} [notice] text describes content that cannot be displayed
+ * @property {{from?: string, name: string, stamp: string}} [forwarded] the first author and time, as the sender states them
+ * @property {'encrypted' | 'call' | 'added'} [notice] text describes content that cannot be displayed
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call
  * @property {string} [detail] a call's outcome or duration, as text
@@ -160,6 +161,12 @@ export class Timeline {
    * @param {string} id
    */
   own(id) { return this.#byId.get(id)?.findLast((e) => e.m.mine)?.m; }
+
+  /**
+   * Whether one of the user's clients has sent a displayed marker for a message.
+   * @param {Message} m
+   */
+  reported(m) { return !!this.#byReference.get(m.id)?.some((e) => e.m.mine && e.m.displayed); }
 
   /**
    * Returns a number that orders loaded entries, valid until the next change.

@@ -8,7 +8,8 @@ import { continueList, inCodeBlock } from '../formatting.js';
 import { findMentions } from '../mentions.js';
 import { authorName } from '../message-facts.ts';
 import { shortName } from '../names.js';
-import { spoke } from '../notify.ts';
+import { isComposing } from './ime.ts';
+import { spoke } from './notify.ts';
 import { permitted } from '../owner.js';
 import { pastedText } from '../paste.js';
 import { summary } from '../summary.ts';
@@ -20,7 +21,7 @@ import { Icon, Strokes, Tool } from './icon.tsx';
 import { MentionPicker, useMentionPicker } from './mention-picker.tsx';
 import { fieldOf, type MessageField } from './message-field.ts';
 import { selection, windowOf } from './message-window.ts';
-import type { Conversation, Session } from './store.d.ts';
+import type { Conversation, Session } from '../model.d.ts';
 import { applyFormat, Toolbar } from './toolbar.tsx';
 
 interface Props { s: Session, talk: Conversation }
@@ -144,12 +145,12 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
     if (e.key === 'Tab' && e.shiftKey && !replying && !composition.attachments.value.length) return () => windowOf(s, talk).focus();
     if (e.key === 'Escape' && replying) return () => cancel(field);
     if (e.key !== 'ArrowUp' || field.value || e.altKey) return undefined;
-    const last = talk.messages.findLast((m) => m.mine && !m.gone && !m.notice && m.text);
+    const last = talk.messages.findLast((m) => m.mine && !m.gone && !m.notice && !m.forwarded && m.text);
     return last && (() => { composition.startEdit(last); field.focus(); });
   }
 
   function keyDown(e: KeyboardEvent) {
-    const run = !e.isComposing && command(e);
+    const run = !isComposing(e) && command(e);
     selection.value = undefined;
     if (run) action(run)(e);
   }

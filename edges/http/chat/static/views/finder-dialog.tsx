@@ -3,8 +3,10 @@
 import { render, type ComponentChildren, type TargetedKeyboardEvent, type VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { tr } from '../texts.ts';
+import { Boundary } from './boundary.tsx';
 import { action, attempt } from './dialog.tsx';
 import { Icon } from './icon.tsx';
+import { isComposing } from './ime.ts';
 import { link } from './router.ts';
 import { currentSession } from './session.ts';
 
@@ -18,7 +20,7 @@ export function openFinder(content: VNode): void {
   element().ariaLabel = tr`Search`;
   const el = element();
   render(null, el);
-  render(content, el);
+  render(<Boundary>{content}</Boundary>, el);
   el.addEventListener('close', clear);
   if (!el.open) el.showModal();
   el.querySelector<HTMLElement>('#seek')?.focus();
@@ -69,7 +71,7 @@ export function Combobox({ label, value, onInput, onKey, options, status, childr
 
   function keyDown(event: TargetedKeyboardEvent<HTMLInputElement>) {
     const { key } = event, step = { ArrowDown: 1, ArrowUp: options.length - 1 }[key];
-    if (event.isComposing) return;
+    if (isComposing(event)) return;
     if (key === 'Escape') closeFinder();
     else if (step !== undefined) choose((at + step) % (options.length || 1));
     else if (!onKey?.(key, chosen !== undefined)) {

@@ -5,7 +5,7 @@ import { isMissed } from '../call-log.js';
 import { near } from '../files.js';
 import { clock, exactly, iso } from '../format.ts';
 import { mentionPattern, ownIdentity } from '../mentions.js';
-import { authorName, isPending, isPinned, reactionsOf, type Reaction } from '../message-facts.ts';
+import { authorName, isPending, isPinned, pendingText, reactionsOf, type Reaction } from '../message-facts.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
 import { Attachment, mediaType, type SharedFile } from './attachment.tsx';
@@ -33,6 +33,7 @@ function describe(target: Target, latest: boolean) {
     mentions: m.mentions ? mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned) : undefined,
     quote: quoted && { key: quoted.key, author: authorName(s, talk, quoted), text: summary(quoted) },
     unloadedQuote: !quoted && !m.gone ? m.reply?.id : undefined,
+    forwardedFrom: m.gone ? undefined : m.forwarded?.name,
     edited: !!m.edited && !m.gone,
     pinned: isPinned(s, talk, m),
     found: m.key === talk.found,
@@ -42,6 +43,7 @@ function describe(target: Target, latest: boolean) {
     sending: m.state === 'sending',
     problem: m.state === 'failed' ? m.problem ?? '' : undefined,
     delivery: latest && !m.call ? (isPending(s, m) ? 'pending' : m.state) : undefined,
+    pending: latest && m.state === 'waiting' && pendingText(s, talk.jid),
     readAt: m.when,
   };
 }
@@ -108,7 +110,7 @@ function Reactions({ target, reactions }: { target: Target, reactions: Reaction[
   );
 }
 
-function deliveryState({ target, view: { call, problem, delivery, readAt } }: Props) {
+function deliveryState({ target, view: { call, problem, delivery, pending, readAt } }: Props) {
   if (problem !== undefined) {
     return call ? <p class="far">{tr`The call could not be placed`}</p> : (
       <p class="far">
@@ -120,7 +122,7 @@ function deliveryState({ target, view: { call, problem, delivery, readAt } }: Pr
       </p>
     );
   }
-  if (delivery === 'pending') return <p class="far"><Icon name="away" />{tr`Pending, will be sent automatically`}</p>;
+  if (delivery === 'pending') return <p class="far"><Icon name="away" />{pending}</p>;
   if (delivery === 'read') return <p class="far">{tr`Read ${clock(readAt ?? 0)}`}</p>;
   return delivery === 'delivered' && <p class="far">{tr`Delivered`}</p>;
 }
@@ -135,6 +137,7 @@ function Body({ target, view }: Props) {
     <li class={view.found ? 'msg found-here' : 'msg'} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
       <div class={media === 'image' || media === 'video' ? 'say shot' : onlyEmoji.test(view.text ?? '') ? 'say large' : 'say'}>
         {(view.quote || view.unloadedQuote !== undefined) && <Quote target={target} view={view} />}
+        {view.forwardedFrom !== undefined && <p class="forwarded"><Icon name="forward" />{tr`Forwarded from ${view.forwardedFrom}`}</p>}
         {content({ target, view })}
         {actions.length > 0 && <ActionBar target={target} actions={actions} reacting={view.reacting} />}
       </div>
