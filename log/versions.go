@@ -133,6 +133,8 @@ var (
 	DiskErasure  = gate(8, "Deleted and purged data leaves the data directory within 30 days. The full backup after each monthly erasure is larger.")
 	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")
 
-	RetractedFiles  = gate(8, "A file can no longer be downloaded once its uploader has retracted the message that shared it.")
+	GroupDoubts      = gate(8, "A synchronized group stores why its members may be incomplete, and muster config apply keeps rights on a renamed group.")
+	AttachedAccounts = gate(8, "Help desk can set an LDAP user's password without detaching the account from its LDAP entry.")
+
 	GroupChatTitles = gate(8, "Group chats have a readable title in all clients, announce added members, and invite members again who are no longer joined.")
 )

@@ -6,26 +6,23 @@ import (
 	"muster/log"
 )
 
-// SinceAttached is the cluster version from which an account with a local password can stay attached to its LDAP entry.
-var SinceAttached = log.FormerGroups
-
 // FollowsDirectory reports whether an LDAP entry with the user's name decides on the user's access.
 func (u User) FollowsDirectory() bool { return !u.HasPassword() || u.Directory.Attached }
 
 // ResetEntry is PasswordEntryRetaining for a password that staff set. With attached, an account that follows its LDAP
-// entry continues to do so, from SinceAttached on. Without it, the account is detached.
+// entry continues to do so, from log.AttachedAccounts on. Without it, the account is detached.
 func ResetEntry(name string, sha256, sha1 Verifier, k Retained, attached bool) *log.Entry {
 	a, b := k.encode(sha256, sha1)
 	return log.New(log.UserPassword, &userpb.Password{Name: fsm.Text(name), Sha256: a, Sha1: b, Attached: &attached})
 }
 
 func isAttached(tx *fsm.Tx, d *userpb.Directory) bool {
-	return tx.Version() >= SinceAttached && d.GetAttached()
+	return tx.Version() >= log.AttachedAccounts && d.GetAttached()
 }
 
 // directoryAfter returns an account's LDAP state after a change of its password.
 func directoryAfter(tx *fsm.Tx, row *userpb.UserRow, body *userpb.Password) *userpb.Directory {
-	if tx.Version() < SinceAttached {
+	if tx.Version() < log.AttachedAccounts {
 		return nil
 	}
 

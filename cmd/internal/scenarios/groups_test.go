@@ -136,7 +136,7 @@ func TestWallSurvivesHeldRemovals(t *testing.T) {
 
 // TestDoubtOutlivesOtherProblems: an emptied group is refused before it is half refilled. Version 7 stores no cause.
 func TestDoubtOutlivesOtherProblems(t *testing.T) {
-	for _, version := range []log.ClusterVersion{state.Since, state.SinceDoubts} {
+	for _, version := range []log.ClusterVersion{state.Since, log.GroupDoubts} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newClusterAt(t, version, 1)
 			defer w.close()

@@ -13,6 +13,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/log"
 )
 
 // Without polling, a user's LDAP entry is read when a long-lived credential is used. With polling, that is
@@ -123,7 +124,7 @@ func (f *Feature) readAccount(who jid.JID) (person.Account, error) {
 // PrepareLocalPassword reports whether a user's LDAP entry can govern the account once its logins involve no bind. It
 // records the entry's ID, without which a deletion of the entry would go unnoticed.
 func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
-	if !cluster.AtLeast(f.router.State(), user.SinceAttached) || f.bindOnly(who.Domain) {
+	if !cluster.AtLeast(f.router.State(), log.AttachedAccounts) || f.bindOnly(who.Domain) {
 		return false
 	}
 

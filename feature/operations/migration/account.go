@@ -19,6 +19,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/migrate"
 	"muster/internal/security/scram"
+	"muster/log"
 	"muster/router/stanza"
 	"muster/router/userdata"
 )
@@ -68,7 +69,7 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 	}
 	u = exported
 	unusable := setPassword(&u, password, keys)
-	if u.Directory.Attached && im.Version() < user.SinceAttached { // the password would detach the account
+	if u.Directory.Attached && im.Version() < log.AttachedAccounts { // the password would detach the account
 		u.SHA256, u.SHA1, u.Directory.Attached = user.Verifier{}, user.Verifier{}, false
 		unusable = errors.New("an LDAP user's password from help desk requires cluster version 8")
 	}

@@ -9,16 +9,13 @@ import (
 	"muster/log"
 )
 
-// SinceDoubts is the cluster version from which groups store their Doubt and their former names.
-var SinceDoubts = log.FormerGroups
-
 // Doubt is the cause of a group's problem. The values are persisted, and the highest that applies is stored.
 type Doubt uint32
 
 // The doubts.
 const (
 	NoDoubt     Doubt = iota
-	Unspecified       // the problem was stored below SinceDoubts
+	Unspecified       // the problem was stored below log.GroupDoubts
 	SomeMembers       // single members cannot be read, or their removal is unconfirmed
 	Withheld          // the source does not list the group, or a part of it
 	Depleted          // the group or a part of it was empty or missing, and not all members have returned
@@ -55,7 +52,7 @@ func withoutPresumed(r fsm.Reader, id string, names []string) []string {
 
 // holdMembers extends a group's legal holds, which never release a user, to new members.
 func holdMembers(tx *fsm.Tx, id string, names []string) {
-	if tx.Version() >= SinceDoubts {
+	if tx.Version() >= log.GroupDoubts {
 		names = withoutPresumed(tx, id, names)
 	}
 	compliance.HoldMembers(tx, id, names)

@@ -102,7 +102,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	assign(&row.CreatesRooms, u.CreatesRooms)
 	assign(&row.Problem, u.Problem)
 	assign(&row.Gone, u.Gone)
-	if tx.Version() >= SinceDoubts {
+	if tx.Version() >= log.GroupDoubts {
 		recordName(row, formerName)
 		if u.Problem != nil {
 			row.Doubt = u.Doubt
