@@ -81,3 +81,37 @@ func TestOnlyUploaderWithdrawsFile(t *testing.T) {
 		}
 	})
 }
+
+func TestWithdrawalDoesNotEvadeQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1, withDisk(t, roomy{vfs.NewMem()}))
+		t.Cleanup(w.close)
+		w.addUser("ann", false)
+		w.login("ann/x")
+		w.must(config.SetEntry("files.quota", "1", 0))
+		w.must(config.SetEntry("files.copies", "sftp://muster@127.0.0.1/copies", 0)) // retains the files
+		w.must(config.SetEntry("files.check_time", "1h", 0))
+
+		upload := func(key string) {
+			w.must(files.PutEntry(files.File{
+				ID:      key,
+				Owner:   at("ann"),
+				Size:    1 << 20,
+				Digest:  bytes.Repeat([]byte{1}, 32),
+				Copy:    key,
+				Holders: []uint32{1},
+				Verdict: files.Awaited, // so that no copy is attempted
+			}))
+		}
+
+		first, second := keyOf(fileKinds[0]), keyOf(fileKinds[1])
+		upload(first)
+		w.withdrawFile("ann", "ann", "set", first, "result")
+		upload(second)
+		w.withdrawFile("ann", "ann", "set", second, "limit for deleting files")
+
+		w.must(files.CopiedEntry(first))
+		time.Sleep(15 * time.Minute)
+		w.withdrawFile("ann", "ann", "set", second, "result")
+	})
+}

@@ -98,6 +98,7 @@ type Feature struct {
 	locks          nameLocks
 	drains         drains
 	scrubber       scrubber
+	withdrawals    withdrawals
 	missing        idSet                  // files of which this node should have an intact replica and has none
 	absentObjects  idSet                  // files that this node did not find in the bucket
 	damagedObjects idSet                  // files in the bucket that failed their checksum here

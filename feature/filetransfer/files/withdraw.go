@@ -1,6 +1,7 @@
 package files
 
 import (
+	"context"
 	"time"
 
 	"muster/feature/filetransfer/files/state"
@@ -38,7 +39,14 @@ func (f *Feature) withdrawUpload(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(stanza.NewBuilder("").Leaf("withdraw", nsFiles, "uploaded", uploaded).Bytes()))
 	default:
 		withdrawal.withdraw = []string{file.ID} // also under a legal hold, which keeps the bytes and must not be revealed
-		c.Async(withdrawal.commit, func(c *router.Ctx, err error) {
+		commit := func(ctx context.Context) error {
+			if err := f.chargeWithdrawal(file); err != nil {
+				return err
+			}
+			return withdrawal.commit(ctx)
+		}
+
+		c.Async(commit, func(c *router.Ctx, err error) {
 			if err != nil {
 				c.ReplyFault(iq, err)
 				return
