@@ -163,3 +163,16 @@ func TestPinsNeedTheirVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestAwaitedRequiresClusterVersion(t *testing.T) {
+	for version, want := range map[log.ClusterVersion]string{log.GroupChatTitles - 1: "", log.GroupChatTitles: "b c"} {
+		r := rigAt(t, version)
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{Persistent: true}, People: people(state.Owner, alice), Limit: 1}))
+		r.Must(state.SetEntry(state.Change{Room: lobby, Await: []string{"a", "b"}}))
+		r.Must(state.SetEntry(state.Change{Room: lobby, Await: []string{"b", "c"}, Unawait: []string{"a"}}))
+
+		if room, _ := state.Get(r.M, lobby); strings.Join(room.Awaited, " ") != want {
+			t.Errorf("cluster version %d awaits %q, want %q", version, room.Awaited, want)
+		}
+	}
+}
