@@ -8,6 +8,7 @@ import { h } from 'preact';
 import { compositionOf } from '../static/composition.ts';
 import { forward } from '../static/forwarding.ts';
 import { readLink, resolve } from '../static/message-references.ts';
+import { RoomAccounts } from '../static/room-accounts.ts';
 import { openDialog } from '../static/views/dialog.tsx';
 import { RetractionDialog } from '../static/views/retraction.tsx';
 import { child, ns, parse, textOf } from '../static/xml.js';
@@ -19,7 +20,7 @@ beforeEach(() => {
   s = offlineSession();
   s.on.composed = () => {};
   s.settings.typing = false;
-  s.rooms.all.set(desk, { jid: desk, nick: 'Me', people: new Map(), features: new Set() });
+  s.rooms.all.set(desk, { jid: desk, nick: 'Me', people: new Map(), features: new Set(), accounts: new RoomAccounts() });
 });
 
 /** @type {(condition: string) => () => Promise<never>} */
@@ -59,11 +60,22 @@ test('a forward names the first author, unless the room hides the JID', async ()
   await forward(s, room, m, chat);
   assert.equal(author(), null);
 
-  s.rooms.at(desk).features.add('muc_nonanonymous');
+  s.rooms.at(desk).accounts.describe(true);
   await forward(s, room, m, chat);
   await forward(s, chat, chat.messages.at(-1), room);
   assert.deepEqual([author(), textOf(lastSent(), 'body')], [ben, '> Forwarded from Ben\n> @all buy']);
 });
+
+for (const nick of ['Me', 'Ben']) {
+  test(`a forward does not reveal the JID of "${nick}" from a time when the room was semi-anonymous`, async () => {
+    const m = archived(nick, `<body>buy</body><x xmlns='${ns.mucUser}'><item jid='${nick === 'Me' ? s.me : ben}'/></x>`);
+    s.rooms.at(desk).features.add('muc_nonanonymous');
+    s.rooms.at(desk).accounts.describe(true, '2026-01-01T00:00:00Z');
+
+    await forward(s, s.talks.get(desk, true), m, s.talks.get(carla));
+    assert.deepEqual(['name', 'from'].map((name) => child(lastSent(), 'original').getAttribute(name)), [nick, null]);
+  });
+}
 
 test('a message that is retracted, expired or behind a wall is neither shown nor forwarded', async () => {
   const m = archived('Ben', '<body>buy</body>');

@@ -11,11 +11,11 @@ import { tr } from './texts.ts';
 import type { Message } from './timeline.js';
 import { child, ns } from './xml.js';
 
-/** The author's JID, unless a room hides it. A moderator must not pass on what only moderators see. */
+/** The author's JID, unless a room hid it at that time. A moderator must not pass on what only moderators see. */
 function authorJID(s: Session, talk: Conversation, m: Message): string | undefined {
+  if (talk.room && !(m.type === 'groupchat' && s.rooms.at(talk.jid)?.accounts?.showedJIDs(m.time))) return undefined;
   if (m.mine) return s.me;
   if (!talk.room) return resource(talk.jid) ? undefined : talk.jid;
-  if (m.type !== 'groupchat' || !s.rooms.at(talk.jid)?.features?.has('muc_nonanonymous')) return undefined;
   return bare(child(child(m.el, 'x', ns.mucUser), 'item')?.getAttribute('jid')) || undefined;
 }
 

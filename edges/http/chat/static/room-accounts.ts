@@ -19,9 +19,12 @@ export class RoomAccounts {
     this.#since = nonAnonymous ? Math.max(seen, Date.parse(disclosed ?? '') || 0) : Infinity;
   }
 
+  /** Whether the room is known to have shown JIDs to everybody at a time. */
+  showedJIDs(time: number): boolean { return time > (this.#since ?? Infinity); }
+
   /** The JID of an occupant, if the room showed it to everybody at that time. */
   jidOf(occupant = '', time = Number.MAX_SAFE_INTEGER): string | undefined {
     const jid = this.#jids.get(occupant);
-    return jid && this.#ids.get(jid) === occupant && time > (this.#since ?? Infinity) ? jid : undefined;
+    return jid && this.#ids.get(jid) === occupant && this.showedJIDs(time) ? jid : undefined;
   }
 }
