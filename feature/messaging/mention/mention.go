@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/internal/format/namematch"
@@ -35,7 +36,7 @@ type User struct {
 type Message struct {
 	room     jid.JID
 	targets  []target
-	explicit bool // the sender's client has resolved the names, which overrides the text
+	explicit bool // the sender's client has resolved short names
 	text     namematch.Text
 }
 
@@ -50,13 +51,15 @@ type target struct {
 
 // Parse reads the mentions of a room's message.
 func Parse(p *stanza.Packet) *Message {
-	m := &Message{room: p.From.Bare(), text: namematch.NewText(unquoted(p))}
+	m := &Message{room: p.From.Bare()}
+	var references []*stanza.Element
 	for _, ch := range p.Children {
 		switch {
 		case ch.Space == nsReference && ch.Local == "reference":
 			if el := p.Element(ch); el.Attr("type") == "mention" {
 				j, _ := jid.Parse(jidOfURI(el.Attr("uri")))
-				m.targets, m.explicit = append(m.targets, target{jid: j}), true
+				m.targets = append(m.targets, target{jid: j})
+				references = append(references, el)
 			}
 		case ch.Space == nsMentions && ch.Local == "mention":
 			el := p.Element(ch)
@@ -64,7 +67,8 @@ func Parse(p *stanza.Packet) *Message {
 			t := target{everybody: group == channel, noPing: el.Find(nsMentions, "noping") != nil, activeOnly: el.Find(nsMentions, "active") != nil}
 			if group == "" {
 				t.jid, _ = jid.Parse(el.Attr("jid"))
-				t.occupantID, m.explicit = el.Attr("occupantid"), true
+				t.occupantID = el.Attr("occupantid")
+				references = append(references, el)
 			}
 			m.targets = append(m.targets, t)
 		}
@@ -73,7 +77,34 @@ func Parse(p *stanza.Packet) *Message {
 		author, _ := jid.Parse(p.Element(ch).Attr("to"))
 		m.targets = append(m.targets, target{jid: author})
 	}
+
+	m.explicit = len(references) > 0
+	m.text = namematch.NewText(unquoted(unreferenced(bodyOf(p), references)))
 	return m
+}
+
+// maxReference is the most code points that a reference can mark as a name.
+const maxReference = 256
+
+// unreferenced blanks out the names that references override. One without a usable range overrides the whole body.
+func unreferenced(body string, references []*stanza.Element) string {
+	if len(references) == 0 {
+		return body
+	}
+
+	text := []rune(body)
+	for _, el := range references {
+		begin, beginErr := strconv.ParseUint(el.Attr("begin"), 10, 31)
+		end, endErr := strconv.ParseUint(el.Attr("end"), 10, 31)
+		if beginErr != nil || endErr != nil || begin >= end || end-begin > maxReference {
+			return ""
+		}
+
+		for i := int(begin); i < min(int(end), len(text)); i++ {
+			text[i] = ' '
+		}
+	}
+	return string(text)
 }
 
 // In reports whether a message mentions the user. The zero User is mentioned only by @all.
@@ -85,7 +116,7 @@ func (u User) In(m *Message) bool {
 		}
 	}
 	if m.explicit {
-		return false
+		return slices.ContainsFunc(u.Names, m.text.HasWholeName)
 	}
 	return slices.ContainsFunc(u.Names, m.text.Names) || m.text.Addresses(jid.Unescape(u.JID.Local))
 }
@@ -118,7 +149,7 @@ func Enforce(p *stanza.Packet, permitted bool) *stanza.Packet {
 		return p
 	}
 	var all, here bool
-	for i, part := range strings.Split(unquoted(p), "`") {
+	for i, part := range strings.Split(unquoted(bodyOf(p)), "`") {
 		if i%2 == 0 { // outside code
 			all, here = all || namematch.HasWord(part, "@all"), here || namematch.HasWord(part, "@here")
 		}
@@ -133,14 +164,18 @@ func Enforce(p *stanza.Packet, permitted bool) *stanza.Packet {
 	return p.With(b.Bytes())
 }
 
-// unquoted returns the body in lower case, without quoted lines.
-func unquoted(p *stanza.Packet) string {
+func bodyOf(p *stanza.Packet) string {
 	body, ok := p.Child(stanza.NSClient, "body")
 	if !ok {
 		return ""
 	}
+	return p.Element(body).Text()
+}
+
+// unquoted returns a body in lower case, without quoted lines.
+func unquoted(body string) string {
 	var text strings.Builder
-	for line := range strings.Lines(p.Element(body).Text()) {
+	for line := range strings.Lines(body) {
 		if line[0] != '>' {
 			text.WriteString(line)
 		}

@@ -43,10 +43,15 @@ func (t Text) Names(name string) bool {
 	if strings.TrimSpace(name) == "" {
 		return false
 	}
-	if HasWord(t.lower, strings.ToLower(name)) {
+	if t.HasWholeName(name) {
 		return true
 	}
 	return t.folded != "" && slices.ContainsFunc(aliases(foldText(name)), t.Addresses)
+}
+
+// HasWholeName is Names without the short forms.
+func (t Text) HasWholeName(name string) bool {
+	return strings.TrimSpace(name) != "" && HasWord(t.lower, strings.ToLower(name))
 }
 
 // Addresses reports whether the text has an @ with a word, such as a username.

@@ -1,17 +1,18 @@
 // Mentions in rooms: users as XEP-0372 references, @all and @here as XEP-0513 elements. The rules for receivers match feature/messaging/mention.
 
 import { knownOccupants } from './known-occupants.js';
-import { aliases, fold, foldText, letter, matchesStarts, standsAlone, textNames } from './name-match.ts';
+import { aliases, fold, foldText, hasWholeName, letter, matchesStarts, standsAlone, textNames } from './name-match.ts';
 import { fence } from './styling.js';
-import { child, children, xml } from './xml.js';
+import { child, children, ns, textOf, xml } from './xml.js';
 
 /** @typedef {{name: string, accountName?: string, jid?: string, target: string, present: boolean}} Member `target` is the JID that a reference to the member may disclose. */
-/** @typedef {{users: string[], group?: 'all' | 'here'}} Mentioned `users` holds JIDs and occupant IDs. */
+/** @typedef {{users: string[], group?: 'all' | 'here', rest?: string}} Mentioned `users` holds JIDs and occupant IDs, and `rest` the body without their names. */
 /** @typedef {{names: string[], localpart: string, ids: string[]}} Identity */
 
 const nsReference = 'urn:xmpp:reference:0', nsMentions = 'urn:xmpp:mentions:0';
 const atSigns = new RegExp(`(?<!${letter}|/)[@＠]`, 'gu');
 const maxName = 64; // characters after an @ that are compared with names
+const maxReference = 256; // code points that a reference can mark as a name
 
 /** @type {(text: string) => string} Blanks out quotes and code, keeping all positions. */
 const ownWords = (text) => {
@@ -95,6 +96,19 @@ const jidOf = (uri) => {
   try { return decodeURIComponent(jid); } catch { return jid; }
 };
 
+/** @type {(body: string, references: Element[]) => string} A reference without a usable range overrides the whole body. */
+const unreferenced = (body, references) => {
+  const text = [...body];
+  for (const el of references) {
+    const [begin, end] = ['begin', 'end'].map((name) => Number(el.getAttribute(name)?.match(/^\d+$/)?.[0]));
+    const usable = begin < end && end - begin <= maxReference;
+    if (!usable) return '';
+
+    text.fill(' ', begin, end);
+  }
+  return text.join('');
+};
+
 /** @type {(stanza: Element) => Mentioned | undefined} */
 export const readMentions = (stanza) => {
   const references = children(stanza, 'reference', nsReference).filter((el) => el.getAttribute('type') === 'mention');
@@ -102,11 +116,15 @@ export const readMentions = (stanza) => {
   const mentioned = { users: references.map((el) => jidOf(el.getAttribute('uri') ?? '')) };
   for (const el of children(stanza, 'mention', nsMentions)) {
     const user = el.getAttribute('jid') ?? el.getAttribute('occupantid'), silent = child(el, 'noping');
-    if (user) mentioned.users.push(silent ? '' : user);
-    else if (!silent && el.getAttribute('mentions') === `${nsMentions}#channel` && mentioned.group !== 'all') {
+    if (user) {
+      mentioned.users.push(silent ? '' : user);
+      references.push(el);
+    } else if (!silent && el.getAttribute('mentions') === `${nsMentions}#channel` && mentioned.group !== 'all') {
       mentioned.group = child(el, 'active') ? 'here' : 'all';
     }
   }
+
+  if (references.length) mentioned.rest = unreferenced(textOf(stanza, 'body', ns.client), references);
   return mentioned.users.length || mentioned.group ? mentioned : undefined;
 };
 
@@ -135,5 +153,7 @@ export const mentionPattern = (identity, mentioned) => {
 export const mentionsUser = (identity, { text = '', mentioned, live, reply }) => {
   if (reply?.to && isReferenced(identity, { users: [reply.to, reply.to.split('/')[0]] })) return true;
   if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned)) return true;
-  return !mentioned?.users.length && textNames(text.replace(/^>.*/gm, ''), identity.names, identity.localpart); // a reference overrides the text
+
+  const unquoted = (mentioned?.rest ?? text).replace(/^>.*/gm, '');
+  return mentioned?.users.length ? hasWholeName(unquoted, identity.names) : textNames(unquoted, identity.names, identity.localpart);
 };

@@ -95,10 +95,13 @@ function hasWord(text: string, word: string): boolean {
   return false;
 }
 
+export const hasWholeName = (text: string, names: string[]): boolean => (
+  names.some((name) => name.trim() && hasWord(text.toLowerCase(), name.toLowerCase())));
+
 /** Whether a text has one of a user's whole names, or an @ with a short form or the username. */
 export function textNames(text: string, names: string[], username = ''): boolean {
   const given = names.filter((name) => name.trim());
-  if (given.some((name) => hasWord(text.toLowerCase(), name.toLowerCase()))) return true;
+  if (hasWholeName(text, given)) return true;
   if (!/[@＠]/.test(text)) return false;
 
   const folded = foldText(text);
