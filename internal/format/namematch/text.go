@@ -62,6 +62,9 @@ func (t Text) Addresses(word string) bool {
 // aliases returns the words after an @ that stand for a name.
 func aliases(name string) []string {
 	all := []string{name, firstName(name)}
+	if first, _, _ := strings.Cut(name, " "); strings.HasSuffix(first, ",") { // "@Lee, please" for "Lee, Ann"
+		all = append(all, first)
+	}
 	if !strings.ContainsFunc(name, isUnspaced) {
 		return all
 	}

@@ -57,6 +57,8 @@ const firstName = (name: string) => name.replace(/^[^,\s]*,/, '').split(/\s+/).f
 /** The words after an @ that stand for a name. */
 export function aliases(name: string): string[] {
   const all = [name, firstName(name)];
+  const [first = ''] = name.split(' ');
+  if (first.endsWith(',')) all.push(first); // "@Lee, please" for "Lee, Ann"
   if (!unspaced.test(name)) return all;
 
   const joined = wordsOf(name).join(''), characters = [...joined];
