@@ -329,6 +329,26 @@ func stalledMove(m *simnode.Mesh, nodesA int) (a, b, c *simnode.Cluster, sent []
 	return a, b, c, []string{"m before", "m anne", "m bob", "m carol"}
 }
 
+func TestAttachedUserDoesNotMove(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c, _ := stalledMove(m, 1)
+		password := user.Verifier{Iterations: 4096, Salt: make([]byte, 16), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32)}
+		a.Must(user.ResetEntry(mover, password, user.Verifier{}, user.Retained{}, true))
+		m.Heal(b, c)
+
+		mustContain(t, "the reason", awaitPhase(a, "cancelled").Problem, "help desk")
+		awaitPhase(b, "cancelled")
+		if u, _ := user.Get(controlOf(a), mover); !u.Active() || !u.Directory.Attached || user.Exists(controlOf(b), mover) {
+			t.Errorf("the account must stay attached, and only on the source: %+v", u)
+		}
+
+		err := a.Do("user.move", move.Request{Users: []string{mover}, To: "b", Force: true}, nil)
+		if !fault.Is(err, fault.NotAllowed) || !strings.Contains(fault.Public(err), "help desk") {
+			t.Errorf("another move: %v", err)
+		}
+	})
+}
+
 func TestInterruptedMoveResumes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes     int

@@ -59,12 +59,23 @@ func permanent(err error) bool {
 	return err != nil && slices.Contains(refusals, fault.CodeOf(err))
 }
 
+const whyAttached = " is an LDAP user with a password from help desk, and a move could detach the account from its entry; " +
+	"first run muster user passwd with --directory, or set a local password as an administrator"
+
+// isAttached reports whether a local password could outlive the user's LDAP entry on the target, which gets no entry ID
+// and may be below log.AttachedAccounts.
+func isAttached(u user.User) bool { return u.HasPassword() && u.FollowsDirectory() }
+
 func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 	u, ok := user.Get(f.r.State(), m.User)
 	if !ok {
 		return fault.New(fault.NotFound, "move.copy", m.User, "the user was deleted")
 	}
-	offered := offer{refOf(m), u.FollowsDirectory() && f.usesLDAP()}
+	if isAttached(u) {
+		return fault.New(fault.NotAllowed, "move.copy", m.User, m.User+whyAttached)
+	}
+
+	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
 	if m.Phase == state.Queued {
 		if peers.Confirmable(f.r.State(), m.Peer, math.MaxUint64) { // the target would take a renamed user for a duplicate of the moved account
 			return fault.New(fault.Unavailable, "move.copy", m.User, "the cluster "+m.PeerName+" has not confirmed all renames and deletions yet; see muster status peer")
@@ -132,6 +143,10 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 	if !ok || !u.Locked {
 		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked for its move to the peer cluster, so the move cannot continue; see muster move status")
 	}
+	if isAttached(u) { // help desk can set a password during the move
+		return fault.New(fault.NotAllowed, "move.copy", m.User, m.User+whyAttached)
+	}
+
 	roster, unchanged := f.rosters.Snapshot(r, who)
 	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), f.accounts.Portable(u), roster, peers.Identity(r, m.User)}, nil); err != nil {
 		return err
