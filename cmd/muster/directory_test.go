@@ -19,6 +19,12 @@ func testUsersOfADirectory(t *testing.T) {
 	s.input = "one of her own\n"
 	s.must("user", "passwd", "dora")
 	contains(t, s.must("user", "show", "dora"), "password  local")
+
+	dora, _ := user.Get(s.w.Rig.M, "dora@example.test")
+	s.must("user", "passwd", "dora", "--directory")
+	s.w.Rig.Must(user.ResetEntry(dora.Name, dora.SHA256, dora.SHA1, user.Retained{}, true))
+	contains(t, s.must("user", "show", "dora"), "the LDAP entry still ends access")
+
 	contains(t, s.must("user", "passwd", "dora", "--directory"), "authenticates against LDAP")
 	if u, _ := user.Get(s.w.Rig.M, "dora@example.test"); !u.SHA256.IsZero() || !u.SHA1.IsZero() {
 		t.Error("the password here is still there")

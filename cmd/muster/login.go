@@ -177,6 +177,8 @@ func showAccess(out io.Writer, u adminapi.User) {
 	switch {
 	case u.Directory:
 		fmt.Fprintln(out, "  password  LDAP; test it with muster test ldap "+u.JID)
+	case u.Password && u.Attached:
+		fmt.Fprintln(out, "  password  local; disabling or deleting the LDAP entry still ends access")
 	case u.Password:
 		fmt.Fprintln(out, "  password  local")
 	}

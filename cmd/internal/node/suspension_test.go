@@ -55,3 +55,25 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 		t.Errorf("administrator: status %d, active %v", status, l.user().Active())
 	}
 }
+
+func TestAttachmentLastsWhileLDAPIsOff(t *testing.T) {
+	nodetest.Run(t, testAttachmentLastsWhileLDAPIsOff)
+}
+
+func testAttachmentLastsWhileLDAPIsOff(t *testing.T) {
+	b := newBank(t)
+	desk := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.HelpDesk})
+	reset := func(password string) {
+		in := map[string]any{"user": "eve@x.test", "body": map[string]any{"password": password}}
+		b.check(b.router.Executor().Call(desk, "user.change", in, nil))
+	}
+
+	reset("the first password")
+	b.set("directory.servers", "")
+	b.await("LDAP stays on", func() bool { return !b.people.Serves("x.test") })
+	reset("the second password")
+
+	if u := b.account("eve"); !u.HasPassword() || !u.Directory.Attached || u.Directory.ID == "" {
+		t.Errorf("help desk has detached the account: %+v", u.Directory)
+	}
+}

@@ -234,8 +234,9 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
 			textUserSuspendedOverride.Text(u.Name))
 	}
-	attached := c.Password != nil && u.FollowsDirectory() && o.inDirectory(u.Name) && !operation.CallerOf(ctx).May(operation.Administrator)
-	if attached && (o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name))) {
+	governed := u.Directory.Attached || !u.HasPassword() && o.inDirectory(u.Name) // an attachment lasts while LDAP is off
+	attached := c.Password != nil && governed && !operation.CallerOf(ctx).May(operation.Administrator)
+	if attached && o.inDirectory(u.Name) && (o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name))) {
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
 	}
 	var entries []*log.Entry
