@@ -33,12 +33,20 @@ func (n *Node) openAuth() {
 		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Alarms: n.alarms, Propose: proposer{n}.Propose})
 }
 
+func (n *Node) newRegistrar() *register.Registrar {
+	r := register.NewRegistrar(n.machine, n.live, proposer{n})
+	if n.people.policy != nil {
+		r.UseLDAPWalls(n.people.policy.PrepareOwnAccount)
+	}
+	return r
+}
+
 // openClients makes the edge of XMPP clients, which every server has.
 func (n *Node) openClients() (_ monitor.Service, err error) {
 	n.clients, err = xmpp.Open(n.edgeNode(clientKeyLabel, n.logger), xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
 		Redirect: n.mayRedirect, Congestion: n.congestion,
-		WrapHTTP: n.proxies.Handler, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
+		WrapHTTP: n.proxies.Handler, Registrar: n.newRegistrar(),
 		Closed: func() string {
 			_, why := n.ready()
 			return why

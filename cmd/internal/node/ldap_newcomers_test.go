@@ -10,8 +10,10 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	groupstate "muster/feature/identity/groups/state"
+	"muster/feature/operations/migration"
 	compliance "muster/feature/records/state"
 	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 func (b *bank) create(name string) error {
@@ -25,11 +27,15 @@ func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
 func testNewAccountsStartBehindUnknownWalls(t *testing.T) {
 	b := newBank(t)
 	b.set("directory.make_accounts", "true")
+	b.set("register.enabled", "true")
 	paths := map[string]func(name string) error{
 		"login":  b.logIn,
 		"create": b.create,
 		"sync":   func(string) error { return b.call("directory.sync-users", nil) },
 		"import": func(name string) error { return b.call("user.import", map[string]any{"user": name + "@x.test"}) },
+		"register": func(name string) error {
+			return b.newRegistrar().Register(t.Context(), jid.MustParse(name+"@x.test"), "her own password", "")
+		},
 	}
 
 	for cause, damage := range map[string]func(){
@@ -102,6 +108,23 @@ func testPresumedMemberGainsNothing(t *testing.T) {
 	time.Sleep(time.Minute)
 	if retained, held := governed(); !retained || !held || !reachesTraders() {
 		t.Errorf("listed: retained %v, held %v, reaches traders %v", retained, held, reachesTraders())
+	}
+}
+
+func TestImportKeepsMemberPresumed(t *testing.T) { nodetest.Run(t, testImportKeepsMemberPresumed) }
+
+func testImportKeepsMemberPresumed(t *testing.T) {
+	b := newBank(t)
+	b.withhold(secrecy{"trading", wholeEntry})
+	b.check(b.create("nina"))
+
+	var exported migration.Part
+	admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
+	b.check(b.router.Executor().Call(admin, "user.export", migration.Place{User: "nina@x.test"}, &exported))
+	b.check(b.call("user.import", map[string]any{"user": "eve@x.test", "xml": exported.XML}))
+
+	if m, _ := groupstate.MemberOf(b.State(), hex.EncodeToString([]byte("trading")), "eve@x.test"); !m.Presumed() {
+		t.Errorf("after an import of %s: %+v", exported.XML, m)
 	}
 }
 

@@ -27,9 +27,8 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed, so no account can be created now: try again later")
 	}
 
-	if err := f.prepareWalls(ctx, loginPace, who.String()); err != nil {
-		f.router.Logger().Warn("directory_failed", "account", who.String(), "error", err)
-		return fault.New(fault.Unavailable, "directory.account", who.String(), "your LDAP groups cannot be stored, so your account cannot be created now: try again later")
+	if err := f.PrepareOwnAccount(ctx, who.String()); err != nil {
+		return err
 	}
 
 	u := user.User{Name: who.String(), IM: true, Presence: true}

@@ -30,7 +30,12 @@ func (f *Feature) exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
 				b.Open(wallsElement, migrate.NSAccount)
 			}
 			open = true
-			b.Leaf("group", "", "id", id, "name", g.Name)
+
+			b.Open("group", "", "id", id, "name", g.Name)
+			if m, _ := state.MemberOf(r, id, who.String()); m.Presumed() {
+				b.Attr("presumed", "true")
+			}
+			b.Close()
 		}
 	}
 	if open {
@@ -46,11 +51,17 @@ func (f *Feature) importWall(im *userdata.Import, el *stanza.Element) {
 	if !exists && id == state.LocalID(el.Attr("name")) && f.wallUses(im.State).has(id, byWall) { // a peer's wall counts this cluster's group with that ID too
 		g.Name, exists = el.Attr("name"), true
 	}
+
+	wanted := state.Member{JID: name, Restricted: true}
+	if el.Attr("presumed") == "true" {
+		wanted = state.Presume(name)
+	}
+
 	if !exists || !state.Unified(im.State) {
 		im.Skip(it, "this cluster has no such user group, so its ethical walls do not apply to the user")
-	} else if m, member := state.MemberOf(im.State, id, name); member && !m.Presumed() {
+	} else if m, member := state.MemberOf(im.State, id, name); member && (!m.Presumed() || wanted.Presumed()) {
 		im.Report.Have(migrate.Other)
 	} else if it, fresh := im.Fresh(it.Kind, it.What, []byte(id)); fresh {
-		im.Add(it, state.Update{ID: id, Name: g.Name, Put: []state.Member{{JID: name, Restricted: true}}}.Entry())
+		im.Add(it, state.Update{ID: id, Name: g.Name, Put: []state.Member{wanted}}.Entry())
 	}
 }

@@ -37,7 +37,15 @@ type Registrar struct {
 	proposer Proposer
 	hash     hasher
 	quota    quota
+
+	ldapWalls LDAPWalls // nil: no LDAP groups
 }
+
+// LDAPWalls puts the JID of a future account behind the ethical walls that use LDAP groups.
+type LDAPWalls func(ctx context.Context, name string) error
+
+// UseLDAPWalls must be called before Register.
+func (r *Registrar) UseLDAPWalls(prepare LDAPWalls) { r.ldapWalls = prepare }
 
 // NewRegistrar returns a registrar that reads state, follows live and proposes to p.
 func NewRegistrar(state fsm.Reader, live *config.Live, p Proposer) *Registrar {
@@ -86,6 +94,13 @@ func (r *Registrar) create(ctx context.Context, name, password string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
+
+	if r.ldapWalls != nil {
+		if err := r.ldapWalls(ctx, name); err != nil {
+			return err
+		}
+	}
+
 	e := user.CreateEntry(u)
 	e.Actor, e.Surface, e.Time = name, "xmpp", time.Now()
 	results, err := r.proposer.Propose(ctx, e)
