@@ -10,6 +10,7 @@ import (
 	"muster/feature/compliance/walls"
 	blocking "muster/feature/contacts/blocking/state"
 	directory "muster/feature/identity/groups/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/peering/move"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -102,5 +103,10 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 		b.Must(directory.RosterEntry("7", "Trading", nil, []string{"bob@sim.test"}))
 		awaitWall("bob", "dave@c.example", false, a, b, c)
 		seesStatus(b, bob, dave, "working")
+
+		// A presumed member stays on the domain's side too, in every cluster.
+		c.Must(groups.Update{ID: "7", Name: "Trading", Put: []groups.Member{groups.Presume("new@c.example")}}.Entry())
+		awaitWall("new@c.example", "dave@c.example", true, a, b, c)
+		awaitWall("alice@sim.test", "new@c.example", true, a, b, c)
 	})
 }

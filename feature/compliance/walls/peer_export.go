@@ -39,11 +39,26 @@ func exportOf(r fsm.Reader) export {
 	for _, w := range meshWalls(r) {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
 			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
-				out.Members[p.Key()] = groups.JIDs(r, p.GroupID())
+				out.addMembers(r, p)
 			}
 		}
 	}
 	return out
+}
+
+// presumedKey is the key in export.Members that repeats a party's presumed members. Earlier releases store and ignore it.
+func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
+
+func (e export) addMembers(r fsm.Reader, p state.Party) {
+	var all []string
+	groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
+		all = append(all, m.JID)
+		if m.Presumed() {
+			e.Members[presumedKey(p)] = append(e.Members[presumedKey(p)], m.JID)
+		}
+		return true
+	})
+	e.Members[p.Key()] = all
 }
 
 func digestOf(body []byte) string {

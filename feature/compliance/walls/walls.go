@@ -156,8 +156,13 @@ type member struct {
 
 // meshMembers returns the members of a party on this cluster and on its peers.
 func meshMembers(r fsm.Reader, reported map[group][]string, w *wall, p state.Party) (all []member) {
+	presumed := map[string]bool{}
+	for _, text := range reported[groupOf(w.peerID, presumedKey(p))] {
+		presumed[text] = true
+	}
+
 	for _, text := range reported[groupOf(w.peerID, p.Key())] {
-		all = append(all, member{who: jid.MustParse(text)})
+		all = append(all, member{jid.MustParse(text), presumed[text]})
 	}
 	if isLocalParty(w, p) {
 		groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
