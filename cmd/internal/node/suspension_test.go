@@ -73,6 +73,9 @@ func testAttachmentLastsWhileLDAPIsOff(t *testing.T) {
 	b.await("LDAP stays on", func() bool { return !b.people.Serves("x.test") })
 	reset("the second password")
 
+	b.commit(user.PasswordEntry("eve@x.test", user.Verifier{}, user.Verifier{}))
+	reset("a first password while LDAP is off")
+
 	if u := b.account("eve"); !u.HasPassword() || !u.Directory.Attached || u.Directory.ID == "" {
 		t.Errorf("help desk has detached the account: %+v", u.Directory)
 	}

@@ -234,7 +234,8 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
 			textUserSuspendedOverride.Text(u.Name))
 	}
-	governed := u.Directory.Attached || !u.HasPassword() && o.inDirectory(u.Name) // an attachment lasts while LDAP is off
+	hasEntry := u.Directory.ID != "" || o.inDirectory(u.Name) // also while LDAP is off
+	governed := u.Directory.Attached || !u.HasPassword() && hasEntry
 	attached := c.Password != nil && governed && !operation.CallerOf(ctx).May(operation.Administrator)
 	if attached && o.inDirectory(u.Name) && (o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name))) {
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
