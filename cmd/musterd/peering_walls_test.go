@@ -10,7 +10,6 @@ import (
 	"muster/feature/compliance/walls"
 	blocking "muster/feature/contacts/blocking/state"
 	directory "muster/feature/identity/groups/state"
-	groups "muster/feature/identity/groups/state"
 	"muster/feature/peering/move"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -105,7 +104,7 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 		seesStatus(b, bob, dave, "working")
 
 		// A presumed member stays on the domain's side too, in every cluster.
-		c.Must(groups.Update{ID: "7", Name: "Trading", Put: []groups.Member{groups.Presume("new@c.example")}}.Entry())
+		c.Must(directory.Update{ID: "7", Name: "Trading", Put: []directory.Member{directory.Presume("new@c.example")}}.Entry())
 		awaitWall("new@c.example", "dave@c.example", true, a, b, c)
 		awaitWall("alice@sim.test", "new@c.example", true, a, b, c)
 	})
