@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/feature/contacts/blocking/state"
@@ -36,29 +37,57 @@ func storesPeerWalls(r fsm.Reader) bool {
 
 func exportOf(r fsm.Reader) export {
 	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: storesPeerWalls(r)}
-	for _, w := range meshWalls(r) {
+	all := meshWalls(r)
+	for _, w := range all {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
 			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
-				out.addMembers(r, p)
+				out.addMembers(r, p, domainsFacing(all, p))
 			}
 		}
 	}
 	return out
 }
 
-// presumedKey is the key in export.Members that repeats a party's presumed members. Earlier releases store and ignore it.
+// presumedKey is the key in export.Members of a party's presumed members. Earlier releases store and ignore it.
 func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
 
-func (e export) addMembers(r fsm.Reader, p state.Party) {
-	var all []string
+// addMembers reports presumed members as ordinary ones too, for peers of earlier releases. That is omitted where such a
+// peer would then take the user from the side of one of the facing domains.
+func (e export) addMembers(r fsm.Reader, p state.Party, facing []string) {
+	var ordinary []string
 	groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
-		all = append(all, m.JID)
 		if m.Presumed() {
 			e.Members[presumedKey(p)] = append(e.Members[presumedKey(p)], m.JID)
 		}
+
+		covers := func(domain string) bool {
+			return strings.HasSuffix(m.JID, "@"+domain) || strings.HasSuffix(m.JID, "."+domain)
+		}
+		if !m.Presumed() || !slices.ContainsFunc(facing, covers) {
+			ordinary = append(ordinary, m.JID)
+		}
 		return true
 	})
-	e.Members[p.Key()] = all
+	e.Members[p.Key()] = ordinary
+}
+
+// domainsFacing returns the domains that any wall separates from a party.
+func domainsFacing(all []wall, p state.Party) (domains []string) {
+	isParty := func(other state.Party) bool { return other.Key() == p.Key() }
+	for _, w := range all {
+		for i, parties := range w.Sides {
+			if !slices.ContainsFunc(parties, isParty) {
+				continue
+			}
+
+			for _, other := range w.Sides[1-i] {
+				if other.Kind == state.Domain {
+					domains = append(domains, other.Name)
+				}
+			}
+		}
+	}
+	return domains
 }
 
 func digestOf(body []byte) string {

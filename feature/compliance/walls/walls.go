@@ -159,10 +159,13 @@ func meshMembers(r fsm.Reader, reported map[group][]string, w *wall, p state.Par
 	presumed := map[string]bool{}
 	for _, text := range reported[groupOf(w.peerID, presumedKey(p))] {
 		presumed[text] = true
+		all = append(all, member{jid.MustParse(text), true})
 	}
 
 	for _, text := range reported[groupOf(w.peerID, p.Key())] {
-		all = append(all, member{jid.MustParse(text), presumed[text]})
+		if !presumed[text] {
+			all = append(all, member{jid.MustParse(text), false})
+		}
 	}
 	if isLocalParty(w, p) {
 		groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
