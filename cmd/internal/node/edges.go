@@ -36,7 +36,7 @@ func (n *Node) openAuth() {
 func (n *Node) newRegistrar() *register.Registrar {
 	r := register.NewRegistrar(n.machine, n.live, proposer{n})
 	if n.people.policy != nil {
-		r.UseLDAPWalls(n.people.policy.PrepareOwnAccount)
+		r.UseLDAP(n.people.policy.PrepareRegistration)
 	}
 	return r
 }

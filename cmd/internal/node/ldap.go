@@ -31,7 +31,7 @@ type people struct {
 // accountPolicy decides what a user's LDAP entry means for the account.
 type accountPolicy interface {
 	Provision(ctx context.Context, who jid.JID, name, email string) error
-	PrepareOwnAccount(ctx context.Context, name string) error
+	PrepareRegistration(ctx context.Context, name string) error
 	Observe(ctx context.Context, who jid.JID, seen person.Account)
 	Identify(who jid.JID, seen person.Account) error
 	ConfirmAccount(name string) error

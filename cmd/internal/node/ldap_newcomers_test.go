@@ -12,12 +12,46 @@ import (
 	groupstate "muster/feature/identity/groups/state"
 	"muster/feature/operations/migration"
 	compliance "muster/feature/records/state"
+	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
 )
 
 func (b *bank) create(name string) error {
 	return b.call("user.create", map[string]any{"body": []any{map[string]any{"jid": name + "@x.test", "directory": true}}})
+}
+
+func (b *bank) register(name string) error {
+	return b.newRegistrar().Register(b.t.Context(), jid.MustParse(name+"@x.test"), "her own password", "")
+}
+
+func (b *bank) export(name string) string {
+	var exported migration.Part
+	admin := operation.As(b.t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
+	b.check(b.router.Executor().Call(admin, "user.export", migration.Place{User: name + "@x.test"}, &exported))
+	return exported.XML
+}
+
+func TestLDAPNameCannotBeRegistered(t *testing.T) { nodetest.Run(t, testLDAPNameCannotBeRegistered) }
+
+func testLDAPNameCannotBeRegistered(t *testing.T) {
+	b := newBank(t)
+	b.set("register.enabled", "true")
+	b.addUser("nina")
+	b.commit(user.DeleteEntry(b.State(), "theo@x.test"))
+
+	for _, name := range []string{"nina", "theo"} {
+		if err := b.register(name); !fault.Is(err, fault.Conflict) || b.account(name).Active() {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	b.check(b.register("guest"))
+
+	b.hangs.Store(true)
+	if err := b.register("nina"); !fault.Is(err, fault.Unavailable) || b.account("nina").Active() {
+		t.Errorf("while LDAP hangs: %v", err)
+	}
 }
 
 func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
@@ -29,13 +63,11 @@ func testNewAccountsStartBehindUnknownWalls(t *testing.T) {
 	b.set("directory.make_accounts", "true")
 	b.set("register.enabled", "true")
 	paths := map[string]func(name string) error{
-		"login":  b.logIn,
-		"create": b.create,
-		"sync":   func(string) error { return b.call("directory.sync-users", nil) },
-		"import": func(name string) error { return b.call("user.import", map[string]any{"user": name + "@x.test"}) },
-		"register": func(name string) error {
-			return b.newRegistrar().Register(t.Context(), jid.MustParse(name+"@x.test"), "her own password", "")
-		},
+		"login":    b.logIn,
+		"create":   b.create,
+		"sync":     func(string) error { return b.call("directory.sync-users", nil) },
+		"import":   func(name string) error { return b.call("user.import", map[string]any{"user": name + "@x.test"}) },
+		"register": b.register,
 	}
 
 	for cause, damage := range map[string]func(){
@@ -63,7 +95,9 @@ func testNewAccountsStartBehindUnknownWalls(t *testing.T) {
 
 		damage()
 		for path, create := range paths {
-			b.addUser(cause + path)
+			if path != "register" {
+				b.addUser(cause + path)
+			}
 			b.check(create(cause + path))
 			time.Sleep(time.Millisecond)
 			expect("at first", true, cause+path)
@@ -118,13 +152,11 @@ func testImportKeepsMemberPresumed(t *testing.T) {
 	b.withhold(secrecy{"trading", wholeEntry})
 	b.check(b.create("nina"))
 
-	var exported migration.Part
-	admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
-	b.check(b.router.Executor().Call(admin, "user.export", migration.Place{User: "nina@x.test"}, &exported))
-	b.check(b.call("user.import", map[string]any{"user": "eve@x.test", "xml": exported.XML}))
+	exported := b.export("nina")
+	b.check(b.call("user.import", map[string]any{"user": "eve@x.test", "xml": exported}))
 
 	if m, _ := groupstate.MemberOf(b.State(), hex.EncodeToString([]byte("trading")), "eve@x.test"); !m.Presumed() {
-		t.Errorf("after an import of %s: %+v", exported.XML, m)
+		t.Errorf("after an import of %s: %+v", exported, m)
 	}
 }
 
@@ -154,5 +186,20 @@ func testFirstLoginsShareReadings(t *testing.T) {
 	t.Log("searches:", b.searches.Load())
 	if b.searches.Load() > users+groupSearches || !b.walled("new0") || b.walled("new1") {
 		t.Errorf("behind the wall: the member %v, another user %v", b.walled("new0"), b.walled("new1"))
+	}
+}
+
+func TestCUCMAccountsStartBehindLDAPWalls(t *testing.T) {
+	nodetest.Run(t, testCUCMAccountsStartBehindLDAPWalls)
+}
+
+func testCUCMAccountsStartBehindLDAPWalls(t *testing.T) {
+	b := newBank(t)
+	b.commit(user.DeleteEntry(b.State(), labUser.String()))
+	b.withhold(secrecy{"trading", wholeEntry})
+
+	b.startCUCM()
+	if !b.account("lea").Active() || !b.walled("lea") {
+		t.Errorf("active: %v, behind the wall: %v", b.account("lea").Active(), b.walled("lea"))
 	}
 }

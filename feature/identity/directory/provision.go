@@ -9,6 +9,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/model/fact"
 )
 
 var setMakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
@@ -27,7 +28,7 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed, so no account can be created now: try again later")
 	}
 
-	if err := f.PrepareOwnAccount(ctx, who.String()); err != nil {
+	if err := f.prepareOwnAccount(ctx, who.String()); err != nil {
 		return err
 	}
 
@@ -44,6 +45,24 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 		return err
 	}
 	return nil
+}
+
+// PrepareRegistration refuses an in-band registration under the name of an LDAP user, whose groups and messages the
+// account would get. Otherwise it puts the JID behind its walls.
+func (f *Feature) PrepareRegistration(ctx context.Context, name string) error {
+	who := jid.MustParse(name)
+	if f.accounts != nil && f.accounts.Polls(who.Domain) {
+		seen, err := f.readAccount(who)
+		if err != nil {
+			f.router.Logger().Warn("directory_failed", "account", name, "error", err)
+			return fault.New(fault.Unavailable, "register.create", name, "the name cannot be checked against LDAP now: try again later")
+		}
+		if seen.Exists == fact.Yes {
+			return fault.New(fault.Conflict, "register.create", name, "the name is taken: choose another one")
+		}
+	}
+
+	return f.prepareOwnAccount(ctx, name)
 }
 
 // Addressable reports whether an LDAP user has an account, or gets one at the first login.

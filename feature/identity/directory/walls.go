@@ -54,8 +54,8 @@ func (f *Feature) PrepareImport(ctx context.Context, name string) error {
 	return f.prepareWalls(ctx, importPace, name)
 }
 
-// PrepareOwnAccount is PrepareAccounts for a first login or an in-band registration. Its error is meant for the user.
-func (f *Feature) PrepareOwnAccount(ctx context.Context, name string) error {
+// prepareOwnAccount is PrepareAccounts for a first login or an in-band registration. Its error is meant for the user.
+func (f *Feature) prepareOwnAccount(ctx context.Context, name string) error {
 	if err := f.prepareWalls(ctx, loginPace, name); err != nil {
 		f.router.Logger().Warn("directory_failed", "account", name, "error", err)
 		return fault.New(fault.Unavailable, "directory.account", name, "your LDAP groups cannot be stored, so your account cannot be created now: try again later")

@@ -38,14 +38,14 @@ type Registrar struct {
 	hash     hasher
 	quota    quota
 
-	ldapWalls LDAPWalls // nil: no LDAP groups
+	prepare PrepareLDAP // nil: no LDAP
 }
 
-// LDAPWalls puts the JID of a future account behind the ethical walls that use LDAP groups.
-type LDAPWalls func(ctx context.Context, name string) error
+// PrepareLDAP refuses the JID of an LDAP user, and puts any other behind the ethical walls that use LDAP groups.
+type PrepareLDAP func(ctx context.Context, name string) error
 
-// UseLDAPWalls must be called before Register.
-func (r *Registrar) UseLDAPWalls(prepare LDAPWalls) { r.ldapWalls = prepare }
+// UseLDAP must be called before Register.
+func (r *Registrar) UseLDAP(prepare PrepareLDAP) { r.prepare = prepare }
 
 // NewRegistrar returns a registrar that reads state, follows live and proposes to p.
 func NewRegistrar(state fsm.Reader, live *config.Live, p Proposer) *Registrar {
@@ -95,8 +95,8 @@ func (r *Registrar) create(ctx context.Context, name, password string) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 
-	if r.ldapWalls != nil {
-		if err := r.ldapWalls(ctx, name); err != nil {
+	if r.prepare != nil {
+		if err := r.prepare(ctx, name); err != nil {
 			return err
 		}
 	}
