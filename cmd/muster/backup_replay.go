@@ -58,11 +58,7 @@ func printChanges(w io.Writer, heading string, all []backup.Undone, repeated boo
 	fmt.Fprintf(w, "\n%s:\n", heading)
 	t := newTable(w, "TIME", "SUBJECT", "CHANGE")
 	for _, u := range all {
-		lines := wrapSubject(u.Subject)
-		t.row(clock(u.Time), lines[0], withoutControls(u.Change))
-		for _, line := range lines[1:] {
-			t.row("", line, "")
-		}
+		t.row(clock(u.Time), withoutControls(u.Subject), withoutControls(u.Change))
 	}
 	return t.flush()
 }
