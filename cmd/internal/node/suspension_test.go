@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"io"
 	nethttp "net/http"
 	"strings"
@@ -9,7 +10,9 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
+	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/operation"
 )
 
@@ -41,7 +44,7 @@ func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 
 	login := l.https("POST", "/console/login", "name=bob&password="+labPassword, "Content-Type", "application/x-www-form-urlencoded")
 	page, err := io.ReadAll(l.https("GET", "/console/users/lea@x.test", "", "Cookie", submatch("(.*?);", login.Header.Get("Set-Cookie"))).Body)
-	if err != nil || !strings.Contains(string(page), "The LDAP entry is disabled") {
+	if err != nil || !strings.Contains(string(page), "The LDAP entry is disabled") || !strings.Contains(string(page), "still ends access") {
 		t.Errorf("the console does not show the suspension: %v\n%s", err, page)
 	}
 	form, err := io.ReadAll(l.https("GET", "/console/users/lea@x.test/password", "", "Cookie", submatch("(.*?);", login.Header.Get("Set-Cookie"))).Body)
@@ -62,11 +65,7 @@ func TestAttachmentLastsWhileLDAPIsOff(t *testing.T) {
 
 func testAttachmentLastsWhileLDAPIsOff(t *testing.T) {
 	b := newBank(t)
-	desk := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.HelpDesk})
-	reset := func(password string) {
-		in := map[string]any{"user": "eve@x.test", "body": map[string]any{"password": password}}
-		b.check(b.router.Executor().Call(desk, "user.change", in, nil))
-	}
+	reset := func(password string) { b.check(b.resetAsHelpDesk("eve", password)) }
 
 	reset("the first password")
 	b.set("directory.servers", "")
@@ -78,5 +77,56 @@ func testAttachmentLastsWhileLDAPIsOff(t *testing.T) {
 
 	if u := b.account("eve"); !u.HasPassword() || !u.Directory.Attached || u.Directory.ID == "" {
 		t.Errorf("help desk has detached the account: %+v", u.Directory)
+	}
+}
+
+func (b *bank) resetAsHelpDesk(name, password string) error {
+	desk := operation.As(b.t.Context(), operation.Caller{Name: "local:0", Role: operation.HelpDesk})
+	in := map[string]any{"user": name + "@x.test", "body": map[string]any{"password": password}}
+	return b.router.Executor().Call(desk, "user.change", in, nil)
+}
+
+func TestHelpDeskPasswordStaysWithEntry(t *testing.T) {
+	nodetest.Run(t, testHelpDeskPasswordStaysWithEntry)
+}
+
+func testHelpDeskPasswordStaysWithEntry(t *testing.T) {
+	const password = "from the help desk"
+	b := newBank(t)
+	b.addUser("nina")
+	b.check(b.create("nina"))
+	b.check(b.create("no-entry"))
+	b.check(b.resetAsHelpDesk("no-entry", password))
+
+	b.hangs.Store(true)
+	if err := b.resetAsHelpDesk("nina", password); !fault.Is(err, fault.Forbidden) || b.account("nina").HasPassword() {
+		t.Errorf("an entry that was never read: %v", err)
+	}
+	b.check(b.resetAsHelpDesk("eve", password))
+
+	b.hangs.Store(false)
+	time.Sleep(time.Minute)
+	b.check(b.resetAsHelpDesk("nina", password))
+
+	b.change("eve", "objectGUID", "another")
+	b.await("the entry is not replaced", func() bool { return b.synchronize() == nil && !b.account("eve").Active() })
+	b.check(b.call("directory.accept", map[string]any{"user": "eve@x.test"}))
+	if u := b.account("eve"); !u.Active() || u.Directory.ID == "" {
+		t.Errorf("an accepted entry: %+v", u.Directory)
+	}
+
+	b.commit(config.AddDomainEntry("other.test"))
+	if err := b.call("user.rename", map[string]any{"user": "nina@x.test", "to": "nina@other.test"}); !fault.Is(err, fault.NotAllowed) {
+		t.Errorf("a rename into another domain: %v", err)
+	}
+
+	exported := b.export("nina")
+	if _, outside, closed := strings.Cut(exported, "</account>"); !closed || strings.Contains(outside, "scram") {
+		t.Errorf("other servers would import the password: %s", exported)
+	}
+
+	b.check(b.call("user.import", map[string]any{"user": "copy@x.test", "xml": exported}))
+	if u := b.account("copy"); !u.Directory.Attached || !bytes.Equal(u.SHA256.StoredKey, b.account("nina").SHA256.StoredKey) {
+		t.Errorf("imported as %+v", u)
 	}
 }

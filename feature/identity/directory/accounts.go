@@ -391,7 +391,17 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 	if u.Directory.Status != user.DirectoryReplaced {
 		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "there is nothing to accept, because the user's LDAP entry was not replaced; see muster ldap suspended")
 	}
-	if err := f.router.Propose(ctx, user.DirectoryEntry(u, user.Directory{Attached: u.Directory.Attached})); err != nil {
+
+	accepted := user.Directory{Attached: u.Directory.Attached}
+	if accepted.Attached { // its logins do not read the entry, so the new ID is stored at once
+		seen, err := f.readAccount(who)
+		if err != nil || seen.ID == "" {
+			return nil, fault.New(fault.Unavailable, "directory.accept", in.User, "the new LDAP entry cannot be read; diagnose with muster test ldap")
+		}
+		accepted = nextState(accepted, seen, false)
+	}
+
+	if err := f.router.Propose(ctx, user.DirectoryEntry(u, accepted)); err != nil {
 		return nil, err
 	}
 	return &Done{"The account now belongs to the new LDAP entry."}, nil

@@ -128,8 +128,20 @@ func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
 		return false
 	}
 
-	if u, _ := user.Get(f.router.State(), who.String()); u.Directory.ID == "" {
-		f.RecordEntryID(context.Background(), who)
+	identified := func() bool {
+		u, _ := user.Get(f.router.State(), who.String())
+		return u.Directory.ID != ""
 	}
-	return true
+	if identified() {
+		return true
+	}
+
+	seen, err := f.readAccount(who)
+	if err != nil {
+		f.router.Logger().Warn("directory_failed", "account", who.String(), "error", err)
+		return false
+	}
+
+	f.Observe(context.Background(), who, seen)
+	return identified() || seen.Exists == fact.No // such as a user who exists only in CUCM
 }

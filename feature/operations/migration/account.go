@@ -26,7 +26,7 @@ import (
 
 // account creates the account unless it exists. It is counted in a piece that creates it or has nothing else.
 func (im *imported) account(ctx context.Context, in *Piece) error {
-	password, keys := in.Password, im.el.All(nsScram, "scram-credentials")
+	password, keys := in.Password, im.credentials()
 	secret, given := userdata.Item{Kind: migrate.Passwords, What: "credentials"}, password != "" || len(keys) > 0
 	u, exists := user.Get(im.State, im.User.String())
 	exported, err := im.newUser()
@@ -93,6 +93,12 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 	}
 	im.Report.Warn(migrate.Accounts, im.User.String(), warnNoLogin)
 	return nil
+}
+
+// credentials returns the SCRAM credentials from both places where writeAccount puts them.
+func (im *imported) credentials() []*stanza.Element {
+	attached := im.el.Find(migrate.NSAccount, "account").All(nsScram, "scram-credentials")
+	return append(attached, im.el.All(nsScram, "scram-credentials")...)
 }
 
 func (im *imported) onlyAccount() bool {

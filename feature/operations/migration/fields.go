@@ -104,7 +104,20 @@ func writeAccount(b *stanza.Builder, u *user.User, asOf string) {
 	for _, f := range accountFields(u) {
 		attrs = append(attrs, f.name, f.value)
 	}
-	b.Leaf("account", migrate.NSAccount, append(attrs, "as-of", asOf)...)
+	attrs = append(attrs, "as-of", asOf)
+
+	if u.Directory.Attached { // a server that ignores ldap-attached must ignore the password too
+		b.Open("account", migrate.NSAccount, attrs...)
+		writeCredentials(b, u)
+		b.Close()
+		return
+	}
+
+	b.Leaf("account", migrate.NSAccount, attrs...)
+	writeCredentials(b, u)
+}
+
+func writeCredentials(b *stanza.Builder, u *user.User) {
 	for _, c := range accountCredentials(u) {
 		if v, encode := c.verifier, base64.StdEncoding.EncodeToString; !v.IsZero() {
 			b.Open("scram-credentials", nsScram, "mechanism", c.mechanism).TextElement("iter-count", "", strconv.Itoa(v.Iterations))
