@@ -21,21 +21,23 @@ type found struct {
 	loose bool                    // found only by separate words or by another spelling
 }
 
+func (f found) isLoose() bool { return f.loose }
+
 // truncate keeps the order, and drops loose matches before any other.
-func truncate(all []found, most int) []found {
+func truncate[T interface{ isLoose() bool }](all []T, most int) []T {
 	spare := most
 	for _, one := range all {
-		if !one.loose {
+		if !one.isLoose() {
 			spare--
 		}
 	}
 
 	kept := all[:0]
 	for _, one := range all {
-		if one.loose {
+		if one.isLoose() {
 			spare--
 		}
-		if !one.loose || spare >= 0 {
+		if !one.isLoose() || spare >= 0 {
 			kept = append(kept, one)
 		}
 	}

@@ -175,7 +175,9 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 	x.refresh(r)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	var hits, looseHits []*entry
+
+	var hits []hit
+	var exact int
 	check := func(slot int) {
 		e := &x.entries[slot]
 		if e.jid.Domain != domain {
@@ -183,13 +185,14 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 		}
 
 		ok, loose := e.matches(conditions)
-		surplus := loose && len(looseHits) >= maxFound && slot < len(x.sorted())
-		switch {
-		case !ok || surplus || hidden(e.jid):
-		case loose:
-			looseHits = append(looseHits, e)
-		default:
-			hits = append(hits, e)
+		surplus := loose && len(hits)-exact >= maxFound && slot < len(x.sorted())
+		if !ok || surplus || hidden(e.jid) {
+			return
+		}
+
+		hits = append(hits, hit{e, loose})
+		if !loose {
+			exact++
 		}
 	}
 	var bitmaps [][]uint64
@@ -203,7 +206,7 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 		}
 	}
 	for word := 0; word*wordBits < len(x.entries); word++ {
-		if len(hits) >= maxFound { // only appended accounts can still come earlier
+		if exact >= maxFound { // only appended accounts can still come earlier
 			word = max(word, (len(x.sorted())-1)/wordBits)
 		}
 		for set := intersect(bitmaps, word); set != 0; set &= set - 1 {
@@ -220,19 +223,21 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 		}
 	}
 
-	hits = firstByJID(hits, maxFound)
-	looseHits = firstByJID(looseHits, maxFound-len(hits))
-	all := make([]found, 0, len(hits)+len(looseHits))
-	for _, e := range firstByJID(append(hits, looseHits...), maxFound) {
-		one := account(e.address, e.displayName, e.email)
-		_, one.loose = e.matches(conditions)
-		all = append(all, one)
+	slices.SortFunc(hits, func(a, b hit) int { return strings.Compare(a.address, b.address) })
+	hits = truncate(slices.Compact(hits), maxFound)
+
+	all := make([]found, len(hits))
+	for i, h := range hits {
+		all[i] = account(h.address, h.displayName, h.email)
+		all[i].loose = h.loose
 	}
 	return all
 }
 
-func firstByJID(hits []*entry, most int) []*entry {
-	slices.SortFunc(hits, func(a, b *entry) int { return strings.Compare(a.address, b.address) })
-	hits = slices.Compact(hits)
-	return hits[:min(len(hits), most)]
+// hit is a matching entry.
+type hit struct {
+	*entry
+	loose bool
 }
+
+func (h hit) isLoose() bool { return h.loose }
