@@ -29,6 +29,7 @@ export async function desktop(name) {
   const children = [bus, server];
   return {
     home,
+    display: env.DISPLAY,
     /** @type {(program: string, ...args: string[]) => void} */
     start(program, ...args) { children.unshift(spawn(program, args, { ...options, stdio: ["ignore", log, log] })); },
     /** @type {(program: string, ...args: string[]) => string} */

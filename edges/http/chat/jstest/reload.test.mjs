@@ -12,6 +12,7 @@ for (const [type, seconds, token] of [['reload', 5, login.token], ['reload', 61]
   test(`a page load of type ${type} after ${seconds} s gets ${token ? 'the' : 'no'} token`, (t) => {
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     t.mock.method(performance, 'getEntriesByType', () => [{ type }]);
+    t.mock.method(performance, 'now', () => seconds * 1000 + 50);
     leaveHandover(login);
     assert(!sessionStorage.getItem('muster-chat.handover').includes(login.token));
 
@@ -20,6 +21,16 @@ for (const [type, seconds, token] of [['reload', 5, login.token], ['reload', 61]
     assert.deepEqual([sessionStorage.length, document.cookie, takeHandover()], [0, '', undefined]);
   });
 }
+
+test('a reopened tab gets nothing, even if the browser calls it a reload', (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  t.mock.method(performance, 'getEntriesByType', () => [{ type: 'reload' }]);
+  t.mock.method(performance, 'now', () => 300);
+  leaveHandover(login);
+
+  t.mock.timers.tick(1000);
+  assert.equal(takeHandover(), undefined);
+});
 
 test('a reload is offered once the rolling upgrade is complete', async (t) => {
   const stream = { online: true, node: 'a', nodes: ['a', 'b'] }, check = new UpgradeCheck(stream, 'old');

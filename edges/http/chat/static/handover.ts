@@ -10,6 +10,7 @@ import { handover } from './store.js';
 export interface Handover { jid: string, agent: string, place: number, token?: string }
 
 const lifetime = 60; // seconds for the page to load again
+const clockResolution = 20; // ms; browsers round their clocks
 
 const xor = (bytes: Uint8Array, pad: Uint8Array) => bytes.map((byte, n) => byte ^ pad[n]);
 
@@ -30,9 +31,19 @@ function unseal({ cookie, text }: ReturnType<typeof seal>) {
   return pad && new TextDecoder().decode(xor(fromBase64(text), fromBase64(pad)));
 }
 
+/**
+ * A browser can report a reopened tab as a reload too. But a reload begins before the previous page is unloaded, and
+ * reopening begins afterwards. performance.timeOrigin would not serve, because it drifts from Date while a computer sleeps.
+ */
+function isReload(unloaded: number): boolean {
+  const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
+  const began = Date.now() - performance.now();
+  return navigation?.type === 'reload' && began <= unloaded + clockResolution;
+}
+
 /** Call this when the page is unloaded. */
 export function leaveHandover({ jid, agent, place, token }: Handover): void {
-  handover.set({ jid, agent, place, sealed: token && seal(token) });
+  handover.set({ jid, agent, place, left: Date.now(), sealed: token && seal(token) });
 }
 
 /** Deletes what the previous page left, and returns it if this page is its reload. */
@@ -41,7 +52,6 @@ export function takeHandover(): Handover | undefined {
   if (!stored) return undefined;
 
   handover.set(undefined);
-  const { jid, agent, place, sealed } = stored, token = sealed && unseal(sealed);
-  const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
-  return navigation?.type === 'reload' ? { jid, agent, place, token } : undefined;
+  const { jid, agent, place, left, sealed } = stored, token = sealed && unseal(sealed);
+  return isReload(left) ? { jid, agent, place, token } : undefined;
 }
