@@ -200,6 +200,27 @@ func TestInboxRooms(t *testing.T) {
 		m.configure("alice", "enablelogging=0")
 		m.wantInbox("bob", "")
 	})
+	for name, enter := range map[string]func(m *mucRig){
+		"member": func(m *mucRig) { m.affiliate(at("carol"), "member") },
+		"author": func(m *mucRig) {
+			m.join("carol", "")
+			m.post("carol", "0", bodyXML("早"))
+		},
+	} {
+		withRoom(t, "longer name: "+name, "", func(m *mucRig) {
+			m.step("name bob 王伟")
+			m.step("name carol 王伟东")
+			enter(m)
+			m.step("wait 1m")
+			m.bookmark("bob")
+			m.step("wait 1m")
+
+			m.post("alice", "1", bodyXML("@王伟东请看"))
+			m.wantInbox("bob", "room 1/0 @王伟东请看")
+			m.post("alice", "2", bodyXML("@王伟来"))
+			m.wantInbox("bob", "room 2/1 @王伟来")
+		})
+	}
 	withRoom(t, "mentions of former JIDs", "", func(m *mucRig) {
 		m.startRecording(false)
 		rename := func(from, to string) {

@@ -55,6 +55,7 @@ type scan struct {
 	*account
 	owner, with string
 	room        *rooms.Readable
+	roomNames   func() []string
 	unreadSince time.Time
 	isOrphan    func(*message.Message) bool
 
@@ -77,6 +78,7 @@ func (a *account) summarize(ctx context.Context, r fsm.Reader, c conversation) (
 	if c.groupchat {
 		s.owner, s.room = c.with, a.rooms[c.with]
 		in.Owner, in.With, s.unreadSince = c.with, "", a.unreadSince(s.room.JID)
+		s.roomNames = mention.RoomNames(a.control, r, s.room.JID)
 	}
 	size, budget := 0, maxExamined
 	s.isOrphan = func(m *message.Message) bool { return revision.IsOrphan(r, in, m, &budget) }
@@ -191,7 +193,7 @@ func (s *scan) count(ctx context.Context) {
 				u.packet = p
 			}
 		}
-		if u.entry.unread++; s.room != nil && s.member(s.room, u.message.Time).In(mention.Parse(u.packet)) {
+		if u.entry.unread++; s.room != nil && s.member(s.room, u.message.Time).In(mention.Parse(u.packet, s.roomNames)) {
 			u.entry.mentions++
 		}
 	}

@@ -49,8 +49,8 @@ type target struct {
 	activeOnly bool
 }
 
-// Parse reads the mentions of a room's message.
-func Parse(p *stanza.Packet) *Message {
+// Parse reads the mentions of a room's message. Of the names that roomNames returns, the longest wins; it may be nil.
+func Parse(p *stanza.Packet, roomNames func() []string) *Message {
 	m := &Message{room: p.From.Bare()}
 	var references []*stanza.Element
 	for _, ch := range p.Children {
@@ -79,7 +79,7 @@ func Parse(p *stanza.Packet) *Message {
 	}
 
 	m.explicit = len(references) > 0
-	m.text = namematch.NewText(unquoted(unreferenced(bodyOf(p), references)))
+	m.text = namematch.NewText(unquoted(unreferenced(bodyOf(p), references)), roomNames)
 	return m
 }
 

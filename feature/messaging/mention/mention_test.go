@@ -34,10 +34,10 @@ func TestIn(t *testing.T) {
 		"<mention xmlns='urn:xmpp:mentions:0' occupantid='o1'/>":                                                 true,
 		"<body>Ann Lee</body><mention xmlns='urn:xmpp:mentions:0' jid='alee@example.com'><noping/></mention>":    false,
 	} {
-		if got := ann.In(Parse(groupchat(t, inner))); got != want {
+		if got := ann.In(Parse(groupchat(t, inner), nil)); got != want {
 			t.Errorf("%s: %v", inner, got)
 		}
-		if (User{}).In(Parse(groupchat(t, inner))) {
+		if (User{}).In(Parse(groupchat(t, inner), nil)) {
 			t.Errorf("%s mentions the zero user", inner)
 		}
 	}
@@ -54,10 +54,10 @@ func TestEnforce(t *testing.T) {
 		"<body>`@all` x@all.example @allison\n&gt; @all\n```\n@here\n```</body>": {false, false},
 	} {
 		p := groupchat(t, inner)
-		if got := [2]bool{ann.In(Parse(Enforce(p, true))), present.In(Parse(Enforce(p, true)))}; got != want {
+		if got := [2]bool{ann.In(Parse(Enforce(p, true), nil)), present.In(Parse(Enforce(p, true), nil))}; got != want {
 			t.Errorf("%s: %v", inner, got)
 		}
-		if present.In(Parse(Enforce(p, false))) {
+		if present.In(Parse(Enforce(p, false), nil)) {
 			t.Errorf("%s mentions without permission", inner)
 		}
 	}

@@ -163,7 +163,7 @@ func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (
 func (f *Feature) notifyReported(body []byte) []byte {
 	all, _ := decodeReports(body) // takeReports has validated it
 	for _, r := range all {
-		r.time, r.mentions = time.Now(), mention.Parse(r.p)
+		r.time, r.mentions = time.Now(), mention.Parse(r.p, nil)
 		f.reports.add(r)
 		f.notifyOf(r)
 	}

@@ -72,7 +72,11 @@ type roomMessage struct {
 func (f *Feature) describe(m *message.Message, p *stanza.Packet) roomMessage {
 	stored, _ := rooms.Get(f.r.State(), p.From.Bare())
 	return roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
-		GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: mention.Parse(p)}
+		GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: f.mentionsIn(p)}
+}
+
+func (f *Feature) mentionsIn(p *stanza.Packet) *mention.Message {
+	return mention.Parse(p, mention.RoomNames(f.r.State(), f.r.Messages(), p.From))
 }
 
 // alert returns the message, in the form p, as an alert for a user.
@@ -218,7 +222,7 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 		return
 	}
 	room := p.From.Bare()
-	posted := roomMessage{ID: archiveID(p), p: p, time: time.Now(), mentions: mention.Parse(p)}
+	posted := roomMessage{ID: archiveID(p), p: p, time: time.Now(), mentions: f.mentionsIn(p)}
 	m, stored := message.ByID(c.Messages(), room.String(), posted.ID) // not stored: the room is remote, or this node has yet to apply the message
 	if stored && m.From == c.User().String() && !p.Has(stanza.NSBot, "bot") {
 		return

@@ -20,12 +20,12 @@ import (
 	"muster/router/stanza"
 )
 
-// A group chat tells every client who is in it: by its title, and by a notice when a member is added.
+// A group chat shows its members in every client: by its title, and by a notice when a member is added.
 
 const (
 	namesInTitle = 3 // as in the web chat
 
-	// titleLead is how long before its join a client may have read the title. It is told of a change in that time.
+	// titleLead is how long before its join a client may have read the title. A change in that time sends it status 104.
 	titleLead = 30 * time.Second
 
 	askAdded = "rooms.added" // an administrator has added the member whose JID is the body
@@ -67,7 +67,7 @@ func (r *room) memberName(c *router.Ctx, who jid.JID, readers ...jid.JID) string
 	if r.f.isRemote(who) || slices.ContainsFunc(readers, r.f.isRemote) {
 		return who.String()
 	}
-	return cmp.Or(displayName(c.State(), who.String()), jid.Unescape(who.Local))
+	return cmp.Or(state.DisplayName(c.State(), who.String()), jid.Unescape(who.Local))
 }
 
 // groupChatTitle names the other members whom a viewer may see. It is never stored: a name makes the room an ordinary one.

@@ -1,10 +1,7 @@
 package rooms
 
 import (
-	peering "muster/feature/identity/peers/state"
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -40,7 +37,7 @@ func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Build
 			return
 		}
 
-		name := displayName(c.State(), member)
+		name := state.DisplayName(c.State(), member)
 		if name == "" {
 			return
 		}
@@ -52,14 +49,4 @@ func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Build
 			idsLeft--
 		}
 	}
-}
-
-// displayName returns the name of a user of this cluster or a peer; "" if there is none.
-func displayName(r fsm.Reader, who string) string {
-	if u, local := user.Get(r, who); local {
-		return u.DisplayName
-	}
-
-	name, _ := peering.DisplayName(r, who)
-	return name
 }

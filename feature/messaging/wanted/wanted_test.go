@@ -33,7 +33,7 @@ func TestExamples(t *testing.T) {
 			mentioned, wanted := false, Read(stored, Web) != Never
 			if e.Conversation != "chat" {
 				fallback := RoomDefault(strings.Contains(e.Conversation, "members-only"), strings.Contains(e.Conversation, "anonymous"))
-				mentioned = ann.In(mention.Parse(p))
+				mentioned = ann.In(mention.Parse(p, nil))
 				wanted = cmp.Or(Read(stored, Web), fallback).Includes(mentioned)
 			}
 			if mentioned != e.Mentioned || wanted != e.Wanted {

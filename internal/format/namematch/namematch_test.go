@@ -11,10 +11,11 @@ import (
 
 type example struct {
 	Name    string
+	Others  []string // in the room
 	Yes, No []string
 }
 
-func check(t *testing.T, examples []example, matches func(name, input string) bool) {
+func check(t *testing.T, examples []example, matches func(e example, input string) bool) {
 	t.Helper()
 	if len(examples) == 0 {
 		t.Fatal("no examples")
@@ -22,7 +23,7 @@ func check(t *testing.T, examples []example, matches func(name, input string) bo
 
 	for _, e := range examples {
 		for i, input := range slices.Concat(e.Yes, e.No) {
-			if got := matches(e.Name, input); got != (i < len(e.Yes)) {
+			if got := matches(e, input); got != (i < len(e.Yes)) {
 				t.Errorf("%q matches %q: %t", input, e.Name, got)
 			}
 		}
@@ -43,8 +44,10 @@ func TestExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	check(t, examples.Search, finds)
-	check(t, examples.Text, func(name, text string) bool { return NewText(text).Names(name) })
+	check(t, examples.Search, func(e example, term string) bool { return finds(e.Name, term) })
+	check(t, examples.Text, func(e example, text string) bool {
+		return NewText(text, func() []string { return append(e.Others, e.Name) }).Names(e.Name)
+	})
 	for term, want := range examples.Specific {
 		if Specific(term) != want {
 			t.Errorf("%q is specific: %t", term, !want)
@@ -65,11 +68,11 @@ func FuzzNames(f *testing.F) {
 	f.Add("\xff\xffa", "\xff")
 	f.Add("@王伟东", "王伟")
 	f.Fuzz(func(t *testing.T, text, name string) {
-		if strings.TrimSpace(name) != "" && !NewText(text+"("+name+")").Names(name) {
+		if strings.TrimSpace(name) != "" && !NewText(text+"("+name+")", nil).Names(name) {
 			t.Errorf("%q is not found after %q", name, text)
 		}
 
-		NewText(text).Names(name)
+		NewText(text, func() []string { return Words(text) }).Names(name)
 		if !finds(name, name) {
 			t.Errorf("%q does not find itself", name)
 		}

@@ -3,6 +3,7 @@ package namematch
 import (
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -12,22 +13,20 @@ import (
 // chineseNameLength is the number of characters in the longer of the usual Chinese names.
 const chineseNameLength = 3
 
-var (
-	// honorifics follow a Japanese or Korean name without a space.
-	honorifics = strings.Fields("さん さま くん ちゃん 様 殿 氏 先生 部長 課長 社長 님 씨")
-	// afterNames are short words that follow a name more often than they are the end of one.
-	afterNames = strings.Fields("好 早 在 看 呢 吗 嗎 啊 呀 吧 的 总 總 哥 姐 君 你好 您好 老师 老師 经理 經理")
-)
+// honorifics follow a Japanese or Korean name without a space.
+var honorifics = strings.Fields("さん さま くん ちゃん 様 殿 氏 先生 部長 課長 社長 님 씨")
 
 // Text is the text of a message, prepared for many names.
 type Text struct {
 	lower  string
 	folded string // empty if it has no @
+	known  func() []string
 }
 
-// NewText prepares a text.
-func NewText(text string) Text {
-	t := Text{lower: strings.ToLower(text)}
+// NewText prepares a text. Chinese and Japanese do not show where a name ends, so there a name does not count inside a
+// longer one that known returns. known is called only in such a case, and may be nil.
+func NewText(text string, known func() []string) Text {
+	t := Text{lower: strings.ToLower(text), known: known}
 	if strings.ContainsAny(text, "@＠") {
 		t.folded = foldText(text)
 	}
@@ -51,12 +50,12 @@ func (t Text) Names(name string) bool {
 
 // HasWholeName is Names without the short forms.
 func (t Text) HasWholeName(name string) bool {
-	return strings.TrimSpace(name) != "" && HasWord(t.lower, strings.ToLower(name))
+	return strings.TrimSpace(name) != "" && hasWord(t.lower, strings.ToLower(name), t.known)
 }
 
 // Addresses reports whether the text has an @ with a word, such as a username.
 func (t Text) Addresses(word string) bool {
-	return t.folded != "" && word != "" && HasWord(t.folded, "@"+foldText(word))
+	return t.folded != "" && word != "" && hasWord(t.folded, "@"+foldText(word), t.known)
 }
 
 // aliases returns the words after an @ that stand for a name.
@@ -102,8 +101,15 @@ func firstName(name string) string {
 	return name
 }
 
-// HasWord reports whether a text has a non-empty word that is not part of a longer word or name.
-func HasWord(text, word string) bool {
+// HasWord reports whether a text has a non-empty word that is not part of a longer word.
+func HasWord(text, word string) bool { return hasWord(text, word, nil) }
+
+func hasWord(text, word string, known func() []string) bool {
+	if !strings.Contains(text, word) {
+		return false
+	}
+
+	longer := sync.OnceValue(func() []surround { return longerNames(word, known) })
 	for at := 0; ; at++ {
 		i := strings.Index(text[at:], word)
 		if i < 0 {
@@ -112,7 +118,7 @@ func HasWord(text, word string) bool {
 
 		at += i
 		before, after := text[:at], text[at+len(word):]
-		if begins(before, word) && ends(word, after) && !beginsLongerName(before, word, after) {
+		if begins(before, word) && ends(word, after) && !inLongerName(before, after, longer) {
 			return true
 		}
 	}
@@ -160,15 +166,30 @@ func ends(word, after string) bool {
 	return !joins(lastRune(word), firstRune(after))
 }
 
-// beginsLongerName recognizes 王伟 in "@王伟东 …", and in "王伟东, …" as desktop clients complete nicknames.
-func beginsLongerName(before, word, after string) bool {
-	name, marked := strings.CutPrefix(word, "@")
-	rest := leadingHan(after)
-	if rest == "" || leadingHan(name) != name || utf8.RuneCountInString(name+rest) > chineseNameLength {
-		return false
+// surround is what a longer name has before and after a shorter one.
+type surround struct{ before, after string }
+
+func longerNames(word string, known func() []string) (all []surround) {
+	short := strings.TrimPrefix(word, "@")
+	if known == nil || !strings.ContainsFunc(short, isUnspaced) {
+		return nil
 	}
 
-	completed := before == "" && strings.ContainsRune(",:，：", firstRune(after[len(rest):]))
-	addressed := marked || completed || strings.ContainsRune("@＠", lastRune(before))
-	return addressed && !slices.Contains(afterNames, rest) && !slices.Contains(honorifics, rest)
+	for _, name := range known() {
+		joined := strings.Join(Words(strings.ToLower(name)), "")
+		if before, after, ok := strings.Cut(joined, short); ok && joined != short {
+			all = append(all, surround{before, after})
+		}
+	}
+	return all
+}
+
+// inLongerName recognizes 王伟 in "@王伟东请看".
+func inLongerName(before, after string, longer func() []surround) bool {
+	if !isUnspaced(lastRune(before)) && !isUnspaced(firstRune(after)) {
+		return false
+	}
+	return slices.ContainsFunc(longer(), func(s surround) bool {
+		return strings.HasSuffix(before, s.before) && strings.HasPrefix(after, s.after)
+	})
 }

@@ -33,11 +33,12 @@ test('search', () => {
 });
 
 test('the recipient and the sender of a text find the same mentions', () => {
-  for (const { name, yes, no } of examples.text) {
-    assert.deepEqual([...yes, ...no].filter((text) => textNames(text, [name])), yes);
-    assert.deepEqual([...yes, ...no].filter((text) => findMentions(text, members(name)).length), yes.filter((text) => /[@＠]/.test(text)));
+  for (const { name, others = [], yes, no } of examples.text) {
+    const all = [name, ...others];
+    assert.deepEqual([...yes, ...no].filter((text) => textNames(text, [name], '', () => all)), yes);
+    assert.deepEqual([...yes, ...no].filter((text) => findMentions(text, members(...all)).some(({ targets }) => targets.has(name))),
+      yes.filter((text) => /[@＠]/.test(text)));
   }
-  assert.deepEqual([...findMentions('@王伟东请看', members('王伟', '王伟东'))[0].targets], ['王伟东']);
 });
 
 test('the mention picker offers a member until the name is complete', () => {

@@ -1,13 +1,13 @@
 // Mentions in rooms: users as XEP-0372 references, @all and @here as XEP-0513 elements. The rules for receivers match feature/messaging/mention.
 
 import { knownOccupants } from './known-occupants.js';
-import { aliases, fold, foldText, hasWholeName, letter, matchesStarts, standsAlone, textNames } from './name-match.ts';
+import { aliases, fold, foldText, hasWholeName, letter, matchesStarts, standsAlone, textNames, withoutHonorific } from './name-match.ts';
 import { fence } from './styling.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
 /** @typedef {{name: string, accountName?: string, jid?: string, target: string, present: boolean}} Member `target` is the JID that a reference to the member may disclose. */
 /** @typedef {{users: string[], group?: 'all' | 'here', rest?: string}} Mentioned `users` holds JIDs and occupant IDs, and `rest` the body without their names. */
-/** @typedef {{names: string[], localpart: string, ids: string[]}} Identity */
+/** @typedef {{names: string[], localpart: string, ids: string[], roomNames?: import('./name-match.ts').KnownNames}} Identity */
 
 const nsReference = 'urn:xmpp:reference:0', nsMentions = 'urn:xmpp:mentions:0';
 const atSigns = new RegExp(`(?<!${letter}|/)[@＠]`, 'gu');
@@ -39,6 +39,13 @@ export const mentionQuery = (beforeCursor) => {
 /** @type {(member: Member) => string[]} */
 const namesOf = ({ name, accountName }) => (accountName && accountName !== name ? [name, accountName] : [name]);
 
+/** @type {(session: any, room: any) => import('./name-match.ts').KnownNames} */
+export const roomNames = (session, room) => {
+  /** @type {string[] | undefined} */
+  let names;
+  return () => (names ??= room ? roomMembers(session, room).flatMap(namesOf) : []);
+};
+
 /** @type {(members: Member[], query: string) => Member[]} The members whose name matches the query; first names rank highest. */
 export const matchMembers = (members, query) => {
   const wanted = fold(query), wordEnded = /[\s,-]$/.test(wanted);
@@ -67,6 +74,9 @@ export const findMentions = (text, members) => {
     for (const alias of [...namesOf(member).map(foldText).flatMap(aliases), ...usernames.map(foldText)]) {
       if (folded.includes(`@${alias}`)) names.set(alias, (names.get(alias) ?? new Set()).add(target));
     }
+  }
+  for (const [alias, targets] of names) { // an honorific makes no name longer
+    for (const target of names.get(withoutHonorific(alias)) ?? []) targets.add(target);
   }
   for (const group of ['all', 'here']) names.set(group, new Set([group]));
   const found = [];
@@ -155,5 +165,6 @@ export const mentionsUser = (identity, { text = '', mentioned, live, reply }) =>
   if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned)) return true;
 
   const unquoted = (mentioned?.rest ?? text).replace(/^>.*/gm, '');
-  return mentioned?.users.length ? hasWholeName(unquoted, identity.names) : textNames(unquoted, identity.names, identity.localpart);
+  return mentioned?.users.length ? hasWholeName(unquoted, identity.names, identity.roomNames)
+    : textNames(unquoted, identity.names, identity.localpart, identity.roomNames);
 };

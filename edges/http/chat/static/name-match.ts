@@ -9,7 +9,6 @@ const kanaScripts = [/[\p{Script=Katakana}ー]/u, /\p{Script=Hiragana}/u];
 const kanaOffset = 0x60; // from a hiragana to its katakana
 const chineseNameLength = 3;
 const honorifics = 'さん さま くん ちゃん 様 殿 氏 先生 部長 課長 社長 님 씨'.split(' ');
-const afterNames = '好 早 在 看 呢 吗 嗎 啊 呀 吧 的 总 總 哥 姐 君 你好 您好 老师 老師 经理 經理'.split(' ');
 
 /** The pattern of a character that continues any word. */
 export const letter = '(?![\\p{Script=Han}\\p{Script=Hiragana}\\p{Script=Katakana}ー])[\\p{L}\\p{Nd}]';
@@ -70,42 +69,50 @@ export function aliases(name: string): string[] {
   return all;
 }
 
+const finalHonorific = new RegExp(`(${honorifics.join('|')})$`);
+export const withoutHonorific = (alias: string): string => alias.replace(finalHonorific, '');
+
 const joins = (edge: string, neighbor: string) => kanaScripts.find((script) => script.test(neighbor))?.test(edge) ?? isLetter.test(neighbor);
 
-function beginsLongerName(before: string, word: string, after: string): boolean {
-  const name = word.replace(/^@/, ''), rest = leadingHan(after);
-  if (!rest || leadingHan(name) !== name || [...name + rest].length > chineseNameLength) return false;
+/** Returns the names of a room's users. It is called only if a text does not show where a name ends. */
+export type KnownNames = () => string[];
 
-  const completed = !before && /^[,:，：]/.test(after.slice(rest.length));
-  const addressed = name !== word || completed || /[@＠]/.test(last(before));
-  return addressed && !afterNames.includes(rest) && !honorifics.includes(rest);
+function inLongerName(before: string, word: string, after: string, known?: KnownNames): boolean {
+  const short = word.replace(/^@/, '');
+  if (!known || !unspaced.test(short) || !unspaced.test(last(before) + first(after))) return false;
+
+  return known().some((name) => {
+    const joined = wordsOf(name.toLowerCase()).join(''), at = joined.indexOf(short);
+    return at >= 0 && joined !== short && before.endsWith(joined.slice(0, at)) && after.startsWith(joined.slice(at + short.length));
+  });
 }
 
-/** Whether a word between two texts is not part of a longer word or name. */
+/** Whether a word between two texts is not part of a longer word. */
 export function standsAlone(before: string, word: string, after: string): boolean {
   const marked = word.startsWith('@'), inURL = marked && before.endsWith('/');
-  if (inURL || joins(first(word), last(before)) || beginsLongerName(before, word, after)) return false;
+  if (inURL || joins(first(word), last(before))) return false;
 
   const honored = honorifics.some((honorific) => after.startsWith(honorific) || word.endsWith(honorific));
   return honored || !joins(last(word), first(marked ? after.replace(/^[-_.]/, '') : after));
 }
 
-function hasWord(text: string, word: string): boolean {
+function hasWord(text: string, word: string, known?: KnownNames): boolean {
   for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1)) {
-    if (standsAlone(text.slice(0, at), word, text.slice(at + word.length))) return true;
+    const before = text.slice(0, at), after = text.slice(at + word.length);
+    if (standsAlone(before, word, after) && !inLongerName(before, word, after, known)) return true;
   }
   return false;
 }
 
-export const hasWholeName = (text: string, names: string[]): boolean => (
-  names.some((name) => name.trim() && hasWord(text.toLowerCase(), name.toLowerCase())));
+export const hasWholeName = (text: string, names: string[], known?: KnownNames): boolean => (
+  names.some((name) => name.trim() && hasWord(text.toLowerCase(), name.toLowerCase(), known)));
 
 /** Whether a text has one of a user's whole names, or an @ with a short form or the username. */
-export function textNames(text: string, names: string[], username = ''): boolean {
+export function textNames(text: string, names: string[], username = '', known?: KnownNames): boolean {
   const given = names.filter((name) => name.trim());
-  if (hasWholeName(text, given)) return true;
+  if (hasWholeName(text, given, known)) return true;
   if (!/[@＠]/.test(text)) return false;
 
   const folded = foldText(text);
-  return [...given.map(foldText).flatMap(aliases), foldText(username)].some((alias) => alias && hasWord(folded, `@${alias}`));
+  return [...given.map(foldText).flatMap(aliases), foldText(username)].some((alias) => alias && hasWord(folded, `@${alias}`, known));
 }

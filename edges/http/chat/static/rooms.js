@@ -2,7 +2,7 @@
 
 import { groupChatTitle, isGroupChatJID } from './group-chat-title.ts';
 import { bare, invitationIn, local, resource } from './message.js';
-import { mentionsUser, ownIdentity } from './mentions.js';
+import { mentionsUser, ownIdentity, roomNames } from './mentions.js';
 import { readLevel, writeExtensions } from './notification-level.js';
 import { knownOccupants } from './known-occupants.js';
 import { OccupantList, readOccupant } from './occupant-list.js';
@@ -61,7 +61,10 @@ export class Rooms {
     const room = this.all.get(jid);
     return room?.me && m.occupant ? m.occupant === room.me : resource(m.from) === this.nick(jid);
   }
-  mentions(jid, text, m) { return mentionsUser(ownIdentity(this.session, jid, m), { ...m, text }); }
+  mentions(jid, text, m) {
+    const identity = { ...ownIdentity(this.session, jid, m), roomNames: roomNames(this.session, this.at(jid)) };
+    return mentionsUser(identity, { ...m, text });
+  }
 
   /** Takes the bookmarks, as a whole or one that changed. */
   bookmarked(items) {

@@ -111,7 +111,8 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 	s.post(m.Alert, func() {
 		stored, _ := rooms.Get(s.r.State(), room)
 		by, _ := jid.Parse(m.Author) // zero: no wall applies
-		mentions, local := mention.Parse(p), s.r.Resolve(room).Class == router.ServiceJID
+		mentions := mention.Parse(p, mention.RoomNames(s.r.State(), s.r.Messages(), room))
+		local := s.r.Resolve(room).Class == router.ServiceJID
 		for u, b := range s.index.readersOf(room, m.Members) {
 			_, member := m.Members[u]
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
