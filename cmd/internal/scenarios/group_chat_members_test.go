@@ -65,10 +65,21 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 		m.step("login bob/pc")
 		m.has(m.send("bob", "<presence/>"), "invite-again")
 	})
-	withMembers(t, "again after a bounce", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "again an hour after a bounce", log.NewestVersion, func(m *mucRig) {
 		m.wantInvitations("bob", 1)
 		m.send("bob", "<message type='error' id='invite-again-1' to='%s'><error type='wait'/></message>", m.room)
+		m.wantInvitations("bob", 0)
+		m.step("wait 1h")
 		m.wantInvitations("bob", 1)
+	})
+	withMembers(t, "after a change of the members", log.NewestVersion, func(m *mucRig) {
+		m.join("bob", "")
+		m.wantInvitations("bob", 0)
+		m.affiliate(at("bob"), "none")
+		m.affiliate(at("carol"), "member")
+		m.received("carol")
+		m.wantInvitations("carol", 1)
+		m.wantInvitations("bob", 0)
 	})
 	withMembers(t, "without offline messages", log.NewestVersion, func(m *mucRig) {
 		m.step("set offline.enabled false")
@@ -86,6 +97,10 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 		m.step("close bob/pc")
 		m.wantInvitations("alice", 0)
 		m.step("wait 1m")
+		m.lacks(m.received("carol"), "push-")
+
+		m.step("name alice 田中一")
+		m.post("alice", "4", bodyXML("@田中一さん"))
 		m.lacks(m.received("carol"), "push-")
 
 		m.post("alice", "3", bodyXML("@田中さん"))

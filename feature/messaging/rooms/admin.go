@@ -245,6 +245,7 @@ func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliatio
 	if !r.row {
 		r.reconfigured(c)
 	}
+	r.invitees.uninvited = nil
 	defer r.listsChanged(c, p)
 	shown := false
 	for _, o := range slices.Clone(r.occupants) {
@@ -325,6 +326,7 @@ func (r *room) reconfigured(c *router.Ctx) {
 		return
 	}
 	r.dropped = nil
+	r.invitees.uninvited = nil
 	codes := []int{104}
 	if old.Anonymous != r.config.Anonymous {
 		codes = append(codes, map[bool]int{false: 172, true: 173}[r.config.Anonymous])

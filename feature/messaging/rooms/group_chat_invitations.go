@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	memberships "muster/feature/messaging/membership/state"
 	message "muster/feature/messaging/message/state"
@@ -24,6 +25,15 @@ import (
 
 // reminderPrefix begins the ID of a repeated invitation.
 const reminderPrefix = "invite-again-"
+
+// bouncePause is how long a member whose invitation has bounced gets no other.
+const bouncePause = time.Hour
+
+// invitees spares most messages of a group chat any reading.
+type invitees struct {
+	uninvited map[jid.JID]string // occupant IDs of the members who are not awaited; nil: not loaded
+	bounced   map[jid.JID]time.Time
+}
 
 // awaitedWrites holds the changes of state.Room.Awaited that are not stored yet, by occupant ID. Only one write is in
 // flight, because proposals can overtake each other.
@@ -96,14 +106,47 @@ func (r *room) stopAwaiting(c *router.Ctx, who jid.JID) {
 	if !r.servesAllClients(c) {
 		return
 	}
+
+	delete(r.invitees.bounced, who.Bare())
 	if id := r.occupantID(c, who); r.awaited(c)[id] {
+		r.invitees.uninvited = nil
 		r.setAwaited(c, nil, []string{id})
 	}
 }
 
+// loadUninvited also stops awaiting those who have joined or are no longer members.
+func (r *room) loadUninvited(c *router.Ctx) {
+	r.invitees.uninvited = map[jid.JID]string{}
+	outdated := r.awaited(c)
+	for _, who := range r.members(c) {
+		if id := r.occupantID(c, who); outdated[id] && len(r.users[who]) == 0 {
+			delete(outdated, id)
+		} else {
+			r.invitees.uninvited[who] = id
+		}
+	}
+
+	r.setAwaited(c, nil, slices.Sorted(maps.Keys(outdated)))
+}
+
+// dueInvitees returns the absent members who may get an invitation now.
+func (r *room) dueInvitees(c *router.Ctx) (due []jid.JID) {
+	if r.invitees.uninvited == nil && r.servesAllClients(c) {
+		r.loadUninvited(c)
+	}
+
+	for who := range r.invitees.uninvited {
+		if len(r.users[who]) == 0 && time.Since(r.invitees.bounced[who]) >= bouncePause && r.mayRemind(c, who) {
+			due = append(due, who)
+		}
+	}
+	return due
+}
+
 // inviteAbsent follows a stored message.
 func (r *room) inviteAbsent(c *router.Ctx, p *stanza.Packet) {
-	if !r.servesAllClients(c) || !revision.IsOriginal(p) {
+	due := r.dueInvitees(c)
+	if len(due) == 0 || !revision.IsOriginal(p) || !r.servesAllClients(c) {
 		return
 	}
 
@@ -122,25 +165,22 @@ func (r *room) inviteAbsent(c *router.Ctx, p *stanza.Packet) {
 	}
 
 	var invited []string
-	outdated := r.awaited(c)
-	for _, who := range r.members(c) {
-		if len(r.users[who]) > 0 || who == inviter {
+	for _, who := range due {
+		if who == inviter || r.f.apart(author, who) {
 			continue
 		}
 
-		id := r.occupantID(c, who)
-		if !outdated[id] && r.mayRemind(c, author, who) {
-			c.Route(r.reminder(c, inviter, who))
-			r.noteInvitation(id, author)
-			invited = append(invited, id)
-		}
-		delete(outdated, id)
+		id := r.invitees.uninvited[who]
+		c.Route(r.reminder(c, inviter, who))
+		r.noteInvitation(id, author)
+		invited = append(invited, id)
+		delete(r.invitees.uninvited, who)
 	}
-	r.setAwaited(c, invited, slices.Sorted(maps.Keys(outdated)))
+	r.setAwaited(c, invited, nil)
 }
 
 // mayRemind excludes a member who has left by deleting the bookmark. Closing a group chat only turns off its autojoin.
-func (r *room) mayRemind(c *router.Ctx, author, who jid.JID) bool {
+func (r *room) mayRemind(c *router.Ctx, who jid.JID) bool {
 	if account, local := user.Get(c.State(), who.String()); local {
 		_, bookmarked := pubsub.GetItem(c.State(), who, pubsub.BookmarksNode, r.jid.String())
 		left := !bookmarked && memberships.Bookmarked(c.State(), r.jid.String(), who.String())
@@ -150,7 +190,7 @@ func (r *room) mayRemind(c *router.Ctx, author, who jid.JID) bool {
 			return false
 		}
 	}
-	return !r.f.apart(author, who) && !r.f.refuses(who, r.jid) && r.access(c, who).may(toStay)
+	return !r.f.refuses(who, r.jid) && r.access(c, who).may(toStay)
 }
 
 // reminder waits for an offline member, but stays out of the archive. Its reason is all that some clients show of the title.
@@ -162,9 +202,15 @@ func (r *room) reminder(c *router.Ctx, inviter, to jid.JID) *stanza.Packet {
 	return stanza.WithInner(stanza.KindMessage, "", reminderPrefix+rand.Text(), r.jid, to, b.Bytes())
 }
 
-// reminderBounced takes an error for the room. An invitation that was not delivered does not count.
+// reminderBounced takes an error for the room. The first message after bouncePause repeats the invitation.
 func (r *room) reminderBounced(c *router.Ctx, p *stanza.Packet) {
-	if strings.HasPrefix(p.ID, reminderPrefix) {
-		r.stopAwaiting(c, p.From)
+	if !strings.HasPrefix(p.ID, reminderPrefix) || !r.awaited(c)[r.occupantID(c, p.From)] {
+		return
 	}
+
+	r.stopAwaiting(c, p.From)
+	if r.invitees.bounced == nil {
+		r.invitees.bounced = map[jid.JID]time.Time{}
+	}
+	r.invitees.bounced[p.From.Bare()] = time.Now()
 }

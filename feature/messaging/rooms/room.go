@@ -80,6 +80,7 @@ type room struct {
 	auditing    int // compliance records of past events in flight
 	attendance  attendanceQueue
 	awaiting    awaitedWrites
+	invitees    invitees
 	wallIndex   wallIndex
 	lastHistory historyCache
 }

@@ -196,6 +196,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OrderServiceMessages(f)
 	reg.Watch(state.Rooms, f.roomChanged)
 	reg.Watch(state.Affiliations, f.personChanged)
+	reg.OnReload(func() { f.eachOpen(func(_ *router.Ctx, r *room) { r.invitees.uninvited = nil }) })
 	reg.Watch(state.MemberGroups, f.roomGroupsChanged)
 	reg.Watch(groups.Members, f.groupMemberChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
