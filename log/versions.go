@@ -137,4 +137,5 @@ var (
 	AttachedAccounts = gate(8, "Help desk can set an LDAP user's password without detaching the account from its LDAP entry.")
 
 	GroupChatTitles = gate(8, "Group chats have a readable title in all clients, announce added members, and invite members again who are no longer joined.")
+	RetractedFiles  = gate(8, "An uploaded file can no longer be downloaded once its uploader has retracted its message.")
 )

@@ -25,6 +25,7 @@ import (
 // Files opens uploaded files for an export, and finds those that a retention change would delete.
 type Files interface {
 	Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error)
+	HeldUploads(ctx context.Context, q *state.Query) []state.Record
 	Expiring(before, after *state.Guard, fn func(uploaded time.Time) bool)
 }
 

@@ -49,7 +49,7 @@ type NewExport struct {
 	Until       string   `json:"until" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
 	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
-	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to."`
+	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
 	Reason      string   `json:"reason" help:"Reason for the export, shown to the approver."`
 }
 

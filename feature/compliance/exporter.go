@@ -67,8 +67,16 @@ type manifest struct {
 	Last         time.Time         `json:"last_record,omitzero"`
 	Files        int               `json:"files"`
 	MissingFiles map[string]string `json:"missing_files,omitempty"` // public ID → why
+	HeldFiles    []heldFile        `json:"held_files,omitempty"`
 	Warning      string            `json:"warning,omitempty"`
 	Gaps         []GapLine         `json:"gaps,omitempty"`
+}
+
+// heldFile is a deleted upload under a legal hold that no exported record links to.
+type heldFile struct {
+	ID       string    `json:"id"` // public
+	Owner    string    `json:"owner"`
+	Uploaded time.Time `json:"uploaded"`
 }
 
 // write streams the archive. commit gets the checksum of SHA256SUMS before the archive is complete: without it there is no valid ZIP.
@@ -77,7 +85,7 @@ func (e *exporter) write(ctx context.Context, to io.Writer, commit func(checksum
 	m := manifest{Export: x.ID, Format: x.Format, Criteria: criteriaOf(x), Reason: x.Reason, Requester: x.Requester, Requested: x.Time,
 		Approver: x.Decider, Approved: x.Decided, DownloadedBy: e.by, Downloaded: time.Now().UTC().Truncate(time.Second)}
 	b := &bundle{volume: newVolume(out, m.Downloaded)}
-	for _, step := range []func(context.Context, *bundle, *manifest) error{e.writeRecords, e.writeFiles, writeManifest} {
+	for _, step := range []func(context.Context, *bundle, *manifest) error{e.writeRecords, e.linkHeldFiles, e.writeFiles, writeManifest} {
 		if err := step(ctx, b, &m); err != nil {
 			return "", err
 		}
@@ -140,6 +148,20 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 		m.Warning = textGaps.Text()
 	}
 	return format.end()
+}
+
+func (e *exporter) linkHeldFiles(ctx context.Context, _ *bundle, m *manifest) error {
+	if e.files == nil {
+		return nil
+	}
+
+	for _, upload := range e.files.HeldUploads(ctx, &e.query) {
+		if id := upload.Files[0]; !e.linked[id] {
+			e.linked[id] = true
+			m.HeldFiles = append(m.HeldFiles, heldFile{fileid.Public(id), upload.From, upload.Time.UTC()})
+		}
+	}
+	return ctx.Err()
 }
 
 // writeFiles adds the linked files. One that cannot be read is listed as missing, with the reason and a warning.

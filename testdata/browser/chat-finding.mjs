@@ -170,8 +170,8 @@ try {
   await shows(".mine .msg", "Übersicht");
   await act("Übersicht", "retract");
   await click("[data-do=retract-now]");
-  await shows("#sheet", "Its link will keep working");
-  await click("[data-do=retract-only]");
+  await shows("#sheet", "may still be downloadable");
+  await page.keyboard.press("Escape");
   await page.goto(roomLink);
   await click("#sheet [data-do=join]");
   await shows(".found-here", "merger");
@@ -195,13 +195,13 @@ try {
   console.log("ok   chat: saved messages follow the user, and their deletion");
 
   await act("Übersicht", "retract");
-  await click("[data-do=retract-now]");
-  await shows("#sheet", "would lose it: Bob.");
+  await shows("#sheet", "its link stops working");
   await inspect("delete");
   assert.equal(await status(original), 200);
   await click("[data-do=retract-now]");
   await shows(".msg", "You deleted this message");
   await until("the download ends", async () => await status(original) === 404);
+  await page.waitForSelector("#sheet[open]", { hidden: true });
   assert.equal(await status(copy), 200);
   assert.deepEqual(problems, []);
   console.log("ok   chat: the uploader's deletion ends the download, and a forwarded copy stays");

@@ -114,6 +114,7 @@ func Features(release string) []router.Feature {
 	records, history := compliance.New().UseStore(database.Store), archive.New().UseExternal(database)
 	groups.UseArchive(history)
 	uploads := files.New()
+	uploads.UseArchive(history)
 	records.UseFiles(uploads)
 	federated.UseUploads(uploads.URLHosts)
 	notifier, backup := notify.New(), backups.New()

@@ -81,7 +81,6 @@ var deletionPaths = []struct {
 			}
 		}
 	}},
-	{name: "uploaders withdrawing all files", deletes: []string{plainFile}, run: withdrawAllFiles},
 	{name: "the end of a quarantine", files: fileSetup{age: 7 * 24 * time.Hour}, deletes: []string{plainFile}, run: func(w *deletionWorld) {
 		for _, kind := range fileKinds {
 			w.must(files.JudgeEntry(keyOf(kind), files.Refused, "a virus"))

@@ -8,6 +8,7 @@ import (
 	"muster/feature/filetransfer/files/state"
 	"muster/feature/records/capture"
 	compliance "muster/feature/records/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/storage/blob"
@@ -32,8 +33,12 @@ func (f *Feature) recordUpload(ctx context.Context, file state.File, ip string) 
 	if !f.covered(file.Owner) {
 		return nil
 	}
-	return capture.Write(ctx, f.r, compliance.EventEntry(f.r.State(), compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
-		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}, []byte("upload "+file.ID)))
+	return capture.Write(ctx, f.r, compliance.EventEntry(f.r.State(), uploadRecord(file, ip), []byte("upload "+file.ID)))
+}
+
+func uploadRecord(file state.File, ip string) compliance.Record {
+	return compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
+		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}
 }
 
 // recordDownloads records the downloads among the events. It can be repeated.
@@ -51,6 +56,28 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 		return nil
 	}
 	return capture.Write(ctx, f.r, entries...)
+}
+
+// HeldUploads returns the uploads that match a query, are under a legal hold and no longer download. A hold covers a
+// file by its owner, so no stored record need link to it.
+func (f *Feature) HeldUploads(ctx context.Context, q *compliance.Query) (all []compliance.Record) {
+	held := compliance.Held(f.r.State())
+	if len(held) == 0 {
+		return nil
+	}
+
+	f.eachFile(ctx, "", func(file state.File) {
+		if served(file) || !held.Covers(file.Owner) {
+			return
+		}
+
+		upload := uploadRecord(file, "")
+		upload.From, upload.Time = user.OriginalJID(file.Owner), file.Time
+		if q.Matches(&upload) {
+			all = append(all, upload)
+		}
+	})
+	return all
 }
 
 // Evidence opens a file for a compliance export, also a withdrawn one or that of a peer cluster. Faults: those of Find.

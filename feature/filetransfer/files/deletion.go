@@ -110,12 +110,9 @@ func (d *deletion) commit(ctx context.Context) error {
 func (f *Feature) expire(ctx context.Context, peers *claims) error {
 	old, copying := f.newDeletion(), f.r.Live().String(state.CopyTo) != ""
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		uncopied := copying && state.WaitsForCopy(f.r.State(), file.ID)
-		switch {
-		case file.Orphan && uncopied && file.Verdict != state.Refused: // an uploader must not prevent the SFTP copy
-		case file.Orphan:
+		if file.Orphan {
 			old.add(file, compliance.Removal)
-		case !uncopied:
+		} else if !copying || !state.WaitsForCopy(f.r.State(), file.ID) {
 			old.add(file, compliance.Age)
 		}
 		return ctx.Err() == nil

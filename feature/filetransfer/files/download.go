@@ -37,10 +37,15 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 	if !ok && f.ours(id) {
 		file, ok = f.awaitRow(ctx, id)
 	}
-	if !ok || file.Orphan || user.IsAlias(file.Owner) {
+	if !ok || !served(file) {
 		return nil, errNoFile(id)
 	}
 	return f.open(ctx, file, tryAnyway)
+}
+
+// served reports whether a file exists for users, and not only for compliance exports.
+func served(file state.File) bool {
+	return !file.Orphan && !file.Retracted && !user.IsAlias(file.Owner)
 }
 
 func (f *Feature) open(ctx context.Context, file state.File, during outage) (*blob.Content, error) {

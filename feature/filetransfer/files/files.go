@@ -84,6 +84,7 @@ type Feature struct {
 	peers   *http.Client
 	checker *http.Client
 
+	archive Archive
 	mesh    Mesh
 	lookups chan struct{} // one for each search on peer clusters
 
@@ -98,7 +99,6 @@ type Feature struct {
 	locks          nameLocks
 	drains         drains
 	scrubber       scrubber
-	withdrawals    withdrawals
 	missing        idSet                  // files of which this node should have an intact replica and has none
 	absentObjects  idSet                  // files that this node did not find in the bucket
 	damagedObjects idSet                  // files in the bucket that failed their checksum here
@@ -163,7 +163,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(scope, stanza.NSUpload, "request", f.request)
 	reg.Advertise(scope, stanza.NSUpload)
 	reg.DiscoForm(scope, f.limits)
-	reg.HandleIQ(router.Account, nsFiles, "withdraw", f.withdrawUpload) // also while files.enabled is off
 	reg.Watch(state.Files, f.changed)
 	reg.Watch(cluster.NodeTable, func(fsm.Change) { f.nodesChanged() })
 	reg.OnReload(f.nodesChanged)
@@ -174,6 +173,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(scrubQuery, f.answerScrub)
 	reg.OnCallNode(whoseQuery, f.answerWho)
 	f.scheduleExpiry(reg)
+	f.scheduleRetractions(reg)
 	f.scheduleReplicas(reg)
 	reg.Schedule(router.Job{Name: "files-bucket", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.bucket.poked, Begin: f.bucket.beginSweeping, Step: f.sweep, OwnAlarm: true})
 	reg.Schedule(router.Job{Name: "files-copies", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.outside.poked, Begin: f.outside.beginCopying, Step: f.copyOut,

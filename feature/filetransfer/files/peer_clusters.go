@@ -65,6 +65,7 @@ func (f *Feature) UseMesh(m Mesh) {
 	m.Handle(statEvidenceMethod, evidence.stat)
 	m.Handle(readEvidenceMethod, evidence.read)
 	m.Handle(claimsMethod, f.answerClaims)
+	m.Handle(retractMethod, f.answerRetract)
 	m.BeforeRemove(f.refuseRemoval)
 }
 
@@ -74,6 +75,14 @@ func errNoFile(id string) error {
 
 // findOnPeers opens a file that this cluster did not issue, with a pair of methods.
 func (f *Feature) findOnPeers(ctx context.Context, id, stat, read string) (*blob.Content, error) {
+	r, err := f.locateOnPeers(ctx, id, stat, read)
+	if err != nil {
+		return nil, err
+	}
+	return &blob.Content{Name: blob.CleanName(r.file.Name), Type: blob.CleanType(r.file.Type), Digest: r.file.Digest, Time: r.file.Time, ReadSeekCloser: r}, nil
+}
+
+func (f *Feature) locateOnPeers(ctx context.Context, id, stat, read string) (*meshReader, error) {
 	if b, err := letters.DecodeString(id); f.mesh == nil || err != nil || len(b) != randomID+markID {
 		return nil, errNoFile(id)
 	}
@@ -93,7 +102,7 @@ func (f *Feature) findOnPeers(ctx context.Context, id, stat, read string) (*blob
 	}
 	switch {
 	case r.peer != "":
-		return &blob.Content{Name: blob.CleanName(r.file.Name), Type: blob.CleanType(r.file.Type), Digest: r.file.Digest, Time: r.file.Time, ReadSeekCloser: r}, nil
+		return r, nil
 	case complete:
 		return nil, errNoFile(id)
 	}

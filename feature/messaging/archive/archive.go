@@ -207,11 +207,11 @@ func (f *Feature) read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.C
 // view runs work on one view of the message log, outside the actor: the disk may be slow.
 func (f *Feature) view(c *router.Ctx, work func(ctx context.Context, r fsm.Reader) error, done func(c *router.Ctx, err error)) {
 	messages, owner := c.Messages(), c.User().String()
-	c.Async(func(ctx context.Context) error { return f.readView(ctx, messages, owner, work) }, done)
+	c.Async(func(ctx context.Context) error { return f.ReadView(ctx, messages, owner, work) }, done)
 }
 
-// readView runs work on one view of the message log, which continues in the external archive.
-func (f *Feature) readView(ctx context.Context, messages fsm.Reader, owner string, work func(ctx context.Context, r fsm.Reader) error) (err error) {
+// ReadView runs work on one view of the message log, which continues in the external archive.
+func (f *Feature) ReadView(ctx context.Context, messages fsm.Reader, owner string, work func(ctx context.Context, r fsm.Reader) error) (err error) {
 	r, release, err := fsm.Consistent(messages)
 	if err != nil {
 		return err

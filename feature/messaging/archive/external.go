@@ -25,7 +25,7 @@ func (f *Feature) UseExternal(x External) *Feature {
 
 // IsEmpty reports whether an archive has no message, neither in the message log nor in the external archive.
 func (f *Feature) IsEmpty(ctx context.Context, messages fsm.Reader, owner jid.JID) (empty bool, err error) {
-	err = f.readView(ctx, messages, owner.String(), func(ctx context.Context, r fsm.Reader) error {
+	err = f.ReadView(ctx, messages, owner.String(), func(ctx context.Context, r fsm.Reader) error {
 		_, _, has := message.Ends(r, owner.String())
 		empty = !has
 		return ctx.Err()

@@ -1,7 +1,7 @@
 // Package revision applies amendments to stored messages as clients read them: retractions (XEP-0424), moderation
 // (XEP-0425) and corrections (XEP-0308). The message log is immutable, so compliance searches and legal holds keep every version.
 //
-// Callers: MAM, room history, the offline queue and the conversation list.
+// Callers: MAM, room history, the offline queue, the conversation list and uploaded files.
 //
 // Invariants: only a message's author or its room can amend it; a message keeps its IDs and its position; no version
 // of a message is returned with text that was retracted or replaced, unless that text is encrypted and only replaced.

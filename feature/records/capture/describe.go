@@ -62,7 +62,7 @@ func hasText(e *stanza.Element) bool {
 
 // Describe returns the record of a message as far as the stanza tells, without the stanza itself.
 func Describe(p *stanza.Packet) state.Record {
-	r := state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String(), Files: linkedFiles(p.Inner)}
+	r := state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String(), Files: LinkedFiles(p.Inner)}
 	if p.MessageType() == stanza.TypeGroupchat {
 		r.Type, r.Room = state.Groupchat, roomOf(p).String()
 	} else if p.Has(stanza.NSMUCUser, "x") {
@@ -103,8 +103,8 @@ func isReceipt(p *stanza.Packet) bool {
 	})
 }
 
-// linkedFiles returns the keys of the uploaded files whose URLs are in a payload.
-func linkedFiles(inner []byte) (keys []string) {
+// LinkedFiles returns the keys of the uploaded files whose URLs are in a payload.
+func LinkedFiles(inner []byte) (keys []string) {
 	for found := true; found && len(keys) < maxFiles; {
 		if _, inner, found = bytes.Cut(inner, []byte(filePath)); len(inner) < fileid.KeyLength {
 			break

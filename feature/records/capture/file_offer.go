@@ -42,7 +42,7 @@ func hasReasonText(p *stanza.Packet) bool {
 }
 
 func offerRecord(p *stanza.Packet) state.Record {
-	return state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String(), Files: linkedFiles(p.Inner)}
+	return state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String(), Files: LinkedFiles(p.Inner)}
 }
 
 // Offer returns the entry that records the offer of a peer-to-peer file transfer, or the text of a Jingle reason; nil: none.

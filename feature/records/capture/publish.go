@@ -20,5 +20,5 @@ func (rec *Recorder) Publication(c *router.Ctx, iq *stanza.Packet, holder jid.JI
 	if which := rec.r.Live().String(publishedItems); which == "none" || which == "service" && !holder.IsDomain() || !state.Extended(c.State()) {
 		return nil
 	}
-	return inputEntry(c, state.Record{Type: state.Publish, From: iq.From.String(), To: holder.String(), Files: linkedFiles(iq.Inner)}, iq)
+	return inputEntry(c, state.Record{Type: state.Publish, From: iq.From.String(), To: holder.String(), Files: LinkedFiles(iq.Inner)}, iq)
 }

@@ -9,6 +9,7 @@ import { compositionOf } from '../static/composition.ts';
 import { forward } from '../static/forwarding.ts';
 import { readLink, resolve } from '../static/message-references.ts';
 import { RoomAccounts } from '../static/room-accounts.ts';
+import { currentSession } from '../static/views/session.ts';
 import { openDialog } from '../static/views/dialog.tsx';
 import { RetractionDialog } from '../static/views/retraction.tsx';
 import { child, ns, parse, textOf } from '../static/xml.js';
@@ -113,21 +114,19 @@ test('a malformed link refers to nothing', async () => {
   }
 });
 
-for (const [name, fail, text] of [
-  ['the file belongs to another server', () => { s.stream.get = refuse('item-not-found'); }, /link will keep working/],
-  ['an archive does not answer', () => { s.archive.page = refuse('timeout'); }, /Not all conversations/],
-  ['the file cannot be withdrawn', () => { s.stream.set = refuse('timeout'); }, /may still be downloadable/],
-]) {
-  test(`a file's message is not retracted if ${name}`, async () => {
-    const m = archived('Me', `<x xmlns='${ns.oob}'><url>https://files.example.org/files/key/a.txt</url></x>`);
-    s.stream.get = async () => parse('<iq><withdraw uploaded="2026-01-01T00:00:00Z"/></iq>');
-    fail();
+test('deleting the message of another server\'s file says that it may still download', async (t) => {
+  const m = archived('Me', `<x xmlns='${ns.oob}'><url>https://files.example.org/files/key/a.txt</url></x>`);
+  t.mock.method(currentSession, 'peek', () => s);
 
-    openDialog(h(RetractionDialog, { s, talk: s.talks.get(desk, true), m }));
-    document.querySelector('[data-do=retract-now]').click();
-    await rendered();
+  openDialog(h(RetractionDialog, { s, talk: s.talks.get(desk, true), m }));
+  document.querySelector('[data-do=retract-now]').click();
+  await rendered();
 
-    assert.match(document.querySelector('#sheet [role=alert]').textContent, text);
-    assert.deepEqual(s.talks.waiting, []);
-  });
-}
+  assert.ok(child(lastSent(), 'retract'));
+  assert.match(document.querySelector('#sheet').textContent, /may still be downloadable/);
+});
+
+test('without a reference, the longest name in the room is mentioned', () => {
+  Object.assign(s.rooms.at(desk), { nick: '王伟', people: new Map([['王伟东', { nick: '王伟东' }]]) });
+  assert.deepEqual(['@王伟来', '@王伟东请看'].map((text) => archived('Ben', `<body>${text}</body>`).mentions), [true, false]);
+});

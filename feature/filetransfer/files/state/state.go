@@ -93,6 +93,10 @@ type File struct {
 	Verdict Verdict
 	Reason  string // of a refusal
 	Orphan  bool   // it has expired or was deleted: it is not served, and stays only while a record or a legal hold requires it
+
+	// Retracted ends the download and nothing else. The file stays in its owner's quota until it expires, so that
+	// the quota bounds what is retained and does not show whether a legal hold applies.
+	Retracted bool
 }
 
 // Verdict is what the check of files says of one.
@@ -120,6 +124,11 @@ func WithdrawEntry(ids ...string) *log.Entry {
 	return log.New(log.FileRemove, &filespb.Remove{Withdrawn: ids})
 }
 
+// RetractEntry sets File.Retracted. It requires log.RetractedFiles.
+func RetractEntry(id string) *log.Entry {
+	return log.New(log.FileRemove, &filespb.Remove{Retracted: []string{id}})
+}
+
 // HoldEntry says which nodes shall have files, at most MaxFiles. Those that are gone are passed over.
 func HoldEntry(changed ...File) *log.Entry {
 	body := &filespb.Hold{}
@@ -140,7 +149,7 @@ func Get(r fsm.Reader, id string) (File, bool) {
 
 func fileOf(id string, row *filespb.Row) File {
 	return File{ID: id, Owner: row.Owner, Name: row.Name, Type: row.Type, Size: row.Size, Digest: row.Digest, Copy: row.Copy, Holders: row.Holders, Object: row.Object, Time: time.Unix(0, row.Time),
-		Verdict: row.Verdict, Reason: row.Reason, Orphan: row.Orphan}
+		Verdict: row.Verdict, Reason: row.Reason, Orphan: row.Orphan, Retracted: row.Retracted}
 }
 
 // Each calls fn for all files in order of id, from one on, until it returns false.
@@ -273,6 +282,11 @@ func remove(tx *fsm.Tx, body *filespb.Remove) error {
 			withdraw(tx, id)
 		}
 	}
+	if tx.Version() >= log.RetractedFiles {
+		for _, id := range body.Retracted[:min(len(body.Retracted), MaxFiles)] {
+			retract(tx, id)
+		}
+	}
 	held := compliance.Held(tx)
 	for _, id := range body.Ids {
 		f, _ := Get(tx, id)
@@ -323,4 +337,12 @@ func withdraw(tx *fsm.Tx, id string) {
 	tx.Save(files, []byte(id), &row)
 	tx.Delete(owned, fsm.Key(row.Owner, id))
 	countFor(tx, -1, -row.Size, row.Owner)
+}
+
+func retract(tx *fsm.Tx, id string) {
+	var row filespb.Row
+	if id != "" && fsm.Load(tx, files, []byte(id), &row) {
+		row.Retracted = true
+		tx.Save(files, []byte(id), &row)
+	}
 }

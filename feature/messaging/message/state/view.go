@@ -217,7 +217,12 @@ func FirstSince(r fsm.Reader, t time.Time) uint64 {
 
 // EachSince calls fn for the messages from a time on, in order, until it returns false. It leaves out imported ones.
 func EachSince(r fsm.Reader, t time.Time, fn func(*Message) bool) {
-	r.Scan(Messages, nil, numberKey(FirstSince(r, t)), func(k, v []byte) bool {
+	EachFrom(r, FirstSince(r, t), fn)
+}
+
+// EachFrom calls fn for the messages from a number on, until it returns false.
+func EachFrom(r fsm.Reader, number uint64, fn func(*Message) bool) {
+	r.Scan(Messages, nil, numberKey(number), func(k, v []byte) bool {
 		var row messagepb.MessageRow
 		fsm.Decode(Messages, v, &row)
 		return fn(new(message(numberOf(k), &row)))

@@ -192,6 +192,7 @@ type Remove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	Withdrawn     []string               `protobuf:"bytes,2,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // these become orphans; from cluster version 6
+	Retracted     []string               `protobuf:"bytes,3,rep,name=retracted,proto3" json:"retracted,omitempty"` // these get Row.retracted; from cluster version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -236,6 +237,13 @@ func (x *Remove) GetIds() []string {
 func (x *Remove) GetWithdrawn() []string {
 	if x != nil {
 		return x.Withdrawn
+	}
+	return nil
+}
+
+func (x *Remove) GetRetracted() []string {
+	if x != nil {
+		return x.Retracted
 	}
 	return nil
 }
@@ -295,9 +303,10 @@ type Row struct {
 	Holders       []uint32               `protobuf:"varint,7,rep,packed,name=holders,proto3" json:"holders,omitempty"`
 	Time          int64                  `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
 	Verdict       Verdict                `protobuf:"varint,9,opt,name=verdict,proto3,enum=muster.feature.files.Verdict" json:"verdict,omitempty"`
-	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`  // of a refusal
-	Object        string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"`  // in the bucket
-	Orphan        bool                   `protobuf:"varint,12,opt,name=orphan,proto3" json:"orphan,omitempty"` // its owner was deleted while there were legal holds
+	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`        // of a refusal
+	Object        string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"`        // in the bucket
+	Orphan        bool                   `protobuf:"varint,12,opt,name=orphan,proto3" json:"orphan,omitempty"`       // its owner was deleted while there were legal holds
+	Retracted     bool                   `protobuf:"varint,13,opt,name=retracted,proto3" json:"retracted,omitempty"` // its owner has retracted its message
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +421,13 @@ func (x *Row) GetObject() string {
 func (x *Row) GetOrphan() bool {
 	if x != nil {
 		return x.Orphan
+	}
+	return false
+}
+
+func (x *Row) GetRetracted() bool {
+	if x != nil {
+		return x.Retracted
 	}
 	return false
 }
@@ -845,15 +861,16 @@ const file_feature_filetransfer_files_state_filespb_files_proto_rawDesc = "" +
 	"\aholders\x18\b \x03(\rR\aholders\x12\x18\n" +
 	"\achecked\x18\t \x01(\bR\achecked\x12\x16\n" +
 	"\x06object\x18\n" +
-	" \x01(\tR\x06object\"8\n" +
+	" \x01(\tR\x06object\"V\n" +
 	"\x06Remove\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x1c\n" +
-	"\twithdrawn\x18\x02 \x03(\tR\twithdrawn\"o\n" +
+	"\twithdrawn\x18\x02 \x03(\tR\twithdrawn\x12\x1c\n" +
+	"\tretracted\x18\x03 \x03(\tR\tretracted\"o\n" +
 	"\x04Hold\x125\n" +
 	"\x05files\x18\x01 \x03(\v2\x1f.muster.feature.files.Hold.FileR\x05files\x1a0\n" +
 	"\x04File\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\aholders\x18\x02 \x03(\rR\aholders\"\xb2\x02\n" +
+	"\aholders\x18\x02 \x03(\rR\aholders\"\xd0\x02\n" +
 	"\x03Row\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -867,7 +884,8 @@ const file_feature_filetransfer_files_state_filespb_files_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12\x16\n" +
 	"\x06object\x18\v \x01(\tR\x06object\x12\x16\n" +
-	"\x06orphan\x18\f \x01(\bR\x06orphan\"\x1a\n" +
+	"\x06orphan\x18\f \x01(\bR\x06orphan\x12\x1c\n" +
+	"\tretracted\x18\r \x01(\bR\tretracted\"\x1a\n" +
 	"\x06Copied\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"h\n" +
 	"\x05Judge\x12\x0e\n" +

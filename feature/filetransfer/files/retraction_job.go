@@ -1,0 +1,103 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/revision"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/log"
+	"muster/router"
+	"muster/router/jobs"
+)
+
+const (
+	// retractionReach is how far before the newest message the job begins on a node, and how long it retries.
+	retractionReach = 24 * time.Hour
+	retractionRetry = 5 * time.Second
+	retractionScan  = 10_000 // messages in one step
+)
+
+// retractionJob follows the message log, so it sees only accepted retractions, and those from before a crash.
+// Handling one twice does no harm.
+type retractionJob struct {
+	f      *Feature
+	next   uint64             // message number
+	failed []failedRetraction // retried in turn, so that none holds up the others
+}
+
+type failedRetraction struct {
+	message *message.Message
+	err     error
+}
+
+func (f *Feature) scheduleRetractions(reg *router.Registry) {
+	job, wake := &retractionJob{f: f}, jobs.NewSignal()
+	reg.Watch(message.Messages, func(c fsm.Change) {
+		if revision.MayAmend(c.After) {
+			wake.Send()
+		}
+	})
+
+	reg.Schedule(router.Job{
+		Name:     "files/retractions",
+		Every:    tendEvery,
+		MaxRetry: retractionRetry,
+		Wake:     wake,
+		Begin:    job.begin,
+		Step:     job.step,
+		Event:    "files_retraction_failed",
+	})
+}
+
+func (j *retractionJob) begin() func() {
+	j.next, j.failed = 0, nil
+	return nil
+}
+
+func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
+	if j.f.r.Messages() == nil || !cluster.AtLeast(j.f.r.State(), log.RetractedFiles) {
+		return false, nil
+	}
+
+	due, more := j.scan(j.f.r.Messages())
+	if !more && len(j.failed) > 0 {
+		due = append(due, j.failed[0].message)
+		j.failed = j.failed[1:]
+	}
+
+	for _, m := range due {
+		switch err := j.f.applyRetraction(ctx, m); {
+		case err == nil:
+		case time.Since(m.Time) < retractionReach:
+			j.failed = append(j.failed, failedRetraction{m, err})
+		default:
+			j.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
+		}
+	}
+
+	if more || len(j.failed) == 0 {
+		return more, nil
+	}
+	return false, j.failed[0].err
+}
+
+// scan returns the next messages that may be retractions.
+func (j *retractionJob) scan(r fsm.Reader) (found []*message.Message, more bool) {
+	if newest, ok := message.Newest(r); ok && j.next == 0 {
+		j.next = message.FirstSince(r, newest.Time.Add(-retractionReach))
+	}
+
+	left := retractionScan
+	message.EachFrom(r, j.next, func(m *message.Message) bool {
+		if revision.MayAmend(m.XML) {
+			found = append(found, m)
+		}
+		j.next = m.Number + 1
+		left--
+		return left > 0
+	})
+	return found, left == 0
+}
