@@ -15,6 +15,8 @@ func featureFamilies() []family {
 			{"publish", 1, 0, takes(aUser), (*world).publish},
 			{"share", 1, preparing, takes(aUser, aUser), (*world).share},
 			{"call", 1, 0, takes(aUser, aUser), (*world).call},
+			{"group-chat", 1, 0, takes(aUser, aUser), (*world).groupChat},
+			{"retract-file", 1, 0, takes(aUser), (*world).retractFile},
 			{"report-spam", 1, 0, nil, (*world).reportSpam},
 		}},
 		{"grants", []verb{

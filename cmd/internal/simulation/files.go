@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	"muster/cmd/internal/simulation/datacenter"
 )
@@ -67,6 +68,27 @@ func (w *world) upload(args []string) bool {
 		w.change(func() error { return nil }, func(facts) {}) // gives it a version
 	}
 	return true
+}
+
+// retractFile has a user upload a file, attach it to a note and retract that (XEP-0424), which ends its download.
+func (w *world) retractFile(args []string) bool {
+	before := len(w.uploads)
+	w.upload([]string{args[0], "phone"})
+	d := w.online(args[0], "phone")
+	if d == nil || len(w.uploads) == before {
+		return false
+	}
+
+	u, id := w.uploads[before], w.unique("attachment")
+	u.optional = true
+
+	const note = "<message type='chat' id='%s'><body>file</body>%s</message>"
+	d.send(fmt.Sprintf(note, id, "<x xmlns='jabber:x:oob'><url>"+u.url+"</url></x>"), nil)
+	d.send(fmt.Sprintf(note, id+"-retraction", "<retract xmlns='urn:xmpp:message-retract:1' id='"+id+"'/>"), nil)
+	time.Sleep(time.Second)
+
+	response, _, _ := w.request(u.cluster, http.MethodGet, u.url, "", nil)
+	return response != nil && response.StatusCode == http.StatusNotFound
 }
 
 // checkFiles checks that a file can be downloaded until its owner is deleted.
