@@ -125,6 +125,8 @@ func TestExportKeepsTextAsText(t *testing.T) {
 // faultyFiles has a file for each way in which reading can fail.
 type faultyFiles struct{ Files }
 
+func (faultyFiles) HeldUploads(context.Context, *state.Query) []state.Record { return nil }
+
 func (faultyFiles) Evidence(_ context.Context, id string) (string, io.ReadCloser, error) {
 	lost := fault.New(fault.Unavailable, "file.get", id, "no intact replica")
 	content, ok := map[string]io.Reader{"whole": strings.NewReader("content"), "damaged": iotest.ErrReader(lost),
