@@ -41,7 +41,7 @@ func (g *grant) revokedBy(before, after facts) bool {
 	return lost(nameFact) || lost(passwordFact) || before.enabled(g.account) && !after.enabled(g.account) || g.kind == "console" && lost(roleFact)
 }
 
-// checkGrants presents the revoked credentials. A recovery or a restore may undo the revocations before it (backup.md).
+// checkGrants presents the revoked credentials. A recovery or a restore may undo the revocations before it (restore.md).
 func (w *world) checkGrants(report reporter) {
 	for _, g := range w.grants {
 		for i := max(g.version, w.main.history) + 1; i < len(w.versions); i++ {
