@@ -20,6 +20,7 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/systemd"
+	"muster/docs"
 	"muster/internal/fault"
 	"muster/internal/process/logging"
 	"muster/internal/security/fips"
@@ -90,7 +91,7 @@ func run(file string, drainTimeout time.Duration, stderr io.Writer, manager *sys
 	}
 
 	manager.Status("Opening the data directory")
-	n, err := node.Open(node.Options{Config: conf, ConfigFile: file, Waiting: manager.Status,
+	n, err := node.Open(node.Options{Config: conf, ConfigFile: file, Waiting: manager.Status, Manual: docs.Manual,
 		Release: fips.Release(version), Features: modules.Features(version), Edges: modules.Edges(), Logger: logger, Levels: levels, Recent: recent})
 	if err != nil {
 		return err

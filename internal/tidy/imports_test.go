@@ -59,6 +59,11 @@ func TestImports(t *testing.T) {
 func refused(f *File, imp string) string {
 	from, to := top(f.Dir), top(imp)
 	switch {
+	case imp == "docs":
+		if f.Dir == "cmd/musterd" {
+			return ""
+		}
+		return "only musterd imports the manual, so that an edited page recompiles nothing else"
 	case within(f.Dir, assembly) || f.Test && (from != "fsm" && from != "log" || to == "store"):
 		return "" // tests may assemble what they need
 	case to == "internal" && !within(imp, assembly):
@@ -115,6 +120,7 @@ func TestSubjectsAreOrdered(t *testing.T) {
 		dir, imp string
 		allowed  bool
 	}{
+		{"cmd/internal/node", "docs", false},
 		{"feature/messaging/rooms", "feature/identity/groups", true},
 		{"feature/identity/groups", "feature/messaging/rooms/state", false},
 		{"feature/messaging/rooms/state", "feature/identity/groups/state", true},

@@ -36,7 +36,7 @@ try {
       const answer = await page.goto(url);
       if (answer.status() !== 200) problems.push(`${pathname}: ${answer.status()}`);
       await inspect(pathname);
-      waiting.push(...(await page.$$eval("a[href^='/console/']", (all) => all.map((a) => a.href))));
+      waiting.push(...(await page.$$eval("a[href^='/console/']:not([href^='/console/manual'])", (all) => all.map((a) => a.href))));
     }
     assert(seen.size > 25, `only ${seen.size} pages were found`);
     console.log(`     ${seen.size} pages`);

@@ -132,6 +132,7 @@ if [ "${SSO:-}" = only ]; then
 	node "$HERE/sso.mjs"
 	exit
 fi
+node "$HERE/manual.mjs"
 node "$HERE/newcomer.mjs"
 node "$HERE/chat-login.mjs"
 node "$HERE/administration.mjs"

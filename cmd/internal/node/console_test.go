@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"mime/multipart"
 	nethttp "net/http"
@@ -49,6 +50,7 @@ type desk struct {
 	key   string
 	mux   *nethttp.ServeMux
 
+	manual   fs.FS
 	figures  []adminapi.Figures
 	patterns []string // of the routes with a method
 
@@ -82,7 +84,7 @@ var everyRole = []operation.Role{operation.Administrator, operation.HelpDesk, op
 
 // open makes the console anew, as another node would have it.
 func (d *desk) open() {
-	c := console.New(console.Options{Node: "node1", Key: []byte(d.key), State: d.world.Rig.M, People: d, Executor: d.executor(), Reports: d.shelf(), Backups: &d.kept,
+	c := console.New(console.Options{Node: "node1", Key: []byte(d.key), State: d.world.Rig.M, People: d, Executor: d.executor(), Reports: d.shelf(), Backups: &d.kept, Manual: d.manual,
 		Figures: func(context.Context) []adminapi.Figures { return d.figures }, Logger: slog.New(slog.DiscardHandler)})
 	d.mux = nethttp.NewServeMux()
 	d.patterns = nil
@@ -278,7 +280,7 @@ var open = []string{"GET /{$}", "GET static/{file}", "GET login", "POST login"}
 // everybody are the routes that each role may use; the others are for administrators alone, or for those of ofRole too.
 var (
 	everybody = []string{"GET {$}", "POST logout", "POST language", "GET totp", "POST totp", "POST totp/remove", "GET nodes", "GET nodes/{node}", "GET groups", "GET alarms", "GET checks", "GET reports", "POST reports", "GET reports/{name}", "GET reports/compare", "GET reports/saved/{id}", "GET settings",
-		"GET checklist", "GET recommendations", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
+		"GET manual", "GET manual/{file...}", "GET checklist", "GET recommendations", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
 		operation.HelpDesk: {"GET users", "GET deleted-users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks",

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io/fs"
 	"log/slog"
 	"net"
 	"time"
@@ -27,6 +28,7 @@ type Options struct {
 	Release  string           // software release, shown to operators and clients
 	Features []router.Feature // in order of registration
 	Edges    []edges.Edge     // besides that of XMPP clients
+	Manual   fs.FS            // served by the console; nil: none
 	Logger   *slog.Logger     // nil: slog.Default
 	Levels   *logging.Levels  // of Logger's handler, which the setting log.level changes; nil: they stay as they are
 

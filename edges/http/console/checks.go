@@ -26,6 +26,7 @@ type finding struct {
 	health.Result
 	Level     level
 	URL, Link string
+	Alarm     string // its name, if the finding is an alarm
 }
 
 // checkGroup lists the titles of a group's passed checks.
@@ -98,6 +99,7 @@ func (q *request) findingOf(r health.Result) finding {
 	}
 	if r.Name == health.AlarmResult {
 		r.Page = cmp.Or(strings.TrimPrefix(taskOf(monitor.Alarm{Name: r.Subject}, q.texts).URL(), Root), r.Page)
+		f.Alarm = r.Subject
 		f.Alarms = nil // the title names it
 	}
 	path, _, _ := strings.Cut(r.Page, "?")

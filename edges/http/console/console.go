@@ -10,6 +10,7 @@ package console
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	nethttp "net/http"
 	"net/netip"
@@ -19,6 +20,7 @@ import (
 	"muster/edges"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/edges/http/console/manual"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -55,8 +57,9 @@ type Options struct {
 	Key      []byte // a secret that the console has on every node of the cluster
 	State    fsm.Reader
 	People   People
-	SAML     SAML // nil: no single sign-on
-	TOTP     TOTP // nil: no second factors
+	SAML     SAML  // nil: no single sign-on
+	TOTP     TOTP  // nil: no second factors
+	Manual   fs.FS // the files of docs/; nil: no manual and no Help links
 	Executor *operation.Executor
 	Reports  Reports
 	Backups  Backups
@@ -72,7 +75,8 @@ type Console struct {
 	imports    *imports
 	migrations migrations
 	cisco      ciscoJob
-	handed     handedOver // certificates
+	handed     handedOver     // certificates
+	manual     *manual.Manual // may be nil
 	cross      *nethttp.CrossOriginProtection
 	now        func() time.Time
 }
@@ -81,7 +85,12 @@ type Console struct {
 func New(o Options) *Console {
 	o.Executor.Add(backupOperations(o.Backups)...)
 	tasks := newBackground()
-	return &Console{o: o, tasks: tasks, watch: newWatch(o, tasks), imports: newImports(), cross: nethttp.NewCrossOriginProtection(), now: time.Now}
+	c := &Console{o: o, tasks: tasks, watch: newWatch(o, tasks), imports: newImports(), cross: nethttp.NewCrossOriginProtection(), now: time.Now}
+
+	if o.Manual != nil {
+		c.manual = manual.New(o.Manual)
+	}
+	return c
 }
 
 // Run notes figures for the charts until ctx ends, and then ends what goes on in the background.

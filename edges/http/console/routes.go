@@ -174,6 +174,9 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "backups/{node}/{name}", "backup.start-check", checkBackup},
 		{"GET " + Root + "backups/{node}/{name}/file", "backup.send", sendBackup},
 
+		{"GET " + Root + "manual", anyRole, snapshot(searchManual)},
+		{"GET " + manualRoot + "{file...}", anyRole, snapshot(showManual)},
+
 		// An operation says itself which role it needs.
 		{"GET " + Root + "features", anyRole, showFeatures},
 		{"GET " + Root + "features/{name}", anyRole, snapshot(orList(showFeature))},
