@@ -17,7 +17,7 @@ const signal = (from, action, id, inner = '', extra = '') => parse(`<message xml
   <${action} xmlns='${ns.calls}' id='${id}'>${action === 'propose' ? `<description xmlns='${ns.rtp}' media='audio'/>` : inner}</${action}>${extra}</message>`);
 
 let current;
-afterEach(() => current?.calls.active?.close());
+afterEach(() => current?.calls.live.forEach((call) => call.close()));
 
 /** A session whose server lists the gateway with these fields, or does not list it. The media never connects. */
 async function page(fields) {
@@ -162,4 +162,78 @@ test('a caller’s name is shown with the number, and belongs to that call only'
   }
   assert.deepEqual([number, anonymous].map((jid) => [s.name(jid), s.calls.canCall(jid)]), [['IT desk (2001)', true], ['Unknown number', false]]);
   assert.deepEqual(s.calls.softphone.recentCalls().map(({ m }) => m.detail), ['Missed', 'Missed', 'Missed']);
+});
+
+/** A page in a telephone call, to which a second caller proposes. */
+async function waiting(from = `2002@${gateway}/r`) {
+  const p = await page(offer), first = await p.dial();
+  Object.assign(first, { answered: true, since: Date.now() });
+  await p.receive(signal(from, 'propose', 'second'));
+  const audible = () => p.s.calls.live.filter((call) => call.devices.tracks.microphone?.enabled).map((call) => call.id);
+  return { ...p, first, second: p.s.calls.ringing, audible };
+}
+
+test('only one of two calls gets the microphone, and a third caller is busy', async () => {
+  for (const from of [`2002@${gateway}/r`, 'ben@example.test/web']) {
+    const { s, receive, first, second, audible } = await waiting(from);
+    await receive(signal(`2003@${gateway}/r`, 'propose', 'third'));
+    assert.match(s.stream.sent.join(), /<reject [^>]*id='third'.*<busy/);
+    assert.deepEqual(audible(), [first.id]);
+
+    await s.calls.answer(second, false);
+    second.since = Date.now();
+    first.devices.mute(false);
+    await first.devices.start('microphone');
+    assert.deepEqual(audible(), [second.id]);
+
+    await Promise.all([s.calls.switchTo(first), s.calls.hold(second, false)]);
+    assert.deepEqual(audible(), [first.id]);
+
+    first.hangUp();
+    assert.deepEqual([s.calls.active.id, audible()], [second.id, []]);
+    second.close();
+  }
+});
+
+test('if the hold is refused, a second call is neither answered nor placed', async () => {
+  const { s, first, second, audible } = await waiting();
+  s.respond = () => Promise.reject({ condition: 'not-acceptable' });
+  await s.calls.answer(second, false);
+  assert.deepEqual([second.state, audible()], ['ringing', [first.id]]);
+  assert.match(first.devices.problem, /could not be put on hold/);
+
+  second.hangUp();
+  await s.calls.place(`2003@${gateway}`, false);
+  assert.deepEqual(s.calls.listed.map((call) => call.note), ['', 'The call could not be placed']);
+  assert.doesNotMatch(s.stream.sent.join(), /2003@/);
+});
+
+test('both calls survive a node without attended transfer and a new session, and end with the page', async () => {
+  const { s, first, second } = await waiting(), { respond } = s;
+  await s.calls.answer(second, false);
+  s.respond = () => Promise.reject({ condition: 'feature-not-implemented' });
+  await assert.rejects(first.transfer(second), /could not be transferred/);
+  assert.deepEqual([s.calls.live.length, first.transferable], [2, true]);
+
+  s.respond = respond;
+  s.stream.sent.length = 0;
+  await s.calls.online();
+  assert.match(s.stream.sent.join(), new RegExp(`session-info' sid='${first.id}'></jingle>`));
+  s.calls.leave();
+  assert.deepEqual([first.ended, second.ended], [true, true]);
+});
+
+test('the history names the callee, and only the gateway says who forwarded a call', async () => {
+  const { s, receive } = await page(offer);
+  await s.calls.place(number, false, 'Pat');
+  assert.equal(s.name(number), 'Pat (2001)');
+  await receive(signal(line, 'proceed', s.calls.active.id, '', `<nick xmlns='${ns.nick}'>Pat Lee</nick>`));
+  assert.equal(s.name(number), 'Pat Lee (2001)');
+
+  for (const [jid, forwarded] of [[number, true], ['ben@example.test', false]]) {
+    const el = signal(`${jid}/r`, 'propose', 'forwarded');
+    el.firstElementChild.append(parse(`<diverted xmlns='${ns.softphone}' number='8002' name='Bob'/>`));
+    await receive(el);
+    assert.equal(s.talks.get(jid).messages.some((m) => m.text.endsWith('Forwarded by Bob (8002)')), forwarded);
+  }
 });

@@ -30,6 +30,7 @@ export class CallDevices {
   problem = '';
   #requests = { microphone: 0, camera: 0, screen: 0 };
   #released = false;
+  #held = false;
 
   /**
    * @param {Partial<Record<Source, string>>} preferred device IDs
@@ -52,7 +53,7 @@ export class CallDevices {
     try {
       const [track] = (await this.#capture(source)).getTracks();
       if (request !== this.#requests[source]) { track.stop(); return false; }
-      track.enabled = source !== 'microphone' || !this.muted;
+      track.enabled = source !== 'microphone' || this.#audible;
       track.onended = () => this.#lost(source);
       if (source === 'screen') track.contentHint = 'detail';
       this.tracks[source] = track;
@@ -75,9 +76,24 @@ export class CallDevices {
   /** @param {boolean} muted */
   mute(muted) {
     this.muted = muted;
-    if (this.tracks.microphone) this.tracks.microphone.enabled = !muted; else if (!muted) this.start('microphone');
+    if (this.tracks.microphone) this.tracks.microphone.enabled = this.#audible; else if (!muted) this.start('microphone');
     this.changed();
   }
+
+  /** @param {boolean} held a call on hold gets silence and no video */
+  hold(held) {
+    this.#held = held;
+    if (this.tracks.microphone) this.tracks.microphone.enabled = this.#audible;
+    if (held) {
+      this.stop('camera');
+      this.stop('screen');
+    }
+    this.changed();
+  }
+
+  get held() { return this.#held; }
+
+  get #audible() { return !this.muted && !this.#held; }
 
   release() {
     this.#released = true;

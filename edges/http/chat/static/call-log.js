@@ -1,6 +1,6 @@
 // Call messages (XEP-0353), and the conversation entry that results from those of one call.
 
-import { isPhone } from './phone-numbers.ts';
+import { isPhone, phoneLabel } from './phone-numbers.ts';
 import { tr } from './texts.js';
 import { child, children, ns, textOf } from './xml.js';
 
@@ -13,7 +13,9 @@ import { child, children, ns, textOf } from './xml.js';
  * @property {string[]} media
  * @property {string} reason
  * @property {Failure} [failure]
- * @property {string} [name] the caller's (XEP-0172)
+ * @property {string} [name] the sender's (XEP-0172)
+ * @property {string} [callee] the name by which the user has called a number
+ * @property {{number: string, name: string}} [forwarder] who forwarded a telephone call
  * @property {number} [seconds] the duration of a telephone call; NaN if it is not given
  */
 /** @typedef {'ringing' | 'answered' | 'ended' | 'failed' | 'declined' | 'busy' | 'missed' | 'crossed'} Outcome */
@@ -33,14 +35,20 @@ export const failureOf = (parent) => {
   return child(parent, 'transferred', ns.transfer) ? { code: 'transferred', text: '' } : undefined;
 };
 
+/** @type {(name?: string | null) => string} */
+const cleanName = (name) => (name ?? '').replace(/\p{Bidi_Control}/gu, '').trim().slice(0, maxName);
+
 /** @type {(message: Element) => CallSignal | undefined} */
 export const readCall = (message) => {
   const [el] = children(message, null, ns.calls), id = el?.getAttribute('id');
   if (!id || ['groupchat', 'error'].includes(message.getAttribute('type') ?? '')) return undefined;
   const media = children(el, 'description', ns.rtp).map((d) => d.getAttribute('media'));
+  const diverted = isPhone(message.getAttribute('from') ?? '') ? child(el, 'diverted', ns.softphone) : undefined;
   return {
     action: el.localName, id, media, reason: child(el, 'tie-break') ? 'tie-break' : reasonOf(el), failure: failureOf(child(el, 'reason', ns.jingle)),
-    name: textOf(message, 'nick', ns.nick).replace(/\p{Bidi_Control}/gu, '').trim().slice(0, maxName),
+    name: cleanName(textOf(message, 'nick', ns.nick)),
+    callee: cleanName(child(el, 'callee', ns.softphone)?.getAttribute('name')),
+    forwarder: diverted ? { number: diverted.getAttribute('number') ?? '', name: cleanName(diverted.getAttribute('name')) } : undefined,
     seconds: Number(child(el, 'duration', ns.softphone)?.getAttribute('seconds') ?? NaN),
   };
 };
@@ -53,6 +61,9 @@ export const duration = (ms) => {
 
 /** @type {(call: CallSignal) => string} */
 export const callName = ({ media }) => (media.includes('video') ? tr`Video call` : tr`Voice call`);
+
+/** @type {(call?: CallSignal) => string} */
+export const forwardedBy = (call) => (call?.forwarder ? tr`Forwarded by ${phoneLabel(call.forwarder.number, call.forwarder.name)}` : '');
 
 /** @type {(m: Message) => boolean} */
 export const isMissed = ({ mine, outcome }) => !mine && (outcome === 'missed' || outcome === 'busy');
@@ -74,7 +85,7 @@ const dialed = (updates) => {
 /**
  * @param {Message} propose
  * @param {Message[]} updates in archive order
- * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean}} handled: the user answered or declined, so it is not unread
+ * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean, calleeName?: string}} handled: the user answered or declined, so it is not unread
  */
 export function summarizeCall({ call, mine, time, to }, updates) {
   const answers = updates.filter((m) => !m.mine !== !mine && ['proceed', 'reject'].includes(m.call?.action ?? ''));
@@ -82,8 +93,8 @@ export function summarizeCall({ call, mine, time, to }, updates) {
   const retracted = updates.some((m) => !m.mine === !mine && m.call?.action === 'retract');
   /** @type {(outcome: Outcome, detail?: string) => {outcome: Outcome, detail?: string, text: string, handled: boolean}} */
   const entry = (outcome, detail) => (
-    { outcome, detail, text: [call && callName(call), detail].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
-  if (mine && isPhone(to ?? '')) return entry(...dialed(updates));
+    { outcome, detail, text: [call && callName(call), detail, forwardedBy(call)].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
+  if (mine && isPhone(to ?? '')) return { ...entry(...dialed(updates)), calleeName: proceed?.call?.name || call?.callee };
   if (proceed && finish) return failures.test(finish.call?.reason ?? '') ? entry('failed', tr`Failed`) : entry('ended', duration(finish.time - proceed.time));
   if (updates.some((m) => m.call?.reason === 'tie-break')) return entry('crossed', tr`You called each other at the same time`);
   if (answers[0] !== proceed) return answers[0].call?.reason === 'busy' ? entry('busy', mine ? tr`Busy` : tr`Missed`) : entry('declined', tr`Declined`);

@@ -42,6 +42,8 @@ export class Call {
   alerting = false;
   /** Whether the user has pressed Answer and the browser is opening the devices. */
   answering = false;
+  /** Whether the other party has put the call on hold. */
+  peerHeld = false;
   /** Why it ended, if the user should be told. */
   note = '';
   /** @type {Element | undefined} the session-initiate that was received */
@@ -70,6 +72,9 @@ export class Call {
   }
 
   get ended() { return this.state === 'ended'; }
+
+  /** Whether the user has put the call on hold. */
+  get held() { return this.devices.held; }
 
   /** @returns {string} the other party's */
   get name() { return this.session.name(this.jid); }
@@ -148,6 +153,12 @@ export class Call {
     this.#tracksChanged();
   }
 
+  /** @param {boolean} held it takes effect in this page, whether or not the other client knows hold */
+  async hold(held) {
+    this.devices.hold(held);
+    this.channel.send('session-info', () => xml`<${this.held ? 'hold' : 'unhold'} xmlns='${ns.rtpInfo}'/>`);
+  }
+
   hangUp() { this.end(this.state === 'ringing' ? 'decline' : this.phase === 'calling' ? 'cancel' : 'success'); }
 
   /**
@@ -207,6 +218,10 @@ export class Call {
    */
   receive(jingle, reply) {
     const action = jingle.getAttribute('action');
+    if (child(jingle, 'hold', ns.rtpInfo)) this.peerHeld = true;
+    if (child(jingle, 'unhold', ns.rtpInfo)) this.peerHeld = false;
+    if (child(jingle, 'active', ns.rtpInfo)) this.peerHeld = false;
+
     if (action === 'session-terminate') {
       reply();
       const reason = /^[a-z-]{1,32}$/.exec(reasonOf(jingle))?.[0] ?? 'success', proceeded = !['ringing', 'calling'].includes(this.state);

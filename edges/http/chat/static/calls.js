@@ -1,4 +1,6 @@
-// The calls of a session: decides what rings, and routes stanzas to the one call that a page has at a time.
+// The calls of a session: decides what rings, and routes stanzas to them.
+//
+// A page has up to two calls, if one is a telephone call. The second one rings or is on hold, so the parties never hear each other.
 
 import { Call } from './call.js';
 import { readCall, ringTimeout } from './call-log.js';
@@ -22,8 +24,10 @@ const backlogPeriod = 5000; // ms after connecting in which a stanza may come fr
 export const callsSupported = () => !!globalThis.RTCPeerConnection && !!navigator.mediaDevices;
 
 export class Calls {
-  /** @type {Call | undefined} the latest call, which may have ended */
-  latest;
+  /** @type {Call[]} the one that the user turned to last comes first. An ended call stays until another begins. */
+  #all = [];
+  /** Holding and resuming run one at a time. */
+  #switching = Promise.resolve();
   enabled = true;
   screenSharing = true;
   /** @type {Set<string>} calls that must not start ringing, as "bare JID of the sender, space, ID" */
@@ -37,7 +41,25 @@ export class Calls {
     this.softphone = new Softphone(session);
   }
 
-  get active() { return this.latest?.ended ? undefined : this.latest; }
+  /** The calls that have not ended. */
+  get live() { return this.#all.filter((call) => !call.ended); }
+
+  /** Those, and then the ended calls that have a note for the user. */
+  get listed() { return [...this.live, ...this.#all.filter((call) => call.ended && call.note)]; }
+
+  /** The call that the user hears, unless it is on hold. */
+  get active() { return this.live.at(0); }
+
+  /** The active call, or else one that has ended. */
+  get latest() { return this.listed.at(0) ?? this.#all.at(0); }
+
+  get ringing() { return this.live.find((call) => call.state === 'ringing'); }
+
+  /** Whether there is room for a telephone call. */
+  get lineFree() { return this.live.length < 2 && this.live.every((call) => call.since > 0); }
+
+  /** @type {(jid: string) => boolean} Whether the calls in progress leave room to call a JID. */
+  hasRoomFor(jid) { return isPhone(jid) ? this.lineFree : !this.active; }
 
   /** @type {(jid: string) => boolean} */
   canCall(jid) { return this.#canRing(jid) && (!isPhone(jid) || (this.softphone.usable && !!numberOf(jid))); }
@@ -66,30 +88,64 @@ export class Calls {
    * @param {string} [name] of the user who has a telephone number
    */
   async place(jid, video, name = '') {
-    if (this.active) return;
-    const call = this.latest = this.#create({ id: crypto.randomUUID(), peer: jid, outgoing: true, video });
+    if (!this.hasRoomFor(jid)) return;
+    const first = this.active, call = this.#create({ id: crypto.randomUUID(), peer: jid, outgoing: true, video });
+    this.#all = [call, ...this.live];
     if (call instanceof PhoneCall) call.calleeName = name;
     this.session.changed();
-    await Promise.all([this.loadPolicy(), call.gateway && this.softphone.load()]);
+    await Promise.all([this.loadPolicy(), call.gateway && this.softphone.load(), first && this.hold(first, true)]);
     if (!this.session.stream.online) call.close(tr`Not connected to the server.`);
     else if (!this.enabled) call.close(tr`Your administrator has turned off calls.`);
     else if (call.gateway && !this.softphone.usable) call.close(tr`The softphone is no longer available to you. Contact your administrator.`);
+    else if (this.#talksBesides(call)) call.close(tr`The call could not be placed`);
     else await call.place();
   }
 
+  /** @type {(call: Call, held: boolean) => Promise<void>} Only the active call can be resumed. A failure is shown in the call. */
+  hold(call, held) {
+    return this.#inTurn(async () => {
+      const allowed = held || call === this.active;
+      if (allowed && call.held !== held) await call.hold(held);
+    });
+  }
+
+  /** @type {(call: Call, camera: boolean) => Promise<void>} Puts another call on hold first. If that fails, this one keeps ringing. */
+  async answer(call, camera) {
+    if (call !== this.active) await this.switchTo(call);
+    if (call === this.active) await call.answer(camera);
+  }
+
+  /** @type {(call: Call) => Promise<void>} Puts the active call on hold, and resumes this one. */
+  switchTo(call) {
+    return this.#inTurn(async () => {
+      const { active } = this;
+      if (call.ended) return;
+      if (active !== call && active?.since && !active.held) await active.hold(true);
+      if (call.ended || this.#talksBesides(call)) return;
+
+      this.#all = [call, ...this.#all.filter((other) => other !== call)];
+      this.session.changed();
+      if (call.held) await call.hold(false);
+    });
+  }
+
   /** The user logs out or closes the page. An incoming call keeps ringing on the other devices. */
-  leave() { if (this.active?.state === 'ringing') this.active.close(); else this.active?.hangUp(); }
+  leave() {
+    for (const call of this.live) {
+      if (call.state === 'ringing') call.close(); else call.hangUp();
+    }
+  }
 
   /** @param {Element[]} services the domain's service discovery items, as read at login */
   discovered(services) { if (callsSupported()) this.softphone.load(services); }
 
   async online() {
-    const call = this.active;
+    const call = this.ringing;
     this.#connectedAt = Date.now();
-    call?.reconnected();
+    for (const each of this.live) each.reconnected();
     if (!this.enabled) this.loadPolicy(); // otherwise each call reads it
     if (this.softphone.allowed) this.softphone.load(); // a report of voice messages may have been missed
-    if (call?.state !== 'ringing') return;
+    if (!call) return;
     const entry = await this.#archived(call.jid, call.id); // carbon copies may have been missed
     if (entry && entry.outcome !== 'ringing' && call.state === 'ringing') call.close();
   }
@@ -116,21 +172,22 @@ export class Calls {
       return;
     }
     if (signal.action !== 'ringing') this.#remember(from, signal.id);
-    const call = this.active;
-    if (signal.id !== call?.id) return;
+    const call = this.#find(signal.id, from);
+    if (!call) return;
     if (signal.action === 'reject' && signal.reason === 'tie-break' && bare(from) === call.jid) await this.#lostTie(call, from);
     else call.signalled(from, signal);
   }
 
   /** @param {Element} iq with a Jingle action */
   request(iq) {
-    const { stream } = this.session, call = this.active;
+    const { stream } = this.session;
     const jingle = child(iq, 'jingle'), from = iq.getAttribute('from') ?? '', id = jingle?.getAttribute('sid');
+    const call = this.#find(id, from);
     const reply = (/** @type {string | undefined} */ error = undefined) => acknowledge(stream, iq, error);
     if (!id || iq.getAttribute('type') !== 'set') reply('bad-request');
-    else if (call && call.id === id && from === call.channel.peer) call.receive(jingle, reply);
-    else if (call && call.id === id && call.state === 'calling' && bare(from) === call.jid) reply('out-of-order'); // its proceed is still under way
-    else if (jingle.getAttribute('action') !== 'session-initiate' || call?.id === id) reply('unknown-session');
+    else if (call && from === call.channel.peer) call.receive(jingle, reply);
+    else if (call && call.state === 'calling' && bare(from) === call.jid) reply('out-of-order'); // its proceed is still under way
+    else if (jingle.getAttribute('action') !== 'session-initiate' || call) reply('unknown-session');
     else if (!this.#isUser(bare(from))) reply('service-unavailable');
     else {
       reply();
@@ -138,6 +195,22 @@ export class Calls {
       if (reason) new JingleChannel(stream, id, from).terminate(reason);
       else this.#incoming(from, id, contents.some((c) => c.media === 'video' && c.senders !== 'none'), jingle);
     }
+  }
+
+  /** @type {(id: string | null | undefined, from: string) => Call | undefined} Callers choose the IDs, so two calls can share one. */
+  #find(id, from) {
+    const found = this.live.filter((call) => call.id === id);
+    return found.find((call) => call.jid === bare(from)) ?? found[0];
+  }
+
+  /** @param {Call} call */
+  #talksBesides(call) { return this.live.some((other) => other !== call && !other.held); }
+
+  /** @param {() => Promise<void>} step */
+  #inTurn(step) {
+    const done = this.#switching.then(step);
+    this.#switching = done.catch(() => {});
+    return done;
   }
 
   /** @type {(options: ConstructorParameters<typeof Call>[1]) => Call} */
@@ -191,16 +264,17 @@ export class Calls {
     const crossed = !!own && !call.gateway && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
     // An automatic response would tell a stranger that the user is online.
     const trusted = call.gateway || !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
+    const busy = !!own && !(this.lineFree && (own.gateway || call.gateway));
     this.#remember(from, id);
     call.ring(offer);
     if (crossed && own.state === 'calling' && own.id < id && !offer) { call.end('tie-break'); return; }
     if (crossed) own.end('tie-break');
     else if (own?.channel.peer === from && own.state === 'reconnecting') own.end('connectivity-error');
-    else if (own || session.mood === 'dnd') {
+    else if (busy || session.mood === 'dnd') {
       if (offer || (own && trusted)) call.end('busy'); else call.close();
       return;
     }
-    this.latest = call;
+    this.#all = [...this.live, call];
     this.loadPolicy();
     if (crossed) call.answer(own.video); else if (trusted) call.announceRinging();
   }

@@ -38,14 +38,11 @@ export class PhoneCall extends Call {
   override gateway = true;
   /** Whether the gateway plays the phone system's tones or announcements before the answer. */
   earlyMedia = false;
-  /** Whether the user has put the call on hold. */
-  held = false;
-  /** Whether the other party has. */
-  peerHeld = false;
   transferring = false;
   /** The name of the user whose number was clicked. */
   calleeName = '';
-  #holding = false;
+  /** The call that the user means to transfer to this one's party. */
+  consultsFor?: PhoneCall;
 
   constructor(...[session, options]: ConstructorParameters<typeof Call>) {
     super(session, { ...options, video: false });
@@ -55,7 +52,7 @@ export class PhoneCall extends Call {
   }
 
   override get name(): string {
-    return this.calleeName ? phoneLabel(this.jid, this.calleeName) : this.session.calls.softphone.label(this.jid, this.outgoing ? undefined : this.id);
+    return this.calleeName ? phoneLabel(this.jid, this.calleeName) : this.session.calls.softphone.label(this.jid, this.id);
   }
 
   override get phase(): State { return !this.answered && ['connecting', 'connected'].includes(this.state) ? 'calling' : this.state; }
@@ -69,7 +66,8 @@ export class PhoneCall extends Call {
   }
 
   override extras(action: string): unknown {
-    if (action === 'propose' || action === 'proceed') return xml`<renegotiates xmlns='${ns.softphone}'/>`;
+    const callee = this.calleeName && xml`<callee xmlns='${ns.softphone}' name='${this.calleeName}'/>`; // for the history
+    if (action === 'propose' || action === 'proceed') return xml`<renegotiates xmlns='${ns.softphone}'/>${callee}`;
     return action === 'finish' && this.since > 0 && xml`<duration xmlns='${ns.softphone}' seconds='${Math.floor((Date.now() - this.since) / 1000)}'/>`;
   }
 
@@ -94,7 +92,6 @@ export class PhoneCall extends Call {
     const has = (name: string) => !!child(jingle, name, ns.rtpInfo), failure = failureOf(jingle);
     this.alerting ||= has('ringing');
     this.answered ||= has('active');
-    if (has('hold') || has('unhold')) this.peerHeld = has('hold');
     if (failure) {
       this.transferring = false;
       this.devices.problem = failureText(failure);
@@ -104,21 +101,24 @@ export class PhoneCall extends Call {
   /** Whether tones can be sent, which includes menus that play before the answer. */
   get takesTones(): boolean { return this.state === 'connected' && !this.held; }
 
-  async hold(held: boolean): Promise<void> {
-    if (this.#holding) return;
-    this.#holding = true;
+  get transferable(): boolean { return this.since > 0 && !this.ended && !this.transferring; }
+
+  override async hold(held: boolean): Promise<void> {
     const error = await this.channel.send('session-info', () => xml`<${held ? 'hold' : 'unhold'} xmlns='${ns.rtpInfo}'/>`, 3);
-    this.#holding = false;
-    if (!error) this.held = held;
+    if (!error) this.devices.hold(held);
     this.devices.problem = !error ? '' : held ? tr`The call could not be put on hold. The other party may still hear you.` : tr`The call could not be resumed. Try again.`;
     this.session.changed();
   }
 
-  /** Starts a blind transfer (XEP-0251). It rejects if that is refused; a later failure is shown in the call. */
-  async transfer(jid: string): Promise<void> {
+  /**
+   * Starts a transfer (XEP-0251): a blind one to a JID, or an attended one to the party of another call.
+   * It rejects if that is refused; a later failure is shown in the call.
+   */
+  async transfer(to: string | PhoneCall): Promise<void> {
+    const target = typeof to === 'string' ? xml`to='${to}'` : xml`to='${to.channel.peer}' from='${this.session.stream.jid}' sid='${to.id}'`;
     this.transferring = true; // the outcome can arrive before the acknowledgement
     this.devices.problem = '';
-    const error = await this.channel.send('session-info', () => xml`<transfer xmlns='${ns.transfer}' to='${jid}'/>`, 1);
+    const error = await this.channel.send('session-info', () => xml`<transfer xmlns='${ns.transfer}' ${target}/>`, 1);
     if (error) this.transferring = false;
     this.session.changed();
     if (error && !this.ended) throw new Error(failureText(failureOf(error.element) ?? { code: 'transfer-failed', text: '' }));

@@ -17,6 +17,9 @@ export function dialable(text: string): string {
   return /^\+?[\d*#]{1,64}$/.test(number) ? number : '';
 }
 
+/** Whether a text that was typed in place of a number is a name. */
+export const isName = (text: string): boolean => /^\s*\p{L}/u.test(text) && !dialable(text);
+
 /** The number in a JID; '' if the caller withheld it. */
 export const numberOf = (jid: string): string => dialable(jid.split('@')[0]);
 

@@ -323,7 +323,7 @@ export class Session {
   }
 
   #end() {
-    this.calls.active?.close();
+    for (const call of this.calls.live) call.close();
     clearInterval(this.ticker);
     this.attention.stop();
     this.alerts.stop();

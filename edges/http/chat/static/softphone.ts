@@ -5,7 +5,7 @@ import type { Conversations } from './conversations.js';
 import { dialable, gatewayOf, isPhone, numberOf, phoneLabel } from './phone-numbers.ts';
 import type { Stream } from './stream.js';
 import type { Message } from './timeline.js';
-import { child, children, ns, xml } from './xml.js';
+import { child, children, ns, textOf, xml } from './xml.js';
 
 const maxAge = 300_000; // ms after which the offer is requested again
 const maxRecent = 30; // calls in the list, and conversations that are loaded for it
@@ -15,6 +15,8 @@ interface Session { calls: { enabled: boolean }, domain: string, stream: Stream,
 export interface Voicemail { waiting: boolean, count: number }
 
 const isTrue = (value?: string | null) => value === '1' || value === 'true';
+
+const partyName = (m?: Message) => (m?.mine ? m.calleeName || m.call?.callee : m?.call?.name) ?? '';
 
 export class Softphone {
   /** The user's own number. */
@@ -76,15 +78,34 @@ export class Softphone {
   /** Whether the gateway will refuse a number as an emergency number. It knows further spellings. */
   refusesEmergency(number: string): boolean { return !this.emergencyRouted && this.#emergencyNumbers.includes(number.replace(/#$/, '')); }
 
-  /** The name that a number's owner sent with one call, or by default with the latest. */
-  callerName(jid: string, id?: string): string {
-    const talk = this.#session.talks.all.get(jid);
-    const named = (m?: Message) => !!m?.call?.name && !m.mine && (!id || m.call.id === id);
-    return (talk?.messages.findLast(named) ?? [talk?.summary?.preview].find(named))?.call?.name ?? '';
+  /** The number of a user's line (XEP-0100); '' if the gateway names none. It rejects if the lookup fails. */
+  async lineOf(jid: string): Promise<string> {
+    try {
+      const answer = await this.#session.stream.set(xml`<query xmlns='jabber:iq:gateway'><prompt>${jid}</prompt></query>`, this.#gateway);
+      return numberOf(textOf(child(answer, 'query'), 'jid'));
+    } catch (error) {
+      if ((error as { condition?: string }).condition === 'item-not-found') return '';
+      throw error;
+    }
   }
 
-  /** All callers without a number share one JID, so it takes none of their names. */
-  label(jid: string, id?: string): string { return phoneLabel(jid, id || numberOf(jid) ? this.callerName(jid, id) : ''); }
+  /** The loaded calls with a number, latest last. */
+  #entries(jid: string): Message[] {
+    const talk = this.#session.talks.all.get(jid);
+    return [talk?.summary?.preview, ...talk?.messages ?? []].filter((m): m is Message => !!m?.call);
+  }
+
+  entry(jid: string, id: string): Message | undefined { return this.#entries(jid).findLast((m) => m.call?.id === id); }
+
+  /**
+   * A number with the name in one call, or by default with its latest name. An incoming call has only the name that came with it.
+   * All callers without a number share one JID, so it takes none of their names.
+   */
+  label(jid: string, id?: string): string {
+    const entry = id ? this.entry(jid, id) : undefined, incoming = entry && !entry.mine;
+    if (incoming || !numberOf(jid)) return phoneLabel(jid, partyName(entry));
+    return phoneLabel(jid, partyName(entry) || partyName(this.#entries(jid).findLast(partyName)));
+  }
 
   /** The conversations with numbers, latest first. */
   conversations(): Conversation[] { return this.#session.talks.recent().filter((talk) => isPhone(talk.jid)).slice(0, maxRecent); }

@@ -28,6 +28,7 @@ import { Ranges } from './ranges.js';
  * @property {'encrypted' | 'call' | 'added'} [notice] text describes content that cannot be displayed
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call
+ * @property {string} [calleeName] of a call to a telephone number
  * @property {string} [detail] a call's outcome or duration, as text
  * @property {boolean} [handled] a call that the user answered or declined
  * @property {boolean} [mentions] it mentions the user

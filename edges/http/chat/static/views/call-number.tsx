@@ -3,9 +3,9 @@
 import { emergencyNotice } from '../phone-call.ts';
 import { dialable } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
-import { placeCall } from './call-panel.tsx';
 import { action, attempt, CloseButton, closeDialog, Dialog, openDialog, showProblem } from './dialog.tsx';
 import { Icon } from './icon.tsx';
+import { placeCall } from './place-call.ts';
 import { useSession } from './session.ts';
 import type { Session } from '../model.d.ts';
 
@@ -34,7 +34,7 @@ function CallNumber({ number, name }: { number: string, name: string }) {
     <Dialog title={tr`Call ${number}`}>
       {s.calls.softphone.refusesEmergency(dialable(number)) && <p class="notice bad">{emergencyNotice()}</p>}
       <div class="dial-buttons">
-        <button type="button" class="button main" data-do="dial" disabled={!!s.calls.active} onClick={action(() => callFromComputer(s, dialable(number), name))}>
+        <button type="button" class="button main" data-do="dial" disabled={!s.calls.lineFree} onClick={action(() => callFromComputer(s, dialable(number), name))}>
           <Icon name="phone" />{tr`Call from this computer`}
         </button>
         {s.commands.offers('callcontrol.call') && <button type="button" class="button" data-do="desk-call" onClick={action(() => callFromDeskPhone(s, number))}>{tr`Call from my desk phone`}</button>}

@@ -1,14 +1,16 @@
 // The dial pad with voice messages and recent calls, and its button in the sidebar.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isMissed } from '../call-log.js';
+import { forwardedBy, isMissed } from '../call-log.js';
 import { briefly, exactly, iso } from '../format.ts';
 import { emergencyNotice } from '../phone-call.ts';
-import { dialable, numberOf } from '../phone-numbers.ts';
+import { dialable, isName, numberOf } from '../phone-numbers.ts';
 import type { Voicemail } from '../softphone.ts';
 import { tr, trn } from '../texts.ts';
 import type { Message } from '../timeline.js';
+import { DevicesButton } from './call-device-dialog.tsx';
 import { callFromComputer, callFromDeskPhone } from './call-number.tsx';
+import { Colleagues } from './colleague-numbers.tsx';
 import { action, CloseButton, closeDialog, Dialog, openDialog } from './dialog.tsx';
 import { Icon, Tool } from './icon.tsx';
 import { invalidNumber, Keypad, NumberField } from './keypad.tsx';
@@ -21,15 +23,15 @@ function voicemailText({ waiting, count }: Voicemail): string {
 }
 
 function RecentCall({ s, jid, m }: { s: Session, jid: string, m: Message }) {
-  const number = numberOf(jid), name = s.calls.softphone.label(jid, m.mine ? undefined : m.call?.id);
+  const number = numberOf(jid), name = s.calls.softphone.label(jid, m.call?.id);
   return (
     <li class={isMissed(m) ? 'missed' : undefined}>
       <div>
         <b class="clip">{name}</b>
-        <small>{[m.mine ? tr`Outgoing` : tr`Incoming`, m.detail].filter(Boolean).join(' · ')}</small>
+        <small>{[m.mine ? tr`Outgoing` : tr`Incoming`, m.detail, forwardedBy(m.call)].filter(Boolean).join(' · ')}</small>
       </div>
       <time dateTime={iso(m.time)} title={exactly(m.time)}>{briefly(m.time)}</time>
-      {number && <Tool icon="phone" label={tr`Call ${name}`} data-do="call-back" disabled={!!s.calls.active} onClick={action(() => callFromComputer(s, number))} />}
+      {number && <Tool icon="phone" label={tr`Call ${name}`} data-do="call-back" disabled={!s.calls.lineFree} onClick={action(() => callFromComputer(s, number))} />}
     </li>
   );
 }
@@ -60,9 +62,9 @@ function RecentCalls({ s }: { s: Session }) {
 function DialPad() {
   const s = useSession(), { softphone } = s.calls, form = useRef<HTMLFormElement>(null);
   const [text, setText] = useState(''), [problem, setProblem] = useState('');
-  const number = dialable(text), emergency = softphone.refusesEmergency(number), busy = !!s.calls.active;
+  const number = dialable(text), emergency = softphone.refusesEmergency(number), busy = !s.calls.lineFree;
   const edit = (value: string) => { setText(value); setProblem(''); };
-  const dial = (place: (s: Session, number: string) => unknown) => action(() => (number ? place(s, number) : setProblem(invalidNumber())));
+  const dial = (place: (s: Session, number: string) => unknown) => action(() => (number ? place(s, number) : setProblem(invalidNumber(text))));
 
   /** Replaces the selection, or else the given number of characters before the cursor. */
   function insert(key: string, erase = 0) {
@@ -74,17 +76,17 @@ function DialPad() {
   }
 
   useLayoutEffect(() => { void softphone.load(); }, []);
-  useLayoutEffect(() => { if (!softphone.usable || s.calls.active?.state === 'ringing') queueMicrotask(closeDialog); }); // it would cover the call
+  useLayoutEffect(() => { if (!softphone.usable || s.calls.ringing) queueMicrotask(closeDialog); }); // it would cover the call
   return (
     <Dialog title={tr`Dial pad`}>
       <form ref={form} class="dial-pad" onSubmit={dial(callFromComputer)}>
         <div class="dial-number">
-          <NumberField id="dial-number" label={tr`Phone number`} value={text} autofocus={!matchMedia('(pointer: coarse)').matches}
+          <NumberField id="dial-number" label={tr`Name or phone number`} inputMode="text" value={text} autofocus={!matchMedia('(pointer: coarse)').matches}
             aria-describedby="dial-help" aria-invalid={!!problem} onInput={(e) => edit(e.currentTarget.value)} />
           <Tool icon="plus" label={tr`Enter a plus sign`} onMouseDown={(e) => e.preventDefault()} onClick={() => insert('+')} />
           <Tool icon="erase" label={tr`Delete the last digit`} data-do="erase" onMouseDown={(e) => e.preventDefault()} onClick={() => insert('', 1)} />
         </div>
-        <Keypad onKey={insert} />
+        {isName(text) ? <Colleagues words={text.trim()} disabled={busy} onPick={(to) => callFromComputer(s, to.number, to.name)} /> : <Keypad onKey={insert} />}
         <p class="notice bad" role="alert" hidden={!problem && !emergency}>{emergency ? emergencyNotice() : problem}</p>
         <div class="dial-buttons">
           <button class="button main" data-do="dial" disabled={busy}><Icon name="phone" />{tr`Call from this computer`}</button>
@@ -97,12 +99,13 @@ function DialPad() {
         </div>
         <div id="dial-help">
           {busy && <p>{tr`End the current call before you place another.`}</p>}
+          {!busy && s.calls.active && <p>{tr`A new call puts the current one on hold.`}</p>}
           {!softphone.emergencyRouted && !emergency && <p>{emergencyNotice()}</p>}
           {softphone.number && <p>{tr`Your number: ${softphone.number}`}</p>}
         </div>
       </form>
       <RecentCalls s={s} />
-      <div class="actions"><CloseButton /></div>
+      <div class="actions"><DevicesButton /><CloseButton /></div>
     </Dialog>
   );
 }

@@ -1,9 +1,12 @@
 // What the call panel adds for a telephone call: tones (DTMF) and transfer.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { PhoneCall } from '../phone-call.ts';
+import { PhoneCall } from '../phone-call.ts';
+import { dialable, isName } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
-import { closeDialog, Dialog, Form, openDialog } from './dialog.tsx';
+import { callFromComputer } from './call-number.tsx';
+import { Colleagues, type Destination } from './colleague-numbers.tsx';
+import { action, closeDialog, Dialog, Form, openDialog } from './dialog.tsx';
 import { Keypad, NumberField, requireNumber } from './keypad.tsx';
 import { useSession } from './session.ts';
 
@@ -35,13 +38,40 @@ export function Tones({ call }: { call: PhoneCall }) {
 }
 
 function TransferDialog({ call }: { call: PhoneCall }) {
-  const s = useSession();
+  const s = useSession(), [{ number: text, name }, setTarget] = useState<Destination>({ number: '', name: '' });
+  const other = s.calls.live.find((c): c is PhoneCall => c !== call && c instanceof PhoneCall && c.transferable);
+
+  function pick(to: Destination) {
+    setTarget(to);
+    document.querySelector<HTMLElement>('#transfer-number')?.focus();
+  }
+
+  function consult() {
+    const placing = callFromComputer(s, requireNumber(text), name), { active } = s.calls;
+    if (active instanceof PhoneCall && active !== call) active.consultsFor = call;
+    return placing;
+  }
+
+  function connect(to: PhoneCall) {
+    closeDialog();
+    return call.transfer(to);
+  }
+
   useLayoutEffect(() => { if (call.ended) queueMicrotask(closeDialog); });
+  const callFirst = s.calls.lineFree && <button type="button" class="button" data-do="consult" disabled={!dialable(text)} onClick={action(consult)}>{tr`Call first`}</button>;
   return (
     <Dialog title={tr`Transfer the call`}>
-      <Form submit={tr`Transfer`} onSubmit={(data) => call.transfer(s.calls.softphone.jidOf(requireNumber(String(data.get('number')))))}>
+      <Form class="transfer" submit={tr`Transfer`} buttons={callFirst} onSubmit={() => call.transfer(s.calls.softphone.jidOf(requireNumber(text)))}>
+        {other && (
+          <div class="dial-buttons">
+            <button type="button" class="button" data-do="connect-calls" onClick={action(() => connect(other))}>{tr`Connect ${call.name} with ${other.name}`}</button>
+          </div>
+        )}
         <p>{tr`The other party is connected to this number, and your call ends.`}</p>
-        <NumberField id="transfer-number" name="number" label={tr`Phone number`} required autofocus />
+        <NumberField id="transfer-number" label={tr`Name or phone number`} inputMode="text" value={text} required autofocus aria-describedby="transfer-name"
+          onInput={(e) => setTarget({ number: e.currentTarget.value, name: '' })} />
+        <p id="transfer-name" hidden={!name}>{name}</p>
+        {isName(text) && <Colleagues words={text.trim()} onPick={pick} />}
       </Form>
     </Dialog>
   );

@@ -1,8 +1,10 @@
 import { useRef } from 'preact/hooks';
+import { callsSupported } from '../calls.js';
 import { clock } from '../format.ts';
 import { portraitSide } from '../session.js';
 import { languages, speak, tongue, tr, trn } from '../texts.ts';
 import { AlertSettings } from './alert-settings.tsx';
+import { DevicesButton } from './call-device-dialog.tsx';
 import { action, CloseButton, confirmAction, Dialog, Field, Form, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
@@ -136,6 +138,7 @@ export function SettingsDialog() {
     <Dialog title={tr`Settings`}>
       <Profile />
       <AlertSettings />
+      {s.calls.enabled && callsSupported() && <section><DevicesButton /></section>}
       <section class="stack">
         <h3>{tr`Privacy`}</h3>
         <Switch setting="receipts" label={tr`Send delivery and read receipts`} about={tr`Senders see when you have read their messages`} />
