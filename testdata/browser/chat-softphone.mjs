@@ -16,6 +16,8 @@ import { phoneURI, startPBX, startPhone, stopAll } from "./softphone-pbx.mjs";
 const dir = mkdtempSync(`${tmpdir()}/softphone.`), [node] = cluster().nodes, problems = [], devices = [], complain = (text) => problems.push(text);
 const [sipHost, sipPort] = node.addresses.sip.split(":"), pbxPort = Number(sipPort) + 500;
 const LINE = "1011", PAT = { number: "2004", name: "Pat <b>", port: pbxPort + 10, codecs: "PCMU,PCMA", hertz: 600 };
+const TESS = { number: "2012", name: "Tess", port: pbxPort + 14, codecs: "PCMU", hertz: 900 };
+const FORWARDED = "2013"; // the PBX forwards it to LINE
 const settings = {
   "sip.trunks": "127.0.0.1", "softphone.trunks": `127.0.0.1:${pbxPort}`, "softphone.allowed_numbers": "2XXX", "softphone.voicemail_pilot": PAT.number,
   "softphone.media_ports": `${pbxPort + 100}-${pbxPort + 219}`, "softphone.enabled": "true",
@@ -59,11 +61,34 @@ async function reportVoiceMessages(count) {
   socket.destroy();
 }
 
+/** Runs in the page. It records the peak of the latest tone, and the element that plays it on a chosen device. */
+function watchTones() {
+  const { start } = AudioBufferSourceNode.prototype, { play } = HTMLMediaElement.prototype, tone = window.tone = {};
+  AudioBufferSourceNode.prototype.start = function () {
+    tone.peak = this.buffer.getChannelData(0).reduce((a, b) => Math.max(a, b));
+    start.call(this);
+  };
+  HTMLMediaElement.prototype.play = function () {
+    Object.assign(tone, { player: this });
+    return play.call(this);
+  };
+}
+
+/** @type {(page: object, device: string, loud: boolean) => Promise<unknown>} */
+const plays = (page, device, loud) => page.waitForFunction((id, wanted) => {
+  const { player, peak } = window.tone;
+  return player?.sinkId === id && player.currentTime > 0 && !player.paused && (peak > 0.1) === wanted;
+}, { polling: 50 }, device, loud);
+
 async function run() {
   const home = dirname(node.data), routes = { [PAT.number]: phoneURI(PAT), [LINE]: `sip:${LINE}@${node.addresses.sip};transport=tcp` };
+  Object.assign(routes, { [TESS.number]: phoneURI(TESS), [FORWARDED]: routes[LINE] });
   await startPBX({ dir, port: pbxPort, cert: `${home}/cert.pem`, key: `${home}/key.pem`, routes });
   const pat = await startPhone(dir, pbxPort, PAT), user = createUser("Ann"), colleague = createUser("Carla");
+  const tess = await startPhone(dir, pbxPort, TESS);
   muster("phone", "line", user.jid, LINE);
+  muster("phone", "line", createUser("Theresa").jid, TESS.number);
+  muster("phone", "line", createUser("Fred").jid, FORWARDED);
   for (const pair of Object.entries(settings)) muster("settings", "set", ...pair);
   const context = await browsers[0].createBrowserContext(), ann = await logIn(browsers[0], user, { context, phone: true });
   const other = await logIn(browsers[0], user, { node: cluster().nodes.length - 1 }), both = [ann, other];
@@ -176,6 +201,73 @@ async function run() {
     await ann.shows("Carla (2004)", ".call-who");
     await hangUp(ann);
     assert.deepEqual(await ann.violations(), []);
+  });
+  let headset, ringer;
+  await step("the headset and the ringing device are chosen and tested before a call", async () => {
+    await ann.page.goto(ann.url);
+    await ann.page.evaluate(watchTones);
+    await ann.click("[data-do=dial-pad]");
+    await ann.click("[data-do=devices]");
+    await ann.wait(() => document.querySelector("#sheet meter")?.value > 0.1);
+    [headset, ringer] = await ann.page.$$eval("#call-ringer option", (all) => all.slice(-2).map((o) => o.value));
+    await ann.page.select("#call-speaker", headset);
+    await ann.page.select("#call-ringer", ringer);
+    await ann.click("[data-do=test-outgoing]");
+    await plays(ann.page, headset, true);
+    await ann.click("[data-do=test-incoming]");
+    await plays(ann.page, ringer, true);
+    await ann.page.waitForSelector("#sheet [aria-pressed=true]", { hidden: true });
+    await inspect(ann, "devices");
+    await ann.click("#sheet [data-do=close]");
+    await ann.idle();
+  });
+  await step("a second call rings softly in the headset, in every tab", async () => {
+    const tab = await context.newPage();
+    await tab.goto(ann.url);
+    await tab.waitForSelector("[data-do=dial-pad]");
+    await tab.evaluate(watchTones);
+    await ann.page.bringToFront();
+    pat.send("dial", LINE);
+    await plays(ann.page, ringer, true);
+    await ann.press("answer");
+    await ann.state("connected");
+
+    tess.send("dial", FORWARDED);
+    for (const page of [ann.page, tab]) await plays(page, headset, false);
+    await tab.close();
+    await inspect(ann, "waiting");
+    await ann.click(".call-second [data-do=call-end]");
+    await tess.event("CALL_CLOSED");
+    await receives(ann);
+  });
+  await step("a colleague is consulted and dialed by name, and the history has the names", async () => {
+    await ann.press("transfer");
+    await (await ann.page.waitForSelector("#transfer-number")).type("there");
+    await ann.page.waitForSelector(`.colleagues [data-number="${TESS.number}"]`);
+    await inspect(ann, "transfer-by-name");
+    await ann.click(".colleagues button");
+    await ann.click("[data-do=consult]");
+    await tess.event("CALL_INCOMING");
+    tess.send("accept");
+    await ann.page.waitForSelector("[data-do=call-complete]");
+    await inspect(ann, "consultation");
+    await ann.press("transfer");
+    await ann.shows("Connect Theresa (2012) with Pat <b> (2004)", "#sheet");
+    await inspect(ann, "connect");
+    tess.send("hangup");
+    await ann.page.waitForSelector("#sheet:not([open])");
+    await hangUp(ann);
+
+    await ann.page.reload();
+    await ann.click("[data-do=dial-pad]");
+    await eventually(async () => assert.match((await recentCalls(ann)).join("; "),
+      /^Theresa \(2012\): Outgoing · \d+:\d\d; Tess \(2012\): Incoming · Declined · Forwarded by Fred \(2013\);/));
+    await ann.page.type("#dial-number", "carl");
+    await ann.page.waitForSelector(`.colleagues [data-number="${PAT.number}"]`);
+    await inspect(ann, "dial-by-name");
+    await ann.click(".colleagues button");
+    await answered(ann);
+    await hangUp(ann);
   });
   await step("Firefox calls, answers, sends tones and follows a change of codec", async () => {
     const fox = await logIn(browsers[1], user);

@@ -23,7 +23,7 @@ const PHONES = [
   { number: "2004", name: "Eve", port: pbxPort + 22, codecs: "PCMU,PCMA", hertz: 1500 },
 ];
 const ANNOUNCER = { number: "2005", port: pbxPort + 30 };
-const LINES = { Ann: "1001", Ben: "1002" };
+const LINES = { Ann: "1001", Ben: "1002", Cleo: "1003" };
 /** @type {(line: string, node: number | "tls") => string} The number that the PBX routes to a line through one node. */
 const via = (line, node) => `${node === "tls" ? 7 : 8 + String(node)}${line}`;
 const changed = new Set();
@@ -98,7 +98,7 @@ async function logIn(name, node) {
     await d.page.keyboard.press("Enter");
   };
   return {
-    ...d, enter, line: LINES[name],
+    ...d, user, enter, line: LINES[name],
     /** @param {string} number */
     async dial(number) {
       await d.click("[data-do=dial-pad]");
@@ -167,6 +167,13 @@ async function pressKeys(d, phone) {
   for (const key of "55#") assert.equal((await phone.event("CALL_DTMF_START")).param, key);
 }
 
+/** @type {(phone: object, callID: string) => void} Checks that the phone's latest INVITE replaces a call that it has answered (RFC 3891). */
+function assertReplaces(phone, callID) {
+  const ack = phone.log().match(/^ACK sip:[^]*?\r\n\r\n/gm).find((text) => text.includes(`Call-ID: ${callID}`));
+  const [to, from] = ["To", "From"].map((name) => new RegExp(`^${name}:.*;tag=(\\w+)`, "m").exec(ack)[1]);
+  assert.equal(phone.log().match(/^Replaces: .*/gm)?.at(-1), `Replaces: ${callID};to-tag=${to};from-tag=${from}`);
+}
+
 async function run() {
   await setUp();
   const [pat, tess, sam, eve] = phones, ann = await logIn("Ann", 1);
@@ -207,6 +214,74 @@ async function run() {
     await ann.enter("#transfer-number", tess.number);
     await tess.event("CALL_INCOMING");
     tess.send("accept");
+    await ann.fails("transferred");
+    await pat.event("CALL_CLOSED");
+    await Promise.all([pat.hears(tess.hertz), tess.hears(pat.hertz)]);
+    tess.send("hangup");
+    await Promise.all([pat, tess].map((phone) => phone.event("CALL_CLOSED")));
+  });
+  await step("a second call is answered and swapped, and the party on hold receives nothing", async () => {
+    await call(ann, pat, "PCMU");
+    await eventually(async () => assert(pat.bitRate() > 0));
+    tess.send("dial", via(ann.line, 0));
+    await ann.shows("Tess", ".call-second[data-phase=ringing]");
+    await talking(ann, pat, "PCMU");
+
+    await ann.press("answer");
+    await talking(ann, tess, "G722");
+    await eventually(async () => assert.deepEqual([pat.bitRate(), tess.bitRate() > 0], [0, true]));
+    eve.send("dial", via(ann.line, 0));
+    assert.match((await eve.event("CALL_CLOSED")).param, /486/);
+
+    await ann.press("swap");
+    await ann.hears(pat.hertz);
+    await resumed(ann, pat);
+    await eventually(async () => assert.equal(tess.bitRate(), 0));
+
+    await ann.press("end");
+    await pat.event("CALL_CLOSED");
+    await ann.status("On hold");
+    await ann.press("hold");
+    await ann.hears(tess.hertz);
+    await resumed(ann, tess);
+    await hangUp(ann, tess, tess);
+  });
+  await step("a call with another user is held for a telephone call, and resumed", async () => {
+    const cleo = await logIn("Cleo", 0);
+    await cleo.call(ann.user);
+    await ann.press("answer");
+    await ann.state("connected");
+    await cleo.hears(MICROPHONE);
+
+    pat.send("dial", via(ann.line, 0));
+    await ann.press("answer");
+    await talking(ann, pat, "PCMU");
+    await cleo.status("has put you on hold");
+    await eventually(async () => assert((await cleo.page.evaluate(listen)).samples.every((sample) => Math.abs(sample) < 0.01)));
+
+    await ann.press("swap");
+    await Promise.all([ann, cleo].map((d) => d.hears(MICROPHONE)));
+    await cleo.press("end");
+    await hangUp(ann, pat, pat);
+  });
+  await step("an attended transfer connects the caller with the consulted phone", async () => {
+    await callBack(pat, ann, "PCMU", 0);
+    await ann.press("transfer");
+    await (await ann.page.waitForSelector("#transfer-number")).type(tess.number);
+    await ann.click("[data-do=consult]");
+    const consultation = await tess.event("CALL_INCOMING");
+    tess.send("accept");
+    await talking(ann, tess, "G722");
+
+    await ann.press("complete");
+    await tess.event("CALL_INCOMING");
+    assertReplaces(tess, consultation.id);
+    // baresip 1.0 ignores Replaces, so it is told to end the replaced call and take the new one.
+    tess.send("line", "1");
+    tess.send("hangup");
+    assert.equal((await tess.event("CALL_CLOSED")).id, consultation.id);
+    tess.send("accept");
+
     await ann.fails("transferred");
     await pat.event("CALL_CLOSED");
     await Promise.all([pat.hears(tess.hertz), tess.hears(pat.hertz)]);
