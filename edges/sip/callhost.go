@@ -11,6 +11,7 @@ import (
 	"muster/edges/sip/dialog"
 	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
+	"muster/edges/sip/wire"
 	"muster/fsm/config"
 	"muster/internal/jid"
 )
@@ -89,7 +90,7 @@ func (c callSender) Begin(ctx context.Context, r *sip.Request) (sip.ClientTransa
 func (c callSender) Send(r *sip.Request) { c.run.client.Send(r) }
 
 // routeCall returns the handler of a request that belongs to a call or a CSTA session; nil for any other. known: the
-// request is within a dialog whose tag authenticates it.
+// handler needs no login, as within a dialog whose tag authenticates the request.
 func (s *service) routeCall(q *stack.Request) (h stack.Handler, known bool) {
 	if l := s.legs.Of(q.Request); l != nil {
 		return l.Receive, !l.Login
@@ -97,6 +98,9 @@ func (s *service) routeCall(q *stack.Request) (h stack.Handler, known bool) {
 	h, known = s.control.Route(q)
 	if call := s.phone.Route(q, h != nil); call != nil && !known {
 		return call, false
+	}
+	if wire.Requires(q.Request, wire.ReliableExtension) { // only the softphone sends reliable provisional responses
+		return func(q *stack.Request) (*sip.Response, func()) { return wire.Check(q.Request), nil }, true
 	}
 	return h, known
 }

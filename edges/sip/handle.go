@@ -1,7 +1,6 @@
 package sip
 
 import (
-	"net/netip"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -81,17 +80,16 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h stack.Handl
 		return wire.RetryLater(wire.Respond(r, sip.StatusServiceUnavailable, "Overloaded")), nil
 	}
 	wire.Expand(r)
-	if res := wire.Check(r); res != nil {
+	if res := wire.Check(r, wire.ReliableExtension); res != nil { // see routeCall
 		return res, nil
 	}
 	if s.returned(r) {
 		return wire.Respond(r, sip.StatusLoopDetected, "Loop Detected"), nil
 	}
-	source, err := netip.ParseAddrPort(r.Source())
-	if err != nil {
+	q := &stack.Request{Request: r, Tx: tx, Peer: wire.Source(r)}
+	if !q.Peer.IsValid() {
 		return wire.Respond(r, sip.StatusBadRequest, "Unknown Source"), nil
 	}
-	q := &stack.Request{Request: r, Tx: tx, Peer: netip.AddrPortFrom(source.Addr().Unmap(), source.Port())}
 	defer s.recheck(q, s.State.Index())
 	q.Grant = s.trunkGrant(r.Transport(), q.Peer)
 	q.Trusted = q.Grant != ""

@@ -122,7 +122,7 @@ func (s *service) agree(q *stack.Request, t *talk, o sdp.MessageOffer, then func
 	wire.With(res, "Contact", s.contact(t.with, q.Origin(), q.Peer.String()))
 	wire.With(wire.With(res, "Allow", allow), "Content-Type", "application/sdp")
 	res.SetBody(o.Describe(host, port))
-	awaitAck := t.acks.Expect(q.Tx, res)
+	awaitAck := t.acks.Expect(q.Tx, q.Peer.Addr(), res)
 	return res, func() {
 		if then != nil {
 			then()
@@ -137,10 +137,12 @@ func (s *service) agree(q *stack.Request, t *talk, o sdp.MessageOffer, then func
 
 // confirmed takes in an ACK, which nothing answers.
 func (s *service) confirmed(r *sip.Request) {
-	if wire.Check(r) != nil {
+	if wire.Check(r, wire.ReliableExtension) != nil {
 		return
 	}
-	s.legs.Acknowledged(r)
+	q := &stack.Request{Request: r, Peer: wire.Source(r)}
+	q.Trusted = s.trunkGrant(r.Transport(), q.Peer) != ""
+	s.legs.Acknowledged(q)
 	if t := s.talks.of(r); t != nil {
 		t.acks.Receive(r)
 	}

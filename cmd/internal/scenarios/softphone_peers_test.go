@@ -56,6 +56,7 @@ func (a *fakeAudio) AnswerTrunk(offer []byte) ([]byte, error) { return a.OfferTr
 func (a *fakeAudio) ClientContent() []byte                    { return []byte(strings.ReplaceAll(audioContent, "'", `"`)) }
 func (a *fakeAudio) FixCodec()                                { a.with(func() { a.fixed = true }) }
 func (a *fakeAudio) Hold(on bool)                             { a.with(func() { a.held = on }) }
+func (a *fakeAudio) SuspendTrunk()                            { a.with(func() { a.heldByTrunk = true }) }
 func (a *fakeAudio) Close()                                   { a.with(func() { a.closed = true }) }
 
 func (a *fakeAudio) HeldByTrunk() (held bool) {

@@ -187,7 +187,7 @@ func (c *phoneCall) ring(ctx context.Context, desk bool, in outgoingInvite) (*ca
 		if res != nil && !res.IsSuccess() {
 			l.Forget()
 		}
-		return stack.Attempt{Response: res, Stop: ctx.Err() != nil}
+		return stack.Attempt{Response: res, Stop: ctx.Err() != nil, Progress: l.Progressed()}
 	})
 	switch res := last.Response; {
 	case last.Failed():

@@ -115,8 +115,11 @@ func (c *phoneCall) reinvited(l *callLeg, q *stack.Request) {
 func (c *phoneCall) acceptWith(l *callLeg, q *stack.Request, d *sdp.Audio) bool {
 	res := wire.With(wire.With(l.Response(q, sip.StatusOK, "OK"), "Allow", legAllow), "Content-Type", leg.SDPType)
 	res.SetBody(l.render(d))
-	body, ok := l.Accept(q, res)
-	if l.described(body); !ok || l.description() == nil {
+	ack, ok := l.Accept(q, res)
+	if ack != nil {
+		l.described(ack.Body())
+	}
+	if !ok || l.description() == nil {
 		c.end(csta.Cleared, csta.CauseCleared, "")
 		return false
 	}

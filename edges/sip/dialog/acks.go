@@ -2,40 +2,46 @@ package dialog
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
+
+	"muster/edges/sip/wire"
 )
 
 // Acks retransmits a dialog's 2xx responses to INVITE, and its ACKs for the peer's (RFC 3261 sections 13.3.1.4 and
 // 13.2.2.4). It is safe for concurrent use.
 type Acks struct {
 	mu      sync.Mutex
-	awaited uint32      // CSeq of the peer's INVITE
-	body    chan []byte // receives the body of its ACK
+	awaited uint32            // CSeq of the peer's INVITE
+	acked   chan *sip.Request // receives its ACK
 	sent    *sip.Request
 }
 
 // Expect must be called before the 2xx response to an INVITE is first sent. The function that it returns retransmits
-// the response until the ACK arrives, and returns its body; ok is false after a timeout, or if ctx or gone ends first.
-func (a *Acks) Expect(tx sip.ServerTransaction, res *sip.Response) func(ctx context.Context, gone <-chan struct{}) (body []byte, ok bool) {
-	acked := make(chan []byte, 1)
+// the response until the ACK arrives, and returns it, or nil if a new INVITE came first; ok is false after a timeout, or
+// if ctx or gone ends first. peer has sent the INVITE.
+func (a *Acks) Expect(tx sip.ServerTransaction, peer netip.Addr, res *sip.Response) func(ctx context.Context, gone <-chan struct{}) (ack *sip.Request, ok bool) {
+	acked := make(chan *sip.Request, 1)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.body != nil { // a new INVITE proves that the previous response arrived
-		a.body <- nil
+	if a.acked != nil { // a new INVITE proves that the previous response arrived
+		a.acked <- nil
 	}
-	a.awaited, a.body = res.CSeq().SeqNo, acked
-	return func(ctx context.Context, gone <-chan struct{}) ([]byte, bool) {
+	a.awaited, a.acked = res.CSeq().SeqNo, acked
+	return func(ctx context.Context, gone <-chan struct{}) (*sip.Request, bool) {
 		ctx, cancel := context.WithTimeout(ctx, 64*sip.T1)
 		defer cancel()
 		for wait := sip.T1; ; wait = min(2*wait, sip.T2) {
 			select {
-			case body := <-acked:
-				return body, true
+			case ack := <-acked:
+				return ack, true
 			case ack := <-tx.Acks(): // older phones reuse the INVITE's branch
-				return ack.Body(), true
+				if wire.Source(ack).Addr() == peer {
+					return ack, true
+				}
 			case <-gone:
 				return nil, false
 			case <-ctx.Done():
@@ -51,9 +57,9 @@ func (a *Acks) Expect(tx sip.ServerTransaction, res *sip.Response) func(ctx cont
 func (a *Acks) Receive(ack *sip.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.body != nil && a.awaited == ack.CSeq().SeqNo {
-		a.body <- ack.Body()
-		a.body = nil
+	if a.acked != nil && a.awaited == ack.CSeq().SeqNo {
+		a.acked <- ack
+		a.acked = nil
 	}
 }
 

@@ -38,6 +38,7 @@ func (l *Leg) Invite(ctx context.Context, in Invite) *sip.Response {
 		return nil
 	}
 	silence, proceeding := time.After(in.Timeout), false
+	acknowledged := sequences{}
 	for {
 		select {
 		case res := <-tx.Responses():
@@ -45,9 +46,8 @@ func (l *Leg) Invite(ctx context.Context, in Invite) *sip.Response {
 				return l.finalResponse(tx, r, res)
 			}
 			silence, proceeding = nil, true
-			if res.StatusCode > sip.StatusTrying && in.Progress != nil {
-				l.established(res)
-				in.Progress(res)
+			if res.StatusCode > sip.StatusTrying {
+				l.provisionalResponse(in, res, acknowledged)
 			}
 			continue
 		case <-tx.Done():
@@ -57,6 +57,32 @@ func (l *Leg) Invite(ctx context.Context, in Invite) *sip.Response {
 		l.table.background(func() { l.abandon(tx, r, proceeding) })
 		return nil
 	}
+}
+
+func (l *Leg) provisionalResponse(in Invite, res *sip.Response, acknowledged sequences) {
+	l.mu.Lock()
+	l.progressed = true
+	l.mu.Unlock()
+
+	rseq := rseqOf(res)
+	if rseq != 0 && in.Offer != nil { // without an offer, the PRACK would need an answer
+		if !acknowledged.take(res, rseq) {
+			return
+		}
+		l.sendPrack(res, rseq)
+	}
+
+	if in.Progress != nil {
+		l.established(res)
+		in.Progress(res)
+	}
+}
+
+// Progressed reports whether the peer has reported ringing or other progress.
+func (l *Leg) Progressed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.progressed
 }
 
 // Drop ends a dialog that has no pending INVITE.

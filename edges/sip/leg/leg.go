@@ -23,23 +23,26 @@ const SDPType = "application/sdp"
 // fields before Serve.
 type Leg struct {
 	Run      Sender
-	Login    bool              // requests within it are authenticated like any other
-	Gone     chan struct{}     // closed when a served dialog is forgotten
-	Accepted func(body []byte) // receives the body of each 2xx response to our INVITEs; may be nil
-	Parting  func() []byte     // returns the body of an ACK that is still due at the hangup; may be nil
+	Login    bool                      // requests within it are authenticated like any other
+	Gone     chan struct{}             // closed when a served dialog is forgotten
+	Accepted func(body []byte)         // receives the body of each 2xx response to our INVITEs; may be nil
+	Parting  func() []byte             // returns the body of an ACK that is still due at the hangup; may be nil
+	Admits   func(*stack.Request) bool // checks the source of each request before it has any effect; nil admits all
 
 	table  *Table
 	callID string
 	tag    string // ours; random, so that only the peer knows it
 	acks   dialog.Acks
 
-	mu        sync.Mutex
-	handle    stack.Handler // of requests within it
-	dialog    dialog.Dialog
-	flow      stack.Flow
-	confirmed bool // an INVITE succeeded and no BYE was sent or received
-	closed    bool
-	unacked   uint32 // CSeq of our INVITE whose 2xx awaits the ACK; 0: none
+	mu          sync.Mutex
+	handle      stack.Handler // of requests within it
+	dialog      dialog.Dialog
+	flow        stack.Flow
+	confirmed   bool // an INVITE succeeded and no BYE was sent or received
+	closed      bool
+	progressed  bool      // an INVITE of ours had a provisional response other than 100
+	provisional *reliable // our response that awaits its PRACK
+	unacked     uint32    // CSeq of our INVITE whose 2xx awaits the ACK; 0: none
 }
 
 // Table holds dialogs by their local tag.
@@ -116,6 +119,10 @@ func (l *Leg) Forget() {
 
 // Receive handles a request within the dialog (RFC 3261 section 12.2.2).
 func (l *Leg) Receive(q *stack.Request) (*sip.Response, func()) {
+	if !l.admits(q) {
+		return wire.Respond(q.Request, sip.StatusForbidden, "Not A Trunk"), nil
+	}
+
 	l.mu.Lock()
 	order, handle := l.dialog.Receive(q.Request), l.handle
 	l.mu.Unlock()
@@ -124,6 +131,8 @@ func (l *Leg) Receive(q *stack.Request) (*sip.Response, func()) {
 	}
 	return handle(q)
 }
+
+func (l *Leg) admits(q *stack.Request) bool { return l.Admits == nil || l.Admits(q) }
 
 // Retarget takes the peer's address from a request within the dialog.
 func (l *Leg) Retarget(q *stack.Request) {
@@ -145,7 +154,7 @@ func (l *Leg) established(res *sip.Response) {
 // Addressed returns a request that is ready to be sent.
 func Addressed(run Sender, q dialog.Request, f stack.Flow) *sip.Request {
 	r := run.Address(q, f)
-	if q.Method != sip.BYE && q.Method != sip.INFO {
+	if q.Method != sip.BYE && q.Method != sip.INFO && q.Method != sip.PRACK {
 		r.AppendHeader(sip.NewHeader("Contact", run.Contact(f, r.Destination())))
 	}
 	return r
@@ -210,13 +219,13 @@ func (l *Leg) Response(q *stack.Request, code int, reason string) *sip.Response 
 	return res
 }
 
-// Accept sends a 2xx response to an INVITE until it is acknowledged (RFC 3261 section 13.3.1.4), and returns the ACK's
-// body. ok is false if no ACK came.
-func (l *Leg) Accept(q *stack.Request, res *sip.Response) (body []byte, ok bool) {
+// Accept sends a 2xx response to an INVITE until it is acknowledged (RFC 3261 section 13.3.1.4), and returns the ACK, or
+// nil if a new INVITE has overtaken it. ok is false if no ACK came.
+func (l *Leg) Accept(q *stack.Request, res *sip.Response) (ack *sip.Request, ok bool) {
 	l.mu.Lock()
 	l.confirmed = true
 	l.mu.Unlock()
-	awaitAck := l.acks.Expect(q.Tx, res)
+	awaitAck := l.acks.Expect(q.Tx, q.Peer.Addr(), res)
 	if q.Tx.Respond(res) != nil {
 		return nil, false
 	}
@@ -224,9 +233,9 @@ func (l *Leg) Accept(q *stack.Request, res *sip.Response) (body []byte, ok bool)
 }
 
 // Acknowledged takes in an ACK.
-func (t *Table) Acknowledged(r *sip.Request) {
-	if l := t.Of(r); l != nil {
-		l.acks.Receive(r)
+func (t *Table) Acknowledged(q *stack.Request) {
+	if l := t.Of(q.Request); l != nil && l.admits(q) {
+		l.acks.Receive(q.Request)
 	}
 }
 

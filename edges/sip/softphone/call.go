@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -45,11 +46,17 @@ type call struct {
 	hasContent   bool // the client has our media description
 
 	leg       *leg.Leg
-	confirmed bool   // the initial INVITE has succeeded
-	invite    string // Via of our initial INVITE
-	peer      string // IP address that has responded to it
+	confirmed bool         // the initial INVITE has succeeded
+	invite    string       // Via of our initial INVITE
+	peer      netip.Addr   // that has responded to it
+	trunks    []stack.Flow // that it may be sent to
 	timer     leg.SessionTimer
 	renewed   time.Time
+
+	earlyAnswer []byte            // the trunk's last SDP answer before the call was answered
+	ringback    bool              // the client has been told of ringing since then
+	identified  uint32            // CSeq of the last request that asserted an identity
+	shown       softphone.Display // the party as the client knows it
 
 	held, wantsHold, heldByPeer bool
 	transfer                    *transfer // nil unless one is in progress
@@ -68,6 +75,7 @@ func (g *Gateway) newCall(info softphone.Call, trunkGrant string, timeout time.D
 	}
 	c := &call{g: g, run: run, trunkGrant: trunkGrant, info: info, deadline: time.Now().Add(timeout),
 		turn: make(chan struct{}, 1), woken: make(chan struct{}, 1), accepted: make(chan struct{}), gone: make(chan struct{})}
+	c.shown = info.Peer.Display()
 	c.ctx, c.cancel = context.WithCancel(run.Context())
 	c.turn <- struct{}{}
 	c.mu.Lock()

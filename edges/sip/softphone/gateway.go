@@ -22,7 +22,6 @@ import (
 	"muster/edges"
 	"muster/edges/sip/dialog"
 	"muster/edges/sip/leg"
-	"muster/edges/sip/sdp"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/model/softphone"
@@ -41,6 +40,7 @@ type Media interface {
 	SetTrunkAnswer(sdp []byte, final bool) error
 	AnswerTrunk(offer []byte) ([]byte, error)
 	Hold(on bool)
+	SuspendTrunk()
 	HeldByTrunk() bool
 	Close()
 }
@@ -119,22 +119,32 @@ func (g *Gateway) all() []*call {
 }
 
 // Route returns the handler of a request that starts a softphone call or reports voice messages; nil for any other.
-// taken: call control has a handler for it, and yields only to softphone.line_prefix.
+// taken: call control has a handler for it. It yields its calls only to softphone.line_prefix.
 func (g *Gateway) Route(q *stack.Request, taken bool) stack.Handler {
 	if !g.enabled() {
 		return nil
 	}
 	within, event := q.To().Params.Has("tag"), wire.Token(q, "Event")
-	isCall := q.Method == sip.INVITE && q.Trusted && (len(q.Body()) == 0 || sdp.ParseAudio(q.Body()) != nil)
+	isCall := q.Trusted && invitesToCall(q.Request)
 	switch line, prefixed := g.lineOf(q.Recipient.User); {
 	case q.Method == sip.NOTIFY && event == "message-summary":
 		return g.voicemailNotified
-	case within && !taken && (isCall && len(q.Body()) > 0 || q.Method == sip.UPDATE || q.Method == sip.NOTIFY && event == "refer"):
+	case within && !taken && (isCall && len(q.Body()) > 0 || q.Method == sip.UPDATE || q.Method == sip.PRACK || q.Method == sip.NOTIFY && event == "refer"):
 		return func(q *stack.Request) (*sip.Response, func()) { return dialog.Unknown(q.Request), nil }
-	case !within && isCall && line != "" && (prefixed || !taken):
+	case !within && isCall && line != "" && (prefixed || !g.Contested()):
 		return func(q *stack.Request) (*sip.Response, func()) { return g.incoming(q, line) }
 	}
 	return nil
+}
+
+// invitesToCall reports whether a request is an INVITE that offers audio, or leaves the offer to this node.
+func invitesToCall(r *sip.Request) bool {
+	if r.Method != sip.INVITE || wire.Token(r, "Content-Type") == csta.ContentType {
+		return false
+	}
+
+	offer, ok := sdpOf(r)
+	return ok && (offer == nil || media.DescribesAudio(offer))
 }
 
 // lineOf returns the number in the user part of a URI, without softphone.line_prefix; "" if it is no number.

@@ -26,9 +26,6 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 		return wire.RetryLater(wire.Respond(q.Request, sip.StatusServiceUnavailable, "Draining")), nil
 	}
 	timer, res := leg.NegotiateTimer(q.Request, g.Live.Duration(stack.SetMinExpires))
-	if res == nil {
-		res = leg.UnusableOffer(q)
-	}
 	if res != nil {
 		return res, nil
 	}
@@ -47,8 +44,8 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 		return rejection(q, softphone.Unavailable), nil
 	}
 	var answer []byte
-	if len(q.Body()) > 0 {
-		if answer, err = audio.AnswerTrunk(q.Body()); err != nil {
+	if offer, _ := sdpOf(q.Request); offer != nil { // Route has checked the body
+		if answer, err = audio.AnswerTrunk(offer); err != nil {
 			audio.Close()
 			return rejection(q, *softphone.Incompatible.With(fault.Public(err))), nil
 		}
@@ -64,16 +61,56 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 	c.adopt(l)
 	c.audio, c.timer = audio, timer
 	g.sw.Signal(info, softphone.Propose, nil)
-	return l.Response(q, sip.StatusRinging, "Ringing"), func() { c.awaitAnswer(l, q, answer) }
+	ringing, delivered := c.ringing(l, q, answer == nil)
+	return ringing, func() { c.awaitAnswer(l, q, answer, delivered) }
+}
+
+// ringing returns the 180 response, and a function that waits for its PRACK if the trunk requires one. Such a response
+// must make the offer that the INVITE lacks (RFC 3262 section 5). The caller holds c.mu.
+func (c *call) ringing(l *leg.Leg, q *stack.Request, needsOffer bool) (res *sip.Response, delivered func()) {
+	res = wire.With(l.Response(q, sip.StatusRinging, "Ringing"), "Allow", allow)
+	if !wire.Requires(q.Request, wire.ReliableExtension) {
+		return res, func() {}
+	}
+
+	if needsOffer {
+		wire.With(res, "Content-Type", leg.SDPType).SetBody(c.audio.OfferTrunk())
+	}
+	awaitPrack := l.Reliably(q, res)
+	return res, func() {
+		prack := awaitPrack(c.ctx)
+		if prack == nil {
+			c.end(dialogLost)
+			return
+		}
+
+		c.read(prack, func(answer []byte) {
+			if !needsOffer {
+				return
+			}
+			c.earlyAnswer = answer
+			if err := c.audio.SetTrunkAnswer(answer, true); err != nil {
+				c.incompatible(err)
+			}
+		})
+	}
 }
 
 // awaitAnswer sends the final response to an incoming call. answer is nil if the INVITE had no offer.
-func (c *call) awaitAnswer(l *leg.Leg, q *stack.Request, answer []byte) {
+func (c *call) awaitAnswer(l *leg.Leg, q *stack.Request, answer []byte, delivered func()) {
 	defer c.release()
-	cancelled := func(*sip.Request) { c.g.background(func() { c.end(softphone.Cancelled) }) }
-	if !q.Tx.OnCancel(cancelled) {
-		cancelled(nil)
+	cancelled := func(cancel *sip.Request) {
+		why := softphone.Cancelled
+		if wire.Source(cancel).Addr() == q.Peer.Addr() { // the transaction accepts a CANCEL from any source
+			why = hangupReason(cancel)
+		}
+		c.g.background(func() { c.end(why) })
 	}
+	if !q.Tx.OnCancel(cancelled) {
+		c.end(softphone.Cancelled)
+	}
+
+	delivered()
 	select {
 	case <-c.accepted:
 	case <-c.ctx.Done():
@@ -101,6 +138,7 @@ func (c *call) taken(r softphone.Request) {
 	}
 	c.info.Client, c.info.Stage, c.deadline = r.From, softphone.Initiated, time.Now().Add(setupTimeout)
 	c.describe(softphone.Initiate)
+	c.showParty()
 	c.save()
 }
 
@@ -133,10 +171,18 @@ func rejection(q *stack.Request, why softphone.Reason) *sip.Response {
 }
 
 // callerOf reads the caller's identity: the asserted one (RFC 3325), or else CUCM's Remote-Party-ID, or else From.
-func callerOf(r *sip.Request) (c softphone.Caller) {
-	for _, header := range []string{"P-Asserted-Identity", "Remote-Party-ID", "From"} {
+func callerOf(r *sip.Request) softphone.Caller {
+	return partyIn(r, "P-Asserted-Identity", "Remote-Party-ID", "From")
+}
+
+// partyIn reads the party that some headers name, in order of precedence.
+func partyIn(r sip.Message, headers ...string) (c softphone.Caller) {
+	for _, header := range headers {
 		for _, h := range r.GetHeaders(header) {
 			for _, value := range wire.Split(h.Value(), ',') {
+				if wire.Parameter(value, "party") == "x-cisco-original-called" { // the number before CUCM forwarded the call
+					continue
+				}
 				name, uri := splitNameAddress(value)
 				for _, id := range identitiesIn(uri) {
 					if c.Number == "" && !strings.Contains(id, "@") {
@@ -182,7 +228,7 @@ func identitiesIn(uri string) (all []string) {
 	}
 	if m := directoryURI.FindStringSubmatch(uri); m != nil {
 		if address, err := url.PathUnescape(m[1]); err == nil {
-			all = append(all, address)
+			all = append(all, printable(address))
 		}
 	}
 	return all

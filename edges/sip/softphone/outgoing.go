@@ -1,8 +1,8 @@
 package softphone
 
 import (
+	"bytes"
 	"context"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,6 +68,7 @@ func (c *call) dial(jingle []byte) {
 		c.end(softphone.Unavailable)
 		return
 	}
+	c.locked(func() { c.trunks = trunks })
 	for range maxRedirects + 1 {
 		res := c.ring(trunks)
 		switch {
@@ -121,7 +122,7 @@ func (c *call) ring(trunks []stack.Flow) *sip.Response {
 		if res != nil && !res.IsSuccess() {
 			l.Forget()
 		}
-		return stack.Attempt{Response: res, Stop: c.ctx.Err() != nil}
+		return stack.Attempt{Response: res, Stop: c.ctx.Err() != nil, Progress: l.Progressed()}
 	})
 	if last.Failed() {
 		return nil
@@ -144,16 +145,35 @@ func nameAddress(name, uri string) string {
 
 // progressed passes on ringing and early media (RFC 3960).
 func (c *call) progressed(res *sip.Response) {
-	c.locked(func() {
-		c.peer, _, _ = net.SplitHostPort(res.Source())
+	c.read(res, func(sdp []byte) {
+		c.peer = wire.Source(res).Addr()
 		if res.StatusCode == sip.StatusRinging {
+			c.ringback = true
 			c.g.sw.Signal(c.info, softphone.Ringing, nil)
 		}
-		if len(res.Body()) > 0 && c.audio.SetTrunkAnswer(res.Body(), false) == nil { // the final answer may be usable
-			c.describe(softphone.AcceptEarly)
+		if sdp != nil && c.audio.SetTrunkAnswer(c.unlessRepeated(sdp), false) == nil { // the final answer may be usable
+			c.earlyAnswer = sdp
+			c.playEarlyMedia()
 			c.mediaChanged()
 		}
 	})
+}
+
+// playEarlyMedia makes the client play the trunk's audio instead of a ringback tone. The caller holds c.mu.
+func (c *call) playEarlyMedia() {
+	if c.hasContent && c.ringback {
+		c.g.sw.Signal(c.info, softphone.ResumeEarly, nil)
+	}
+	c.ringback = false
+	c.describe(softphone.AcceptEarly)
+}
+
+// unlessRepeated returns nil for a copy of the early answer, which must not undo an UPDATE. The caller holds c.mu.
+func (c *call) unlessRepeated(answer []byte) []byte {
+	if bytes.Equal(answer, c.earlyAnswer) {
+		return nil
+	}
+	return answer
 }
 
 // describe sends our media description unless the client has it. The caller holds c.mu.
@@ -168,11 +188,11 @@ func (c *call) answered(res *sip.Response) {
 	c.mu.Lock()
 	l := c.leg
 	c.confirmed, c.timer, c.renewed = true, leg.GrantedTimer(res), time.Now()
-	c.peer, _, _ = net.SplitHostPort(res.Source())
+	c.peer = wire.Source(res).Addr()
 	c.mu.Unlock()
 	l.Ack(nil)
-	c.locked(func() {
-		if err := c.audio.SetTrunkAnswer(res.Body(), true); err != nil {
+	c.read(res, func(sdp []byte) {
+		if err := c.audio.SetTrunkAnswer(c.unlessRepeated(sdp), true); err != nil {
 			c.incompatible(err)
 			return
 		}
@@ -190,12 +210,8 @@ func (c *call) answered(res *sip.Response) {
 func (c *call) redirected(res *sip.Response) bool {
 	_, uri := splitNameAddress(wire.Header(res, "Contact")) // the first
 	number, _ := csta.ParseNumber(uri)
-	target, refusal := c.g.sw.Place(c.state().User, number)
-	if refusal != nil {
-		c.end(*refusal)
-		return false
-	}
-	return c.locked(func() { c.info.Number, c.info.Emergency = target.Number, c.info.Emergency || target.Emergency })
+	c.locked(func() { c.changeParty(softphone.Caller{Number: number}, softphone.Redirected) })
+	return c.ctx.Err() == nil
 }
 
 // reasonOf returns the meaning of a final status for the caller; 0 stands for no response.
@@ -220,4 +236,6 @@ func reasonOf(status int) softphone.Reason {
 }
 
 // inviteHeaders leaves the session interval to the peer, so that it cannot be rejected as too short.
-func inviteHeaders() []string { return []string{"Allow", allow, "Supported", wire.TimerExtension} }
+func inviteHeaders() []string {
+	return []string{"Allow", allow, "Supported", wire.TimerExtension + ", " + wire.ReliableExtension}
+}

@@ -35,6 +35,8 @@ func TestCaller(t *testing.T) {
 		"CUCM restricted": {[]string{from, `Remote-Party-ID: <sip:8600@pbx>;party=calling;privacy=full`}, softphone.Caller{Number: "8600", Name: "Lobby", Withheld: true}},
 		"CUCM blended": {[]string{"From: <sip:pat%2Ej@example.org:5060>", `Remote-Party-ID: <sip:pat.j@example.org;x-cisco-number=8600>;party=calling`},
 			softphone.Caller{Number: "8600", Identities: []string{"8600", "pat.j@example.org"}}},
+		"CUCM forwarded": {[]string{"Remote-Party-ID: <sip:8700@pbx>;party=x-cisco-original-called", "Remote-Party-ID: <sip:8600@pbx>;party=called"},
+			softphone.Caller{Number: "8600", Identities: []string{"8600"}}},
 		"Privacy":     {[]string{from, "Privacy: session; ID"}, softphone.Caller{Number: "8500", Name: "Lobby", Withheld: true}},
 		"no privacy":  {[]string{from, "Privacy: none"}, softphone.Caller{Number: "8500", Name: "Lobby"}},
 		"anonymous":   {[]string{"From: <sip:Anonymous@anonymous.invalid>", "P-Asserted-Identity: <sip:8600@pbx>"}, softphone.Caller{Number: "8600", Withheld: true}},
@@ -99,4 +101,47 @@ func TestNoFailoverFromTLSToPlainText(t *testing.T) {
 	if got := withoutDowngrade([]stack.Flow{udp, udp}); len(got) != 2 {
 		t.Errorf("without one: %v", got)
 	}
+}
+
+const (
+	gtdPart = "--b\r\nContent-Type: application/gtd\r\n\r\nIAM,\x00\r\n"
+	sdpPart = "--b\r\ncontent-type: Application/SDP\r\nContent-Disposition: session;handling=required\r\n\r\nv=0\r\n"
+)
+
+func TestSDPOf(t *testing.T) {
+	const mixed = `Multipart/Mixed; boundary="b"`
+	for name, c := range map[string]struct {
+		kind, disposition, body, want string
+		ok                            bool
+	}{
+		"none":          {"", "", "", "", true},
+		"plain":         {"application/sdp", "", "v=0", "v=0", true},
+		"no type":       {"", "", "v=0", "v=0", true},
+		"beside GTD":    {mixed, "", gtdPart + sdpPart + "--b--", "v=0", true},
+		"only GTD":      {mixed, "", gtdPart + "--b--\r\n", "", true},
+		"optional QSIG": {"application/qsig", "signal; handling=optional", "\x08", "", true},
+		"unknown":       {"application/qsig", "", "\x08", "", false},
+		"cut off":       {mixed, "", gtdPart, "", false},
+		"no boundary":   {"multipart/mixed", "", sdpPart + "--b--", "", false},
+	} {
+		r := inviteWith("Content-Type: "+c.kind, "Content-Disposition: "+c.disposition)
+		r.SetBody([]byte(c.body))
+		if got, ok := sdpOf(r); string(got) != c.want || ok != c.ok {
+			t.Errorf("%s: %q, %t", name, got, ok)
+		}
+	}
+}
+
+func FuzzMessage(f *testing.F) {
+	f.Add("multipart/mixed;boundary=b", gtdPart+sdpPart+"--b--", "SIP;cause=200")
+	f.Fuzz(func(t *testing.T, kind, body, reason string) {
+		r := inviteWith("Content-Type: "+kind, "Reason: "+reason)
+		r.SetBody([]byte(body))
+		if sdp, _ := sdpOf(r); !strings.Contains(body, string(sdp)) {
+			t.Errorf("%q is not in the body", sdp)
+		}
+		if hangupReason(r) != softphone.Cancelled && !strings.Contains(strings.ToLower(reason), "cause") {
+			t.Errorf("%q has no cause", reason)
+		}
+	})
 }

@@ -17,7 +17,7 @@ import (
 // The requests within a call's dialog, in both directions.
 
 const (
-	allow = "ACK, BYE, CANCEL, INFO, INVITE, NOTIFY, OPTIONS, UPDATE"
+	allow = "ACK, BYE, CANCEL, INFO, INVITE, NOTIFY, OPTIONS, PRACK, UPDATE"
 
 	glareWait = time.Second // for another exchange to finish, before an offer gets 491
 )
@@ -27,15 +27,17 @@ var dialogLost = *softphone.Unavailable.With("The call ended because the phone s
 // adopt makes a dialog the call's. The caller holds c.mu.
 func (c *call) adopt(l *leg.Leg) {
 	c.leg = l
+	c.identified, c.earlyAnswer = 0, nil
+	l.Admits = func(q *stack.Request) bool { return c.admits(l, q) }
 	l.Serve(func(q *stack.Request) (*sip.Response, func()) { return c.received(l, q) })
 }
 
 func (c *call) received(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
-	current, fromTrunk := false, q.Trusted
+	current := false
 	c.locked(func() {
-		current, fromTrunk = l == c.leg, fromTrunk || q.Peer.Addr().String() == c.peer
+		current = l == c.leg
 		if current && q.Method == sip.BYE {
-			c.hungUp()
+			c.hungUp(q.Request)
 		}
 	})
 	switch {
@@ -44,10 +46,9 @@ func (c *call) received(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
 	case !current:
 		return dialog.Unknown(q.Request), nil
 	case q.Method == sip.INVITE, q.Method == sip.UPDATE:
-		if !fromTrunk {
-			return wire.Respond(q.Request, sip.StatusForbidden, "Not A Trunk"), nil
-		}
 		return c.modified(l, q)
+	case q.Method == sip.PRACK:
+		return l.ReceivePrack(q)
 	case q.Method == sip.NOTIFY && wire.Token(q, "Event") == "refer":
 		return c.transferProgressed(q), nil
 	case q.Method == sip.NOTIFY:
@@ -59,29 +60,39 @@ func (c *call) received(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
 }
 
 // hungUp ends the call after the other party's BYE. The caller holds c.mu.
-func (c *call) hungUp() {
+func (c *call) hungUp(bye *sip.Request) {
 	c.leg.Forget()
 	switch {
 	case c.transfer != nil: // some transferees hang up instead of sending the last NOTIFY
 		c.endLocked(softphone.Transferred, false)
 	case c.info.Stage == softphone.Answered:
 		c.endLocked(softphone.Success, false)
+	case c.info.Incoming:
+		c.endLocked(hangupReason(bye), false)
 	default:
 		c.endLocked(softphone.Cancelled, false)
 	}
 }
 
-// modified handles a re-INVITE or UPDATE: hold, another address or codec, or a session refresh.
+// modified handles a re-INVITE or UPDATE: hold, another party, address or codec, or a session refresh.
 func (c *call) modified(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
-	timer, res := leg.NegotiateTimer(q.Request, c.g.Live.Duration(stack.SetMinExpires))
-	if res == nil {
-		res = leg.UnusableOffer(q)
+	var offer []byte
+	var early bool // the initial INVITE has the turn, but its offer is answered (RFC 3311 section 5.1)
+	if !c.read(q.Request, func(sdp []byte) { offer, early = sdp, !c.confirmed && c.earlyAnswer != nil }) {
+		return dialog.Unknown(q.Request), nil
 	}
+
+	if _, ok := sdpOf(q.Request); !ok {
+		res := wire.Respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type")
+		return wire.With(res, "Accept", leg.SDPType+", multipart/mixed"), nil
+	}
+	timer, res := leg.NegotiateTimer(q.Request, c.g.Live.Duration(stack.SetMinExpires))
 	if res != nil {
 		return res, nil
 	}
+
 	release := func() {}
-	if q.Method == sip.INVITE || len(q.Body()) > 0 {
+	if mayCollide := offer != nil && !early; mayCollide || q.Method == sip.INVITE {
 		ctx, cancel := context.WithTimeout(c.ctx, glareWait)
 		defer cancel()
 		if !c.acquire(ctx) {
@@ -93,15 +104,17 @@ func (c *call) modified(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
 	res = dialog.Unknown(q.Request)
 	c.locked(func() {
 		var err error
-		if len(q.Body()) > 0 {
-			answer, err = c.audio.AnswerTrunk(q.Body())
+		if offer != nil {
+			answer, err = c.audio.AnswerTrunk(offer)
 		}
 		if res = nil; err != nil {
 			res = rejection(q, *softphone.Incompatible.With(fault.Public(err)))
 			return
 		}
 		l.Retarget(q)
-		c.timer, c.renewed = timer, time.Now()
+		if c.confirmed { // until then, the initial INVITE's timer applies
+			c.timer, c.renewed = timer, time.Now()
+		}
 		c.mediaChanged()
 		c.save()
 	})
@@ -125,46 +138,64 @@ func success(l *leg.Leg, q *stack.Request, timer leg.SessionTimer, description [
 	return res
 }
 
-// confirm accepts an INVITE and waits for its ACK. Without an answer it makes an offer, which the ACK answers.
+// confirm accepts an INVITE and waits for its ACK. Without an answer it makes an offer, which the ACK answers,
+// unless a reliable provisional response has made it.
 func (c *call) confirm(l *leg.Leg, q *stack.Request, timer leg.SessionTimer, answer []byte) {
+	initial := !q.To().Params.Has("tag")
+	offered := initial && wire.Requires(q.Request, wire.ReliableExtension)
+	offers := answer == nil && !offered
 	description := answer
-	if answer == nil {
+	if offers {
 		description = c.audio.OfferTrunk()
 	}
-	ack, ok := l.Accept(q, success(l, q, timer, description))
-	c.locked(func() {
-		if !ok {
-			c.endLocked(dialogLost, false)
-			return
-		}
-		if answer == nil {
-			if err := c.audio.SetTrunkAnswer(ack, true); err != nil {
+
+	apply := func(sdp []byte) {
+		switch {
+		case !offers:
+		case !initial:
+			c.renegotiated(sdp)
+		default:
+			if err := c.audio.SetTrunkAnswer(sdp, true); err != nil {
 				c.incompatible(err)
 				return
 			}
 		}
 		c.mediaChanged()
-	})
+	}
+
+	switch ack, ok := l.Accept(q, success(l, q, timer, description)); {
+	case !ok:
+		c.end(dialogLost)
+	case ack == nil:
+		c.locked(func() { apply(nil) })
+	default:
+		c.read(ack, apply)
+	}
+}
+
+// renegotiated applies an answer in an established call. An answer cannot be refused, so an unusable one, such as
+// multicast music on hold, makes the call silent until the next description. The caller holds c.mu.
+func (c *call) renegotiated(answer []byte) {
+	if err := c.audio.SetTrunkAnswer(answer, true); err != nil {
+		c.g.Logger.Info("softphone_media_incompatible", "user", c.info.User, "error", err)
+		c.audio.SuspendTrunk()
+	}
 }
 
 // reinvite offers the current media, and reports whether the trunk has accepted. The caller has the turn.
 func (c *call) reinvite() (accepted bool) {
-	res := c.leg.Reinvite(c.ctx, c.audio.OfferTrunk(), inviteHeaders()...)
-	c.locked(func() {
-		switch status := leg.Status(res); {
-		case leg.DialogLost(status):
-			c.endLocked(dialogLost, false)
-		case wire.Succeeded(status):
-			if err := c.audio.SetTrunkAnswer(res.Body(), true); err != nil {
-				c.incompatible(err)
-				return
-			}
-			accepted, c.timer, c.renewed = true, leg.GrantedTimer(res), time.Now()
-			c.mediaChanged()
-			c.save()
-		}
+	res := c.leg.Reinvite(c.ctx, c.audio.OfferTrunk(), "Allow", allow, "Supported", wire.TimerExtension)
+	status := leg.Status(res)
+	if leg.DialogLost(status) {
+		c.end(dialogLost)
+	}
+
+	return wire.Succeeded(status) && c.read(res, func(sdp []byte) {
+		c.renegotiated(sdp)
+		c.timer, c.renewed = leg.GrantedTimer(res), time.Now()
+		c.mediaChanged()
+		c.save()
 	})
-	return accepted
 }
 
 // refresh renews the session (RFC 4028).

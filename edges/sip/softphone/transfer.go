@@ -30,7 +30,7 @@ func (c *call) startTransfer(r softphone.Request) {
 		}
 		return
 	}
-	target, refusal := c.g.sw.Place(c.info.User, r.Target)
+	target, refusal := c.g.sw.Admit(c.info, softphone.Caller{Number: r.Target}, softphone.TransferTarget)
 	if refusal != nil {
 		r.Reply(refusal)
 		return

@@ -23,11 +23,12 @@ func ConnectFirst[Server, Conn any](ctx context.Context, servers []Server, conne
 type Attempt struct {
 	Response *sip.Response // the final one; nil: none
 	Stop     bool          // without a response: the request must not be repeated, because it was cancelled or is being processed
+	Progress bool          // the server has reported ringing or progress, so a 503 is the destination's (RFC 3398 section 8.2.6.1)
 }
 
-// Unavailable reports whether the server responded 503.
+// Unavailable reports whether the server responded 503 on its own behalf.
 func (a Attempt) Unavailable() bool {
-	return a.Response != nil && a.Response.StatusCode == sip.StatusServiceUnavailable
+	return a.Response != nil && a.Response.StatusCode == sip.StatusServiceUnavailable && !a.Progress
 }
 
 // Failed reports whether the request should go to the next server.

@@ -3,6 +3,8 @@ package wire
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -68,6 +70,25 @@ func Header(m interface{ GetHeader(string) sip.Header }, name string) string {
 		return h.Value()
 	}
 	return ""
+}
+
+// Source returns the address from which a message came; the zero value if it is unknown.
+func Source(m sip.Message) netip.AddrPort {
+	source, _ := netip.ParseAddrPort(m.Source())
+	return netip.AddrPortFrom(source.Addr().Unmap(), source.Port())
+}
+
+// Values returns the comma-separated values of all headers of a name.
+func Values(m sip.Message, name string) (all []string) {
+	for _, h := range m.GetHeaders(name) {
+		all = append(all, Split(h.Value(), ',')...)
+	}
+	return all
+}
+
+// Requires reports whether a message requires an option tag.
+func Requires(m sip.Message, tag string) bool {
+	return slices.ContainsFunc(Values(m, "Require"), func(v string) bool { return strings.EqualFold(v, tag) })
 }
 
 // RetryAfter returns a response's Retry-After, or 0.

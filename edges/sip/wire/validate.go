@@ -23,7 +23,8 @@ const (
 )
 
 // Check holds a request to RFC 3261 section 8.2 before anything else looks at it. nil: it may go on.
-func Check(r *sip.Request) *sip.Response {
+// The caller itself handles or refuses the option tags in deferred.
+func Check(r *sip.Request, deferred ...string) *sip.Response {
 	bad := func(why string) *sip.Response { return Respond(r, sip.StatusBadRequest, why) }
 	seen := map[string]int{}
 	headers := r.Headers()
@@ -65,8 +66,8 @@ func Check(r *sip.Request) *sip.Response {
 		return bad("Name Too Long")
 	case length != nil && int(*length) > len(r.Body()):
 		return bad("Body Cut Off")
-	case unknownExtensions(r) != "":
-		return With(Respond(r, sip.StatusBadExtension, "Bad Extension"), "Unsupported", unknownExtensions(r))
+	case unknownExtensions(r, deferred) != "":
+		return With(Respond(r, sip.StatusBadExtension, "Bad Extension"), "Unsupported", unknownExtensions(r, deferred))
 	}
 	return nil
 }
@@ -75,12 +76,12 @@ func Check(r *sip.Request) *sip.Response {
 var extensions = map[sip.RequestMethod][]string{sip.SUBSCRIBE: {ListExtension, ContainedListExtension}, sip.REGISTER: {PathExtension}, sip.INVITE: {TimerExtension}, sip.UPDATE: {TimerExtension}}
 
 // unknownExtensions returns what a request insists on and nobody here knows, separated by commas.
-func unknownExtensions(r *sip.Request) string {
+func unknownExtensions(r *sip.Request, deferred []string) string {
 	var all []string
 	for _, h := range r.GetHeaders("Require") {
 		for name := range strings.SplitSeq(h.Value(), ",") {
 			name = strings.TrimSpace(name)
-			if !slices.Contains(extensions[r.Method], strings.ToLower(name)) {
+			if tag := strings.ToLower(name); !slices.Contains(extensions[r.Method], tag) && !slices.Contains(deferred, tag) {
 				all = append(all, name)
 			}
 		}
@@ -106,4 +107,5 @@ const (
 	ContainedListExtension = "recipient-list-subscribe" // RFC 5367
 	PathExtension          = "path"                     // RFC 3327
 	TimerExtension         = "timer"                    // RFC 4028
+	ReliableExtension      = "100rel"                   // RFC 3262
 )

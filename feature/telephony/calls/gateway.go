@@ -10,6 +10,9 @@ import (
 // reasonFailed is stored for a call that the softphone gateway could not complete.
 const reasonFailed = "failed"
 
+// reasonElsewhere is stored for a call to the softphone that another phone has answered.
+const reasonElsewhere = "answered-elsewhere"
+
 // readRemote is jingle.Read for a remote sender. The softphone gateway takes a call before it dials, and accepts it to
 // play early media; neither means that the other party has answered.
 func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
@@ -18,6 +21,7 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 	if !ok && !isIQ || p.IsError() || f.r.Resolve(p.From).Transport != softphone.Transport {
 		return s, ok
 	}
+	_, retracted := jingle.Retracted(p)
 	switch {
 	case s.Action == signaling.Proceed:
 		return s, false
@@ -25,6 +29,8 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 		s.Reason = reasonRefused
 	case s.Reason == softphone.Unavailable.Condition, s.Reason == softphone.Incompatible.Condition:
 		s.Reason = reasonFailed
+	case retracted && s.Reason == softphone.AnsweredElsewhere.Condition:
+		s.Reason = reasonElsewhere
 	case !isIQ:
 	case p.Element(payload).Find(softphone.Namespace, "early") != nil:
 		return s, false

@@ -21,7 +21,7 @@ func outcome(call *state.Call) string {
 	switch {
 	case state.Answered(call):
 		return "answered"
-	case call.Reason == "busy", call.Reason == reasonRefused, call.Reason == reasonFailed:
+	case call.Reason == "busy", call.Reason == reasonRefused, call.Reason == reasonFailed, call.Reason == reasonElsewhere:
 		return call.Reason
 	case call.EndedBy == state.Bare(call.Callee) && (call.Reason == "" || call.Reason == "decline" || call.Reason == "success"):
 		return "declined"

@@ -157,6 +157,7 @@ func (f *Feature) serveStart(body []byte) []byte {
 	out := outcome{Ready: f.gateway != nil && f.gateway.Ready() && json.Unmarshal(body, &in) == nil}
 	if out.Ready {
 		in.Node = f.r.Node()
+		in.Peer = softphone.Dialed(in.Number)
 		out.Refusal = f.gateway.Start(in.Call, in.Renegotiates)
 	}
 	response, _ := json.Marshal(out) // plain values

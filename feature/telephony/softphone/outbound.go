@@ -51,7 +51,8 @@ func (f *Feature) send(p *stanza.Packet) {
 
 // Flush implements softphone.Switch.
 func (f *Feature) Flush(ctx context.Context) {
-	for !f.toClients.idle() && pause.For(ctx, 10*time.Millisecond) == nil {
+	idle := func() bool { return f.toClients.idle() && f.toRecord.idle() }
+	for !idle() && pause.For(ctx, 10*time.Millisecond) == nil {
 	}
 }
 
@@ -108,6 +109,12 @@ func (f *Feature) Signal(c softphone.Call, a softphone.Action, content []byte) {
 		f.send(action(c, essentialID(c), "session-accept", content, "responder", deviceOf(c).String()))
 	case softphone.ChangeCodec:
 		f.send(action(c, rand.Text(), "description-info", content))
+	case softphone.ResumeEarly:
+		f.send(action(c, rand.Text(), "session-info", leaf("early", softphone.Namespace)))
+	case softphone.ChangeParty:
+		shown := c.Peer.Display()
+		party := leaf("party", softphone.Namespace, "number", shown.Number, "name", shown.Name)
+		f.send(action(c, rand.Text(), "session-info", party))
 	default:
 		f.send(action(c, rand.Text(), "session-info", leaf(infos[a], nsRTPInfo)))
 	}
@@ -121,6 +128,10 @@ func (f *Feature) TransferFailed(c softphone.Call, why softphone.Reason) {
 // End implements softphone.Switch. If this node is stopping, the row stays until the stanzas are sent, so that another
 // node can take over.
 func (f *Feature) End(c softphone.Call, why softphone.Reason, byClient bool) {
+	if why == softphone.Transferred {
+		f.recordParty(c, transferCompleted)
+	}
+
 	f.count.ended(c, why)
 	f.tellEnded(c, why, byClient)
 	if why != softphone.ServerStopped || !f.toClients.add(c.User, func() { f.deleteRow(c.Key()) }) {

@@ -14,7 +14,6 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
 	"muster/internal/sip/csta"
-	"muster/router"
 )
 
 // anonymous is the local part of a caller without a number.
@@ -85,8 +84,8 @@ func (f *Feature) mayCall(u jid.JID, line dialplan.Line, number string) bool {
 		slices.ContainsFunc(r.groups, func(g groupNumbers) bool { return g.numbers.MatchString(number) && f.isMember(u, g.group) })
 }
 
-// Place implements softphone.Switch. Emergency numbers are recognized before and after the dial rules, and before any
-// other refusal, which would not tell the user to use a phone.
+// Place applies the dial rules and the policy to a destination. Emergency numbers are recognized before and after the
+// dial rules, and before any other refusal, which would not tell the user to use a phone.
 func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusal *softphone.Reason) {
 	dialed, _ := csta.ParseNumber(destination) // empty after an error, which Dial rejects
 	emergency, routed := f.emergencyNumbers(), f.r.Live().Bool(setRouteEmergency)
@@ -107,7 +106,7 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 			refusal = &softphone.NotAllowed
 		case walled:
 			f.recordStopped(u, u, other)
-			refusal = softphone.NotAllowed.With("The call was refused: " + router.WallText + ".")
+			refusal = wallRefusal
 		}
 	}
 	if emergency.resembles(dialed) || emergency.resembles(number) {
@@ -137,16 +136,13 @@ func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, 
 		f.count.refused.Add(1)
 		return c, refusal
 	}
-	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Identities: from.Identities, Grant: p.grant, Node: f.r.Node()}
+	from = f.named(from)
+	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Peer: from, Grant: p.grant, Node: f.r.Node()}
 	if from.Withheld {
 		return c, nil
 	}
 	if c.Name = from.Name; from.Number != "" {
 		c.Party = numberJID(u, from.Number)
-	}
-	if holders := f.plan().Users(from.Number); c.Name == "" && len(holders) == 1 {
-		account, _ := user.Get(f.r.State(), holders[0].String())
-		c.Name = account.DisplayName
 	}
 	return c, nil
 }
@@ -168,7 +164,7 @@ func (f *Feature) Review(c softphone.Call) *softphone.Reason {
 	}
 	p, refusal := f.authorize(c.User)
 	line := slices.IndexFunc(p.lines, func(l dialplan.Line) bool { return l.Trunk == c.Line })
-	_, walled := f.walled(c.User, append([]string{c.Number}, c.Identities...)...)
+	_, walled := f.walled(c.User, append([]string{c.Number}, c.Peer.Identities...)...)
 	if refusal != nil || p.grant != c.Grant || line < 0 || walled || !c.Incoming && !f.mayCall(c.User, p.lines[line], c.Number) {
 		return &softphone.Revoked
 	}

@@ -5,8 +5,8 @@
 // NUMBER@softphone.DOMAIN, so its stanzas take the path of any other call: feature/telephony/calls sets presence, applies
 // do-not-disturb and records the call, and proposals are archived and pushed.
 //
-// Invariants: only local users reach the gateway; every number that is dialed has passed Place; a call belongs to one
-// node, and another node ends it if that one fails.
+// Invariants: only local users reach the gateway; every number that is dialed has passed Place, and every later party
+// Admit; a call belongs to one node, and another node ends it if that one fails.
 //
 // Scenario tests are in cmd/internal/scenarios/softphone_test.go.
 package softphone
@@ -46,6 +46,7 @@ type Feature struct {
 	recorder *capture.Recorder
 
 	toGateway, toClients lanes
+	toRecord             lanes
 	calls                directory
 	rules                atomic.Pointer[rules]
 	count                counters
@@ -73,6 +74,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.running = reg.Router(), running
 	reg.OnStop(func(context.Context) { stop() })
 	f.toGateway.guard, f.toClients.guard = f.guard, f.guard
+	f.toRecord.guard = f.guard
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
 	reg.OnCall(rpcStopped, serveStopped)

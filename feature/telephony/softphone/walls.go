@@ -11,6 +11,7 @@ import (
 	"muster/feature/records/capture"
 	records "muster/feature/records/state"
 	"muster/internal/jid"
+	"muster/internal/model/softphone"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -21,10 +22,12 @@ const (
 	minPublicNumber = 7 // digits; a shorter end of a number could match an extension by chance
 )
 
+var wallRefusal = softphone.NotAllowed.With("The call was refused: " + router.WallText + ".")
+
 // UseAliases lets walls recognize a caller by a directory URI. Call it before the router starts.
 func (f *Feature) UseAliases(index names.Index) { f.aliases = index }
 
-// UseRecorder has calls that a wall stops recorded. Call it before the router starts.
+// UseRecorder has stopped calls and new parties recorded. Call it before the router starts.
 func (f *Feature) UseRecorder(recorder *capture.Recorder) { f.recorder = recorder }
 
 // walled returns a user whom an ethical wall separates from u, and who has one of the numbers or directory URIs.
@@ -32,9 +35,17 @@ func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found 
 	if walls := f.r.Walls(); walls == nil || !walls.Covers(u) {
 		return other, false
 	}
+	all := f.usersOf(u, identities)
+	if i := slices.IndexFunc(all, func(other jid.JID) bool { return f.r.Separated(u, other) }); i >= 0 {
+		return all[i], true
+	}
+	return other, false
+}
+
+// usersOf returns the users whom numbers and directory URIs may stand for in a call of u.
+func (f *Feature) usersOf(u jid.JID, identities []string) (all []jid.JID) {
 	plan := f.plan()
 	own := plan.Lines(u)
-	var all []jid.JID
 	for _, id := range identities {
 		if address, err := jid.Parse(id); err == nil && address.Local != "" {
 			all = append(append(all, address), names.Resolver{State: f.r.State(), Index: f.aliases}.Local(names.Query{Name: id})...)
@@ -44,10 +55,7 @@ func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found 
 			all = append(all, plan.Holders(number)...)
 		}
 	}
-	if i := slices.IndexFunc(all, func(other jid.JID) bool { return f.r.Separated(u, other) }); i >= 0 {
-		return all[i], true
-	}
-	return other, false
+	return all
 }
 
 // spellings returns the directory numbers that a PBX may take a number for. Its prefixes are not known here, so each

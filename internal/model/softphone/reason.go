@@ -13,6 +13,9 @@ var (
 	Cancelled   = Reason{Condition: "cancel"}
 	Gone        = Reason{Condition: "gone"}
 	Transferred = Reason{Condition: "success", Code: "transferred"}
+
+	// AnsweredElsewhere ends an incoming call that another phone has taken. No other unanswered call ends with success.
+	AnsweredElsewhere = Success
 )
 
 // Failures of a call. Their codes are listed in docs/xmpp.md.

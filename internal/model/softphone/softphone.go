@@ -42,8 +42,18 @@ type Call struct {
 	Node      uint32  `json:"node"`
 	Stage     Stage   `json:"stage"`
 
-	Identities []string `json:"identities,omitempty"` // of the caller of an incoming call
+	Peer Caller `json:"peer,omitzero"` // who is on the call now; Party and Number stay as they are when the PBX transfers it
 }
+
+// Arrival is the way in which a call gets a new party. Its value is stored in the compliance record.
+type Arrival string
+
+// The arrivals.
+const (
+	Connected      Arrival = "connected"          // the trunk asserts the party, as after forwarding or a transfer by the PBX
+	Redirected     Arrival = "redirected"         // the gateway is to dial the party, after a 3xx response
+	TransferTarget Arrival = "transfer-requested" // the party is to take the user's place
+)
 
 // Key identifies a call in the cluster.
 type Key struct {
@@ -73,7 +83,9 @@ const (
 	Ping
 	Inform // needs only an acknowledgement
 	HangUp
-	Bounce // the client has rejected a step that the call cannot do without
+	Bounce      // the client has rejected a step that the call cannot do without
+	ResumeEarly // early media replaces the ringback again
+	ChangeParty // Call.Peer has changed
 )
 
 // Request is an action of a client.
@@ -89,11 +101,25 @@ type Request struct {
 	Reply func(*Reason)
 }
 
-// Caller identifies the calling party of an incoming call.
+// Caller identifies the other party of a call.
 type Caller struct {
 	Number, Name string
 	Withheld     bool
 	Identities   []string // all numbers and directory URIs (USER@HOST) by which the trunk names the caller
+}
+
+// Dialed returns the party that has a number.
+func Dialed(number string) Caller { return Caller{Number: number, Identities: []string{number}} }
+
+// Display is what a user may see of a party.
+type Display struct{ Number, Name string }
+
+// Display returns nothing of a withheld identity.
+func (c Caller) Display() Display {
+	if c.Withheld {
+		return Display{}
+	}
+	return Display{c.Number, c.Name}
 }
 
 // Voicemail is the state of a voice mailbox (RFC 3842).
@@ -109,8 +135,10 @@ type Switch interface {
 	SoftphoneEnabled() bool
 	// HasLine reports whether a number is the line of a user.
 	HasLine(number string) bool
-	// Place applies the dial rules and the policy to a destination, also that of a transfer or redirect.
-	Place(user jid.JID, destination string) (Call, *Reason)
+	// Admit checks and records a new party of a call, and returns the call with that party as its Peer. Walls apply to
+	// all parties, and between a TransferTarget and the present Peer. The dial rules and the number patterns apply
+	// unless the party is Connected; Number is then the one to send to the trunk.
+	Admit(c Call, party Caller, how Arrival) (Call, *Reason)
 	// Ring applies the policy to an incoming call.
 	Ring(called string, from Caller) (Call, *Reason)
 	// Review returns why a call may not continue, or nil.
@@ -137,7 +165,7 @@ type Switch interface {
 type Gateway interface {
 	// Ready reports whether the node takes new calls.
 	Ready() bool
-	// Start begins a call that a client has proposed and Switch.Place has allowed.
+	// Start begins a call that a client has proposed and the policy has allowed.
 	Start(c Call, renegotiates bool) *Reason
 	Receive(Request)
 	// Abort ends the SIP dialog of a failed node. It returns false if this node has no SIP listener.

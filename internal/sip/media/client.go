@@ -18,6 +18,7 @@ type clientLeg struct {
 	codecs  []codec  // those that it supports
 	sending codec    // the one that it has been told to send
 	fixed   bool
+	noDTMF  bool // it has been told that the trunk takes no telephone events
 
 	verified    []netip.AddrPort // sources of authenticated connectivity checks, oldest first
 	certificate tls.Certificate
@@ -92,11 +93,22 @@ func (c *Call) ClientContent() []byte {
 	return c.describeToClient()
 }
 
-// ClientUpdate returns the children of a description-info if the trunk has changed the codec, and otherwise nil.
+// ClientUpdate returns the children of a description-info if the trunk has changed the codec or its support for DTMF,
+// and otherwise nil. Only an update withdraws DTMF: a client that has never negotiated it could not get it back.
 func (c *Call) ClientUpdate() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.client.negotiated() || c.codec == "" || c.codec == c.client.sending {
+
+	l := &c.client
+	if !l.negotiated() || c.codec == "" {
+		return nil
+	}
+
+	told := l.noDTMF
+	if c.trunk.listens && !l.fixed && l.remote.formats.has(event) { // music on hold needs no renegotiation
+		l.noDTMF = !c.trunk.send.has(event)
+	}
+	if c.codec == l.sending && l.noDTMF == told {
 		return nil
 	}
 	return c.describeToClient()
@@ -116,7 +128,7 @@ func (c *Call) describeToClient() []byte {
 	if len(codecs) == 1 {
 		l.sending = codecs[0]
 	}
-	if l.remote == nil || known.has(event) {
+	if capable := l.remote == nil || known.has(event); capable && !l.noDTMF {
 		codecs = append(codecs, event)
 	}
 	l.local.formats, l.sent = known.completed().only(codecs...), true

@@ -88,7 +88,7 @@ func TestDelayedOffer(t *testing.T) {
 		offer  string
 		update []int
 		codec  uint8
-	}{"web chat": {false, "0 9 101", []int{9, 101}, 9}, "client with a fixed codec": {true, "0 101", nil, 0}} {
+	}{"web chat": {false, "0 9 101", []int{9}, 9}, "client with a fixed codec": {true, "0 101", nil, 0}} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, Options{}, func(t *testing.T, r *rig) {
 				if c.fixed {
@@ -106,11 +106,44 @@ func TestDelayedOffer(t *testing.T) {
 	}
 }
 
+func TestDTMFFollowsTheTrunk(t *testing.T) {
+	simulate(t, Options{}, func(t *testing.T, r *rig) {
+		r.establish()
+		r.reoffer(r.phone.sdp("RTP/AVP 0", "a=sendonly"))
+		wantPayloadTypes(t, r.ClientUpdate())
+		r.reoffer(r.phone.sdp("RTP/AVP 0"))
+		wantPayloadTypes(t, r.ClientUpdate(), 0)
+
+		r.reoffer(r.phone.sdp("RTP/AVP 0 96", "a=rtpmap:96 telephone-event/8000"))
+		wantPayloadTypes(t, r.ClientUpdate(), 0, browserEvent)
+		r.browser.send(browserEvent, "5")
+		r.phone.expect(96, "5")
+	})
+}
+
+func TestSuspendedTrunk(t *testing.T) {
+	simulate(t, Options{}, func(t *testing.T, r *rig) {
+		r.establish()
+		r.SuspendTrunk()
+		r.browser.send(0, "private")
+		r.phone.expectSilence()
+		r.phone.send(0, "stale")
+		r.browser.expectSilence()
+		if !r.HeldByTrunk() {
+			t.Error("the call is not on hold")
+		}
+
+		r.reoffer(r.phone.sdp("RTP/AVP 0"))
+		r.talk(0)
+	})
+}
+
 func TestReinvite(t *testing.T) {
 	simulate(t, Options{}, func(t *testing.T, r *rig) {
 		r.establish()
 		answer := r.reoffer(r.phone.sdp("RTP/AVP 9 0"))
 		wantText(t, answer, "RTP/AVP 0\r\n")
+		wantPayloadTypes(t, r.ClientUpdate(), 0) // without DTMF
 		if again := r.reoffer(r.phone.sdp("RTP/AVP 9 0")); !bytes.Equal(again, answer) || r.ClientUpdate() != nil {
 			t.Errorf("a session refresh changed the description:\n%s", again)
 		}
@@ -121,7 +154,7 @@ func TestReinvite(t *testing.T) {
 		if version := `o=- \d+ (\d+)`; find(t, answer, version) != "2" || find(t, moved, version) != "3" {
 			t.Errorf("wrong versions in\n%s%s", answer, moved)
 		}
-		wantPayloadTypes(t, r.ClientUpdate(), 8, browserEvent)
+		wantPayloadTypes(t, r.ClientUpdate(), 8)
 		previous.send(8, "from the previous address")
 		r.browser.send(0, "in the previous codec")
 		r.talk(8)

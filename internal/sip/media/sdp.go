@@ -68,6 +68,14 @@ func parseSDP(body []byte) (sections []section, _ error) {
 	return sections, nil
 }
 
+// DescribesAudio reports whether a body is SDP with an audio stream that is not declined.
+func DescribesAudio(body []byte) bool {
+	sections, _ := parseSDP(body) // none after an error
+	return slices.ContainsFunc(sections, section.isAudio)
+}
+
+func (s section) isAudio() bool { return s.media == "audio" && s.port != 0 }
+
 // parsePort returns 0 for anything but a port.
 func parsePort(text string) uint16 {
 	port, err := strconv.ParseUint(text, 10, 16)

@@ -83,6 +83,18 @@ func (c *Call) AnswerTrunk(offer []byte) ([]byte, error) {
 	return l.describe(l.send.only(c.codec, event), direction{sends: declared.receives, receives: declared.sends && !c.hold}, keys), nil
 }
 
+// SuspendTrunk stops the audio in both directions until the trunk's next usable description. That counts as a hold.
+func (c *Call) SuspendTrunk() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	l := &c.trunk
+	l.rtp.to, l.rtcp.to = netip.AddrPort{}, netip.AddrPort{}
+	l.direction = direction{}
+	l.listens = false
+	l.held = true
+}
+
 // HeldByTrunk reports whether the other party has put the call on hold.
 func (c *Call) HeldByTrunk() bool {
 	c.mu.Lock()
@@ -115,7 +127,7 @@ func (c *Call) applyTrunk(sdp []byte, preferred codec) (layout, error) {
 	}
 	usable := c.client.usable()
 	for i, s := range sections {
-		if s.media != "audio" || s.port == 0 {
+		if !s.isAudio() {
 			continue
 		}
 		codecs := slices.DeleteFunc(s.formats().audio(), func(e codec) bool { return !slices.Contains(usable, e) })

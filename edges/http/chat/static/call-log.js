@@ -76,7 +76,7 @@ const dialed = (updates) => {
  * @param {Message[]} updates in archive order
  * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean}} handled: the user answered or declined, so it is not unread
  */
-export function summarizeCall({ call, mine, time, to }, updates) {
+export function summarizeCall({ call, from, mine, time, to }, updates) {
   const answers = updates.filter((m) => !m.mine !== !mine && ['proceed', 'reject'].includes(m.call?.action ?? ''));
   const proceed = answers.find((m) => m.call?.action === 'proceed'), finish = updates.find((m) => m.call?.action === 'finish');
   const retracted = updates.some((m) => !m.mine === !mine && m.call?.action === 'retract');
@@ -85,6 +85,8 @@ export function summarizeCall({ call, mine, time, to }, updates) {
     { outcome, detail, text: [call && callName(call), detail].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
   if (mine && isPhone(to ?? '')) return entry(...dialed(updates));
   if (proceed && finish) return failures.test(finish.call?.reason ?? '') ? entry('failed', tr`Failed`) : entry('ended', duration(finish.time - proceed.time));
+  const elsewhere = isPhone(from ?? '') && updates.some((m) => !m.mine && m.call?.action === 'retract' && m.call.reason === 'success');
+  if (elsewhere) return { ...entry('answered', tr`Answered on another phone`), handled: true };
   if (updates.some((m) => m.call?.reason === 'tie-break')) return entry('crossed', tr`You called each other at the same time`);
   if (answers[0] !== proceed) return answers[0].call?.reason === 'busy' ? entry('busy', mine ? tr`Busy` : tr`Missed`) : entry('declined', tr`Declined`);
   if (proceed && !retracted) return entry('answered', tr`Answered`);

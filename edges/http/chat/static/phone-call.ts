@@ -45,6 +45,8 @@ export class PhoneCall extends Call {
   transferring = false;
   /** The name of the user whose number was clicked. */
   calleeName = '';
+  /** Who is on the call now, if the phone system has named a party since it began. */
+  party?: { number: string, name: string };
   #holding = false;
 
   constructor(...[session, options]: ConstructorParameters<typeof Call>) {
@@ -55,6 +57,7 @@ export class PhoneCall extends Call {
   }
 
   override get name(): string {
+    if (this.party) return phoneLabel(this.party.number, this.party.name);
     return this.calleeName ? phoneLabel(this.jid, this.calleeName) : this.session.calls.softphone.label(this.jid, this.outgoing ? undefined : this.id);
   }
 
@@ -92,6 +95,10 @@ export class PhoneCall extends Call {
 
   #info(jingle: Element) {
     const has = (name: string) => !!child(jingle, name, ns.rtpInfo), failure = failureOf(jingle);
+    const party: Element | null = child(jingle, 'party', ns.softphone);
+    if (party) this.party = { number: party.getAttribute('number') ?? '', name: party.getAttribute('name') ?? '' };
+    if (has('ringing')) this.earlyMedia = false;
+    if (child(jingle, 'early', ns.softphone)) this.earlyMedia = true;
     this.alerting ||= has('ringing');
     this.answered ||= has('active');
     if (has('hold') || has('unhold')) this.peerHeld = has('hold');

@@ -1,0 +1,270 @@
+package scenarios_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// What a trunk sends within a dialog: identities, reasons, bodies and reliable provisional responses.
+
+func asserted(number string) string { return "P-Asserted-Identity: <sip:" + number + "@pbx>" }
+
+// response returns a response to the dialog's INVITE with a CSeq, and does not acknowledge it.
+func (d *peerDialog) response(seq int, status string, texts ...string) sipMessage {
+	d.a.t.Helper()
+	m := d.a.next(func(m sipMessage) bool {
+		return m.headers["Call-ID"] == d.id && m.headers["CSeq"] == fmt.Sprint(seq, " INVITE") && strings.HasPrefix(m.status(), status)
+	})
+	d.remote = m.headers["To"]
+	return d.a.contains(m, texts...)
+}
+
+// solicit sends a re-INVITE without an offer. The ACK is left to the test.
+func (d *peerDialog) solicit() {
+	d.a.t.Helper()
+	d.send("INVITE", "")
+	d.response(d.seq, "200", "m=audio 7000")
+}
+
+func (w *softphoneWorld) wantStopped(record string, count int) {
+	w.t.Helper()
+	w.step("wait 5s")
+	if got := strings.Join(w.recorded(0), "\n"); strings.Count(got, "stopped-wall "+record) != count {
+		w.t.Errorf("want %d of %s, recorded: %s", count, record, got)
+	}
+}
+
+func TestSoftphoneParties(t *testing.T) {
+	withSoftphone(t, "each is shown and recorded once", func(w *softphoneWorld) {
+		w.step("name bob Bob Brandt")
+		s, d := w.connect(w.alice, "8500", asserted("8500"))
+		d.ask("INVITE", pbxAudio, "200", sdpContent, asserted("8002"))
+		s.want(`<party [^>]*number="8002" name="Bob Brandt"`)
+		d.ask("UPDATE", "", "200", asserted("8002"))
+		d.ask("UPDATE", "", "200", asserted("8001"))
+		s.want("^$")
+
+		d.ask("UPDATE", "", "200", `Remote-Party-ID: "Secret" <sip:+4930123456@pbx>;privacy=full`)
+		s.want(`<party xmlns="[^"]+"/>`)
+		d.ask("UPDATE", "", "200", asserted("+4930123456"))
+		s.want("^$")
+		w.wantOnPhone("alice") // although she may not dial that number
+
+		s.transfer("8600")
+		d.reply(d.expect("REFER"), "202 Accepted", "")
+		d.ask("NOTIFY", "SIP/2.0 200 OK", "200", "Event: refer", "Content-Type: message/sipfrag")
+		d.accepts("BYE", "")
+		w.wantCalls("Call with 8500 .* now 8002$", `now \+4930123456$`, "transfer to 8600 requested$", `\+4930123456 was transferred$`, "answered")
+	})
+	withSoftphone(t, "while it rings", func(w *softphoneWorld) {
+		d := w.ring("8500", "8002", pbxAudio)
+		s := w.ringing(w.bob, "")
+		d.response(1, "180")
+		d.ask("UPDATE", "", "200", asserted("8600"))
+		s.message("proceed", renegotiates)
+		s.want(`session-initiate.*<party [^>]*number="8600"`)
+	})
+	withSoftphone(t, "a wall applies to every message", func(w *softphoneWorld) {
+		w.separate()
+		bob := asserted("8002")
+		changes := []func(*softCall, *peerDialog){
+			func(_ *softCall, d *peerDialog) { d.ask("INVITE", pbxAudio, "481", sdpContent, bob) },
+			func(_ *softCall, d *peerDialog) { d.ask("UPDATE", "", "481", bob, "Privacy: id") },
+			func(_ *softCall, d *peerDialog) { d.ask("UPDATE", "", "481", "Remote-Party-ID: <sip:bob@example.com>") },
+			func(_ *softCall, d *peerDialog) {
+				d.solicit()
+				d.send("ACK", pbxAudio, sdpContent, bob)
+			},
+			func(s *softCall, d *peerDialog) {
+				s.info("hold")
+				d.reply(d.expect("INVITE"), "200 OK", pbxAudio, bob)
+			},
+		}
+		for _, change := range changes {
+			s, d := w.connect(w.alice, "8500")
+			change(s, d)
+			d.accepts("BYE", "")
+			s.want("session-terminate.*ethical wall")
+		}
+
+		_, d, invite := w.dial(w.alice, "8500", "8500")
+		d.reply(invite, "180 Ringing", "", bob)
+		d.cancelled(invite)
+		_, d, invite = w.dial(w.alice, "8500", "8500")
+		d.reply(invite, "200 OK", pbxAudio, bob)
+		d.accepts("BYE", "")
+		w.wantStopped("alice>bob", len(changes)+2)
+		w.wantReleased()
+	})
+	withSoftphone(t, "a later wall applies to the present party", func(w *softphoneWorld) {
+		_, d := w.connect(w.alice, "8500", asserted("8002"))
+		w.separate()
+		d.accepts("BYE", "")
+	})
+	withSoftphone(t, "a transfer does not join the two sides of a wall", func(w *softphoneWorld) {
+		w.office.line("carol", "8003")
+		w.separate()
+		s, _ := w.connect(w.client("carol/x"), "8500", asserted("8001"))
+		s.transfer("8002")
+		s.want(`type="error".*ethical wall`)
+		w.wantStopped("alice>bob", 1)
+	})
+}
+
+func TestSoftphoneTrunkMessages(t *testing.T) {
+	const g729 = "a=rtpmap:18 G729/8000\r\n"
+	withSoftphone(t, "sources", func(w *softphoneWorld) {
+		w.step("set softphone.trunks 127.0.0.1:5090/udp 127.0.0.3:5090/udp")
+		s, d := w.connect(w.alice, "8500")
+		d.solicit()
+		other := *d
+		other.a = w.agentAt("127.0.0.2:5090")
+		other.send("ACK", audio("9000", "sendonly"), sdpContent)
+		for _, method := range []string{"UPDATE", "NOTIFY", "INFO", "PRACK", "BYE"} {
+			other.ask(method, "", "403", asserted("8600"))
+		}
+		s.want("^$")
+
+		d.send("ACK", pbxAudio, sdpContent)
+		d.ask("UPDATE", "", "200")
+		other.a = w.agentAt("127.0.0.3:5090")
+		other.ask("BYE", "", "200")
+		s.want("session-terminate")
+	})
+	withSoftphone(t, "answered on another phone", func(w *softphoneWorld) {
+		service := w.client("carol/x")
+		w.alice.request("", "set", "<enable xmlns='urn:xmpp:push:0' jid='carol@example.com/x' node='n1'/>")
+		w.step("close alice/x")
+		for _, c := range []struct {
+			reason string
+			missed bool
+		}{{`Q.850;cause=16, sip ; text="a, b"; cause=200`, false}, {"Q.850;cause=26", false}, {"Q.850;cause=16", true}} {
+			d := w.ring("8500", "8001", pbxAudio)
+			w.step("wait 20s")
+			if service.notified() == nil {
+				w.t.Fatal("no push notification of the call")
+			}
+
+			d.send("CANCEL", "", "Reason: "+c.reason)
+			w.step("wait 20s")
+			if pushed := service.notified() != nil; pushed != c.missed {
+				w.t.Errorf("%s: pushed as missed: %t", c.reason, pushed)
+			}
+		}
+		w.wantCalls("answered-elsewhere$", "answered-elsewhere$", "missed$")
+	})
+	withSoftphone(t, "unusable music on hold", func(w *softphoneWorld) {
+		s, d := w.connect(w.alice, "8500", "Session-Expires: 120;refresher=uac")
+		w.step("wait 55s")
+		d.accepts("INVITE", pbxAudio+g729)
+		s.want("<hold")
+		d.ask("UPDATE", pbxAudio, "200", sdpContent)
+		s.want("<unhold")
+		d.solicit()
+		d.send("ACK", pbxAudio+g729, sdpContent)
+		s.want("<hold")
+		w.wantOnPhone("alice")
+
+		d = w.ring("8500", "8002", "") // a call that never had audio still ends
+		w.ringing(w.bob, "").answer()
+		d.response(1, "200")
+		d.send("ACK", pbxAudio+g729, sdpContent)
+		d.accepts("BYE", "")
+	})
+	withSoftphone(t, "503 after ringing", func(w *softphoneWorld) {
+		w.step("set softphone.trunks 127.0.0.1:5090/udp 127.0.0.1:5091/udp")
+		w.agentAt("127.0.0.1:5091")
+		s, d, invite := w.dial(w.alice, "8500", "8500")
+		d.reply(invite, "180 Ringing", "")
+		s.want("<ringing")
+		d.reply(invite, "503 Service Unavailable", "")
+		s.want("session-terminate.*status 503")
+		if got := w.alarms(); strings.Contains(got, "softphone-trunk") {
+			w.t.Errorf("alarms: %s", got)
+		}
+	})
+	withSoftphone(t, "multipart bodies", func(w *softphoneWorld) {
+		const mixed = "Content-Type: multipart/mixed;boundary=Part"
+		body := func(sdp string) string {
+			return "--Part\r\nContent-Type: application/gtd\r\n\r\nIAM,G729\r\n--Part\r\n" + sdpContent + "\r\n\r\n" + sdp + "\r\n--Part--\r\n"
+		}
+		d := w.pbx.dialog(1, "8500", "8002")
+		d.send("INVITE", body(pbxAudio+"m=application 0 UDP/BFCP\r\n"), mixed)
+		s := w.ringing(w.bob, "")
+		s.answer()
+		d.final("INVITE", "200")
+		d.ask("INVITE", body(audio("9000", "sendonly")), "200", mixed)
+		s.want("<hold")
+		d.solicit()
+		d.send("ACK", body(pbxAudio), mixed)
+		s.want("<unhold")
+		d.ask("UPDATE", "hello", "415", "Content-Type: text/plain")
+	})
+}
+
+func TestSoftphonePRACK(t *testing.T) {
+	const reliable = "Require: 100rel"
+	withSoftphone(t, "outgoing", func(w *softphoneWorld) {
+		s, d, invite := w.dial(w.alice, "8500", "8500")
+		w.pbx.contains(invite, "100rel", "PRACK")
+		announcement := audio("9000", "sendonly")
+		d.reply(invite, "183 Session Progress", announcement, reliable, "RSeq: 7")
+		d.accepts("PRACK", "", "RAck:7 1 INVITE", "tag=pbx")
+		s.want("session-accept.*<early")
+		d.reply(invite, "180 Ringing", "", reliable, "RSeq: 8")
+		d.accepts("PRACK", "", "RAck:8 1 INVITE")
+		s.want("<ringing")
+		d.reply(invite, "183 Session Progress", announcement, reliable, "RSeq: 7")
+		s.want("^$")
+		d.reply(invite, "183 Session Progress", announcement, reliable, "RSeq: 9")
+		d.accepts("PRACK", "", "RAck:9 1 INVITE")
+		s.want("session-info.*<early")
+
+		w.pbx.contains(d.ask("UPDATE", pbxAudio, "200", sdpContent), "m=audio 7000")
+		d.reply(invite, "200 OK", announcement)
+		d.expect("ACK", "CSeq:1 ACK")
+		s.want("<active")
+		if w.lastAudio().HeldByTrunk() {
+			w.t.Error("the repeated answer has undone the UPDATE")
+		}
+	})
+	withSoftphone(t, "another node cancels", func(w *softphoneWorld) {
+		_, d, invite := w.dial(w.alice, "8500", "8500")
+		d.reply(invite, "180 Ringing", "", reliable, "RSeq: 1")
+		d.accepts("PRACK", "")
+		d.ask("UPDATE", "", "200")
+		w.settle()
+		w.muted[1].Store(true)
+		w.steps("kill 1", "wait 3s")
+		d.accepts("CANCEL", "", "CSeq:1 CANCEL")
+	})
+	for name, offer := range map[string]string{"early offer": pbxAudio, "delayed offer": ""} {
+		withSoftphone(t, name, func(w *softphoneWorld) {
+			d := w.ring("8500", "8002", offer, reliable)
+			d.response(1, "180", "Require:100rel")
+			clear(w.pbx.seen)
+			ringing := d.response(1, "180") // retransmitted
+			w.ringing(w.bob, "").answer()
+
+			answer := ""
+			if offer == "" {
+				w.pbx.contains(ringing, "m=audio 7000")
+				answer = pbxAudio
+			}
+			d.ask("PRACK", "", "481", "RAck: 0 1 INVITE")
+			d.ask("PRACK", answer, "200", sdpContent, "RAck: "+ringing.headers["RSeq"]+" 1 INVITE")
+			d.seq = 1
+			if final := d.final("INVITE", "200"); (final.body == "") != (offer == "") {
+				w.t.Errorf("the 200 has the body %q", final.body)
+			}
+			w.step("wait 40s")
+			w.wantOnPhone("bob")
+		})
+	}
+	withSoftphone(t, "no PRACK, or no call", func(w *softphoneWorld) {
+		w.ring("8500", "8002", pbxAudio, reliable).final("INVITE", "503")
+		w.ring("alice", "bob", "", reliable).final("INVITE", "420", "Unsupported:100rel")
+		w.wantReleased()
+	})
+}
