@@ -43,6 +43,8 @@ export class PhoneCall extends Call {
   calleeName = '';
   /** The call that the user means to transfer to this one's party. */
   consultsFor?: PhoneCall;
+  /** Who is on the call now, if the phone system has named a party since it began. */
+  party?: { number: string, name: string };
 
   constructor(...[session, options]: ConstructorParameters<typeof Call>) {
     super(session, { ...options, video: false });
@@ -52,6 +54,7 @@ export class PhoneCall extends Call {
   }
 
   override get name(): string {
+    if (this.party) return phoneLabel(this.party.number, this.party.name);
     return this.calleeName ? phoneLabel(this.jid, this.calleeName) : this.session.calls.softphone.label(this.jid, this.id);
   }
 
@@ -90,6 +93,10 @@ export class PhoneCall extends Call {
 
   #info(jingle: Element) {
     const has = (name: string) => !!child(jingle, name, ns.rtpInfo), failure = failureOf(jingle);
+    const party: Element | null = child(jingle, 'party', ns.softphone);
+    if (party) this.party = { number: party.getAttribute('number') ?? '', name: party.getAttribute('name') ?? '' };
+    if (has('ringing')) this.earlyMedia = false;
+    if (child(jingle, 'early', ns.softphone)) this.earlyMedia = true;
     this.alerting ||= has('ringing');
     this.answered ||= has('active');
     if (failure) {
