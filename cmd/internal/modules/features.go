@@ -105,7 +105,7 @@ func Features(release string) []router.Feature {
 	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL, groups)
 	groups.UseCalls(jingleCalls)
 	queue := remote.New(movestate.Copied, jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
-	softphones := softphone.New(queue, jingleCalls.Enabled)
+	softphones := softphone.New(queue, jingleCalls.Enabled, people.MayFind)
 	federated := federation.New(queue).Contacts(roster.Told)
 	peers := peering.New()
 	sipDomains := sipfederation.New(queue, federated)

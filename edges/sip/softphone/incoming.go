@@ -32,7 +32,7 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 	if _, err := stack.FlowOf(q); err != nil {
 		return wire.Refuse(q.Request, err), nil
 	}
-	info, refusal := g.sw.Ring(line, callerOf(q.Request))
+	info, refusal := g.sw.Ring(line, callerOf(q.Request), diversionsOf(q.Request))
 	if refusal != nil {
 		return rejection(q, *refusal), nil
 	}
@@ -183,20 +183,7 @@ func partyIn(r sip.Message, headers ...string) (c softphone.Caller) {
 				if wire.Parameter(value, "party") == "x-cisco-original-called" { // the number before CUCM forwarded the call
 					continue
 				}
-				name, uri := splitNameAddress(value)
-				for _, id := range identitiesIn(uri) {
-					if c.Number == "" && !strings.Contains(id, "@") {
-						c.Number = id
-					}
-					if len(c.Identities) < maxIdentities && !slices.Contains(c.Identities, id) {
-						c.Identities = append(c.Identities, id)
-					}
-				}
-				if c.Name == "" {
-					c.Name = cleanName(name)
-				}
-				privacy := strings.ToLower(wire.Parameter(value, "privacy"))
-				c.Withheld = c.Withheld || privacy != "" && privacy != "off" || strings.Contains(strings.ToLower(uri), ":anonymous@")
+				addIdentity(&c, value)
 			}
 		}
 	}
@@ -206,6 +193,24 @@ func partyIn(r sip.Message, headers ...string) (c softphone.Caller) {
 		}
 	}
 	return c
+}
+
+// addIdentity adds what one header value says about a party.
+func addIdentity(c *softphone.Caller, value string) {
+	name, uri := splitNameAddress(value)
+	for _, id := range identitiesIn(uri) {
+		if c.Number == "" && !strings.Contains(id, "@") {
+			c.Number = id
+		}
+		if len(c.Identities) < maxIdentities && !slices.Contains(c.Identities, id) {
+			c.Identities = append(c.Identities, id)
+		}
+	}
+	if c.Name == "" {
+		c.Name = cleanName(name)
+	}
+	privacy := strings.ToLower(wire.Parameter(value, "privacy"))
+	c.Withheld = c.Withheld || privacy != "" && privacy != "off" || strings.Contains(strings.ToLower(uri), ":anonymous@")
 }
 
 // maxIdentities exceeds what the three headers can name: a number and a directory URI each, twice if asserted.

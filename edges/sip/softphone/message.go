@@ -81,6 +81,7 @@ func (c *call) changeParty(party softphone.Caller, how softphone.Arrival) {
 	}
 
 	c.info = next
+	c.save() // an attended transfer checks the party on the node of the other call
 	c.showParty()
 }
 

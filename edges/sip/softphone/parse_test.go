@@ -60,6 +60,11 @@ func FuzzCaller(f *testing.F) {
 		if !utf8.ValidString(name) || utf8.RuneCountInString(name) > maxName || strings.ContainsAny(name, "\r\n\x00") {
 			t.Errorf("name %q", name)
 		}
+		for _, party := range diversionsOf(inviteWith("Diversion: " + value)) {
+			if party.Name != cleanName(party.Name) {
+				t.Errorf("forwarded by %q", party.Name)
+			}
+		}
 		if got, uri := splitNameAddress(nameAddress(value, "sip:1@pbx")); got != cleanName(value) || uri != "sip:1@pbx" {
 			t.Errorf("%q is read back as %q and %q", value, got, uri)
 		}

@@ -1,6 +1,8 @@
 package softphone
 
 import (
+	"encoding/json"
+	"net/url"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -14,32 +16,32 @@ import (
 // transferTimeout bounds the wait for the outcome of a transfer, while its target rings.
 const transferTimeout = 3 * time.Minute
 
-// transfer is a blind transfer (RFC 3515). The call continues until it has succeeded.
+// transfer is a blind or attended transfer (RFC 5589). The call continues until it has succeeded.
 type transfer struct {
-	target   string // as the client sent it
-	deadline time.Time
+	target, replaces string // as the client sent them
+	deadline         time.Time
 }
 
 // startTransfer applies the policy to a target, and replies when the trunk has responded. The caller holds c.mu.
 func (c *call) startTransfer(r softphone.Request) {
 	if c.transfer != nil {
-		if c.transfer.target == r.Target { // a repeat
+		if c.transfer.target == r.Target && c.transfer.replaces == r.Replaces { // a repeat
 			r.Reply(nil)
 		} else {
 			r.Reply(softphone.TransferFailed.With("Another transfer is in progress."))
 		}
 		return
 	}
-	target, refusal := c.g.sw.Admit(c.info, softphone.Caller{Number: r.Target}, softphone.TransferTarget)
+	target, refusal := c.admitTarget(r)
 	if refusal != nil {
 		r.Reply(refusal)
 		return
 	}
-	t, l, line := &transfer{r.Target, time.Now().Add(transferTimeout)}, c.leg, c.info.Line
+	t, l, line := &transfer{r.Target, r.Replaces, time.Now().Add(transferTimeout)}, c.leg, c.info.Line
 	c.transfer = t
 	c.g.background(func() {
-		status := c.refer(l, line, target.Number)
-		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.Number, "status", status)
+		status := c.refer(l, line, target)
+		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.number, "status", status)
 		if wire.Succeeded(status) {
 			r.Reply(nil)
 			return
@@ -56,8 +58,36 @@ func (c *call) startTransfer(r softphone.Request) {
 	})
 }
 
+// referral is the target of a REFER.
+type referral struct {
+	number  string
+	headers string // of its URI, with the leading "?"
+}
+
+// admitTarget applies the policy to the target of a transfer. The caller holds c.mu.
+func (c *call) admitTarget(r softphone.Request) (to referral, refusal *softphone.Reason) {
+	party := softphone.Caller{Number: r.Target}
+	if r.Replaces != "" {
+		var body []byte
+		if party, body, refusal = c.g.sw.Consulted(r); refusal != nil {
+			return to, refusal
+		}
+
+		var saved savedDialog
+		if json.Unmarshal(body, &saved) != nil {
+			return to, &softphone.TransferFailed
+		}
+		d := saved.Dialog // the tags are named as the target sees them (RFC 3891 section 3)
+		to.headers = "?Replaces=" + url.QueryEscape(d.CallID+";to-tag="+d.RemoteTag()+";from-tag="+d.LocalTag())
+	}
+
+	admitted, refusal := c.g.sw.Admit(c.info, party, softphone.TransferTarget)
+	to.number = admitted.Number
+	return to, refusal
+}
+
 // refer returns the status of a REFER, which it sends when the dialog is established.
-func (c *call) refer(l *leg.Leg, line, number string) int {
+func (c *call) refer(l *leg.Leg, line string, to referral) int {
 	if !c.acquire(c.ctx) {
 		return 0
 	}
@@ -66,7 +96,7 @@ func (c *call) refer(l *leg.Leg, line, number string) int {
 	if all := c.g.trunkFlows(c.ctx); c.trunkGrant != "" && len(all) > 0 { // the source port of an incoming call may not listen
 		trunk = all[0]
 	}
-	return l.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(number, trunk)+">", "Referred-By", "<"+c.g.lineURI(line)+">")
+	return l.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(to.number, trunk)+to.headers+">", "Referred-By", "<"+c.g.lineURI(line)+">")
 }
 
 // transferProgressed takes a NOTIFY for the REFER.

@@ -10,7 +10,7 @@ import (
 
 var features = []string{
 	stanza.NSDiscoInfo, softphone.Namespace, stanza.NSJingle, stanza.NSJingleMessage, nsRTP, "urn:xmpp:jingle:apps:rtp:audio",
-	"urn:xmpp:jingle:transports:ice-udp:1", "urn:xmpp:jingle:apps:dtls:0", nsTransfer,
+	"urn:xmpp:jingle:transports:ice-udp:1", "urn:xmpp:jingle:apps:dtls:0", nsTransfer, nsGateway,
 }
 
 // answerQuery returns the response to an IQ request that is no action of a call.
@@ -18,7 +18,9 @@ func (f *Feature) answerQuery(iq *stanza.Packet) *stanza.Packet {
 	query, _ := iq.Payload()
 	switch {
 	case query.Space == stanza.NSJingle:
-		return iq.ErrorReply(stanza.NewError(stanza.FeatureNotImplemented, "the softphone gateway supports one audio stream and blind transfer"))
+		return iq.ErrorReply(stanza.NewError(stanza.FeatureNotImplemented, "the softphone gateway supports one audio stream and transfer"))
+	case query.Space == nsGateway:
+		return f.answerLookup(iq, iq.Element(query))
 	case query.Space != stanza.NSDiscoInfo || iq.Type != stanza.TypeGet || !f.SoftphoneEnabled():
 		return iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, ""))
 	case iq.Element(query).Attr("node") != "":

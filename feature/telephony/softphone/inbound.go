@@ -209,8 +209,9 @@ func readInfo(el *stanza.Element, r *softphone.Request) {
 		r.Action = softphone.Unhold
 	case transfer == nil:
 		r.Action = softphone.Inform
-	case transfer.Attr("sid") == "": // not an attended transfer
+	default:
 		r.Action = softphone.Transfer
+		r.Replaces = transfer.Attr("sid")
 		if to, _, _ := strings.Cut(transfer.Attr("to"), "/"); strings.HasSuffix(to, "@"+r.Party.Domain) {
 			r.Target = strings.TrimSuffix(to, "@"+r.Party.Domain)
 		}

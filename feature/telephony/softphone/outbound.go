@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,19 +88,26 @@ func leaf(local, space string, attrs ...string) []byte {
 	return stanza.NewBuilder("").Leaf(local, space, attrs...).Bytes()
 }
 
+func withNick(p *stanza.Packet, name string) *stanza.Packet {
+	if name == "" {
+		return p
+	}
+	return p.With(stanza.NewBuilder("").TextElement("nick", nsNick, name).Bytes())
+}
+
 var infos = map[softphone.Action]string{softphone.Ringing: "ringing", softphone.Answer: "active", softphone.Hold: "hold", softphone.Unhold: "unhold"}
 
 // Signal implements softphone.Switch.
 func (f *Feature) Signal(c softphone.Call, a softphone.Action, content []byte) {
 	switch a {
 	case softphone.Propose:
-		p := message(c, essentialID(c), "propose", leaf("description", nsRTP, "media", "audio"))
-		if c.Name != "" {
-			p = p.With(stanza.NewBuilder("").TextElement("nick", nsNick, c.Name).Bytes())
+		content = leaf("description", nsRTP, "media", "audio")
+		if by := c.Forwarder; by != nil {
+			content = append(content, leaf("diverted", softphone.Namespace, "number", by.Number, "name", by.Name)...)
 		}
-		f.send(p)
+		f.send(withNick(message(c, essentialID(c), "propose", content), c.Name))
 	case softphone.Proceed:
-		f.send(message(c, rand.Text(), "proceed", nil))
+		f.send(withNick(message(c, rand.Text(), "proceed", nil), f.nameAt(c.User, c.Number)))
 	case softphone.Initiate:
 		f.send(action(c, essentialID(c), "session-initiate", content, "initiator", deviceOf(c).String()))
 	case softphone.AcceptEarly:
@@ -155,14 +163,16 @@ func (f *Feature) tellEnded(c softphone.Call, why softphone.Reason, byClient boo
 	if c.Stage != softphone.Proposed && !byClient {
 		f.send(action(c, rand.Text(), "session-terminate", reason))
 	}
+
+	outcome := slices.Concat(reason, lastParty(c))
 	switch {
 	case c.Stage == softphone.Answered:
-		f.send(message(c, rand.Text(), "finish", reason))
+		f.send(message(c, rand.Text(), "finish", outcome))
 	case c.Stage == softphone.Proposed && byClient: // its own message is in the archive
 	case c.Incoming:
-		f.send(message(c, rand.Text(), "retract", reason))
+		f.send(message(c, rand.Text(), "retract", outcome))
 	default:
-		f.send(message(c, rand.Text(), "reject", reason))
+		f.send(message(c, rand.Text(), "reject", outcome))
 	}
 }
 

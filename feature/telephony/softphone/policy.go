@@ -40,21 +40,26 @@ func (f *Feature) authorize(u jid.JID) (p permit, refusal *softphone.Reason) {
 	case !ok || !account.Active(), len(required) > 0 && !slices.ContainsFunc(required, func(group string) bool { return f.isMember(u, group) }):
 		return p, softphone.NotAllowed.With("You are not allowed to use the softphone.")
 	}
-	var others []dialplan.Line
-	for _, l := range f.plan().Lines(u) {
-		switch {
-		case l.Trunk == "":
-		case l.Assigned, l.Primary:
-			p.lines = append(p.lines, l)
-		default:
-			others = append(others, l)
-		}
-	}
-	if p.lines = append(p.lines, others...); len(p.lines) == 0 {
+	if p.lines = f.reachableLines(u); len(p.lines) == 0 {
 		return p, softphone.NotAllowed.With("You have no phone line. Ask your administrator to assign one.")
 	}
 	p.grant, p.name = grantOf(account), account.DisplayName
 	return p, nil
+}
+
+// reachableLines returns a user's lines that have a trunk number, the assigned or primary one first.
+func (f *Feature) reachableLines(u jid.JID) []dialplan.Line {
+	var preferred, others []dialplan.Line
+	for _, l := range f.plan().Lines(u) {
+		switch {
+		case l.Trunk == "":
+		case l.Assigned, l.Primary:
+			preferred = append(preferred, l)
+		default:
+			others = append(others, l)
+		}
+	}
+	return append(preferred, others...)
 }
 
 func grantOf(account user.User) string {
@@ -122,7 +127,7 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 }
 
 // Ring implements softphone.Switch.
-func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, refusal *softphone.Reason) {
+func (f *Feature) Ring(called string, from softphone.Caller, diversions []softphone.Caller) (c softphone.Call, refusal *softphone.Reason) {
 	u, line, ok := f.plan().Route(called)
 	if !ok {
 		return c, &softphone.InvalidNumber
@@ -136,8 +141,9 @@ func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, 
 		f.count.refused.Add(1)
 		return c, refusal
 	}
-	from = f.named(from)
+	from = f.named(f.numbered(u, from))
 	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Peer: from, Grant: p.grant, Node: f.r.Node()}
+	c.Forwarder = f.forwarder(u, diversions)
 	if from.Withheld {
 		return c, nil
 	}

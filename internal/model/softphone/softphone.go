@@ -43,6 +43,8 @@ type Call struct {
 	Stage     Stage   `json:"stage"`
 
 	Peer Caller `json:"peer,omitzero"` // who is on the call now; Party and Number stay as they are when the PBX transfers it
+
+	Forwarder *Display `json:"-"` // who forwarded an incoming call; nil if nobody did
 }
 
 // Arrival is the way in which a call gets a new party. Its value is stored in the compliance record.
@@ -96,6 +98,7 @@ type Request struct {
 	Jingle       []byte // the jingle element of Initiate and Accept
 	Renegotiates bool   // the client handles ChangeCodec
 	Target       string // the number of Transfer
+	Replaces     string // of an attended Transfer: the ID of the user's call with Target
 	Reason       Reason // of HangUp
 	// Reply must be called once, with nil for success.
 	Reply func(*Reason)
@@ -139,8 +142,11 @@ type Switch interface {
 	// all parties, and between a TransferTarget and the present Peer. The dial rules and the number patterns apply
 	// unless the party is Connected; Number is then the one to send to the trunk.
 	Admit(c Call, party Caller, how Arrival) (Call, *Reason)
-	// Ring applies the policy to an incoming call.
-	Ring(called string, from Caller) (Call, *Reason)
+	// Consulted returns the party of the call that an attended transfer replaces, which has yet to pass Admit, and the
+	// dialog that Save has shared. That call may be on any node.
+	Consulted(Request) (party Caller, dialog []byte, refusal *Reason)
+	// Ring applies the policy to an incoming call. diversions are the parties that have forwarded it, in that order.
+	Ring(called string, from Caller, diversions []Caller) (Call, *Reason)
 	// Review returns why a call may not continue, or nil.
 	Review(Call) *Reason
 

@@ -237,3 +237,15 @@ test('the history names the callee, and only the gateway says who forwarded a ca
     assert.equal(s.talks.get(jid).messages.some((m) => m.text.endsWith('Forwarded by Bob (8002)')), forwarded);
   }
 });
+
+test('a caller whom the phone system has put through can be called back', async () => {
+  loadPage();
+  const { s, receive } = await page(offer);
+  await receive(signal(line, 'propose', 'a'));
+  await receive(signal(line, 'retract', 'a', `<party xmlns='${ns.softphone}' number='2700' name='Kim'/>`));
+  show(DialPadButton).querySelector('button').click();
+  await rendered();
+  document.querySelector('[aria-label="Call Kim (2700)"]').click();
+  await rendered();
+  assert.deepEqual([s.calls.active.jid, s.calls.active.name], [`2700@${gateway}`, 'Kim (2700)']);
+});

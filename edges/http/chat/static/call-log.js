@@ -6,6 +6,7 @@ import { child, children, ns, textOf } from './xml.js';
 
 /** @import { Message } from './timeline.js' */
 /** @typedef {{code: string, text: string}} Failure The softphone gateway's reason, and its English text. */
+/** @typedef {{number: string, name: string}} Party */
 /**
  * @typedef {object} CallSignal
  * @property {string} action
@@ -14,8 +15,9 @@ import { child, children, ns, textOf } from './xml.js';
  * @property {string} reason
  * @property {Failure} [failure]
  * @property {string} [name] the sender's (XEP-0172)
- * @property {string} [callee] the name by which the user has called a number
- * @property {{number: string, name: string}} [forwarder] who forwarded a telephone call
+ * @property {string} [callee] the name of the number that the user has called
+ * @property {Party} [forwarder] who forwarded a telephone call
+ * @property {Party} [party] who was on it at its end, if that is another number
  * @property {number} [seconds] the duration of a telephone call; NaN if it is not given
  */
 /** @typedef {'ringing' | 'answered' | 'ended' | 'failed' | 'declined' | 'busy' | 'missed' | 'crossed'} Outcome */
@@ -43,12 +45,17 @@ export const readCall = (message) => {
   const [el] = children(message, null, ns.calls), id = el?.getAttribute('id');
   if (!id || ['groupchat', 'error'].includes(message.getAttribute('type') ?? '')) return undefined;
   const media = children(el, 'description', ns.rtp).map((d) => d.getAttribute('media'));
-  const diverted = isPhone(message.getAttribute('from') ?? '') ? child(el, 'diverted', ns.softphone) : undefined;
+  /** @type {(name: string) => Party | undefined} */
+  const partyIn = (name) => {
+    const party = isPhone(message.getAttribute('from') ?? '') && child(el, name, ns.softphone);
+    return party ? { number: party.getAttribute('number') ?? '', name: cleanName(party.getAttribute('name')) } : undefined;
+  };
   return {
     action: el.localName, id, media, reason: child(el, 'tie-break') ? 'tie-break' : reasonOf(el), failure: failureOf(child(el, 'reason', ns.jingle)),
     name: cleanName(textOf(message, 'nick', ns.nick)),
     callee: cleanName(child(el, 'callee', ns.softphone)?.getAttribute('name')),
-    forwarder: diverted ? { number: diverted.getAttribute('number') ?? '', name: cleanName(diverted.getAttribute('name')) } : undefined,
+    forwarder: partyIn('diverted'),
+    party: partyIn('party'),
     seconds: Number(child(el, 'duration', ns.softphone)?.getAttribute('seconds') ?? NaN),
   };
 };
@@ -64,6 +71,9 @@ export const callName = ({ media }) => (media.includes('video') ? tr`Video call`
 
 /** @type {(call?: CallSignal) => string} */
 export const forwardedBy = (call) => (call?.forwarder ? tr`Forwarded by ${phoneLabel(call.forwarder.number, call.forwarder.name)}` : '');
+
+/** @type {(party: Party) => string} */
+export const lastPartyText = ({ number, name }) => tr`Last party: ${phoneLabel(number, name)}`;
 
 /** @type {(m: Message) => boolean} */
 export const isMissed = ({ mine, outcome }) => !mine && (outcome === 'missed' || outcome === 'busy');
@@ -85,16 +95,21 @@ const dialed = (updates) => {
 /**
  * @param {Message} propose
  * @param {Message[]} updates in archive order
- * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean, calleeName?: string}} handled: the user answered or declined, so it is not unread
+ * @returns {{outcome: Outcome, detail?: string, text: string, handled: boolean, calleeName?: string, party?: Party}} handled: the user answered or declined, so it is not unread
  */
 export function summarizeCall({ call, from, mine, time, to }, updates) {
   const answers = updates.filter((m) => !m.mine !== !mine && ['proceed', 'reject'].includes(m.call?.action ?? ''));
   const proceed = answers.find((m) => m.call?.action === 'proceed'), finish = updates.find((m) => m.call?.action === 'finish');
   const retracted = updates.some((m) => !m.mine === !mine && m.call?.action === 'retract');
-  /** @type {(outcome: Outcome, detail?: string) => {outcome: Outcome, detail?: string, text: string, handled: boolean}} */
-  const entry = (outcome, detail) => (
-    { outcome, detail, text: [call && callName(call), detail, forwardedBy(call)].filter(Boolean).join(' · '), handled: answers.some((m) => m.call?.reason !== 'busy') });
-  if (mine && isPhone(to ?? '')) return { ...entry(...dialed(updates)), calleeName: proceed?.call?.name || call?.callee };
+  const party = updates.findLast((m) => m.call?.party)?.call?.party;
+  /** @type {(outcome: Outcome, detail?: string) => {outcome: Outcome, detail?: string, text: string, handled: boolean, party?: Party}} */
+  const entry = (outcome, detail) => ({
+    outcome, detail, party, handled: answers.some((m) => m.call?.reason !== 'busy'),
+    text: [call && callName(call), detail, forwardedBy(call), party && lastPartyText(party)].filter(Boolean).join(' · '),
+  });
+  if (mine && isPhone(to ?? '')) {
+    return { ...entry(...dialed(updates)), calleeName: proceed?.call?.name || call?.callee || updates.find((m) => m.call?.callee)?.call?.callee };
+  }
   if (proceed && finish) return failures.test(finish.call?.reason ?? '') ? entry('failed', tr`Failed`) : entry('ended', duration(finish.time - proceed.time));
   const elsewhere = isPhone(from ?? '') && updates.some((m) => !m.mine && m.call?.action === 'retract' && m.call.reason === 'success');
   if (elsewhere) return { ...entry('answered', tr`Answered on another phone`), handled: true };

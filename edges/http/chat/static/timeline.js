@@ -29,6 +29,7 @@ import { Ranges } from './ranges.js';
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call
  * @property {string} [calleeName] of a call to a telephone number
+ * @property {import('./call-log.js').Party} [party] who was on such a call at its end, if that is another number
  * @property {string} [detail] a call's outcome or duration, as text
  * @property {boolean} [handled] a call that the user answered or declined
  * @property {boolean} [mentions] it mentions the user

@@ -1,10 +1,10 @@
 // The dial pad with voice messages and recent calls, and its button in the sidebar.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { forwardedBy, isMissed } from '../call-log.js';
+import { forwardedBy, isMissed, lastPartyText } from '../call-log.js';
 import { briefly, exactly, iso } from '../format.ts';
 import { emergencyNotice } from '../phone-call.ts';
-import { dialable, isName, numberOf } from '../phone-numbers.ts';
+import { dialable, isName, numberOf, phoneLabel } from '../phone-numbers.ts';
 import type { Voicemail } from '../softphone.ts';
 import { tr, trn } from '../texts.ts';
 import type { Message } from '../timeline.js';
@@ -24,6 +24,8 @@ function voicemailText({ waiting, count }: Voicemail): string {
 
 function RecentCall({ s, jid, m }: { s: Session, jid: string, m: Message }) {
   const number = numberOf(jid), name = s.calls.softphone.label(jid, m.call?.id);
+  const callBack = (label: string, to: string, callee?: string) => (
+    <Tool icon="phone" label={tr`Call ${label}`} data-do="call-back" disabled={!s.calls.lineFree} onClick={action(() => callFromComputer(s, to, callee))} />);
   return (
     <li class={isMissed(m) ? 'missed' : undefined}>
       <div>
@@ -31,7 +33,8 @@ function RecentCall({ s, jid, m }: { s: Session, jid: string, m: Message }) {
         <small>{[m.mine ? tr`Outgoing` : tr`Incoming`, m.detail, forwardedBy(m.call)].filter(Boolean).join(' · ')}</small>
       </div>
       <time dateTime={iso(m.time)} title={exactly(m.time)}>{briefly(m.time)}</time>
-      {number && <Tool icon="phone" label={tr`Call ${name}`} data-do="call-back" disabled={!s.calls.lineFree} onClick={action(() => callFromComputer(s, number))} />}
+      {number && callBack(name, number)}
+      {m.party && <><small>{lastPartyText(m.party)}</small>{callBack(phoneLabel(m.party.number, m.party.name), m.party.number, m.party.name)}</>}
     </li>
   );
 }

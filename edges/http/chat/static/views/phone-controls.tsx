@@ -54,7 +54,7 @@ function TransferDialog({ call }: { call: PhoneCall }) {
 
   function connect(to: PhoneCall) {
     closeDialog();
-    return call.transfer(to);
+    return call.outgoing ? to.transfer(call) : call.transfer(to); // the target must be a number that the user may dial
   }
 
   useLayoutEffect(() => { if (call.ended) queueMicrotask(closeDialog); });
