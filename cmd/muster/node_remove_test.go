@@ -15,17 +15,26 @@ import (
 	"muster/internal/fault"
 )
 
-// TestNodeRemoveFollowsTheDrain: the command shows the progress of a long drain and then repeats the removal.
-func TestNodeRemoveFollowsTheDrain(t *testing.T) {
+// fakeNode returns a client whose requests go to a handler.
+func fakeNode(t *testing.T, h http.Handler) *adminapi.Client {
 	dir, err := os.MkdirTemp("", "drain") // short enough for a socket
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	ln, err := net.Listen("unix", filepath.Join(dir, adminapi.SocketName))
 	if err != nil {
 		t.Fatal(err)
 	}
+	server := &http.Server{Handler: h}
+	go func() { _ = server.Serve(ln) }()
+	t.Cleanup(func() { _ = server.Close() })
+	return adminapi.NewClient(dir)
+}
+
+// TestNodeRemoveFollowsTheDrain: the command shows the progress of a long drain and then repeats the removal.
+func TestNodeRemoveFollowsTheDrain(t *testing.T) {
 	var polls atomic.Int64
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /admin/operations/file.drains", func(w http.ResponseWriter, _ *http.Request) {
@@ -43,13 +52,10 @@ func TestNodeRemoveFollowsTheDrain(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(answer)
 	})
-	server := &http.Server{Handler: mux}
-	go func() { _ = server.Serve(ln) }()
-	defer server.Close()
 
 	var out, progress strings.Builder
 	cmd := nodeRemoveCmd{Node: "n2", AcceptFileLoss: true}
-	if err := cmd.Run(&app{ctx: t.Context(), out: &out, errs: &progress, node: adminapi.NewClient(dir)}); err != nil {
+	if err := cmd.Run(&app{ctx: t.Context(), out: &out, errs: &progress, node: fakeNode(t, mux)}); err != nil {
 		t.Fatal(err)
 	}
 	contains(t, progress.String(), "draining n2: 1 of 2 files", "draining n2: 2 of 2 files")
