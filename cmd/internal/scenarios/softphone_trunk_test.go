@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	records "muster/feature/records/state"
 )
 
 // What a trunk sends within a dialog: identities, reasons, bodies and reliable provisional responses.
@@ -109,6 +111,34 @@ func TestSoftphoneParties(t *testing.T) {
 		s.transfer("8002")
 		s.want(`type="error".*ethical wall`)
 		w.wantStopped("alice>bob", 1)
+	})
+}
+
+func TestSoftphoneRecordFailure(t *testing.T) {
+	outage := func(w *softphoneWorld, length string, gaps int, event func()) {
+		w.t.Helper()
+		w.failWrites.Store(true)
+		event()
+		w.step("wait " + length)
+		w.failWrites.Store(false)
+
+		w.step("wait 30s")
+		if got := records.Gaps(w.living().machine, records.RecordingFailed); len(got) != gaps {
+			w.t.Errorf("gaps: %v, want %d", got, gaps)
+		}
+	}
+
+	withSoftphone(t, "a stopped call stays stopped and leaves a gap", func(w *softphoneWorld) {
+		w.separate()
+		outage(w, "40s", 1, func() { w.ring("8001", "8002", pbxAudio).final("INVITE", "480") })
+		w.wantStopped("alice>bob", 0)
+	})
+	withSoftphone(t, "a new party is retried, and then leaves a gap", func(w *softphoneWorld) {
+		_, d := w.connect(w.alice, "8500")
+		outage(w, "5s", 0, func() { d.ask("UPDATE", "", "200", asserted("8600")) })
+		outage(w, "40s", 1, func() { d.ask("UPDATE", "", "200", asserted("8700")) })
+		d.ask("BYE", "", "200")
+		w.wantCalls("now 8600$", "answered")
 	})
 }
 

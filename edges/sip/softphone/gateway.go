@@ -12,7 +12,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +59,8 @@ type Gateway struct {
 	bridge    *media.Bridge
 	openMedia OpenMedia
 	trunks    stack.Trunks
+	hostNames hostNames
+	untrusted untrustedHosts
 
 	// Contested reports whether remote call control takes the calls to users' lines.
 	Contested func() bool
@@ -124,6 +125,8 @@ func (g *Gateway) Route(q *stack.Request, taken bool) stack.Handler {
 	if !g.enabled() {
 		return nil
 	}
+	g.noteUntrusted(q)
+
 	within, event := q.To().Params.Has("tag"), wire.Token(q, "Event")
 	isCall := q.Trusted && invitesToCall(q.Request)
 	switch line, prefixed := g.lineOf(q.Recipient.User); {
@@ -145,17 +148,6 @@ func invitesToCall(r *sip.Request) bool {
 
 	offer, ok := sdpOf(r)
 	return ok && (offer == nil || media.DescribesAudio(offer))
-}
-
-// lineOf returns the number in the user part of a URI, without softphone.line_prefix; "" if it is no number.
-func (g *Gateway) lineOf(user string) (line string, prefixed bool) {
-	number, _ := csta.ParseNumber("tel:" + user)
-	if prefix := g.Live.String(setLinePrefix); prefix != "" {
-		if line, ok := strings.CutPrefix(number, prefix); ok && g.sw.HasLine(line) && !g.sw.HasLine(number) {
-			return line, true
-		}
-	}
-	return number, false
 }
 
 // Receive implements softphone.Gateway.

@@ -32,7 +32,7 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 	if _, err := stack.FlowOf(q); err != nil {
 		return wire.Refuse(q.Request, err), nil
 	}
-	info, refusal := g.sw.Ring(line, callerOf(q.Request))
+	info, refusal := g.sw.Ring(line, g.withoutPrefix(callerOf(q.Request)))
 	if refusal != nil {
 		return rejection(q, *refusal), nil
 	}

@@ -58,7 +58,7 @@ func (c *call) read(m sip.Message, apply func(sdp []byte)) bool {
 
 // identify takes the connected party (RFC 5876). From and To keep naming the first one. The caller holds c.mu.
 func (c *call) identify(m sip.Message) {
-	party := partyIn(m, "P-Asserted-Identity", "Remote-Party-ID")
+	party := c.g.withoutPrefix(partyIn(m, "P-Asserted-Identity", "Remote-Party-ID"))
 	if !slices.ContainsFunc(party.Identities, func(id string) bool { return id != c.info.Line }) {
 		return // it names nobody, or echoes the user's line
 	}

@@ -71,6 +71,10 @@ func (g *Gateway) Status() softphone.NodeStatus {
 	for _, a := range g.Alarms() {
 		problems = append(problems, a.Reason)
 	}
+	problems = append(problems, g.hostNameProblems()...)
+	if problem := g.untrustedProblem(); problem != "" {
+		problems = append(problems, problem)
+	}
 	return softphone.NodeStatus{Accepting: g.Ready(), Calls: g.Calls(), MediaPorts: g.Live.String(setPorts), Problem: strings.Join(problems, "; ")}
 }
 
@@ -108,8 +112,14 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 	} else {
 		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
 	}
+	if live.Bool(setCallWithPrefix) && live.String(setLinePrefix) == "" {
+		require("calling number", false, "", "softphone.call_with_prefix has no effect; set softphone.line_prefix")
+	}
+
 	results, responds := leg.TestTrunks(ctx, g.host, live, &g.trunks, flows)
-	return append(steps, results...), configured && responds
+	names := g.testHostNames(ctx, flows, results)
+	routes := len(flows) > 0 && !g.hostNames.of(hostName(flows[0])).fails() // a 404 does not lead to the next trunk
+	return slices.Concat(steps, results, names), configured && responds && routes
 }
 
 // Metrics returns the gateway's metrics.

@@ -107,7 +107,7 @@ func (c *call) prepareAudio(trunk stack.Flow, jingle []byte) bool {
 // ring sends the INVITE to the first trunk that accepts it, and returns its final response; nil if there is none.
 func (c *call) ring(trunks []stack.Flow) *sip.Response {
 	info := c.state()
-	from := nameAddress(info.Name, c.g.lineURI(info.Line))
+	from := nameAddress(info.Name, c.g.lineURI(c.g.callingNumber(info)))
 	last := c.g.trunks.Failover(trunks, func(trunk stack.Flow, timeout time.Duration) stack.Attempt {
 		in := leg.Invite{Headers: append(inviteHeaders(), "P-Asserted-Identity", from), Timeout: timeout, Progress: c.progressed}
 		if info.Emergency { // that caller must soon be told to use a phone
@@ -119,6 +119,7 @@ func (c *call) ring(trunks []stack.Flow) *sip.Response {
 			return stack.Attempt{Stop: true}
 		}
 		res := l.Invite(c.ctx, in)
+		c.g.noteRouting(trunk, info.Number, leg.Status(res), l.Progressed())
 		if res != nil && !res.IsSuccess() {
 			l.Forget()
 		}

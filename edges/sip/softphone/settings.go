@@ -19,6 +19,8 @@ var (
 		"SIP trunk destinations (CUCM or another PBX) for softphone calls, in failover order: HOST, HOST:PORT or HOST:PORT/udp. With sip.gateway_tls, calls use TLS and SRTP. Empty: use sip.gateways.").List(config.Spaces)
 	setLinePrefix = config.String("softphone.line_prefix", "", checkLinePrefix, config.Cluster,
 		"Digits that the PBX puts before a line's number to ring the user's softphone instead of the desk phone. Required for incoming calls if callcontrol.inbound is on. Empty: none.")
+	setCallWithPrefix = config.Bool("softphone.call_with_prefix", false, config.Cluster,
+		"Place calls from softphone.line_prefix followed by the line's digits, such as 778001, so that CUCM recognizes the user's remote destination. Emergency calls always use the line's own number.")
 	setPorts = config.String("softphone.media_ports", "16384-32767", checkPorts, config.Node,
 		"UDP port range for the audio of softphone calls, as FIRST-LAST. Each call uses four ports.")
 	setAddress = config.String("softphone.media_address", "", checkAddress, config.Node,

@@ -82,6 +82,16 @@ func (t *Trunks) Responded(trunk string, ok bool) {
 	}
 }
 
+// Known returns the flows of the setting as Flows has last resolved them, without a DNS lookup.
+func (t *Trunks) Known(text string) []Flow {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.resolved.Text != text {
+		return nil
+	}
+	return t.resolved.All
+}
+
 // Failed returns the trunks of the setting whose last request failed within the last hour.
 func (t *Trunks) Failed(text string) (all []string) {
 	t.mu.Lock()
