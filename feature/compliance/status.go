@@ -22,14 +22,14 @@ var (
 		"Compliance recording of messages was switched off within the last 24 hours.",
 		"If that was not intended, set `compliance.enabled` to true. The audit log shows who changed it.")
 	alarmLost = monitor.DeclareAlarm("compliance-lost", monitor.Critical,
-		"Within the last 24 hours, a MUC room join, a room leave or a file download could not be written to the compliance record.",
+		"Within the last 24 hours, a MUC room join, a room leave, a file download, a call or a stopped attempt could not be written to the compliance record.",
 		"Restore quorum among the nodes that store messages. The server log lists each missing event as `compliance_record_lost`.")
 	alarmHold = monitor.DeclareAlarm("compliance-hold", monitor.Warning,
 		"A legal hold has been copying archived messages into the compliance record for more than an hour. Until the copy is complete, no messages or files are deleted.",
 		"Wait if the message archive is large. Otherwise look for `compliance_maintenance_interrupted` in the nodes' logs.")
 
 	textAlarmOff  = phrase.New("alarm.compliance-off", "the compliance record was switched off at %s, so messages are no longer recorded; set compliance.enabled to true if that was not intended")
-	textAlarmLost = phrase.New("alarm.compliance-lost", "room joins, leaves or file downloads are missing from the compliance record (%d); see compliance_record_lost in this node's log")
+	textAlarmLost = phrase.New("alarm.compliance-lost", "room joins, leaves, file downloads, calls or stopped attempts are missing from the compliance record (%d); see compliance_record_lost in this node's log")
 	textAlarmHold = phrase.New("alarm.compliance-hold", "a legal hold has been copying history for more than an hour, and retention is paused; look for compliance_maintenance_interrupted in the nodes' logs")
 )
 
