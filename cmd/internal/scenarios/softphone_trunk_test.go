@@ -183,6 +183,10 @@ func TestSoftphoneTrunkMessages(t *testing.T) {
 			}
 		}
 		w.wantCalls("answered-elsewhere$", "answered-elsewhere$", "missed$")
+
+		later := w.loginAt(1, "alice/later")
+		later.send("<iq type='get' id='i'><inbox xmlns='urn:xmpp:inbox:1'/></iq>")
+		(&softCall{w: w, c: later}).want(`<entry [^>]*unread=.1\b`)
 	})
 	withSoftphone(t, "unusable music on hold", func(w *softphoneWorld) {
 		s, d := w.connect(w.alice, "8500", "Session-Expires: 120;refresher=uac")

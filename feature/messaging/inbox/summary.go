@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/displayed"
+	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
@@ -123,6 +124,9 @@ func (s *scan) take(m *message.Message) {
 			e.displayed[target] = true
 		}
 		e.noteAnswered(p)
+	}
+	if call, ok := jingle.AnsweredElsewhere(p); ok {
+		e.answered = append(e.answered, call)
 	}
 	if invites && !own {
 		s.addInvitation(e, in, m)

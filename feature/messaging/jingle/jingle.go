@@ -1,7 +1,7 @@
 // Package jingle reads and writes the signaling of calls: Jingle RTP sessions (XEP-0166, XEP-0167) and Jingle Message
 // Initiation (XEP-0353).
 //
-// Callers: the calls feature and push notifications. Reading any other stanza allocates nothing.
+// Callers: the calls feature, the conversation list and push notifications. Reading any other stanza allocates nothing.
 package jingle
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"muster/internal/jid"
 	"muster/internal/model/signaling"
+	"muster/internal/model/softphone"
 	"muster/router/stanza"
 )
 
@@ -75,6 +76,18 @@ func ProposesCall(p *stanza.Packet) bool {
 func Retracted(p *stanza.Packet) (id string, ok bool) {
 	s, _ := Read(p)
 	return s.ID, s.Action == signaling.End && (p.Has(stanza.NSJingleMessage, "retract") || p.Has(nsMessage1, "retract"))
+}
+
+// AnsweredElsewhere returns the ID of a proposal that the softphone gateway retracts because another phone has taken
+// the call. It also reads archived messages while the softphone is off.
+func AnsweredElsewhere(p *stanza.Packet) (id string, ok bool) {
+	if parent, ok := strings.CutPrefix(p.From.Domain, softphone.Subdomain); !ok || parent != p.To.Domain {
+		return "", false
+	}
+
+	s, _ := Read(p)
+	id, ok = Retracted(p)
+	return id, ok && s.Reason == softphone.AnsweredElsewhere.Condition
 }
 
 // Answered returns the ID of the proposal that a message accepts or declines.

@@ -7,7 +7,6 @@ import (
 
 	"muster/feature/messaging/jingle"
 	message "muster/feature/messaging/message/state"
-	"muster/internal/model/softphone"
 	"muster/router/stanza"
 )
 
@@ -64,16 +63,11 @@ func (r *ringing) end(key parties, id string) bool {
 	return ok
 }
 
-// missed reports whether a message is the caller's retraction of a ringing call.
+// missed reports whether a message is the caller's retraction of a ringing call that no other phone has taken.
 func (r *ringing) missed(m *message.Message, p *stanza.Packet) bool {
 	id, ok := jingle.Retracted(p)
-	return ok && r.end(parties{m.To, m.From}, id)
-}
-
-// answeredElsewhere reports whether the softphone gateway retracts a call because another phone has taken it.
-func (f *Feature) answeredElsewhere(p *stanza.Packet) bool {
-	s, _ := jingle.Read(p)
-	return s.Reason == softphone.AnsweredElsewhere.Condition && f.r.Resolve(p.From).Transport == softphone.Transport
+	_, elsewhere := jingle.AnsweredElsewhere(p)
+	return ok && r.end(parties{m.To, m.From}, id) && !elsewhere
 }
 
 // noteAnswer forgets a call that a message of the callee accepts or declines. It parses no other user's messages.

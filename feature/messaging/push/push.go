@@ -197,7 +197,7 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	if !replayed && revision.MayAmend(m.XML) {
 		f.browsers.Amended(to, p.From.Bare())
 	}
-	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p) && !f.answeredElsewhere(p)
+	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p)
 	if !missed && !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
 		return
 	}

@@ -21,7 +21,7 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 	if !ok && !isIQ || p.IsError() || f.r.Resolve(p.From).Transport != softphone.Transport {
 		return s, ok
 	}
-	_, retracted := jingle.Retracted(p)
+	_, elsewhere := jingle.AnsweredElsewhere(p)
 	switch {
 	case s.Action == signaling.Proceed:
 		return s, false
@@ -29,7 +29,7 @@ func (f *Feature) readRemote(p *stanza.Packet) (jingle.Signal, bool) {
 		s.Reason = reasonRefused
 	case s.Reason == softphone.Unavailable.Condition, s.Reason == softphone.Incompatible.Condition:
 		s.Reason = reasonFailed
-	case retracted && s.Reason == softphone.AnsweredElsewhere.Condition:
+	case elsewhere:
 		s.Reason = reasonElsewhere
 	case !isIQ:
 	case p.Element(payload).Find(softphone.Namespace, "early") != nil:

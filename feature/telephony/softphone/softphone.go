@@ -24,8 +24,7 @@ import (
 	"muster/router/stanza"
 )
 
-// subdomain precedes an IM domain in the gateway's domain.
-const subdomain = "softphone."
+const subdomain = softphone.Subdomain
 
 // Queue is the path of stanzas to and from remote JIDs. feature/federation/remote documents its methods.
 type Queue interface {

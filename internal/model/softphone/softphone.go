@@ -13,7 +13,8 @@ import (
 
 // The names by which other packages recognize the gateway's stanzas.
 const (
-	Transport = "softphone" // of the JIDs of phone numbers
+	Transport = "softphone"  // of the JIDs of phone numbers
+	Subdomain = "softphone." // precedes an IM domain in the gateway's domain
 	Namespace = "urn:muster:softphone:0"
 )
 

@@ -106,6 +106,32 @@ test('ringback plays from the ringing until early media, and only the answer sta
   assert.deepEqual(seen, [['calling', false], ['calling', true], ['calling', false], ['connecting', false]]);
 });
 
+test('ringback and early media can alternate', async () => {
+  const { jingle, dial } = await page(offer), call = await dial();
+  jingle('session-accept', `<early xmlns='${ns.softphone}'/>`);
+  jingle('session-info', `<ringing xmlns='${ns.rtpInfo}'/>`);
+  assert.equal(call.ringback, true);
+  jingle('session-info', `<early xmlns='${ns.softphone}'/>`);
+  assert.equal(call.ringback, false);
+});
+
+test('a call shows the party that the gateway names', async () => {
+  const { jingle, dial } = await page(offer), call = await dial();
+  jingle('session-info', `<party xmlns='${ns.softphone}' number='2002' name='Tess'/>`);
+  assert.equal(call.name, 'Tess (2002)');
+  jingle('session-info', `<party xmlns='${ns.softphone}'/>`);
+  assert.equal(call.name, 'Unknown number');
+});
+
+test('a call that another phone has answered is not missed', async () => {
+  const { s } = await page(offer);
+  for (const condition of ['success', 'cancel']) {
+    s.talks.take(signal(line, 'propose', condition));
+    s.talks.take(signal(line, 'retract', condition, reason(condition)));
+  }
+  assert.deepEqual(s.talks.get(number).messages.map((m) => [m.outcome, m.handled]), [['answered', true], ['missed', false]]);
+});
+
 test('a failure is explained, whichever stanza reports it first', async () => {
   for (const [why, note, entry] of [
     [reason('security-error', failure('emergency')), /Emergency numbers cannot/, 'Failed'], [reason('busy', failure('busy')), /^Busy$/, 'Busy'],

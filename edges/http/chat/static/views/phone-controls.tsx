@@ -14,8 +14,10 @@ export function Tones({ call }: { call: PhoneCall }) {
   function send(text: string) {
     const tones = text.normalize('NFKC').replace(/[^\d*#,]/g, '');
     if (!tones) return;
+    const refusal = tr`The phone system does not accept keypad tones in this call.`;
+    if (call.devices.problem === refusal) call.devices.problem = ''; // the next party may accept them
     if (call.media?.sendTones(tones)) setSent((before) => before + tones);
-    else call.devices.problem = tr`The phone system does not accept keypad tones in this call.`;
+    else call.devices.problem = refusal;
     call.session.changed();
   }
 
