@@ -268,6 +268,10 @@ async function run() {
     await ann.click(".colleagues button");
     await answered(ann);
     await hangUp(ann);
+
+    muster("phone", "line", createUser("Nora").jid, "2014"); // the PBX has no route to it
+    await dial(ann, "2014");
+    await ann.shows("Nora (2014)", ".call[data-state=ended]");
   });
   await step("Firefox calls, answers, sends tones and follows a change of codec", async () => {
     const fox = await logIn(browsers[1], user);

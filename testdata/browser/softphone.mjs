@@ -167,11 +167,12 @@ async function pressKeys(d, phone) {
   for (const key of "55#") assert.equal((await phone.event("CALL_DTMF_START")).param, key);
 }
 
-/** @type {(phone: object, callID: string) => void} Checks that the phone's latest INVITE replaces a call that it has answered (RFC 3891). */
-function assertReplaces(phone, callID) {
-  const ack = phone.log().match(/^ACK sip:[^]*?\r\n\r\n/gm).find((text) => text.includes(`Call-ID: ${callID}`));
+/** @type {(transferee: object, target: object, callID: string) => void} Checks that the latest REFER names a call that the target has answered (RFC 3891). */
+function assertReplaces(transferee, target, callID) {
+  const ack = target.log().match(/^ACK sip:[^]*?\r\n\r\n/gm).find((text) => text.includes(`Call-ID: ${callID}`));
   const [to, from] = ["To", "From"].map((name) => new RegExp(`^${name}:.*;tag=(\\w+)`, "m").exec(ack)[1]);
-  assert.equal(phone.log().match(/^Replaces: .*/gm)?.at(-1), `Replaces: ${callID};to-tag=${to};from-tag=${from}`);
+  const replaces = transferee.log().match(/(?<=^Refer-To: .*\?Replaces=)[^>]*/gm)?.at(-1);
+  assert.equal(replaces, encodeURIComponent(`${callID};to-tag=${to};from-tag=${from}`));
 }
 
 async function run() {
@@ -275,7 +276,7 @@ async function run() {
 
     await ann.press("complete");
     await tess.event("CALL_INCOMING");
-    assertReplaces(tess, consultation.id);
+    assertReplaces(pat, tess, consultation.id);
     // baresip 1.0 ignores Replaces, so it is told to end the replaced call and take the new one.
     tess.send("line", "1");
     tess.send("hangup");
