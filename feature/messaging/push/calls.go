@@ -63,10 +63,11 @@ func (r *ringing) end(key parties, id string) bool {
 	return ok
 }
 
-// missed reports whether a message is the caller's retraction of a ringing call.
+// missed reports whether a message is the caller's retraction of a ringing call that no other phone has taken.
 func (r *ringing) missed(m *message.Message, p *stanza.Packet) bool {
 	id, ok := jingle.Retracted(p)
-	return ok && r.end(parties{m.To, m.From}, id)
+	_, elsewhere := jingle.AnsweredElsewhere(p)
+	return ok && r.end(parties{m.To, m.From}, id) && !elsewhere
 }
 
 // noteAnswer forgets a call that a message of the callee accepts or declines. It parses no other user's messages.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,7 +52,8 @@ func (f *Feature) send(p *stanza.Packet) {
 
 // Flush implements softphone.Switch.
 func (f *Feature) Flush(ctx context.Context) {
-	for !f.toClients.idle() && pause.For(ctx, 10*time.Millisecond) == nil {
+	idle := func() bool { return f.toClients.idle() && f.toRecord.idle() }
+	for !idle() && pause.For(ctx, 10*time.Millisecond) == nil {
 	}
 }
 
@@ -86,19 +88,26 @@ func leaf(local, space string, attrs ...string) []byte {
 	return stanza.NewBuilder("").Leaf(local, space, attrs...).Bytes()
 }
 
+func withNick(p *stanza.Packet, name string) *stanza.Packet {
+	if name == "" {
+		return p
+	}
+	return p.With(stanza.NewBuilder("").TextElement("nick", nsNick, name).Bytes())
+}
+
 var infos = map[softphone.Action]string{softphone.Ringing: "ringing", softphone.Answer: "active", softphone.Hold: "hold", softphone.Unhold: "unhold"}
 
 // Signal implements softphone.Switch.
 func (f *Feature) Signal(c softphone.Call, a softphone.Action, content []byte) {
 	switch a {
 	case softphone.Propose:
-		p := message(c, essentialID(c), "propose", leaf("description", nsRTP, "media", "audio"))
-		if c.Name != "" {
-			p = p.With(stanza.NewBuilder("").TextElement("nick", nsNick, c.Name).Bytes())
+		content = leaf("description", nsRTP, "media", "audio")
+		if by := c.Forwarder; by != nil {
+			content = append(content, leaf("diverted", softphone.Namespace, "number", by.Number, "name", by.Name)...)
 		}
-		f.send(p)
+		f.send(withNick(message(c, essentialID(c), "propose", content), c.Name))
 	case softphone.Proceed:
-		f.send(message(c, rand.Text(), "proceed", nil))
+		f.send(withNick(message(c, rand.Text(), "proceed", nil), f.nameAt(c.User, c.Number)))
 	case softphone.Initiate:
 		f.send(action(c, essentialID(c), "session-initiate", content, "initiator", deviceOf(c).String()))
 	case softphone.AcceptEarly:
@@ -108,6 +117,12 @@ func (f *Feature) Signal(c softphone.Call, a softphone.Action, content []byte) {
 		f.send(action(c, essentialID(c), "session-accept", content, "responder", deviceOf(c).String()))
 	case softphone.ChangeCodec:
 		f.send(action(c, rand.Text(), "description-info", content))
+	case softphone.ResumeEarly:
+		f.send(action(c, rand.Text(), "session-info", leaf("early", softphone.Namespace)))
+	case softphone.ChangeParty:
+		shown := c.Peer.Display()
+		party := leaf("party", softphone.Namespace, "number", shown.Number, "name", shown.Name)
+		f.send(action(c, rand.Text(), "session-info", party))
 	default:
 		f.send(action(c, rand.Text(), "session-info", leaf(infos[a], nsRTPInfo)))
 	}
@@ -121,6 +136,10 @@ func (f *Feature) TransferFailed(c softphone.Call, why softphone.Reason) {
 // End implements softphone.Switch. If this node is stopping, the row stays until the stanzas are sent, so that another
 // node can take over.
 func (f *Feature) End(c softphone.Call, why softphone.Reason, byClient bool) {
+	if why == softphone.Transferred {
+		f.recordParty(c, transferCompleted)
+	}
+
 	f.count.ended(c, why)
 	f.tellEnded(c, why, byClient)
 	if why != softphone.ServerStopped || !f.toClients.add(c.User, func() { f.deleteRow(c.Key()) }) {
@@ -144,14 +163,16 @@ func (f *Feature) tellEnded(c softphone.Call, why softphone.Reason, byClient boo
 	if c.Stage != softphone.Proposed && !byClient {
 		f.send(action(c, rand.Text(), "session-terminate", reason))
 	}
+
+	outcome := slices.Concat(reason, lastParty(c))
 	switch {
 	case c.Stage == softphone.Answered:
-		f.send(message(c, rand.Text(), "finish", reason))
+		f.send(message(c, rand.Text(), "finish", outcome))
 	case c.Stage == softphone.Proposed && byClient: // its own message is in the archive
 	case c.Incoming:
-		f.send(message(c, rand.Text(), "retract", reason))
+		f.send(message(c, rand.Text(), "retract", outcome))
 	default:
-		f.send(message(c, rand.Text(), "reject", reason))
+		f.send(message(c, rand.Text(), "reject", outcome))
 	}
 }
 

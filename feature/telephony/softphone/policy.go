@@ -14,7 +14,6 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
 	"muster/internal/sip/csta"
-	"muster/router"
 )
 
 // anonymous is the local part of a caller without a number.
@@ -41,21 +40,26 @@ func (f *Feature) authorize(u jid.JID) (p permit, refusal *softphone.Reason) {
 	case !ok || !account.Active(), len(required) > 0 && !slices.ContainsFunc(required, func(group string) bool { return f.isMember(u, group) }):
 		return p, softphone.NotAllowed.With("You are not allowed to use the softphone.")
 	}
-	var others []dialplan.Line
-	for _, l := range f.plan().Lines(u) {
-		switch {
-		case l.Trunk == "":
-		case l.Assigned, l.Primary:
-			p.lines = append(p.lines, l)
-		default:
-			others = append(others, l)
-		}
-	}
-	if p.lines = append(p.lines, others...); len(p.lines) == 0 {
+	if p.lines = f.reachableLines(u); len(p.lines) == 0 {
 		return p, softphone.NotAllowed.With("You have no phone line. Ask your administrator to assign one.")
 	}
 	p.grant, p.name = grantOf(account), account.DisplayName
 	return p, nil
+}
+
+// reachableLines returns a user's lines that have a trunk number, the assigned or primary one first.
+func (f *Feature) reachableLines(u jid.JID) []dialplan.Line {
+	var preferred, others []dialplan.Line
+	for _, l := range f.plan().Lines(u) {
+		switch {
+		case l.Trunk == "":
+		case l.Assigned, l.Primary:
+			preferred = append(preferred, l)
+		default:
+			others = append(others, l)
+		}
+	}
+	return append(preferred, others...)
 }
 
 func grantOf(account user.User) string {
@@ -85,8 +89,8 @@ func (f *Feature) mayCall(u jid.JID, line dialplan.Line, number string) bool {
 		slices.ContainsFunc(r.groups, func(g groupNumbers) bool { return g.numbers.MatchString(number) && f.isMember(u, g.group) })
 }
 
-// Place implements softphone.Switch. Emergency numbers are recognized before and after the dial rules, and before any
-// other refusal, which would not tell the user to use a phone.
+// Place applies the dial rules and the policy to a destination. Emergency numbers are recognized before and after the
+// dial rules, and before any other refusal, which would not tell the user to use a phone.
 func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusal *softphone.Reason) {
 	dialed, _ := csta.ParseNumber(destination) // empty after an error, which Dial rejects
 	emergency, routed := f.emergencyNumbers(), f.r.Live().Bool(setRouteEmergency)
@@ -107,7 +111,7 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 			refusal = &softphone.NotAllowed
 		case walled:
 			f.recordStopped(u, u, other)
-			refusal = softphone.NotAllowed.With("The call was refused: " + router.WallText + ".")
+			refusal = wallRefusal
 		}
 	}
 	if emergency.resembles(dialed) || emergency.resembles(number) {
@@ -123,7 +127,7 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 }
 
 // Ring implements softphone.Switch.
-func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, refusal *softphone.Reason) {
+func (f *Feature) Ring(called string, from softphone.Caller, diversions []softphone.Caller) (c softphone.Call, refusal *softphone.Reason) {
 	u, line, ok := f.plan().Route(called)
 	if !ok {
 		return c, &softphone.InvalidNumber
@@ -137,16 +141,14 @@ func (f *Feature) Ring(called string, from softphone.Caller) (c softphone.Call, 
 		f.count.refused.Add(1)
 		return c, refusal
 	}
-	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Identities: from.Identities, Grant: p.grant, Node: f.r.Node()}
+	from = f.named(f.numbered(u, from))
+	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Peer: from, Grant: p.grant, Node: f.r.Node()}
+	c.Forwarder = f.forwarder(u, diversions)
 	if from.Withheld {
 		return c, nil
 	}
 	if c.Name = from.Name; from.Number != "" {
 		c.Party = numberJID(u, from.Number)
-	}
-	if holders := f.plan().Users(from.Number); c.Name == "" && len(holders) == 1 {
-		account, _ := user.Get(f.r.State(), holders[0].String())
-		c.Name = account.DisplayName
 	}
 	return c, nil
 }
@@ -168,7 +170,7 @@ func (f *Feature) Review(c softphone.Call) *softphone.Reason {
 	}
 	p, refusal := f.authorize(c.User)
 	line := slices.IndexFunc(p.lines, func(l dialplan.Line) bool { return l.Trunk == c.Line })
-	_, walled := f.walled(c.User, append([]string{c.Number}, c.Identities...)...)
+	_, walled := f.walled(c.User, append([]string{c.Number}, c.Peer.Identities...)...)
 	if refusal != nil || p.grant != c.Grant || line < 0 || walled || !c.Incoming && !f.mayCall(c.User, p.lines[line], c.Number) {
 		return &softphone.Revoked
 	}

@@ -5,8 +5,8 @@
 // NUMBER@softphone.DOMAIN, so its stanzas take the path of any other call: feature/telephony/calls sets presence, applies
 // do-not-disturb and records the call, and proposals are archived and pushed.
 //
-// Invariants: only local users reach the gateway; every number that is dialed has passed Place; a call belongs to one
-// node, and another node ends it if that one fails.
+// Invariants: only local users reach the gateway; every number that is dialed has passed Place, and every later party
+// Admit; a call belongs to one node, and another node ends it if that one fails.
 //
 // Scenario tests are in cmd/internal/scenarios/softphone_test.go.
 package softphone
@@ -24,8 +24,7 @@ import (
 	"muster/router/stanza"
 )
 
-// subdomain precedes an IM domain in the gateway's domain.
-const subdomain = "softphone."
+const subdomain = softphone.Subdomain
 
 // Queue is the path of stanzas to and from remote JIDs. feature/federation/remote documents its methods.
 type Queue interface {
@@ -41,11 +40,13 @@ type Feature struct {
 	running context.Context   // ends when the router stops
 
 	callsEnabled func() bool
+	mayFind      func(jid.JID) bool
 
 	aliases  names.Index
 	recorder *capture.Recorder
 
 	toGateway, toClients lanes
+	toRecord             lanes
 	calls                directory
 	rules                atomic.Pointer[rules]
 	count                counters
@@ -57,9 +58,9 @@ var (
 )
 
 // New returns the feature. Call it before other transports register, so that federation does not claim its domains.
-// callsEnabled reports whether Jingle calls are allowed at all.
-func New(queue Queue, callsEnabled func() bool) *Feature {
-	f := &Feature{queue: queue, callsEnabled: callsEnabled, calls: directory{own: map[softphone.Key]bool{}}}
+// callsEnabled reports whether Jingle calls are allowed at all, and mayFind whether a user may search for others.
+func New(queue Queue, callsEnabled func() bool, mayFind func(jid.JID) bool) *Feature {
+	f := &Feature{queue: queue, callsEnabled: callsEnabled, mayFind: mayFind, calls: directory{own: map[softphone.Key]bool{}}}
 	queue.Register(router.Transport{Name: softphone.Transport, Serves: f.serves, Domains: f.domains, Send: f.fromClient})
 	return f
 }
@@ -73,6 +74,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.running = reg.Router(), running
 	reg.OnStop(func(context.Context) { stop() })
 	f.toGateway.guard, f.toClients.guard = f.guard, f.guard
+	f.toRecord.guard = f.guard
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
 	reg.OnCall(rpcStopped, serveStopped)
