@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/auth"
 	"muster/edges"
@@ -48,12 +49,14 @@ type API struct {
 	o     Options
 	admin nethttp.Handler
 	mux   *nethttp.ServeMux
-	doc   []byte
+	doc   func() []byte // the OpenAPI document, generated at first use
 }
 
 // New returns the interface.
 func New(o Options) *API {
-	a := &API{o: o, admin: http.Admin(o.Executor, o.State), mux: nethttp.NewServeMux(), doc: document(o)}
+	a := &API{o: o, admin: http.Admin(o.Executor, o.State), mux: nethttp.NewServeMux()}
+	a.doc = sync.OnceValue(func() []byte { return document(o) })
+
 	for _, op := range o.Executor.All() {
 		call, events := http.Routes(op)
 		for _, pattern := range []string{call, events} {
@@ -77,7 +80,7 @@ func (a *API) Routes() []edges.Route {
 
 func (a *API) describe(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(a.doc) // the program went away: nobody is left to tell
+	_, _ = w.Write(a.doc()) // the program went away: nobody is left to tell
 }
 
 // on hands authenticated requests to the handler of the administrative socket.
