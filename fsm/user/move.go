@@ -159,9 +159,6 @@ func (h Hooks) admit(tx *fsm.Tx, admit *userpb.Admit) error {
 	}
 	row.Im, row.Presence, row.DisplayName, row.Email, row.Sha256, row.Sha1 = body.Im, body.Presence, body.DisplayName, body.Email, body.Sha256, body.Sha1
 	setEmailOrigin(tx, &row, in.EmailOrigin)
-	if attached := isAttached(tx, in.Directory); attached != row.Directory.GetAttached() {
-		row.Directory = Directory{Attached: attached}.encode()
-	}
 	if tx.Version() >= SinceAccountIDs && len(in.Id) == idSize {
 		row.Id = in.Id
 	}
