@@ -32,15 +32,19 @@ help: ## List the targets
 
 ##@ Build and run
 
-run: build ## Run a three-node demo cluster until Ctrl-C; DEMO=1 adds simulated users
+BUILD = $(GOGC_TOOLS) $(addprefix GOFIPS140=,$(FIPS_MODULE)) .ci/progress building $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/
+
+run: build-server ## Run a three-node demo cluster until Ctrl-C; DEMO=1 adds simulated users
 	@bin/muster demo run --dir $(DIR) --nodes $(NODES) --domain $(DOMAIN) --users $(USERS) --ports $(PORTS) $(if $(DEMO),--people) $(if $(CLEAN),--clean)
 
-run-node: build ## Restart a node of the demo cluster: NODE=2
+run-node: build-server ## Restart a node of the demo cluster: NODE=2
 	@bin/muster demo node --dir $(DIR) $(NODE)
 
 build: ## Build bin/musterd, bin/muster and bin/musterbench
-	@mkdir -p bin
-	$(GOGC_TOOLS) $(addprefix GOFIPS140=,$(FIPS_MODULE)) $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/ ./cmd/musterd ./cmd/muster ./cmd/musterbench
+	$(BUILD) ./cmd/musterd ./cmd/muster ./cmd/musterbench
+
+build-server: ## Build only bin/musterd and bin/muster
+	$(BUILD) ./cmd/musterd ./cmd/muster
 
 install: build ## Programs, manual, completion and service below PREFIX= (DESTDIR= for packages)
 	@packaging/install.sh "$(DESTDIR)" "$(or $(PREFIX),/usr/local)"
@@ -62,7 +66,7 @@ SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 # Most tests wait for clusters more than they compute, so more packages run at once than there are processors.
 # vet is left to make lint: it would analyze every dependency here.
 test: ## Run all Go tests
-	$(GOGC_TOOLS) $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_TESTS) ./...
+	$(GOGC_TOOLS) .ci/progress testing $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_TESTS) ./...
 
 lint: ## gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
 	.ci/run lint staticcheck scripts
