@@ -9,6 +9,7 @@ import (
 
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/records/state"
+	"muster/fsm/user"
 	"muster/internal/phrase"
 )
 
@@ -45,6 +46,7 @@ func (f *Feature) followGroups(ctx context.Context) error {
 				}
 			}
 		}
+		left = f.withoutUnconfirmed(rule, left)
 		joined := slices.DeleteFunc(users, func(name string) bool { return noted[name] })
 		if err := f.changeMembers(ctx, rule, joined, left); err != nil {
 			return err
@@ -57,6 +59,27 @@ func (f *Feature) followGroups(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// withoutUnconfirmed keeps the last members of a vanished group under its rule, unless their records last longer
+// without it. The group may only be hidden from the search account.
+func (f *Feature) withoutUnconfirmed(rule state.Rule, left []string) []string {
+	control, now := f.r.State(), time.Now()
+	if g, _ := groups.Get(control, rule.Name); !g.Gone || len(left) == 0 {
+		return left
+	}
+
+	others := slices.DeleteFunc(state.Limits(control, now), func(l state.Limit) bool { return l.Name == state.RuleName(rule.Scope, rule.Name) })
+	for i := range others {
+		others[i].Applied = others[i].Wanted
+	}
+	without := state.Suppose(control, f.r.Messages(), now, others, nil).Policies()[0]
+	without.Held = nil // a hold can end
+
+	return slices.DeleteFunc(left, func(name string) bool {
+		_, member := groups.MemberOf(control, rule.Name, name)
+		return member && user.Exists(control, name) && without.Period([]string{name}, now) <= cmp.Or(rule.Period, state.Forever)
+	})
 }
 
 func (f *Feature) changeMembers(ctx context.Context, rule state.Rule, joined, left []string) error {

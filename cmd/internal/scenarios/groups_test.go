@@ -347,3 +347,33 @@ func TestLocalAccountGetsNoRoleFromLDAP(t *testing.T) {
 		}
 	})
 }
+
+func TestHiddenGroupShortensNoRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.close()
+		w.addUser("theo", false)
+		w.addUser("ines", false)
+		w.must(config.SetEntry("compliance.retention", "2400h", 0))
+		w.change("x", false, ldapGroup("trading", "theo"), ldapGroup("interns", "ines"))
+		w.mustOfficer("retain", map[string]any{"scope": "group", "name": "trading", "period": "1000d"}, nil)
+		w.mustOfficer("retain", map[string]any{"scope": "group", "name": "interns", "period": "10d"}, nil)
+
+		wantDays := func(name string, days time.Duration) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			policy := compliance.NewGuard(w.machine, w.messages, time.Now()).Policies()[0]
+			if got := policy.Period([]string{local(name).String()}, time.Now()); got != days*24*time.Hour {
+				t.Errorf("a new record of %s is retained for %v, want %d days", name, got, days)
+			}
+		}
+		wantDays("ines", 10)
+
+		w.change("x", false)
+		wantDays("theo", 1000)
+		wantDays("ines", 100)
+
+		w.do("usergroup.remove", []string{"group=trading", "users=theo"})
+		wantDays("theo", 100)
+	})
+}

@@ -170,7 +170,8 @@ func (c *comparison) remove(u state.Update, leavers int) {
 	}
 }
 
-// vanished deletes a group that the source no longer has. One that is in use stays and grants nothing; a wall keeps its members.
+// vanished deletes a group that the source no longer has. One that is in use stays and grants nothing; a wall or
+// a retention rule keeps its members.
 func (c *comparison) vanished(g state.Group) {
 	u := state.Update{ID: g.ID}
 	switch {
@@ -180,7 +181,7 @@ func (c *comparison) vanished(g state.Group) {
 		u.Delete = true
 	default:
 		state.EachMember(c.r, g.ID, "", func(m state.Member) bool {
-			if !c.uses.has(g.ID, byWall) {
+			if !c.failsClosed(g.ID) {
 				u.Remove = append(u.Remove, m.JID)
 			} else if !m.Restricted {
 				m.Restricted = true
@@ -192,7 +193,7 @@ func (c *comparison) vanished(g state.Group) {
 			u.Gone = new(true)
 		}
 		c.hiding = append(c.hiding, g.ID)
-		if found := emptied(g.Name); !g.Gone && c.uses.has(g.ID, byWall) && !c.isStored(found, g) { // also if removals are held
+		if found := emptied(g.Name); !g.Gone && c.failsClosed(g.ID) && !c.isStored(found, g) { // also if removals are held
 			c.additions = append(c.additions, state.Update{ID: g.ID, Problem: &found.text, Doubt: found.doubt})
 		}
 	}
