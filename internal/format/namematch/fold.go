@@ -8,8 +8,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// undecomposed maps the letters that Unicode does not split into a base letter and an accent.
-var undecomposed = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ı", "i", "ς", "σ")
+// undecomposed maps the letters that Unicode does not split into a base letter and an accent, and the
+// typographic apostrophe, which phones type.
+var undecomposed = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ı", "i", "ς", "σ", "’", "'")
 
 // Fold removes case, accents and width, and turns katakana into hiragana.
 func Fold(text string) string {

@@ -62,16 +62,18 @@ func romanized(name string) []string {
 	return all
 }
 
-// appendForms adds lixiaoming, xiaomingli and lxm. Users type ü as v or as u.
+// appendForms adds lixiaoming, xiaomingli, lixm and lxm. Users type ü as v or as u, and input methods put apostrophes
+// between the syllables.
 func appendForms(all, syllables []string) []string {
-	var initials []byte
-	for _, syllable := range syllables {
-		initials = append(initials, syllable[0])
+	initials := make([]string, len(syllables))
+	for i, syllable := range syllables {
+		initials[i] = syllable[:1]
 	}
 
-	surname, given := syllables[0], strings.Join(syllables[1:], "")
-	for _, form := range []string{surname + given, given + surname, string(initials)} {
-		for _, typed := range []string{form, strings.ReplaceAll(form, "v", "u")} {
+	surname, given := syllables[:1], syllables[1:]
+	for _, parts := range [][]string{syllables, slices.Concat(given, surname), slices.Concat(surname, initials[1:]), initials} {
+		form := strings.Join(parts, "")
+		for _, typed := range []string{form, strings.ReplaceAll(form, "v", "u"), strings.Join(parts, "'")} {
 			if !slices.Contains(all, typed) {
 				all = append(all, typed)
 			}

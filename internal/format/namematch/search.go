@@ -48,9 +48,12 @@ func Specific(term string) bool {
 }
 
 // Spellings returns the further folded forms by which a name is found, each after a space: without its spaces, in
-// pinyin and by the pinyin's initials. It is empty for a name in an alphabetic script.
+// pinyin and by the pinyin's initials. A name in an alphabetic script has at most one, without its apostrophes.
 func Spellings(name string) string {
 	if !strings.ContainsFunc(name, isUnspaced) {
+		if strings.ContainsAny(name, "'’") {
+			return " " + strings.ReplaceAll(Fold(name), "'", "")
+		}
 		return ""
 	}
 

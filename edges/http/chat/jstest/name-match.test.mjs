@@ -43,6 +43,6 @@ test('the recipient and the sender of a text find the same mentions', () => {
 
 test('the mention picker offers a member until the name is complete', () => {
   const all = members('李小明', 'Anna Maria Schmidt');
-  const yes = ['@小明', 'これは＠小', '@lxm', '@xiaoming', '@anna schmidt'], no = ['@李小明 ', '@李小明 明', '@anna,', '@schmidt ', '@Anna Maria Schmidt a'];
+  const yes = ['@小明', 'これは＠小', '@lxm', '@xiaoming', '@xiao\'m', '@anna schmidt'], no = ['@李小明 ', '@李小明 明', '@anna,', '@schmidt ', '@Anna Maria Schmidt a'];
   assert.deepEqual([...yes, ...no].filter((typed) => matchMembers(all, mentionQuery(typed)).length === 1), yes);
 });

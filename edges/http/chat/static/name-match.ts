@@ -3,7 +3,7 @@
 
 import { romanized } from './pinyin.ts';
 
-const undecomposed: Record<string, string> = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ı: 'i', ς: 'σ' };
+const undecomposed: Record<string, string> = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ı: 'i', ς: 'σ', '’': '\'' };
 const unspaced = /[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}\p{Script=Hangul}]/u;
 const kanaScripts = [/[\p{Script=Katakana}ー]/u, /\p{Script=Hiragana}/u];
 const kanaOffset = 0x60; // from a hiragana to its katakana
@@ -14,7 +14,7 @@ const honorifics = 'さん さま くん ちゃん 様 殿 氏 先生 部長 課
 export const letter = '(?![\\p{Script=Han}\\p{Script=Hiragana}\\p{Script=Katakana}ー])[\\p{L}\\p{Nd}]';
 const isLetter = new RegExp(letter, 'u');
 
-const foldLetters = (text: string) => text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').toLowerCase().replace(/[ßæœøłđıς]/g, (c) => undecomposed[c]);
+const foldLetters = (text: string) => text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').toLowerCase().replace(/[ßæœøłđıς’]/g, (c) => undecomposed[c]);
 const wordsOf = (text: string) => text.split(/[\s,・·]+/).filter(Boolean);
 const leadingHan = (text: string) => /^\p{Script=Han}*/u.exec(text)?.[0] ?? '';
 const first = (text: string) => [...text.slice(0, 2)][0] ?? '';
@@ -33,7 +33,7 @@ export const isSpecific = (term: string): boolean => (
 /** A folded name with those of its other spellings that the words could match. */
 function spell(name: string, words: string[]): string {
   const folded = fold(name);
-  if (!unspaced.test(name)) return folded;
+  if (!unspaced.test(name)) return /['’]/.test(name) ? `${folded} ${folded.replaceAll('\'', '')}` : folded;
 
   const joined = wordsOf(folded).join('');
   return [folded, joined, ...words.some((word) => /[a-z]/.test(word)) ? romanized(joined) : []].join(' ');

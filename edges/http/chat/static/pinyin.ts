@@ -31,10 +31,11 @@ async function load() {
   }
 }
 
-/** lixiaoming, xiaomingli and lxm. Users type ü as v or as u. */
+/** lixiaoming, xiaomingli, lixm and lxm. Users type ü as v or as u, and input methods put apostrophes between the syllables. */
 function forms(syllables: string[]): string[] {
-  const surname = syllables[0], given = syllables.slice(1).join(''), initials = syllables.map(([first]) => first).join('');
-  return [surname + given, given + surname, initials].flatMap((form) => [form, form.replaceAll('v', 'u')]);
+  const [surname, ...given] = syllables, initials = syllables.map(([first]) => first);
+  return [syllables, [...given, surname], [surname, ...initials.slice(1)], initials]
+    .flatMap((parts) => [parts.join(''), parts.join('').replaceAll('v', 'u'), parts.join('\'')]);
 }
 
 /** The pinyin of a name's Han characters, by their common readings and by the surname's. */
