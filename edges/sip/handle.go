@@ -28,14 +28,13 @@ const (
 )
 
 // handle registers the handlers.
-func (s *service) handle(server *sipgo.Server) {
+func (s *service) handle(server *sipgo.Server, sources *stack.Sources) {
 	all := map[sip.RequestMethod]stack.Handler{
 		sip.OPTIONS:   s.options,
 		sip.PUBLISH:   s.publish,
 		sip.SUBSCRIBE: s.subscribe,
 		sip.REGISTER:  s.register,
 		sip.MESSAGE:   s.message,
-		sip.INVITE:    s.invite,
 		sip.BYE:       s.bye,
 		sip.NOTIFY:    s.notified,
 		sip.CANCEL: func(q *stack.Request) (*sip.Response, func()) { // what it is for has been answered
@@ -45,6 +44,10 @@ func (s *service) handle(server *sipgo.Server) {
 	for method, h := range all {
 		server.OnRequest(method, func(r *sip.Request, tx sip.ServerTransaction) { s.answer(r, tx, h) })
 	}
+	server.OnRequest(sip.INVITE, func(r *sip.Request, tx sip.ServerTransaction) {
+		sources.Invited(r, tx)
+		s.answer(r, tx, s.invite)
+	})
 	server.OnRequest(sip.ACK, func(r *sip.Request, _ sip.ServerTransaction) { s.guard(func() { s.confirmed(r) }) })
 	server.OnNoRoute(func(r *sip.Request, tx sip.ServerTransaction) {
 		s.answer(r, tx, func(q *stack.Request) (*sip.Response, func()) {

@@ -93,8 +93,14 @@ func (r *run) stop() {
 }
 
 func (s *service) listen(r *run) (err error) {
+	trusted := func(transport string, source netip.AddrPort) bool { return s.trunkGrant(transport, source) != "" }
+	sources := &stack.Sources{Logger: s.Logger, Trusted: trusted}
+	filter := func(l *sip.TransportLayer) { // as an option, it precedes the transaction layer's handler
+		l.OnMessage(func(m sip.Message) { s.guard(func() { sources.Filter(m) }) })
+	}
+
 	r.ua, err = sipgo.NewUA(sipgo.WithUserAgent("Muster"), sipgo.WithUserAgentHostname(s.domain()), sipgo.WithUserAgentParser(wire.NewParser()),
-		sipgo.WithUserAgentTransportLayerOptions(sip.WithTransportLayerTransports(stack.Transports())),
+		sipgo.WithUserAgentTransportLayerOptions(sip.WithTransportLayerTransports(stack.Transports()), filter),
 		sipgo.WithUserAgentTransactionLayerOptions(sip.WithTransactionLayerUnhandledResponseHandler(func(res *sip.Response) { s.guard(func() { s.answered(res) }) })))
 	if err != nil {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
@@ -104,11 +110,11 @@ func (s *service) listen(r *run) (err error) {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
 	}
 	r.client, err = stack.NewClient(r.ctx, r.ua, stack.ClientOptions{Dialer: stack.Dialer{Live: s.Live, Certs: s.Certs},
-		Logger: s.Logger, Peers: &s.peers, Verify: s.verifyDialed, Gone: s.gone})
+		Logger: s.Logger, Peers: &s.peers, Verify: s.verifyDialed, Gone: s.gone, Responders: s.legs.Responders, Sources: sources})
 	if err != nil {
 		return fault.Wrap(err, fault.Internal, "sip.start", "")
 	}
-	s.handle(server)
+	s.handle(server, sources)
 	r.ua.TransportLayer().OnMessage(func(m sip.Message) { // in the reader's goroutine
 		if m.Transport() == "UDP" {
 			r.read.Store(true)

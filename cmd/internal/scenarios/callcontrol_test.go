@@ -31,6 +31,28 @@ func (o *callOffice) hasAlarm(prefix string) bool {
 	return false
 }
 
+func TestCallControlSources(t *testing.T) {
+	o := newCallOffice(t, 1)
+	_, desk, far := o.call(o.session(1, "alice", "8001"), "8002")
+
+	conn, err := net.ListenPacket("udp", "127.0.0.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	other := *far
+	other.a = &userAgent{phone: &phone{o: o.office, conn: conn}, t: t, seen: map[string]bool{}}
+	for _, method := range []string{"BYE", "INVITE", "INFO"} {
+		other.ask(method, "", "403")
+	}
+
+	o.trust("127.0.0.2")
+	far.ask("OPTIONS", "", "200") // the trunk that was called needs no trust
+	other.ask("BYE", "", "200")
+	desk.accepts("BYE", "")
+}
+
 // TestCallControlServices controls calls from a session on another node than the one that has them.
 func TestCallControlServices(t *testing.T) {
 	o := newCallOffice(t, 2)

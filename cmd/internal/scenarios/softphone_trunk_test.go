@@ -133,6 +133,37 @@ func TestSoftphoneRecordFailure(t *testing.T) {
 		outage(w, "40s", 1, func() { w.ring("8001", "8002", pbxAudio).final("INVITE", "480") })
 		w.wantStopped("alice>bob", 0)
 	})
+	withSoftphone(t, "another node records the parties of a failed one", func(w *softphoneWorld) {
+		_, d := w.connect(w.alice, "8500")
+		outage(w, "3s", 0, func() {
+			d.ask("UPDATE", "", "200", asserted("8600"))
+			w.settle()
+			w.muted[1].Store(true)
+			w.step("kill 1")
+		})
+
+		if got := strings.Join(w.recorded(0), "\n"); strings.Count(got, "now 8600") != 1 {
+			w.t.Errorf("recorded: %s", got)
+		}
+		if rows := w.living().router.Soft().RowsOf(w.alice.session.JID().Bare(), "softphone"); len(rows) > 0 {
+			w.t.Errorf("rows are left: %v", rows)
+		}
+	})
+	withSoftphone(t, "a new party is recorded before it is connected", func(w *softphoneWorld) {
+		_, d := w.connect(w.alice, "8500")
+		w.failWrites.Store(true)
+		d.send("UPDATE", audio("9000", "sendonly"), sdpContent, asserted("8600"))
+		w.step("wait 100ms")
+		if w.lastAudio().HeldByTrunk() {
+			w.t.Error("the party's description applies before its record is committed")
+		}
+
+		w.failWrites.Store(false)
+		d.final("UPDATE", "200")
+		if got := strings.Join(w.recorded(0), "\n"); !strings.Contains(got, "now 8600") {
+			w.t.Errorf("recorded: %s", got)
+		}
+	})
 	withSoftphone(t, "a new party is retried, and then leaves a gap", func(w *softphoneWorld) {
 		_, d := w.connect(w.alice, "8500")
 		outage(w, "5s", 0, func() { d.ask("UPDATE", "", "200", asserted("8600")) })
@@ -161,6 +192,43 @@ func TestSoftphoneTrunkMessages(t *testing.T) {
 		other.a = w.agentAt("127.0.0.3:5090")
 		other.ask("BYE", "", "200")
 		s.want("session-terminate")
+	})
+	withSoftphone(t, "the source of a CANCEL", func(w *softphoneWorld) {
+		d := w.ring("8500", "8002", pbxAudio)
+		s := w.ringing(w.bob, "")
+		other := *d
+		other.a = w.agentAt("127.0.0.2:5090")
+		other.send("CANCEL", "")
+		s.want("^$")
+
+		w.step("set sip.trunks 127.0.0.1 127.0.0.2")
+		other.send("CANCEL", "")
+		s.want("<retract")
+	})
+	withSoftphone(t, "the source of a response", func(w *softphoneWorld) {
+		s, d, invite := w.dial(w.alice, "8500", "8500")
+		d.reply(invite, "180 Ringing", "")
+		s.want("<ringing")
+		other := *d
+		other.a = w.agentAt("127.0.0.2:5090")
+		other.reply(invite, "200 OK", pbxAudio)
+		s.want("^$")
+		d.reply(invite, "200 OK", pbxAudio)
+		s.want("session-accept")
+
+		s.transfer("8600")
+		refer := d.expect("REFER")
+		other.reply(refer, "481 Call Does Not Exist", "")
+		s.want("^$")
+		d.reply(refer, "202 Accepted", "")
+		s.want(`type="result"`)
+	})
+	withSoftphone(t, "a trunk that responds from its other IP address", func(w *softphoneWorld) {
+		s, d, invite := w.dial(w.alice, "8500", "8500")
+		d.a = w.agentAt("127.0.0.2:5090")
+		d.reply(invite, "200 OK", pbxAudio)
+		s.want("session-accept")
+		d.ask("UPDATE", "", "200")
 	})
 	withSoftphone(t, "answered on another phone", func(w *softphoneWorld) {
 		service := w.client("carol/x")
@@ -262,6 +330,18 @@ func TestSoftphonePRACK(t *testing.T) {
 		if w.lastAudio().HeldByTrunk() {
 			w.t.Error("the repeated answer has undone the UPDATE")
 		}
+	})
+	withSoftphone(t, "an earlier fork answers without SDP", func(w *softphoneWorld) {
+		s, d, invite := w.dial(w.alice, "8500", "8500")
+		fork := *d
+		fork.local += "2"
+		d.reply(invite, "183 Session Progress", audio("9000", "sendonly"), reliable, "RSeq: 1")
+		d.accepts("PRACK", "")
+		fork.reply(invite, "183 Session Progress", pbxAudio, reliable, "RSeq: 1")
+		fork.accepts("PRACK", "", "tag=pbx2")
+
+		d.reply(invite, "200 OK", "")
+		s.want("<active", "<hold")
 	})
 	withSoftphone(t, "another node cancels", func(w *softphoneWorld) {
 		_, d, invite := w.dial(w.alice, "8500", "8500")

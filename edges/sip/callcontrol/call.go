@@ -179,8 +179,10 @@ func (c *phoneCall) ring(ctx context.Context, desk bool, in outgoingInvite) (*ca
 		in.headers = append(in.headers, "P-Asserted-Identity", "<"+c.b.callerURI(from)+">")
 	}
 	var l *callLeg
-	last := c.b.trunks.Failover(c.b.trunkFlows(ctx), func(trunk stack.Flow, timeout time.Duration) stack.Attempt {
+	trunks := c.b.trunkFlows(ctx)
+	last := c.b.trunks.Failover(trunks, func(trunk stack.Flow, timeout time.Duration) stack.Attempt {
 		l = c.b.newLeg(c.run, dialog.Start(cmp.Or(in.from, "<"+c.b.callerURI(from)+">"), "<"+leg.NumberURI(to, trunk)+">"), trunk)
+		l.Trunks = trunks
 		c.adopt(l, slot)
 		in.timeout = timeout
 		res := l.invite(ctx, in)

@@ -3,6 +3,7 @@ package leg
 import (
 	"crypto/rand"
 	"log/slog"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,7 +28,8 @@ type Leg struct {
 	Gone     chan struct{}             // closed when a served dialog is forgotten
 	Accepted func(body []byte)         // receives the body of each 2xx response to our INVITEs; may be nil
 	Parting  func() []byte             // returns the body of an ACK that is still due at the hangup; may be nil
-	Admits   func(*stack.Request) bool // checks the source of each request before it has any effect; nil admits all
+	Admits   func(*stack.Request) bool // further restricts the requests of peers that are not trusted; may be nil
+	Trunks   []stack.Flow              // that the call could have been sent to; they count as peers
 
 	table  *Table
 	callID string
@@ -38,7 +40,9 @@ type Leg struct {
 	handle      stack.Handler // of requests within it
 	dialog      dialog.Dialog
 	flow        stack.Flow
-	confirmed   bool // an INVITE succeeded and no BYE was sent or received
+	responder   netip.Addr // of the first response to our initial INVITE
+	destination netip.Addr // of our last transaction
+	confirmed   bool       // an INVITE succeeded and no BYE was sent or received
 	closed      bool
 	progressed  bool      // an INVITE of ours had a provisional response other than 100
 	provisional *reliable // our response that awaits its PRACK
@@ -131,8 +135,6 @@ func (l *Leg) Receive(q *stack.Request) (*sip.Response, func()) {
 	}
 	return handle(q)
 }
-
-func (l *Leg) admits(q *stack.Request) bool { return l.Admits == nil || l.Admits(q) }
 
 // Retarget takes the peer's address from a request within the dialog.
 func (l *Leg) Retarget(q *stack.Request) {

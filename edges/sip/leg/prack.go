@@ -17,8 +17,8 @@ import (
 
 // Reliable provisional responses (RFC 3262), in both directions.
 
-// maxForks bounds the early dialogs of one INVITE; a proxy rings a few phones.
-const maxForks = 64
+// MaxForks bounds the early dialogs of one INVITE; a proxy rings a few phones.
+const MaxForks = 64
 
 // sequences has the last RSeq of each early dialog, by the peer's tag.
 type sequences map[string]uint64
@@ -26,7 +26,7 @@ type sequences map[string]uint64
 // take reports whether a response is the next of its dialog, and neither a retransmission nor ahead of its turn.
 func (s sequences) take(res *sip.Response, rseq uint64) bool {
 	tag := wire.Tag(wire.Header(res, "To"))
-	next := len(s) < maxForks
+	next := len(s) < MaxForks
 	if last, known := s[tag]; known {
 		next = rseq == last+1
 	}

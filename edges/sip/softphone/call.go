@@ -46,13 +46,13 @@ type call struct {
 	hasContent   bool // the client has our media description
 
 	leg       *leg.Leg
-	confirmed bool         // the initial INVITE has succeeded
-	invite    string       // Via of our initial INVITE
-	peer      netip.Addr   // that has responded to it
-	trunks    []stack.Flow // that it may be sent to
+	confirmed bool       // the initial INVITE has succeeded
+	invite    string     // Via of our initial INVITE
+	peer      netip.Addr // that has responded to it
 	timer     leg.SessionTimer
 	renewed   time.Time
 
+	forks       map[string][]byte // the last SDP answer of each early dialog, by the trunk's tag
 	earlyAnswer []byte            // the trunk's last SDP answer before the call was answered
 	ringback    bool              // the client has been told of ringing since then
 	identified  uint32            // CSeq of the last request that asserted an identity

@@ -100,10 +100,7 @@ func (c *call) ringing(l *leg.Leg, q *stack.Request, needsOffer bool) (res *sip.
 func (c *call) awaitAnswer(l *leg.Leg, q *stack.Request, answer []byte, delivered func()) {
 	defer c.release()
 	cancelled := func(cancel *sip.Request) {
-		why := softphone.Cancelled
-		if wire.Source(cancel).Addr() == q.Peer.Addr() { // the transaction accepts a CANCEL from any source
-			why = hangupReason(cancel)
-		}
+		why := hangupReason(cancel)
 		c.g.background(func() { c.end(why) })
 	}
 	if !q.Tx.OnCancel(cancelled) {

@@ -5,7 +5,6 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -20,40 +19,30 @@ import (
 // What the messages of a dialog have in common: the source (admits), then the identity and the body (read), or the
 // Reason of a message that ends the call (hangupReason).
 
-// admits reports whether a request comes from the phone system. Trusted trunks and the host that has responded may send
-// any. The other hosts that the settings or the dialog name may not change the session.
-func (c *call) admits(l *leg.Leg, q *stack.Request) bool {
+// admits restricts the dialog's peers that are not trusted: only the one that has responded may change the session.
+func (c *call) admits(q *stack.Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-
-	source := q.Peer.Addr()
-	switch {
-	case q.Trusted, source == c.peer:
-		return true
-	case q.Method == sip.INVITE, q.Method == sip.UPDATE:
-		return false
-	}
-
-	d, flow := l.State()
-	hop, _ := stack.Flow{Contact: d.Target, Routes: d.Routes}.FirstHop() // the phone itself, if a proxy records no route
-	if ip, err := netip.ParseAddr(wire.CanonicalHost(hop.Host)); err == nil && ip == source {
-		return true
-	}
-
-	isSource := func(f stack.Flow) bool {
-		_, address := stack.SplitTarget(f.Source)
-		at, err := netip.ParseAddrPort(address)
-		return err == nil && at.Addr() == source
-	}
-	return isSource(flow) || slices.ContainsFunc(c.trunks, isSource)
+	return q.Peer.Addr() == c.peer || q.Method != sip.INVITE && q.Method != sip.UPDATE
 }
 
 // read follows the identity that a message asserts, and then passes its SDP, which may be nil, to apply under c.mu. It
 // returns false instead if the call has ended, or ends because of that identity.
 func (c *call) read(m sip.Message, apply func(sdp []byte)) bool {
 	c.locked(func() { c.identify(m) })
+	if res, ok := m.(*sip.Response); !ok || !res.IsProvisional() { // an UPDATE must not overtake the early answer
+		c.awaitRecords()
+	}
+
 	sdp, _ := sdpOf(m)
 	return c.locked(func() { apply(sdp) })
+}
+
+// awaitRecords lets a new party's record commit before the party is connected. An emergency call does not wait.
+func (c *call) awaitRecords() {
+	if info := c.state(); !info.Emergency {
+		c.g.sw.AwaitRecords(info.User)
+	}
 }
 
 // identify takes the connected party (RFC 5876). From and To keep naming the first one. The caller holds c.mu.

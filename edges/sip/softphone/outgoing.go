@@ -68,7 +68,6 @@ func (c *call) dial(jingle []byte) {
 		c.end(softphone.Unavailable)
 		return
 	}
-	c.locked(func() { c.trunks = trunks })
 	for range maxRedirects + 1 {
 		res := c.ring(trunks)
 		switch {
@@ -114,6 +113,7 @@ func (c *call) ring(trunks []stack.Flow) *sip.Response {
 			in.Timeout = stack.TrunkTimeout
 		}
 		l := c.g.legs.New(c.run, dialog.Start(from, "<"+leg.NumberURI(info.Number, trunk)+">"), trunk)
+		l.Trunks = trunks
 		in.Sending = func(r *sip.Request) { c.locked(func() { c.invite = r.Via().Value(); c.save() }) }
 		if !c.locked(func() { c.adopt(l); in.Offer = c.audio.OfferTrunk() }) {
 			return stack.Attempt{Stop: true}
@@ -154,6 +154,9 @@ func (c *call) progressed(res *sip.Response) {
 		}
 		if sdp != nil && c.audio.SetTrunkAnswer(c.unlessRepeated(sdp), false) == nil { // the final answer may be usable
 			c.earlyAnswer = sdp
+			if len(c.forks) < leg.MaxForks {
+				c.forks[wire.Tag(wire.Header(res, "To"))] = sdp
+			}
 			c.playEarlyMedia()
 			c.mediaChanged()
 		}
@@ -193,6 +196,9 @@ func (c *call) answered(res *sip.Response) {
 	c.mu.Unlock()
 	l.Ack(nil)
 	c.read(res, func(sdp []byte) {
+		if sdp == nil { // it confirms its own dialog's answer, which need not be the last one
+			sdp = c.forks[wire.Tag(wire.Header(res, "To"))]
+		}
 		if err := c.audio.SetTrunkAnswer(c.unlessRepeated(sdp), true); err != nil {
 			c.incompatible(err)
 			return
@@ -212,6 +218,7 @@ func (c *call) redirected(res *sip.Response) bool {
 	_, uri := splitNameAddress(wire.Header(res, "Contact")) // the first
 	number, _ := csta.ParseNumber(uri)
 	c.locked(func() { c.changeParty(softphone.Caller{Number: number}, softphone.Redirected) })
+	c.awaitRecords()
 	return c.ctx.Err() == nil
 }
 

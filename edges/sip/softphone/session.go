@@ -28,7 +28,8 @@ var dialogLost = *softphone.Unavailable.With("The call ended because the phone s
 func (c *call) adopt(l *leg.Leg) {
 	c.leg = l
 	c.identified, c.earlyAnswer = 0, nil
-	l.Admits = func(q *stack.Request) bool { return c.admits(l, q) }
+	c.forks = map[string][]byte{}
+	l.Admits = c.admits
 	l.Serve(func(q *stack.Request) (*sip.Response, func()) { return c.received(l, q) })
 }
 

@@ -40,6 +40,7 @@ func (c *call) startTransfer(r softphone.Request) {
 	t, l, line := &transfer{r.Target, r.Replaces, time.Now().Add(transferTimeout)}, c.leg, c.info.Line
 	c.transfer = t
 	c.g.background(func() {
+		c.awaitRecords()
 		status := c.refer(l, line, target)
 		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.number, "status", status)
 		if wire.Succeeded(status) {

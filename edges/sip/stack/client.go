@@ -30,6 +30,9 @@ type ClientOptions struct {
 	Verify func(name string, at netip.AddrPort, chain []*x509.Certificate) error
 	// Gone returns the function that is called when a connection over a transport closes.
 	Gone func(transport string) func(netip.AddrPort)
+	// Responders returns the check that Sources applies to the responses to a request, or nil.
+	Responders func(*sip.Request) SourceCheck
+	Sources    *Sources
 }
 
 // Client sends requests to trunks and phones. It resolves the next hop, reuses a connection that either side has
@@ -198,6 +201,8 @@ func (c *Client) Do(ctx context.Context, r *sip.Request) (res *sip.Response, uns
 	unsent = c.route(ctx, r)
 	err := unsent
 	if err == nil {
+		done := c.options.Sources.Sending(r, c.options.Responders(r))
+		defer done()
 		res, err = c.sipgo.Do(ctx, r, unchanged)
 	}
 	if err != nil {
@@ -212,7 +217,16 @@ func (c *Client) Begin(ctx context.Context, r *sip.Request) (sip.ClientTransacti
 	if err := c.route(ctx, r); err != nil {
 		return nil, err
 	}
-	return c.sipgo.TransactionRequest(c.ctx, r, unchanged)
+
+	done := c.options.Sources.Sending(r, c.options.Responders(r))
+	tx, err := c.sipgo.TransactionRequest(c.ctx, r, unchanged)
+	if err != nil {
+		done()
+		return nil, err
+	}
+
+	afterTransaction(tx, done)
+	return tx, nil
 }
 
 // Send sends a request once, without a transaction.

@@ -2,20 +2,15 @@ package softphone
 
 import (
 	"cmp"
-	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"muster/feature/records/capture"
 	records "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
-	"muster/internal/process/pause"
 	"muster/router/stanza"
 )
 
@@ -128,21 +123,5 @@ func (f *Feature) recordParty(c softphone.Call, how softphone.Arrival) {
 
 	r := records.Record{Type: records.Call, From: c.User.String(), To: party.String()}
 	r.XML = stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "", c.User, party, details).AppendTo(nil)
-	entry := records.EventEntry(f.r.State(), r, []byte(rand.Text())) // applied once, however often it is proposed
-
-	queued := f.toRecord.add(c.User, func() {
-		ctx, cancel := context.WithDeadline(f.running, now.Add(sendTimeout))
-		defer cancel()
-
-		err := capture.Write(ctx, f.r, entry)
-		for err != nil && pause.For(ctx, sendRetry) == nil {
-			err = capture.Write(ctx, f.r, entry)
-		}
-		if err != nil {
-			f.recorder.Lose(&r, err)
-		}
-	})
-	if !queued {
-		f.recorder.Lose(&r, errors.New("the user's queue of call records is full"))
-	}
+	f.writeRecord(c.User, r)
 }

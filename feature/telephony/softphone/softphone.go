@@ -14,6 +14,7 @@ package softphone
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"muster/auth/names"
@@ -47,6 +48,7 @@ type Feature struct {
 
 	toGateway, toClients lanes
 	toRecord             lanes
+	recording            sync.Map // the resources of the rows that are in toRecord
 	calls                directory
 	rules                atomic.Pointer[rules]
 	count                counters
@@ -77,6 +79,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.toRecord.guard = f.guard
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
+	reg.OnRehome(f.commitInherited)
 	reg.OnCall(rpcStopped, serveStopped)
 	reg.OnCallNode(rpcStart, f.serveStart)
 	reg.OnCallNode(rpcStanza, f.serveStanza)

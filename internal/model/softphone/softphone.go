@@ -143,6 +143,8 @@ type Switch interface {
 	// all parties, and between a TransferTarget and the present Peer. The dial rules and the number patterns apply
 	// unless the party is Connected; Number is then the one to send to the trunk.
 	Admit(c Call, party Caller, how Arrival) (Call, *Reason)
+	// AwaitRecords waits until the records that Admit has begun for a user are committed, but at most a second.
+	AwaitRecords(user jid.JID)
 	// Consulted returns the party of the call that an attended transfer replaces, which has yet to pass Admit, and the
 	// dialog that Save has shared. That call may be on any node.
 	Consulted(Request) (party Caller, dialog []byte, refusal *Reason)
