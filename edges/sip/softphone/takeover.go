@@ -27,7 +27,8 @@ func (c *call) save() {
 		var s savedDialog
 		if s.Dialog, s.Flow = c.leg.State(); !c.confirmed {
 			s.Invite = c.invite
-			s.Dialog.Seq = 1                                                                                          // the INVITE's, which a PRACK may have followed
+			s.Dialog.Seq = 1 // the INVITE's, which a PRACK may have followed
+
 			s.Dialog.Remote, s.Dialog.Target, s.Dialog.Routes = "<"+leg.NumberURI(c.info.Number, s.Flow)+">", "", nil // as they were sent
 		}
 		body, _ = json.Marshal(s) // plain values
