@@ -20,7 +20,7 @@ const TESS = { number: "2012", name: "Tess", port: pbxPort + 14, codecs: "PCMU",
 const FORWARDED = "2013"; // the PBX forwards it to LINE
 const settings = {
   "sip.trunks": "127.0.0.1", "softphone.trunks": `127.0.0.1:${pbxPort}`, "softphone.allowed_numbers": "2XXX", "softphone.voicemail_pilot": PAT.number,
-  "softphone.media_ports": `${pbxPort + 100}-${pbxPort + 219}`, "softphone.enabled": "true",
+  "softphone.media_ports": `${pbxPort + 100}-${pbxPort + 219}`, "softphone.call_waiting": "true", "softphone.enabled": "true",
 };
 const browsers = await Promise.all([browse(complain, FAKE_DEVICES).then((b) => b.browser), firefox(FIREFOX_FAKE_DEVICES)]);
 

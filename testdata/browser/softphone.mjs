@@ -54,6 +54,7 @@ async function setUp() {
   set("softphone.trunks", `127.0.0.1:${pbxPort}`);
   set("softphone.allowed_numbers", "2XXX");
   nodes.forEach(({ name }, i) => muster("settings", "set", "softphone.media_ports", `${firstMediaPort + i * MEDIA_PORTS}-${firstMediaPort + (i + 1) * MEDIA_PORTS - 1}`, "--node", name));
+  set("softphone.call_waiting", "true");
   set("softphone.enabled", "true");
   writeTone(`${dir}/microphone.wav`, MICROPHONE);
   ({ browser } = await browse(complain, [...FAKE_DEVICES, `--use-file-for-fake-audio-capture=${dir}/microphone.wav`, "--autoplay-policy=no-user-gesture-required"]));

@@ -552,7 +552,8 @@ func TestSoftphoneDiscovery(t *testing.T) {
 	}
 	withSoftphone(t, "on and off", func(w *softphoneWorld) {
 		want(w, items(w), gatewayDomain)
-		want(w, info(w.alice), `type="pstn"`, `"allowed" type="boolean"><value>1`, "<value>8001<", "<value>9911<", `"emergency-routed" type="boolean"><value>0`)
+		want(w, info(w.alice), `type="pstn"`, `"allowed" type="boolean"><value>1`, "<value>8001<", "<value>9911<", `"emergency-routed" type="boolean"><value>0`,
+			`"call-waiting" type="boolean"><value>0`)
 		want(w, info(w.client("carol/x")), `"allowed" type="boolean"><value>0`)
 		w.alice.chat("8500@"+gatewayDomain, "m", "hello")
 		(&softCall{w: w, c: w.alice}).want("cannot receive chat messages")

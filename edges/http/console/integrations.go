@@ -96,7 +96,7 @@ var integrations = []integration{
 			{"connection", []string{"softphone.enabled", "softphone.trunks", "softphone.media_ports"}},
 			{"dialing", []string{"softphone.groups", "softphone.allowed_numbers", "softphone.group_numbers", "softphone.blocked_numbers", "softphone.max_calls_per_user", "softphone.max_calls"}},
 			{"emergencycalls", []string{"softphone.emergency_numbers", "softphone.outside_prefixes", "softphone.route_emergency_calls"}},
-			{"incomingcalls", []string{"softphone.line_prefix", "softphone.call_with_prefix", "softphone.voicemail_pilot"}},
+			{"incomingcalls", []string{"softphone.line_prefix", "softphone.call_with_prefix", "softphone.call_waiting", "softphone.voicemail_pilot"}},
 		},
 		status: "softphone.status", test: "softphone.test",
 		tasks: []string{"phone.line"},

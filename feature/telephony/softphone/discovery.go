@@ -68,5 +68,6 @@ func (f *Feature) describe(b *stanza.Builder, u jid.JID) {
 	flag("voicemail-waiting", mailbox.Waiting)
 	field("voicemail-new", "text-single", strconv.Itoa(mailbox.New))
 	field("voicemail-old", "text-single", strconv.Itoa(mailbox.Old))
+	flag("call-waiting", f.r.Live().Bool(setCallWaiting))
 	b.Close()
 }

@@ -191,13 +191,19 @@ test('a caller’s name is shown with the number, and belongs to that call only'
 });
 
 /** A page in a telephone call, to which a second caller proposes. */
-async function waiting(from = `2002@${gateway}/r`) {
-  const p = await page(offer), first = await p.dial();
+async function waiting(from = `2002@${gateway}/r`, fields = { ...offer, 'call-waiting': ['1'] }) {
+  const p = await page(fields), first = await p.dial();
   Object.assign(first, { answered: true, since: Date.now() });
   await p.receive(signal(from, 'propose', 'second'));
   const audible = () => p.s.calls.live.filter((call) => call.devices.tracks.microphone?.enabled).map((call) => call.id);
   return { ...p, first, second: p.s.calls.ringing, audible };
 }
+
+test('without call waiting, a second caller is busy', async () => {
+  const { s, second } = await waiting(undefined, offer);
+  assert.equal(second, undefined);
+  assert.match(s.stream.sent.join(), /<reject [^>]*id='second'.*<busy/);
+});
 
 test('only one of two calls gets the microphone, and a third caller is busy', async () => {
   for (const from of [`2002@${gateway}/r`, 'ben@example.test/web']) {

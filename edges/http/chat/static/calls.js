@@ -264,7 +264,7 @@ export class Calls {
     const crossed = !!own && !call.gateway && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
     // An automatic response would tell a stranger that the user is online.
     const trusted = call.gateway || !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
-    const busy = !!own && !(this.lineFree && (own.gateway || call.gateway));
+    const busy = !!own && !(this.softphone.callWaiting && this.lineFree && (own.gateway || call.gateway));
     this.#remember(from, id);
     call.ring(offer);
     if (crossed && own.state === 'calling' && own.id < id && !offer) { call.end('tie-break'); return; }

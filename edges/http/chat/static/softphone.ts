@@ -22,6 +22,7 @@ export class Softphone {
   /** The user's own number. */
   number = '';
   emergencyRouted = false;
+  callWaiting = false;
   voicemailPilot = '';
   /** count is 0 if the phone system reports only that messages are waiting. */
   voicemail: Voicemail = { waiting: false, count: 0 };
@@ -61,6 +62,7 @@ export class Softphone {
     this.number = values('number')[0] ?? '';
     this.#emergencyNumbers = values('emergency-numbers');
     this.emergencyRouted = isTrue(values('emergency-routed')[0]);
+    this.callWaiting = isTrue(values('call-waiting')[0]);
     this.voicemailPilot = dialable(values('voicemail-pilot')[0] ?? '');
     this.voicemail = { waiting: isTrue(values('voicemail-waiting')[0]), count: Number(values('voicemail-new')[0]) || 0 };
     this.#session.changed();
