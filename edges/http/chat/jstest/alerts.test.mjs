@@ -96,6 +96,16 @@ test('a mention during a disconnection alerts, although other messages follow it
   assert.deepEqual(registration.raised, ['@me urgent']);
 });
 
+test('a room\'s alert has the nickname too, unless the name contains it', async (t) => {
+  const { server, registration, post } = await page(t, { room: true });
+  const shown = t.mock.method(registration, 'showNotification');
+  for (const name of ['Ben Okafor', 'B. Okafor']) {
+    server.session.people.occupantName = () => name;
+    await post('@me urgent');
+  }
+  assert.deepEqual(shown.mock.calls.map((call) => call.arguments[0].split(' in ')[0]), ['Ben Okafor', 'B. Okafor (ben)']);
+});
+
 test('a call that was missed during a disconnection alerts once', async (t) => {
   const { server, registration, connect } = await page(t);
   server.session.watching = () => false;

@@ -6,6 +6,7 @@ import type { Attention } from './attention.ts';
 import { chime } from './chime.ts';
 import type { Conversation } from './conversation.js';
 import type { Conversations } from './conversations.js';
+import { resource } from './message.js';
 import { notificationLevel } from './notification-level.js';
 import { closeAlerts, forgetAlerts, setBadge, setQuiet, showAlert, type Alert, type Display, type Kind, type Subject } from './notifications.ts';
 import type { People } from './people.js';
@@ -247,13 +248,19 @@ export class Alerts {
     if (!this.#suppressed(talk, m) && !this.#session.watching()) this.show({ kind: 'call', jid: talk.jid, id, title: this.#session.name(talk.jid), body: m.text ?? '' });
   }
 
+  /** Adds a nickname that is not part of the name, because push notifications and other clients show only that. */
+  #author(m: Message): string {
+    const name: string = this.#session.people.occupantName(m.from, m), nick: string = resource(m.from);
+    return name.toLowerCase().includes(nick.toLowerCase()) ? name : `${name} (${nick})`;
+  }
+
   #announce(talk: Conversation, known: Known, m?: Message) {
     const s = this.#session, name = s.name(talk.jid);
     if (this.#suppressed(talk, m)) return;
     known.shown = m?.key;
     this.show({
       kind: talk.room ? 'room' : 'chat', jid: talk.jid, id: m ? idOf(m) : talk.summary?.id,
-      title: m && talk.room ? tr`${s.people.occupantName(m.from, m)} in ${name}` : name,
+      title: m && talk.room ? tr`${this.#author(m)} in ${name}` : name,
       body: !m ? tr`You were mentioned.` : withText() ? summary(m) : tr`New message`,
     });
   }
