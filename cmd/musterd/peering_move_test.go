@@ -349,6 +349,21 @@ func TestAttachedUserDoesNotMove(t *testing.T) {
 	})
 }
 
+func TestSuspensionCancelsMove(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c, _ := stalledMove(m, 1)
+		u, _ := user.Get(controlOf(a), mover)
+		a.Must(user.DirectoryEntry(u, user.Directory{Status: user.DirectoryMissing, ID: "entry"}))
+		m.Heal(b, c)
+
+		mustContain(t, "the reason", awaitPhase(a, "cancelled").Problem, "suspended")
+		awaitPhase(b, "cancelled")
+		if u, ok := user.Get(controlOf(a), mover); !ok || u.Active() || user.Exists(controlOf(b), mover) {
+			t.Errorf("the account must stay suspended, and only on the source: %+v", u)
+		}
+	})
+}
+
 func TestInterruptedMoveResumes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes     int

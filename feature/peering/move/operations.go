@@ -116,10 +116,8 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 			return refuse(fault.Conflict, name+" is already being moved")
 		case !exists:
 			return refuse(fault.NotFound, "this cluster has no user "+name)
-		case u.Directory.Suspension() != "":
-			return refuse(fault.NotAllowed, name+" is suspended because of the LDAP entry (muster ldap suspended)")
-		case isAttached(u):
-			return refuse(fault.NotAllowed, name+whyAttached)
+		case ldapRefusal(u) != "":
+			return refuse(fault.NotAllowed, ldapRefusal(u))
 		case user.IsLastAdmin(r, u):
 			return refuse(fault.NotAllowed, name+" is the last administrator of this cluster")
 		case !user.MessagesSettled(r, name):

@@ -59,20 +59,26 @@ func permanent(err error) bool {
 	return err != nil && slices.Contains(refusals, fault.CodeOf(err))
 }
 
-const whyAttached = " is an LDAP user with a password from help desk, and a move could detach the account from its entry; " +
-	"first run muster user passwd with --directory, or set a local password as an administrator"
-
-// isAttached reports whether a local password could outlive the user's LDAP entry on the target, which gets no entry ID
-// and may be below log.AttachedAccounts.
-func isAttached(u user.User) bool { return u.HasPassword() && u.FollowsDirectory() }
+// ldapRefusal returns why a user's LDAP state prevents a move, or "". The target gets neither that state nor the entry's
+// ID, and may be below log.AttachedAccounts. The state can change at any time until the account has left.
+func ldapRefusal(u user.User) string {
+	switch {
+	case u.Directory.Suspension() != "":
+		return u.Name + " is suspended because of the LDAP entry (muster ldap suspended)"
+	case u.HasPassword() && u.FollowsDirectory():
+		return u.Name + " is an LDAP user with a password from help desk, and a move could detach the account from its entry; " +
+			"first run muster user passwd with --directory, or set a local password as an administrator"
+	}
+	return ""
+}
 
 func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 	u, ok := user.Get(f.r.State(), m.User)
 	if !ok {
 		return fault.New(fault.NotFound, "move.copy", m.User, "the user was deleted")
 	}
-	if isAttached(u) {
-		return fault.New(fault.NotAllowed, "move.copy", m.User, m.User+whyAttached)
+	if why := ldapRefusal(u); why != "" {
+		return fault.New(fault.NotAllowed, "move.copy", m.User, why)
 	}
 
 	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
@@ -143,8 +149,8 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 	if !ok || !u.Locked {
 		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked for its move to the peer cluster, so the move cannot continue; see muster move status")
 	}
-	if isAttached(u) { // help desk can set a password during the move
-		return fault.New(fault.NotAllowed, "move.copy", m.User, m.User+whyAttached)
+	if why := ldapRefusal(u); why != "" {
+		return fault.New(fault.NotAllowed, "move.copy", m.User, why)
 	}
 
 	roster, unchanged := f.rosters.Snapshot(r, who)
