@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/feature/contacts/blocking/state"
@@ -41,7 +42,7 @@ func exportOf(r fsm.Reader) export {
 	for _, w := range all {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
 			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
-				out.addMembers(r, p, domainsFacing(all, p))
+				out.addMembers(r, p, all)
 			}
 		}
 	}
@@ -53,7 +54,9 @@ func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
 
 // addMembers reports presumed members as ordinary ones too, for peers of earlier releases. That is omitted where such a
 // peer would then take the user from the side of one of the facing domains.
-func (e export) addMembers(r fsm.Reader, p state.Party, facing []string) {
+func (e export) addMembers(r fsm.Reader, p state.Party, all []wall) {
+	facing := sync.OnceValue(func() []string { return domainsFacing(all, p) })
+
 	var ordinary []string
 	groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
 		if m.Presumed() {
@@ -63,7 +66,7 @@ func (e export) addMembers(r fsm.Reader, p state.Party, facing []string) {
 		covers := func(domain string) bool {
 			return strings.HasSuffix(m.JID, "@"+domain) || strings.HasSuffix(m.JID, "."+domain)
 		}
-		if !m.Presumed() || !slices.ContainsFunc(facing, covers) {
+		if !m.Presumed() || !slices.ContainsFunc(facing(), covers) {
 			ordinary = append(ordinary, m.JID)
 		}
 		return true
