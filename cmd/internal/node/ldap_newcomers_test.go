@@ -54,6 +54,26 @@ func testLDAPNameCannotBeRegistered(t *testing.T) {
 	}
 }
 
+func TestRegistrationsCauseFewSearches(t *testing.T) {
+	nodetest.Run(t, testRegistrationsCauseFewSearches)
+}
+
+func testRegistrationsCauseFewSearches(t *testing.T) {
+	b := newBank(t)
+	b.set("register.enabled", "true")
+	b.addUser("nina")
+	registrar := b.newRegistrar()
+
+	refusals := map[fault.Code]int{}
+	for range 20 {
+		err := registrar.Register(t.Context(), jid.MustParse("nina@x.test"), "her own password", "192.0.2.1")
+		refusals[fault.CodeOf(err)]++
+	}
+	if refusals[fault.Conflict] != 5 || refusals[fault.Overloaded] != 15 {
+		t.Errorf("refusals: %v", refusals)
+	}
+}
+
 func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
 	nodetest.Run(t, testNewAccountsStartBehindUnknownWalls)
 }

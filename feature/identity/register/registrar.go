@@ -72,21 +72,24 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	if err := auth.PolicyOf(r.state).Check(password); err != nil {
 		return err
 	}
+	if _, taken := r.state.Get(user.RemoteTable, []byte(name)); taken { // a local account would take over the peer's user
+		return fault.New(fault.Conflict, "user.create", name, "the user already exists")
+	}
+
 	now := time.Now()
 	if !r.quota.take(remote, int(r.live.Int(PerAddress)), now) {
 		return fault.New(fault.Overloaded, "register.create", name, "too many registrations from your IP address: try again in an hour")
 	}
+
+	// The outcome of a timeout is unknown. A conflict counts, so that the names in LDAP cannot be enumerated.
 	err := r.create(ctx, name, password)
-	if err != nil && !fault.Is(err, fault.Timeout) { // the outcome of a timeout is unknown
+	if err != nil && !fault.Is(err, fault.Timeout) && !fault.Is(err, fault.Conflict) {
 		r.quota.giveBack(remote, now)
 	}
 	return err
 }
 
 func (r *Registrar) create(ctx context.Context, name, password string) error {
-	if _, taken := r.state.Get(user.RemoteTable, []byte(name)); taken { // a local account would take over the peer's user
-		return fault.New(fault.Conflict, "user.create", name, "the user already exists")
-	}
 	u := user.User{Name: name, IM: true, Presence: true}
 	var err error
 	if u.SHA256, u.SHA1, err = r.hash.derive(ctx, auth.PolicyOf(r.state), name, password); err != nil {
