@@ -95,7 +95,7 @@ func guideFiles(t *testing.T) map[string]string {
 			files["feature/contacts/motto/motto.go"] += text
 		case strings.Contains(text, "motto.New()"):
 			insert(features, "import (\n", "\t\"muster/feature/contacts/motto\"\n")
-			insert(features, "\t\taccount.New(accountHasData),\n", text)
+			insert(features, "\t\taccount.New(accountHasData, ldap.CheckNewJID),\n", text)
 		case strings.Contains(text, "quote.Edge()"):
 			insert(edges, "import (\n", "\t\"muster/edges/quote\"\n")
 			insert(edges, "[]edges.Edge{\n", text)

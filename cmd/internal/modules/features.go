@@ -153,7 +153,7 @@ func Features(release string) []router.Feature {
 		walls.New(peers),                // before the features that read the walls in Setup
 		rules,                           // the first filter: no other feature sees what it rejects
 		complianceserver.New(federated), // the first admission filter: the later ones see a message as it is delivered
-		account.New(accountHasData),
+		account.New(accountHasData, ldap.CheckNewJID),
 		rosters,
 		groups,          // before presence: it takes what is for rooms
 		multicast.New(), // as well
@@ -211,7 +211,7 @@ func Features(release string) []router.Feature {
 		logs.New(),
 		userGroups,
 		ldap,
-		cucm.New(userGroups).UseLDAPWalls(ldap.PrepareAccounts).UsePresence(presences),
+		cucm.New(userGroups).UseLDAP(ldap).UsePresence(presences),
 		scheme.New(),
 		index,
 		staff,

@@ -327,6 +327,13 @@ func testRestoreOfRecreatedLDAPUser(t *testing.T) {
 	if err := b.call("user.restore", map[string]any{"user": "tara"}); !fault.Is(err, fault.Conflict) {
 		t.Errorf("restoring over an account with a message: %v", err)
 	}
+
+	b.check(b.call("user.delete", map[string]any{"user": "eve@x.test"}))
+	b.change("desk", "member", bankDNs("tara", "tim", "eve"))
+	b.await("the account is not re-created", func() bool { return b.synchronize() == nil && b.account("eve").Active() })
+	if err := b.call("user.restore", map[string]any{"user": "eve"}); !fault.Is(err, fault.Conflict) || !b.walled("eve") {
+		t.Errorf("restoring over an account behind a new wall: %v", err)
+	}
 }
 
 func TestConfigurationFileFollowsRenamedGroup(t *testing.T) {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	nethttp "net/http"
 	"strings"
@@ -115,11 +116,6 @@ func testHelpDeskPasswordStaysWithEntry(t *testing.T) {
 		t.Errorf("an accepted entry: %+v", u.Directory)
 	}
 
-	b.commit(config.AddDomainEntry("other.test"))
-	if err := b.call("user.rename", map[string]any{"user": "nina@x.test", "to": "nina@other.test"}); !fault.Is(err, fault.NotAllowed) {
-		t.Errorf("a rename into another domain: %v", err)
-	}
-
 	exported := b.export("nina")
 	if _, outside, closed := strings.Cut(exported, "</account>"); !closed || strings.Contains(outside, "scram") {
 		t.Errorf("other servers would import the password: %s", exported)
@@ -129,4 +125,67 @@ func testHelpDeskPasswordStaysWithEntry(t *testing.T) {
 	if u := b.account("copy"); !u.Directory.Attached || !bytes.Equal(u.SHA256.StoredKey, b.account("nina").SHA256.StoredKey) {
 		t.Errorf("imported as %+v", u)
 	}
+}
+
+func TestAttachedAccountStaysInLDAPDomains(t *testing.T) {
+	nodetest.Run(t, testAttachedAccountStaysInLDAPDomains)
+}
+
+func testAttachedAccountStaysInLDAPDomains(t *testing.T) {
+	b := newBank(t)
+	b.commit(config.AddDomainEntry("ldap.test"))
+	b.commit(config.AddDomainEntry("local.test"))
+	b.set("directory.domains", "x.test,ldap.test")
+	b.set("callmanager.domain", "x.test")
+	b.addUser("lea")
+	b.commit(user.DeleteEntry(b.State(), labUser.String()))
+	b.startCUCM()
+	for _, name := range []string{"eve", "theo", "lea"} {
+		b.check(b.resetAsHelpDesk(name, "from the help desk"))
+	}
+
+	if err := b.call("user.rename", map[string]any{"user": "eve@x.test", "to": "eve@local.test"}); !fault.Is(err, fault.NotAllowed) {
+		t.Errorf("a rename: %v", err)
+	}
+	b.check(b.call("user.rename", map[string]any{"user": "eve@x.test", "to": "eve@ldap.test"}))
+
+	b.commit(user.DeleteEntry(b.State(), "theo@x.test"))
+	if err := b.call("user.restore", map[string]any{"user": "theo@x.test", "as": "theo@local.test"}); !fault.Is(err, fault.NotAllowed) {
+		t.Errorf("a restore: %v", err)
+	}
+
+	b.set("callmanager.domain", "local.test")
+	b.check(b.cm.Update("lea", "newUserid", "leah"))
+	b.wake()
+	b.await("CUCM's rename is not refused", func() bool {
+		return strings.Contains(fmt.Sprint(b.status().Problems), "LDAP does not cover local.test")
+	})
+	if !b.account("lea").Active() || user.Exists(b.State(), "leah@local.test") {
+		t.Errorf("after CUCM's rename: %+v", b.account("lea"))
+	}
+
+	b.set("directory.domains", "ldap.test")
+	b.await("no check reports the account outside LDAP's domains", func() bool {
+		var report any
+		admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
+		b.check(b.router.Executor().Call(admin, "system.check", nil, &report))
+		return strings.Contains(fmt.Sprint(report), "no longer checked: 1.")
+	})
+}
+
+func TestHelpDeskCannotAdmitLeaver(t *testing.T) { nodetest.Run(t, testHelpDeskCannotAdmitLeaver) }
+
+func testHelpDeskCannotAdmitLeaver(t *testing.T) {
+	b := newBank(t)
+	b.change("dora", "userAccountControl", "514")
+	b.change("theo", "userAccountControl", "514")
+	b.change("tara", "objectGUID", "another")
+	b.withhold(secrecy{"dora", "userAccountControl"}, secrecy{"rita", "accountExpires"}, secrecy{"eve", wholeEntry})
+
+	for _, name := range []string{"dora", "theo", "tara", "rita", "eve"} {
+		if err := b.resetAsHelpDesk(name, "from the help desk"); !fault.Is(err, fault.Forbidden) || b.account(name).HasPassword() {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	b.check(b.resetAsHelpDesk("tim", "from the help desk"))
 }

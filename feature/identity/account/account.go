@@ -13,14 +13,17 @@ import (
 
 // Feature watches the directory of users.
 type Feature struct {
-	reg     *router.Registry
-	hasData HasData
+	reg         *router.Registry
+	hasData     HasData
+	checkNewJID func(u user.User, to string) error
 }
 
 var _ router.Feature = (*Feature)(nil)
 
-// New returns the feature.
-func New(hasData HasData) *Feature { return &Feature{hasData: hasData} }
+// New returns the feature. checkNewJID may refuse the JID to which an account is renamed or restored.
+func New(hasData HasData, checkNewJID func(u user.User, to string) error) *Feature {
+	return &Feature{hasData: hasData, checkNewJID: checkNewJID}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "account" }

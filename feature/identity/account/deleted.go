@@ -84,6 +84,10 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.checkNewJID(d.User, to); err != nil {
+		return nil, err
+	}
+
 	inPlace, err := f.restoreAs(ctx, d, to)
 	if err != nil {
 		return nil, err

@@ -12,8 +12,9 @@ import (
 // restoreAttempts allows for a synchronization that creates the account once more between its deletion and the restore.
 const restoreAttempts = 3
 
-// HasData reports whether an account may have messages or personal roster entries. messages may be nil.
-type HasData func(control, messages fsm.Reader, u user.User) bool
+// HasData reports whether an account may have messages or personal roster entries, or is behind an ethical wall that
+// its deleted predecessor is not behind. messages may be nil.
+type HasData func(control, messages fsm.Reader, u user.User, predecessor user.Deleted) bool
 
 var textRestoredInPlace = phrase.New("account.restored-in-place",
 	"%s The account that synchronization had re-created is deleted, and muster user deleted lists it.")
@@ -50,7 +51,7 @@ func (f *Feature) deleteRecreated(ctx context.Context, d user.Deleted, name stri
 	if !f.awaitMessages(ctx, d.Alias, name) {
 		return false, fault.New(fault.Unavailable, "user.restore", name, user.UnsettledReason+"; try again shortly")
 	}
-	if u.Locked || u.HasPassword() || f.hasData(r.State(), r.Messages(), u) {
+	if u.Locked || u.HasPassword() || f.hasData(r.State(), r.Messages(), u, d) {
 		return false, nil
 	}
 

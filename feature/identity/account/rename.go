@@ -46,9 +46,6 @@ type Renamed struct {
 	Complete bool   `json:"complete"` // false: messages are still being moved
 }
 
-const whyAttached = " is an LDAP user with a password from help desk, and another domain could detach the account from its entry; " +
-	"first run muster user passwd with --directory, or set a local password as an administrator"
-
 func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 	from, to, err := in.jids()
 	if err != nil {
@@ -59,9 +56,12 @@ func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 		if p, ok := callmanager.Get(r.State(), from); ok && p.Gone == "" {
 			return nil, fault.New(fault.NotAllowed, "user.rename", from, from+" is synchronized from CUCM: change the user ID there, and the account is renamed automatically")
 		}
-		if u, _ := user.Get(r.State(), from); u.Directory.Attached && jid.MustParse(from).Domain != jid.MustParse(to).Domain {
-			return nil, fault.New(fault.NotAllowed, "user.rename", from, from+whyAttached)
+
+		u, _ := user.Get(r.State(), from)
+		if err := f.checkNewJID(u, to); err != nil {
+			return nil, err
 		}
+
 		if user.Exists(r.State(), from) && !user.Exists(r.State(), to) {
 			f.awaitMessages(ctx, from, to)
 		}

@@ -7,13 +7,11 @@ import (
 
 	"muster/auth"
 	scheme "muster/feature/identity/scheme/state"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
-	"muster/log"
 )
 
 // Without polling, a user's LDAP entry is read when a long-lived credential is used. With polling, that is
@@ -105,11 +103,16 @@ func (f *Feature) ConfirmAccount(name string) error {
 }
 
 func (f *Feature) readAccount(who jid.JID) (person.Account, error) {
+	return f.readAccountIn(f.confirmed.slots, who)
+}
+
+// readAccountIn reads a user's entry as soon as one of the slots is free.
+func (f *Feature) readAccountIn(slots chan struct{}, who jid.JID) (person.Account, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
 	defer cancel()
 	select {
-	case f.confirmed.slots <- struct{}{}:
-		defer func() { <-f.confirmed.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return person.Account{}, ctx.Err()
 	}
@@ -119,29 +122,4 @@ func (f *Feature) readAccount(who jid.JID) (person.Account, error) {
 		err = fault.New(fault.Unavailable, "directory.confirm", who.String(), "several LDAP entries match this user name, or the name is not readable; diagnose with muster test ldap")
 	}
 	return seen, err
-}
-
-// PrepareLocalPassword reports whether a user's LDAP entry can govern the account once its logins involve no bind. It
-// records the entry's ID, without which a deletion of the entry would go unnoticed.
-func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
-	if !cluster.AtLeast(f.router.State(), log.AttachedAccounts) || f.bindOnly(who.Domain) {
-		return false
-	}
-
-	identified := func() bool {
-		u, _ := user.Get(f.router.State(), who.String())
-		return u.Directory.ID != ""
-	}
-	if identified() {
-		return true
-	}
-
-	seen, err := f.readAccount(who)
-	if err != nil {
-		f.router.Logger().Warn("directory_failed", "account", who.String(), "error", err)
-		return false
-	}
-
-	f.Observe(context.Background(), who, seen)
-	return identified() || seen.Exists == fact.No // such as a user who exists only in CUCM
 }

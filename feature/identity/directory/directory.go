@@ -62,9 +62,12 @@ type Feature struct {
 	users      UserReader
 	syncing    syncing
 	confirmed  confirmations
-	preparing  preparation
-	newcomers  atomic.Bool // there are accounts that the last reading did not know
-	reused     atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
+
+	registering chan struct{} // see maxRegistering
+
+	preparing preparation
+	newcomers atomic.Bool // there are accounts that the last reading did not know
+	reused    atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
 
 	connections Connections
 	withheldIDs atomic.Pointer[bool] // see idsWithheld
@@ -85,7 +88,8 @@ type Dependents struct {
 // New returns the feature.
 func New(mesh peers.Mesh, userGroups *groups.Feature, dependents Dependents) *Feature {
 	return &Feature{mesh: mesh, userGroups: userGroups, dependents: dependents, reading: reading{wake: jobs.NewSignal()},
-		preparing: preparation{turn: make(chan struct{}, 1)}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)}}
+		preparing: preparation{turn: make(chan struct{}, 1)}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)},
+		registering: make(chan struct{}, maxRegistering)}
 }
 
 // Name implements router.Feature.

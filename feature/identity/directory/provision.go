@@ -47,12 +47,16 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 	return nil
 }
 
+// maxRegistering limits a node's concurrent searches for in-band registrations. These have their own slots, so that
+// unauthenticated clients cannot make ConfirmAccount time out.
+const maxRegistering = 2
+
 // PrepareRegistration refuses an in-band registration under the name of an LDAP user, whose groups and messages the
 // account would get. Otherwise it puts the JID behind its walls.
 func (f *Feature) PrepareRegistration(ctx context.Context, name string) error {
 	who := jid.MustParse(name)
 	if f.accounts != nil && f.accounts.Polls(who.Domain) {
-		seen, err := f.readAccount(who)
+		seen, err := f.readAccountIn(f.registering, who)
 		if err != nil {
 			f.router.Logger().Warn("directory_failed", "account", name, "error", err)
 			return fault.New(fault.Unavailable, "register.create", name, "the name cannot be checked against LDAP now: try again later")

@@ -99,8 +99,8 @@ type Feature struct {
 	cm CallManager
 
 	userGroups *groups.Feature
-	ldapWalls  LDAPWalls // nil: no LDAP groups
-	presence   Presence  // nil: do not disturb is not written back
+	ldap       LDAP     // may be nil
+	presence   Presence // nil: do not disturb is not written back
 
 	mu      sync.Mutex
 	running map[string]*follower // by call manager, while this node synchronises

@@ -111,7 +111,21 @@ func (f *follower) decideAfterRenames(ctx context.Context, domain string, c cens
 
 // rename proposes renames and writes an audit entry for each one that succeeds.
 func (f *follower) rename(ctx context.Context, all []rename) (done []rename, refused []refusal, err error) {
-	for part := range slices.Chunk(all, usersync.RenamesInRecord) {
+	refuse := func(r rename, err error) {
+		why := "cannot be renamed to " + r.To + ": " + fault.Public(err)
+		refused = append(refused, refusal{state.Refusal{UserID: r.From, Why: why}, f.name})
+	}
+
+	var allowed []rename
+	for _, r := range all {
+		if err := f.checkNewJID(r); err != nil {
+			refuse(r, err)
+			continue
+		}
+		allowed = append(allowed, r)
+	}
+
+	for part := range slices.Chunk(allowed, usersync.RenamesInRecord) {
 		var entries []*log.Entry
 		var subjects []string
 		for _, r := range part {
@@ -128,7 +142,7 @@ func (f *follower) rename(ctx context.Context, all []rename) (done []rename, ref
 		}
 		for i, r := range part {
 			if err := results[i].Err; err != nil {
-				refused = append(refused, refusal{state.Refusal{UserID: r.From, Why: "cannot be renamed to " + r.To + ": " + fault.Public(err)}, f.name})
+				refuse(r, err)
 				continue
 			}
 			done = append(done, r)
@@ -137,4 +151,13 @@ func (f *follower) rename(ctx context.Context, all []rename) (done []rename, ref
 		f.step(len(done))
 	}
 	return done, refused, nil
+}
+
+func (f *follower) checkNewJID(r rename) error {
+	if f.ldap == nil {
+		return nil
+	}
+
+	u, _ := user.Get(f.r.State(), r.From)
+	return f.ldap.CheckNewJID(u, r.To)
 }

@@ -87,15 +87,6 @@ func (f *Feature) retireUserGroups(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// LDAPWalls puts the JIDs of future accounts behind the ethical walls that use LDAP groups.
-type LDAPWalls func(ctx context.Context, names ...string) error
-
-// UseLDAPWalls must be called before Setup.
-func (f *Feature) UseLDAPWalls(prepare LDAPWalls) *Feature {
-	f.ldapWalls = prepare
-	return f
-}
-
 // prepareWalls puts new users behind their walls before their accounts are created, or else postpones the creation.
 func (f *follower) prepareWalls(ctx context.Context, src Source, pl *plan) {
 	walled := map[string]bool{}
@@ -120,8 +111,8 @@ func (f *follower) prepareWalls(ctx context.Context, src Source, pl *plan) {
 	}
 
 	var err error
-	if f.ldapWalls != nil {
-		err = f.ldapWalls(ctx, all...)
+	if f.ldap != nil {
+		err = f.ldap.PrepareAccounts(ctx, all...)
 	}
 	if err == nil && walled[f.name] && len(own) > 0 {
 		err = f.restrictNewcomers(ctx, src, own)
