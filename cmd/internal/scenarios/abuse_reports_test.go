@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/internal/modules"
 	"muster/feature/compliance/abuse"
 	"muster/router/stanza"
 )
@@ -12,7 +11,7 @@ import (
 // reported returns what administrators see.
 func (w *world) reported() []abuse.Line {
 	w.t.Helper()
-	for _, o := range modules.Operations(w.features) {
+	for _, o := range w.router.Executor().All() {
 		if o.Name == "report.list" {
 			out, err := w.router.Do(w.t.Context(), o, &abuse.Filter{})
 			if err != nil {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/modules"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/operations/migration"
 	"muster/fsm/cluster"
@@ -42,7 +41,7 @@ func operate[Out any](w *world, name string, in any) *Out {
 
 func (w *world) tryOperation(name string, in any) (any, error) {
 	w.t.Helper()
-	for _, o := range modules.Operations(w.features) {
+	for _, o := range w.router.Executor().All() {
 		if o.Name == name {
 			return w.withRenames(func() (any, error) { return w.router.Do(w.t.Context(), o, in) })
 		}

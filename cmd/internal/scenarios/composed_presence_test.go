@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/modules"
 	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/presence/composed"
 	"muster/internal/fault"
@@ -28,7 +27,7 @@ func (w *world) living() *node {
 func (w *world) do(name string, fields []string) (answer any) {
 	w.t.Helper()
 	n := w.living()
-	for _, o := range modules.Operations(n.features) {
+	for _, o := range n.router.Executor().All() {
 		if o.Name != name {
 			continue
 		}

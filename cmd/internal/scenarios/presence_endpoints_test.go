@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/modules"
 	"muster/feature/presence/composed"
 	"muster/fsm/audit"
 	"muster/internal/fault"
@@ -18,7 +17,7 @@ import (
 // operation returns one of the first node that lives, and its input.
 func (w *world) operation(name string, fields map[string][]string) (operation.Operation, any) {
 	w.t.Helper()
-	for _, o := range modules.Operations(w.living().features) {
+	for _, o := range w.living().router.Executor().All() {
 		if o.Name == name {
 			in, err := o.Fill(fields)
 			if err != nil {

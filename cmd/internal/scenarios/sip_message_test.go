@@ -7,7 +7,6 @@ import (
 
 	"github.com/icholy/digest"
 
-	"muster/cmd/internal/modules"
 	"muster/feature/telephony/phones"
 	"muster/fsm/user"
 )
@@ -15,7 +14,7 @@ import (
 // phonePassword is what an administrator is shown for alice's phone.
 func (o *office) phonePassword() string {
 	o.t.Helper()
-	for _, op := range modules.Operations(o.nodes[1].features) {
+	for _, op := range o.nodes[1].router.Executor().All() {
 		if op.Name == "phone.password" {
 			got, err := op.Do(o.t.Context(), &phones.Who{User: "alice@example.com"})
 			if err != nil {

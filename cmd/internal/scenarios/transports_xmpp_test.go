@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/modules"
 	"muster/edges"
 	"muster/edges/s2s"
 	"muster/feature/federation"
@@ -221,7 +220,7 @@ func startComponent(t *testing.T, far *farEnd) transportRig {
 }
 
 func componentSecret(t *testing.T, w *world) string {
-	for _, op := range modules.Operations(w.features) {
+	for _, op := range w.router.Executor().All() {
 		if op.Name == "component.list" {
 			list, err := op.Do(t.Context(), &operation.None{})
 			if err != nil {
