@@ -52,11 +52,8 @@ export class JingleSession {
   #bundled = true;
   #established = false;
   #restarting = false;
-  /**
-   * Whether the peer has yet to acknowledge the answer to its restart. Until then, its candidates are not checked: Chromium would rank
-   * the checks' sources below the old candidates, and keep sending to those, where Firefox discards the media.
-   */
-  #answeringRestart = false;
+  /** Whether the peer has yet to acknowledge this side's candidates of an ICE restart. */
+  #announcingCandidates = false;
   #unacknowledgedCandidates = 0;
   #version = 0;
   /** @type {Set<string>} all that the peer has used */
@@ -440,7 +437,7 @@ export class JingleSession {
     this.channel.send('transport-info', () => {
       const content = this.#local().find((c) => c.name === sdpMid && (!usernameFragment || c.transport.ufrag === usernameFragment));
       return !!content && writeTransport(content, [candidate]);
-    }).then(() => this.#run(() => { if (!--this.#unacknowledgedCandidates) this.#answeringRestart = false; }));
+    }).then(() => this.#run(() => { if (!--this.#unacknowledgedCandidates) this.#announcingCandidates = false; }));
   }
 
   /** @param {Content} content */
@@ -448,8 +445,15 @@ export class JingleSession {
     this.#candidates = this.#candidates.concat(candidates.map((candidate) => ({ name, ufrag, candidate }))).slice(0, maxCandidates);
   }
 
+  /**
+   * In an ICE restart, Chromium must have Firefox's candidates before Firefox's connectivity checks arrive. Otherwise it prunes their
+   * sources as peer-reflexive, and keeps sending to the old candidates, where Firefox answers checks but discards media.
+   * So Firefox waits, whichever side restarts, and other browsers must not.
+   */
+  get #defersChecks() { return this.#announcingCandidates && /^o=mozilla/m.test(this.#connection.localDescription?.sdp ?? ''); }
+
   async #addCandidates() {
-    for (const entry of this.#established && !this.#answeringRestart ? this.#candidates.splice(0) : []) {
+    for (const entry of this.#established && !this.#defersChecks ? this.#candidates.splice(0) : []) {
       const { name, ufrag, candidate } = entry, content = this.#named(name);
       if (!content || this.#unaccepted.has(name)) this.#candidates.push(entry);
       else if (!ufrag || ufrag === content.transport.ufrag) await this.#connection.addIceCandidate({ sdpMid: name, candidate }).catch(() => {});
@@ -477,11 +481,12 @@ export class JingleSession {
       }
       for (const { transport } of renewed) this.#ufrags.add(transport.ufrag);
       this.#restarting = false;
-      this.#answeringRestart = !answer;
+      if (!answer) this.#announcingCandidates = true;
       await (answer ? this.#applyAnswer() : this.#applyOffer());
       if (!answer && !this.connected) this.#restartAfter(3 * restartInterval);
     }
     for (const content of contents) this.#queueCandidates(content);
+    await this.#addCandidates(); // before the acknowledgment, which starts Firefox's checks
     return undefined;
   }
 
@@ -507,6 +512,7 @@ export class JingleSession {
     const pc = this.#connection;
     await pc.setLocalDescription(await pc.createOffer({ iceRestart: true }));
     this.#restarting = true;
+    this.#announcingCandidates = true;
     const contents = this.#local().filter((c) => !this.#unaccepted.has(c.name));
     const current = () => this.#restarting && this.#local()[0].transport.ufrag === contents[0].transport.ufrag;
     this.channel.send('transport-info', () => current() && contents.map((c) => writeTransport(c, [])))
