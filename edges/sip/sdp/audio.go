@@ -1,9 +1,6 @@
 package sdp
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Media directions (RFC 3264 section 5.1).
 const (
@@ -23,38 +20,35 @@ type Audio struct {
 
 // ParseAudio reads a session description; nil if it is malformed or has no audio stream.
 func ParseAudio(body []byte) *Audio {
-	session, media, err := parseSections(body)
+	session, media, err := parseRelayed(body)
 	if err != nil {
 		return nil
 	}
-	d := &Audio{Direction: SendReceive, index: -1}
+	d := &Audio{index: -1}
 	for i, m := range media {
-		if len(m.media) < 4 {
+		if len(m.Media) < 4 {
 			return nil
 		}
-		d.media = append(d.media, "m="+strings.Join(m.media, " "))
-		if d.index < 0 && m.media[0] == "audio" && m.media[1] != "0" {
+		d.media = append(d.media, "m="+strings.Join(m.Media, " "))
+		if d.index < 0 && m.Media[0] == "audio" && m.Media[1] != "0" {
 			d.index, d.stream = i, []string{d.media[i]}
 		}
 	}
-	if d.index < 0 {
+	if d.index < 0 || media[d.index].Connection == "" {
 		return nil
 	}
-	for i, line := range slices.Concat(session.lines, media[d.index].lines) {
-		kind, value, _ := strings.Cut(line, "=")
-		switch atSession := i < len(session.lines); {
-		case kind == "c":
-			d.connection = line
-		case kind == "a" && slices.Contains([]string{SendReceive, "sendonly", "recvonly", Inactive}, value):
-			d.Direction = value
-		case atSession && kind == "a" && !strings.HasPrefix(value, "group:"):
+
+	audio := media[d.index]
+	d.connection, d.Direction = "c="+audio.Connection, audio.Direction
+	for _, line := range session.Lines {
+		if strings.HasPrefix(line, "a=") && !strings.HasPrefix(line, "a=group:") {
 			d.session = append(d.session, line)
-		case !atSession && (kind == "a" || kind == "b"):
-			d.stream = append(d.stream, line)
 		}
 	}
-	if d.connection == "" {
-		return nil
+	for _, line := range audio.Lines {
+		if strings.HasPrefix(line, "a=") || strings.HasPrefix(line, "b=") {
+			d.stream = append(d.stream, line)
+		}
 	}
 	return d
 }

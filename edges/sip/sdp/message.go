@@ -11,18 +11,19 @@ import (
 
 	"muster/edges/sip/im"
 	"muster/edges/sip/wire"
+	"muster/internal/sip/sdpparse"
 )
 
 // MessageOffer is what a phone's session description says of a session for messages (RFC 4566, RFC 3264).
 type MessageOffer struct {
-	media       []section // the answer has one for each
-	AcceptTypes []string  // the types that the phone reads; none: it does not say
+	media       []sdpparse.Section // the answer has one for each
+	AcceptTypes []string           // the types that the phone reads; none: it does not say
 }
 
 // MessageIndex is which of the media is for messages within the dialog; those of RFC 4975 go by a connection of their own.
 func (o MessageOffer) MessageIndex() int {
 	for i, m := range o.media {
-		f := m.media
+		f := m.Media
 		if len(f) >= 3 && f[0] == "message" && f[1] != "0" && !strings.Contains(strings.ToUpper(f[2]), "MSRP") {
 			return i
 		}
@@ -32,10 +33,10 @@ func (o MessageOffer) MessageIndex() int {
 
 // ParseMessageOffer reads a description. Fault: BadRequest.
 func ParseMessageOffer(body []byte) (o MessageOffer, err error) {
-	if _, o.media, err = parseSections(body); err != nil || o.MessageIndex() < 0 {
+	if _, o.media, err = parseRelayed(body); err != nil || o.MessageIndex() < 0 {
 		return o, err
 	}
-	for _, line := range o.media[o.MessageIndex()].lines {
+	for _, line := range o.media[o.MessageIndex()].Lines {
 		if types, ok := strings.CutPrefix(line, "a=accept-types:"); ok {
 			o.AcceptTypes = strings.Fields(strings.ToLower(types))
 		}
@@ -53,10 +54,10 @@ func (o MessageOffer) Describe(host string, port int) []byte {
 	fmt.Fprintf(&b, "v=0\r\no=- 0 0 IN %s %s\r\ns=-\r\nc=IN %s %s\r\nt=0 0\r\n", family, host, family, host)
 	media, mine := o.media, o.MessageIndex()
 	if len(media) == 0 {
-		media, mine = []section{{media: []string{"message", strconv.Itoa(port), "sip", "null"}}}, 0
+		media, mine = []sdpparse.Section{{Media: []string{"message", strconv.Itoa(port), "sip", "null"}}}, 0
 	}
 	for i, m := range media {
-		f := m.media
+		f := m.Media
 		switch {
 		case i == mine:
 			fmt.Fprintf(&b, "m=message %d %s\r\na=accept-types:%s\r\n", port, strings.Join(f[2:], " "), strings.ReplaceAll(im.Types, ",", ""))

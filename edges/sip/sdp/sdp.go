@@ -5,42 +5,17 @@ package sdp
 
 import (
 	"bytes"
-	"strings"
 
 	"muster/internal/fault"
+	"muster/internal/sip/sdpparse"
 )
 
-// maxMedia bounds the media sections of a description; a real one has a few.
-const maxMedia = 16
-
-// section is the session level of a description, or one of its media sections.
-type section struct {
-	media []string // fields of the m= line
-	lines []string // the other lines
-}
-
-// parseSections splits a description. Fault: BadRequest.
-func parseSections(body []byte) (session section, media []section, err error) {
-	invalid := func(problem string) (section, []section, error) {
-		return section{}, nil, fault.New(fault.BadRequest, "sip.invite", "", "the session description "+problem)
-	}
-	if !bytes.HasPrefix(body, []byte("v=0")) {
-		return invalid("cannot be read: the SDP body must start with v=0")
-	}
-	current := &session
-	for line := range strings.Lines(string(body)) {
-		line = strings.TrimRight(line, "\r\n")
-		switch fields, isMedia := strings.CutPrefix(line, "m="); {
-		case strings.ContainsAny(line, "\r\x00"):
-			return invalid("contains a control character")
-		case !isMedia:
-			current.lines = append(current.lines, line)
-		case len(media) == maxMedia:
-			return invalid("has too many media lines")
-		default:
-			media = append(media, section{media: strings.Fields(fields)})
-			current = &media[len(media)-1]
+// parseRelayed reads a description whose lines may be copied into another one. Fault: BadRequest.
+func parseRelayed(body []byte) (session sdpparse.Section, media []sdpparse.Section, err error) {
+	for line := range bytes.Lines(body) {
+		if bytes.ContainsAny(bytes.TrimRight(line, "\r\n"), "\r\x00") {
+			return session, nil, fault.New(fault.BadRequest, "sip.sdp", "", "the SDP body contains a control character")
 		}
 	}
-	return session, media, nil
+	return sdpparse.Parse(body)
 }

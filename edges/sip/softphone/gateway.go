@@ -125,29 +125,31 @@ func (g *Gateway) Route(q *stack.Request, taken bool) stack.Handler {
 	if !g.enabled() {
 		return nil
 	}
-	g.noteUntrusted(q)
+
+	offer, invites := invitesToCall(q.Request)
+	g.noteUntrusted(q, invites)
 
 	within, event := q.To().Params.Has("tag"), wire.Token(q, "Event")
-	isCall := q.Trusted && invitesToCall(q.Request)
+	isCall := q.Trusted && invites
 	switch line, prefixed := g.lineOf(q.Recipient.User); {
 	case q.Method == sip.NOTIFY && event == "message-summary":
 		return g.voicemailNotified
 	case within && !taken && (isCall && len(q.Body()) > 0 || q.Method == sip.UPDATE || q.Method == sip.PRACK || q.Method == sip.NOTIFY && event == "refer"):
 		return func(q *stack.Request) (*sip.Response, func()) { return dialog.Unknown(q.Request), nil }
 	case !within && isCall && line != "" && (prefixed || !g.Contested()):
-		return func(q *stack.Request) (*sip.Response, func()) { return g.incoming(q, line) }
+		return func(q *stack.Request) (*sip.Response, func()) { return g.incoming(q, line, offer) }
 	}
 	return nil
 }
 
 // invitesToCall reports whether a request is an INVITE that offers audio, or leaves the offer to this node.
-func invitesToCall(r *sip.Request) bool {
+func invitesToCall(r *sip.Request) (offer []byte, ok bool) {
 	if r.Method != sip.INVITE || wire.Token(r, "Content-Type") == csta.ContentType {
-		return false
+		return nil, false
 	}
 
-	offer, ok := sdpOf(r)
-	return ok && (offer == nil || media.DescribesAudio(offer))
+	offer, ok = sdpOf(r)
+	return offer, ok && (offer == nil || media.DescribesAudio(offer))
 }
 
 // Receive implements softphone.Gateway.

@@ -20,8 +20,8 @@ import (
 	"muster/internal/sip/csta"
 )
 
-// incoming handles a trusted trunk's INVITE for a line.
-func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()) {
+// incoming handles a trusted trunk's INVITE for a line. offer is nil if it makes none.
+func (g *Gateway) incoming(q *stack.Request, line string, offer []byte) (*sip.Response, func()) {
 	if !g.Ready() {
 		return wire.RetryLater(wire.Respond(q.Request, sip.StatusServiceUnavailable, "Draining")), nil
 	}
@@ -44,7 +44,7 @@ func (g *Gateway) incoming(q *stack.Request, line string) (*sip.Response, func()
 		return rejection(q, softphone.Unavailable), nil
 	}
 	var answer []byte
-	if offer, _ := sdpOf(q.Request); offer != nil { // Route has checked the body
+	if offer != nil {
 		if answer, err = audio.AnswerTrunk(offer); err != nil {
 			audio.Close()
 			return rejection(q, *softphone.Incompatible.With(fault.Public(err))), nil
@@ -175,17 +175,15 @@ func callerOf(r *sip.Request) softphone.Caller {
 // partyIn reads the party that some headers name, in order of precedence.
 func partyIn(r sip.Message, headers ...string) (c softphone.Caller) {
 	for _, header := range headers {
-		for _, h := range r.GetHeaders(header) {
-			for _, value := range wire.Split(h.Value(), ',') {
-				if wire.Parameter(value, "party") == "x-cisco-original-called" { // the number before CUCM forwarded the call
-					continue
-				}
-				addIdentity(&c, value)
+		for _, value := range wire.Values(r, header) {
+			if wire.Parameter(value, "party") == "x-cisco-original-called" { // the number before CUCM forwarded the call
+				continue
 			}
+			addIdentity(&c, value)
 		}
 	}
-	for _, h := range r.GetHeaders("Privacy") {
-		for _, kind := range strings.FieldsFunc(strings.ToLower(h.Value()), func(r rune) bool { return !unicode.IsLetter(r) }) {
+	for _, value := range wire.Values(r, "Privacy") {
+		for _, kind := range strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return !unicode.IsLetter(r) }) {
 			c.Withheld = c.Withheld || kind == "id" || kind == "user" || kind == "header"
 		}
 	}

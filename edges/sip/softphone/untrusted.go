@@ -30,9 +30,9 @@ type untrustedHost struct {
 }
 
 // noteUntrusted remembers a host that calls a line, or pings as CUCM does, until it is trusted.
-func (g *Gateway) noteUntrusted(q *stack.Request) {
+func (g *Gateway) noteUntrusted(q *stack.Request, isCall bool) {
 	actsAsTrunk := q.Method == sip.OPTIONS && isCUCM(wire.Header(q, "User-Agent"))
-	if invitesToCall(q.Request) {
+	if isCall {
 		line, prefixed := g.lineOf(q.Recipient.User)
 		mayBeChat := len(q.Body()) == 0 && !prefixed && !isCUCM(wire.Header(q, "User-Agent"))
 		actsAsTrunk = !mayBeChat && g.sw.HasLine(line)

@@ -78,12 +78,9 @@ var extensions = map[sip.RequestMethod][]string{sip.SUBSCRIBE: {ListExtension, C
 // unknownExtensions returns what a request insists on and nobody here knows, separated by commas.
 func unknownExtensions(r *sip.Request, deferred []string) string {
 	var all []string
-	for _, h := range r.GetHeaders("Require") {
-		for name := range strings.SplitSeq(h.Value(), ",") {
-			name = strings.TrimSpace(name)
-			if tag := strings.ToLower(name); !slices.Contains(extensions[r.Method], tag) && !slices.Contains(deferred, tag) {
-				all = append(all, name)
-			}
+	for _, name := range Values(r, "Require") {
+		if tag := strings.ToLower(name); !slices.Contains(extensions[r.Method], tag) && !slices.Contains(deferred, tag) {
+			all = append(all, name)
 		}
 	}
 	return strings.Join(all, ", ")

@@ -1,18 +1,18 @@
 package media
 
 import (
-	"bytes"
 	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"muster/internal/sip/sdpparse"
 )
 
 const (
 	maxDescription = 64 << 10 // bytes of SDP or Jingle XML
-	maxSections    = 16       // media sections; a real description has a few
 	minPort        = 1024     // media is never sent to a lower port
 )
 
@@ -45,25 +45,28 @@ var mediaLine = regexp.MustCompile(`^([!-~]+) +(\d+)(?:/\d+)? +([!-~]+)((?: +[!-
 
 // parseSDP returns the media sections of a description. Fault: BadRequest.
 func parseSDP(body []byte) (sections []section, _ error) {
-	if len(body) > maxDescription || !bytes.HasPrefix(body, []byte("v=0")) {
-		return nil, malformed("the SDP body is too large or does not start with v=0")
+	if len(body) > maxDescription {
+		return nil, malformed("the SDP body is too large")
 	}
-	session := section{direction: direction{true, true}}
-	current := &session
-	for line := range strings.Lines(string(body)) {
-		switch kind, value, _ := strings.Cut(strings.TrimSpace(line), "="); kind {
-		case "m":
-			m := mediaLine.FindStringSubmatch(value)
-			if m == nil || len(sections) == maxSections {
-				return nil, malformed("the SDP body has a malformed m= line, or too many")
-			}
-			sections = append(sections, section{media: m[1], port: parsePort(m[2]), profile: m[3], ids: strings.Fields(m[4]), ip: session.ip, direction: session.direction})
-			current = &sections[len(sections)-1]
-		case "c":
-			current.ip = parseConnection(value)
-		case "a":
-			current.attribute(value)
+	_, all, err := sdpparse.Parse(body)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, parsed := range all {
+		m := mediaLine.FindStringSubmatch(strings.Join(parsed.Media, " "))
+		if m == nil {
+			return nil, malformed("the SDP body has a malformed m= line")
 		}
+
+		s := section{media: m[1], port: parsePort(m[2]), profile: m[3], ids: strings.Fields(m[4])}
+		s.ip, s.direction = parseConnection(parsed.Connection), directions[parsed.Direction]
+		for _, line := range parsed.Lines {
+			if text, ok := strings.CutPrefix(line, "a="); ok {
+				s.attribute(text)
+			}
+		}
+		sections = append(sections, s)
 	}
 	return sections, nil
 }
@@ -107,10 +110,6 @@ func (s *section) attribute(text string) {
 	case "crypto":
 		if key, ok := parseSDES(value); ok {
 			s.keys = append(s.keys, key)
-		}
-	default:
-		if d, ok := directions[name]; ok {
-			s.direction = d
 		}
 	}
 }
