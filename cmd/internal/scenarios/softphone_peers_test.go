@@ -31,6 +31,8 @@ type fakeAudio struct {
 
 	mu                                        sync.Mutex
 	held, heldByTrunk, changed, fixed, closed bool
+
+	muted atomic.Bool
 }
 
 func (a *fakeAudio) apply(description []byte) error {
@@ -56,6 +58,7 @@ func (a *fakeAudio) AnswerTrunk(offer []byte) ([]byte, error) { return a.OfferTr
 func (a *fakeAudio) ClientContent() []byte                    { return []byte(strings.ReplaceAll(audioContent, "'", `"`)) }
 func (a *fakeAudio) FixCodec()                                { a.with(func() { a.fixed = true }) }
 func (a *fakeAudio) Hold(on bool)                             { a.with(func() { a.held = on }) }
+func (a *fakeAudio) Mute(on bool)                             { a.muted.Store(on) }
 func (a *fakeAudio) SuspendTrunk()                            { a.with(func() { a.heldByTrunk = true }) }
 func (a *fakeAudio) Close()                                   { a.with(func() { a.closed = true }) }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	records "muster/feature/records/state"
 )
@@ -59,6 +60,15 @@ func TestSoftphoneParties(t *testing.T) {
 		d.accepts("BYE", "")
 		w.wantCalls("Call with 8500 .* now 8002$", `now \+4930123456$`, "transfer to 8600 requested$", `\+4930123456 was transferred$`, "answered")
 	})
+	withSoftphone(t, "a hangup does not confirm a transfer", func(w *softphoneWorld) {
+		s, d := w.connect(w.alice, "8500")
+		s.transfer("8600")
+		d.reply(d.expect("REFER"), "202 Accepted", "")
+		d.ask("NOTIFY", "SIP/2.0 180 Ringing", "200", "Event: refer", "Content-Type: message/sipfrag")
+		d.ask("BYE", "", "200")
+		s.want("session-terminate.*<success/><transferred")
+		w.wantCalls("transfer to 8600 requested$", "8500 left the call before the transfer was confirmed$", "answered")
+	})
 	withSoftphone(t, "while it rings", func(w *softphoneWorld) {
 		d := w.ring("8500", "8002", pbxAudio)
 		s := w.ringing(w.bob, "")
@@ -77,6 +87,13 @@ func TestSoftphoneParties(t *testing.T) {
 			func(_ *softCall, d *peerDialog) {
 				d.solicit()
 				d.send("ACK", pbxAudio, sdpContent, bob)
+			},
+			func(_ *softCall, d *peerDialog) { // a later request has overtaken it
+				d.ask("UPDATE", "", "200")
+				d.seq++
+				d.ask("UPDATE", "", "200", asserted("8500"))
+				d.seq -= 2
+				d.ask("UPDATE", pbxAudio, "481", sdpContent, bob)
 			},
 			func(s *softCall, d *peerDialog) {
 				s.info("hold")
@@ -107,10 +124,12 @@ func TestSoftphoneParties(t *testing.T) {
 	withSoftphone(t, "a transfer does not join the two sides of a wall", func(w *softphoneWorld) {
 		w.office.line("carol", "8003")
 		w.separate()
-		s, _ := w.connect(w.client("carol/x"), "8500", asserted("8001"))
-		s.transfer("8002")
-		s.want(`type="error".*ethical wall`)
-		w.wantStopped("alice>bob", 1)
+		for dialed, identity := range map[string]string{"8500": "8001", "8001": "+14085558001"} {
+			s, _ := w.connect(w.client("carol/x"), dialed, asserted(identity))
+			s.transfer("8002")
+			s.want(`type="error".*ethical wall`)
+		}
+		w.wantStopped("alice>bob", 2)
 	})
 }
 
@@ -131,7 +150,25 @@ func TestSoftphoneRecordFailure(t *testing.T) {
 	withSoftphone(t, "a stopped call stays stopped and leaves a gap", func(w *softphoneWorld) {
 		w.separate()
 		outage(w, "40s", 1, func() { w.ring("8001", "8002", pbxAudio).final("INVITE", "480") })
-		w.wantStopped("alice>bob", 0)
+		w.wantStopped("alice>bob", 1)
+	})
+	withSoftphone(t, "another node records a call that a failed one has stopped", func(w *softphoneWorld) {
+		w.separate()
+		w.failWrites.Store(true)
+		w.ring("8002", "8001", pbxAudio).final("INVITE", "480")
+		w.step("wait 40s")
+		w.muted[1].Store(true)
+		w.step("kill 1")
+		w.failWrites.Store(false)
+
+		w.step("wait 30s")
+		w.wantStopped("bob>alice", 1)
+	})
+	withSoftphone(t, "a stopped call is recorded before it is refused", func(w *softphoneWorld) {
+		w.separate()
+		w.commit.Store(int64(200 * time.Millisecond))
+		w.wantRecorded(func() { w.ring("8001", "8002", pbxAudio).final("INVITE", "480") }, "stopped-wall alice>bob Phone call")
+		w.commit.Store(0)
 	})
 	withSoftphone(t, "another node records the parties of a failed one", func(w *softphoneWorld) {
 		_, d := w.connect(w.alice, "8500")
@@ -149,27 +186,80 @@ func TestSoftphoneRecordFailure(t *testing.T) {
 			w.t.Errorf("rows are left: %v", rows)
 		}
 	})
+	wantMuted := func(w *softphoneWorld, want bool) {
+		w.t.Helper()
+		if got := w.lastAudio().muted.Load(); got != want {
+			w.t.Errorf("muted: %t, want %t", got, want)
+		}
+	}
 	withSoftphone(t, "a new party is recorded before it is connected", func(w *softphoneWorld) {
-		_, d := w.connect(w.alice, "8500")
-		w.failWrites.Store(true)
-		d.send("UPDATE", audio("9000", "sendonly"), sdpContent, asserted("8600"))
-		w.step("wait 100ms")
-		if w.lastAudio().HeldByTrunk() {
-			w.t.Error("the party's description applies before its record is committed")
+		_, d, invite := w.dial(w.alice, "8500", "8500")
+		for _, change := range []func(){
+			func() { d.reply(invite, "183 Session Progress", pbxAudio, asserted("8600")) },
+			func() { d.reply(invite, "200 OK", pbxAudio, asserted("8601")) },
+			func() { d.ask("UPDATE", "", "200", asserted("8602")) },
+		} {
+			outage(w, "1s", 0, func() {
+				change()
+				w.step("wait 10s")
+				wantMuted(w, true)
+			})
+			wantMuted(w, false)
 		}
 
-		w.failWrites.Store(false)
-		d.final("UPDATE", "200")
-		if got := strings.Join(w.recorded(0), "\n"); !strings.Contains(got, "now 8600") {
-			w.t.Errorf("recorded: %s", got)
-		}
-	})
-	withSoftphone(t, "a new party is retried, and then leaves a gap", func(w *softphoneWorld) {
-		_, d := w.connect(w.alice, "8500")
-		outage(w, "5s", 0, func() { d.ask("UPDATE", "", "200", asserted("8600")) })
-		outage(w, "40s", 1, func() { d.ask("UPDATE", "", "200", asserted("8700")) })
+		outage(w, "1s", 0, func() {
+			d.ask("UPDATE", "", "200", asserted("8602"))
+			wantMuted(w, false)
+		})
 		d.ask("BYE", "", "200")
-		w.wantCalls("now 8600$", "answered")
+		w.wantCalls("now 8600$", "now 8601$", "now 8602$", "answered")
+	})
+	withSoftphone(t, "a party that cannot be recorded is never connected", func(w *softphoneWorld) {
+		s, d := w.connect(w.alice, "8500")
+		outage(w, "10s", 1, func() {
+			d.ask("UPDATE", "", "200", asserted("8700"))
+			w.step("wait 29s")
+			d.accepts("BYE", "")
+		})
+		wantMuted(w, true)
+		s.want("compliance record could not be written")
+	})
+	withSoftphone(t, "an emergency call stays connected", func(w *softphoneWorld) {
+		w.step("set softphone.route_emergency_calls true")
+		_, d := w.connect(w.alice, "911")
+		outage(w, "40s", 1, func() {
+			d.ask("UPDATE", "", "200", asserted("8700"))
+			wantMuted(w, false)
+		})
+		d.ask("BYE", "", "200")
+		w.wantCalls("now 8700$", "answered")
+	})
+	withSoftphone(t, "a redirect waits for its record", func(w *softphoneWorld) {
+		_, d, invite := w.dial(w.alice, "8500", "8500")
+		w.failWrites.Store(true)
+		d.reply(invite, "302 Moved Temporarily", "", "Contact: <sip:8600@pbx>")
+		w.step("wait 10s")
+		w.wantNoInvite()
+
+		w.failWrites.Store(false)
+		w.pbx.invited("INVITE", "8600")
+	})
+	withSoftphone(t, "a transfer needs its record, and the party that was checked", func(w *softphoneWorld) {
+		s, d := w.connect(w.alice, "8500")
+		outage(w, "10s", 0, func() { s.transfer("8600") })
+		s.want(`type="error".*transfer-failed`)
+
+		outage(w, "1s", 0, func() {
+			s.transfer("8600")
+			w.step("wait 1s")
+			d.ask("UPDATE", "", "200", asserted("8700"))
+		})
+		s.want(`type="error".*transfer-failed`)
+
+		d.ask("BYE", "", "200")
+		if strings.Contains(fmt.Sprint(w.pbx.inbox), "REFER sip:") {
+			w.t.Errorf("the PBX has received %v", w.pbx.inbox)
+		}
 	})
 }
 

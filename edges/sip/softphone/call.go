@@ -22,6 +22,7 @@ const (
 	incomingRing   = time.Minute       // the PBX usually forwards the call earlier
 	outgoingRing   = 140 * time.Second // with setupTimeout, less than the limit of feature/telephony/calls
 	trunkSilence   = 5 * time.Minute   // without RTP or RTCP; a voicemail system sends none while it records
+	recordTimeout  = 30 * time.Second  // for the compliance record of a new party; outlasts a failover
 	reviewInterval = 5 * time.Second
 )
 
@@ -57,6 +58,7 @@ type call struct {
 	ringback    bool              // the client has been told of ringing since then
 	identified  uint32            // CSeq of the last request that asserted an identity
 	shown       softphone.Display // the party as the client knows it
+	unrecorded  int               // parties whose compliance records are not committed yet
 
 	held, wantsHold, heldByPeer bool
 	transfer                    *transfer // nil unless one is in progress

@@ -39,6 +39,7 @@ type Media interface {
 	SetTrunkAnswer(sdp []byte, final bool) error
 	AnswerTrunk(offer []byte) ([]byte, error)
 	Hold(on bool)
+	Mute(on bool)
 	SuspendTrunk()
 	HeldByTrunk() bool
 	Close()

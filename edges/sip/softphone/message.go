@@ -29,20 +29,14 @@ func (c *call) admits(q *stack.Request) bool {
 // read follows the identity that a message asserts, and then passes its SDP, which may be nil, to apply under c.mu. It
 // returns false instead if the call has ended, or ends because of that identity.
 func (c *call) read(m sip.Message, apply func(sdp []byte)) bool {
-	c.locked(func() { c.identify(m) })
-	if res, ok := m.(*sip.Response); !ok || !res.IsProvisional() { // an UPDATE must not overtake the early answer
-		c.awaitRecords()
-	}
-
 	sdp, _ := sdpOf(m)
-	return c.locked(func() { apply(sdp) })
+	return c.follow(m, func() { apply(sdp) })
 }
 
-// awaitRecords lets a new party's record commit before the party is connected. An emergency call does not wait.
-func (c *call) awaitRecords() {
-	if info := c.state(); !info.Emergency {
-		c.g.sw.AwaitRecords(info.User)
-	}
+// follow is read for a caller that has the body.
+func (c *call) follow(m sip.Message, apply func()) bool {
+	c.locked(func() { c.identify(m) })
+	return c.locked(apply)
 }
 
 // identify takes the connected party (RFC 5876). From and To keep naming the first one. The caller holds c.mu.
@@ -54,11 +48,26 @@ func (c *call) identify(m sip.Message) {
 
 	if r, isRequest := m.(*sip.Request); isRequest {
 		if r.CSeq().SeqNo < c.identified {
-			return // a later request has overtaken it
+			c.overtaken(r, party)
+			return
 		}
 		c.identified = r.CSeq().SeqNo
 	}
 	c.changeParty(party, softphone.Connected)
+}
+
+// overtaken handles the party of a request that arrives after a later one. Its SDP still directs the audio, so it is
+// checked and recorded, but does not stay the call's party. The caller holds c.mu.
+func (c *call) overtaken(r *sip.Request, party softphone.Caller) {
+	if len(r.Body()) == 0 {
+		return
+	}
+
+	present := c.info.Peer
+	c.changeParty(party, softphone.Connected)
+	if c.ended == nil {
+		c.changeParty(present, softphone.Connected)
+	}
 }
 
 // changeParty continues the call with a party, or ends it if the policy refuses that. The caller holds c.mu.
@@ -70,8 +79,31 @@ func (c *call) changeParty(party softphone.Caller, how softphone.Arrival) {
 	}
 
 	c.info = next
+	if next.Recorded != nil {
+		c.countUnrecorded(1)
+		c.g.background(func() { c.connectWhenRecorded(next) })
+	}
+
 	c.save() // an attended transfer checks the party on the node of the other call
 	c.showParty()
+}
+
+// countUnrecorded keeps the call silent while a party lacks its record. Delaying the signaling would not do, because a
+// PBX can connect a party without new SDP. The caller holds c.mu.
+func (c *call) countUnrecorded(change int) {
+	c.unrecorded += change
+	c.audio.Mute(c.unrecorded > 0 && !c.info.Emergency)
+}
+
+func (c *call) connectWhenRecorded(admitted softphone.Call) {
+	recorded := admitted.AwaitRecord(c.ctx, recordTimeout)
+	c.locked(func() {
+		if recorded || c.info.Emergency {
+			c.countUnrecorded(-1)
+		} else if c.ctx.Err() == nil {
+			c.endLocked(notRecorded, false)
+		}
+	})
 }
 
 // showParty tells the client of a new party, once it has a Jingle session. The caller holds c.mu.

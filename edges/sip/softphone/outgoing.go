@@ -218,7 +218,9 @@ func (c *call) redirected(res *sip.Response) bool {
 	_, uri := splitNameAddress(wire.Header(res, "Contact")) // the first
 	number, _ := csta.ParseNumber(uri)
 	c.locked(func() { c.changeParty(softphone.Caller{Number: number}, softphone.Redirected) })
-	c.awaitRecords()
+	if !c.state().AwaitRecord(c.ctx, recordTimeout) {
+		c.end(notRecorded)
+	}
 	return c.ctx.Err() == nil
 }
 

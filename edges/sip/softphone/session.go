@@ -22,7 +22,10 @@ const (
 	glareWait = time.Second // for another exchange to finish, before an offer gets 491
 )
 
-var dialogLost = *softphone.Unavailable.With("The call ended because the phone system stopped responding.")
+var (
+	dialogLost  = *softphone.Unavailable.With("The call ended because the phone system stopped responding.")
+	notRecorded = *softphone.Unavailable.With("The call ended because its compliance record could not be written. Call again later.")
+)
 
 // adopt makes a dialog the call's. The caller holds c.mu.
 func (c *call) adopt(l *leg.Leg) {
@@ -64,8 +67,8 @@ func (c *call) received(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
 func (c *call) hungUp(bye *sip.Request) {
 	c.leg.Forget()
 	switch {
-	case c.transfer != nil: // some transferees hang up instead of sending the last NOTIFY
-		c.endLocked(softphone.Transferred, false)
+	case c.transfer != nil && c.transfer.referred:
+		c.endLocked(softphone.TransferUnconfirmed, false)
 	case c.info.Stage == softphone.Answered:
 		c.endLocked(softphone.Success, false)
 	case c.info.Incoming:
@@ -77,13 +80,13 @@ func (c *call) hungUp(bye *sip.Request) {
 
 // modified handles a re-INVITE or UPDATE: hold, another party, address or codec, or a session refresh.
 func (c *call) modified(l *leg.Leg, q *stack.Request) (*sip.Response, func()) {
-	var offer []byte
+	offer, readable := sdpOf(q.Request)
 	var early bool // the initial INVITE has the turn, but its offer is answered (RFC 3311 section 5.1)
-	if !c.read(q.Request, func(sdp []byte) { offer, early = sdp, !c.confirmed && c.earlyAnswer != nil }) {
+	if !c.follow(q.Request, func() { early = !c.confirmed && c.earlyAnswer != nil }) {
 		return dialog.Unknown(q.Request), nil
 	}
 
-	if _, ok := sdpOf(q.Request); !ok {
+	if !readable {
 		res := wire.Respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type")
 		return wire.With(res, "Accept", leg.SDPType+", multipart/mixed"), nil
 	}

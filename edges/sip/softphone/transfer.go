@@ -3,6 +3,7 @@ package softphone
 import (
 	"encoding/json"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -16,10 +17,15 @@ import (
 // transferTimeout bounds the wait for the outcome of a transfer, while its target rings.
 const transferTimeout = 3 * time.Minute
 
+// referWait bounds the wait for the compliance record of a target, while the user waits for a reply.
+const referWait = 5 * time.Second
+
 // transfer is a blind or attended transfer (RFC 5589). The call continues until it has succeeded.
 type transfer struct {
 	target, replaces string // as the client sent them
 	deadline         time.Time
+	transferee       []string // the identities that were checked against the target
+	referred         bool     // the REFER has been sent
 }
 
 // startTransfer applies the policy to a target, and replies when the trunk has responded. The caller holds c.mu.
@@ -37,12 +43,13 @@ func (c *call) startTransfer(r softphone.Request) {
 		r.Reply(refusal)
 		return
 	}
-	t, l, line := &transfer{r.Target, r.Replaces, time.Now().Add(transferTimeout)}, c.leg, c.info.Line
+
+	t := &transfer{target: r.Target, replaces: r.Replaces, deadline: time.Now().Add(transferTimeout), transferee: c.info.Peer.Identities}
+	l := c.leg
 	c.transfer = t
 	c.g.background(func() {
-		c.awaitRecords()
-		status := c.refer(l, line, target)
-		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.number, "status", status)
+		status := c.refer(l, t, target)
+		c.g.Logger.Info("softphone_transfer", "user", r.User, "number", target.Number, "status", status)
 		if wire.Succeeded(status) {
 			r.Reply(nil)
 			return
@@ -61,8 +68,8 @@ func (c *call) startTransfer(r softphone.Request) {
 
 // referral is the target of a REFER.
 type referral struct {
-	number  string
-	headers string // of its URI, with the leading "?"
+	softphone.Call        // as Admit has returned it
+	headers        string // of its URI, with the leading "?"
 }
 
 // admitTarget applies the policy to the target of a transfer. The caller holds c.mu.
@@ -82,14 +89,13 @@ func (c *call) admitTarget(r softphone.Request) (to referral, refusal *softphone
 		to.headers = "?Replaces=" + url.QueryEscape(d.CallID+";to-tag="+d.RemoteTag()+";from-tag="+d.LocalTag())
 	}
 
-	admitted, refusal := c.g.sw.Admit(c.info, party, softphone.TransferTarget)
-	to.number = admitted.Number
+	to.Call, refusal = c.g.sw.Admit(c.info, party, softphone.TransferTarget)
 	return to, refusal
 }
 
-// refer returns the status of a REFER, which it sends when the dialog is established.
-func (c *call) refer(l *leg.Leg, line string, to referral) int {
-	if !c.acquire(c.ctx) {
+// refer returns the status of a REFER, which it sends when the target is recorded and the dialog is established.
+func (c *call) refer(l *leg.Leg, t *transfer, to referral) int {
+	if !to.AwaitRecord(c.ctx, referWait) || !c.acquire(c.ctx) {
 		return 0
 	}
 	c.release()
@@ -97,7 +103,12 @@ func (c *call) refer(l *leg.Leg, line string, to referral) int {
 	if all := c.g.trunkFlows(c.ctx); c.trunkGrant != "" && len(all) > 0 { // the source port of an incoming call may not listen
 		trunk = all[0]
 	}
-	return l.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(to.number, trunk)+to.headers+">", "Referred-By", "<"+c.g.lineURI(line)+">")
+
+	c.locked(func() { t.referred = slices.Equal(t.transferee, c.info.Peer.Identities) })
+	if !t.referred { // the call has ended, or has another party by now
+		return 0
+	}
+	return l.Send(sip.REFER, "", nil, "Refer-To", "<"+leg.DialURI(to.Number, trunk)+to.headers+">", "Referred-By", "<"+c.g.lineURI(to.Line)+">")
 }
 
 // transferProgressed takes a NOTIFY for the REFER.
@@ -105,7 +116,7 @@ func (c *call) transferProgressed(q *stack.Request) *sip.Response {
 	res, status := wire.Respond(q.Request, sip.StatusOK, "OK"), leg.ReferStatus(q.Body())
 	c.locked(func() {
 		switch {
-		case c.transfer == nil:
+		case c.transfer == nil || !c.transfer.referred:
 			res = wire.Respond(q.Request, sip.StatusCallTransactionDoesNotExists, "Subscription Does Not Exist")
 		case wire.Succeeded(status):
 			c.endLocked(softphone.Transferred, false)

@@ -137,6 +137,7 @@ func (f *Feature) start(r softphone.Request) {
 	}
 	if refusal != nil {
 		c.Node = f.r.Node()
+		c.AwaitRecord(f.running, refusalWait)
 		f.tellEnded(c, *refusal, false)
 	}
 }

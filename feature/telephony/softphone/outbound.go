@@ -136,8 +136,11 @@ func (f *Feature) TransferFailed(c softphone.Call, why softphone.Reason) {
 // End implements softphone.Switch. If this node is stopping, the row stays until the stanzas are sent, so that another
 // node can take over.
 func (f *Feature) End(c softphone.Call, why softphone.Reason, byClient bool) {
-	if why == softphone.Transferred {
+	switch why {
+	case softphone.Transferred:
 		f.recordParty(c, transferCompleted)
+	case softphone.TransferUnconfirmed:
+		f.recordParty(c, transferUnconfirmed)
 	}
 
 	f.count.ended(c, why)
@@ -154,7 +157,7 @@ func (f *Feature) tellEnded(c softphone.Call, why softphone.Reason, byClient boo
 	}
 	b := stanza.NewBuilder("").Open("reason", stanza.NSJingle).Leaf(why.Condition, "")
 	switch {
-	case why == softphone.Transferred:
+	case why.Is(softphone.Transferred):
 		b.Leaf("transferred", nsTransfer)
 	case why.Code != "":
 		b.TextElement("text", "", why.Text).Leaf("failure", softphone.Namespace, "code", why.Code)

@@ -21,6 +21,8 @@ const (
 
 	// transferCompleted is recorded for the party that the user has handed over.
 	transferCompleted softphone.Arrival = "transferred"
+	// transferUnconfirmed is recorded instead if that party has left without reporting the outcome.
+	transferUnconfirmed softphone.Arrival = "transfer-unconfirmed"
 
 	maxKnownIdentities = 16 // of one party; a trunk uses two or three
 )
@@ -30,11 +32,13 @@ var arrivalTexts = map[softphone.Arrival]string{
 	softphone.Redirected:     "redirected to %s",
 	softphone.TransferTarget: "transfer to %s requested",
 	transferCompleted:        "%s was transferred",
+	transferUnconfirmed:      "%s left the call before the transfer was confirmed",
 }
 
 // Admit implements softphone.Switch.
 func (f *Feature) Admit(c softphone.Call, party softphone.Caller, how softphone.Arrival) (softphone.Call, *softphone.Reason) {
 	next, exempt := c, c.Emergency
+	next.Recorded = nil
 	if how != softphone.Connected {
 		target, refusal := f.Place(c.User, party.Number)
 		if refusal != nil {
@@ -64,7 +68,7 @@ func (f *Feature) Admit(c softphone.Call, party softphone.Caller, how softphone.
 		party.Withheld = true
 	}
 	next.Peer = f.named(party)
-	f.recordParty(next, how)
+	next.Recorded = f.recordParty(next, how)
 	return next, nil
 }
 
@@ -73,6 +77,9 @@ func (f *Feature) stoppedByWall(c softphone.Call, party softphone.Caller, how so
 	present := []jid.JID{c.User}
 	if how == softphone.TransferTarget {
 		present = append(present, f.usersOf(c.User, c.Peer.Identities)...)
+		if c.Number != "" && endAlike(c.Peer.Number, c.Number) { // the PBX may assert a form that is in no dial rule
+			present = append(present, f.usersOf(c.User, []string{c.Number})...)
+		}
 	}
 
 	for _, u := range present {
@@ -107,11 +114,11 @@ func (f *Feature) named(party softphone.Caller) softphone.Caller {
 	return party
 }
 
-// recordParty adds c.Peer to the compliance record, even if it is withheld. A failure becomes a gap in the record.
-func (f *Feature) recordParty(c softphone.Call, how softphone.Arrival) {
+// recordParty adds c.Peer to the compliance record, even if it is withheld. It returns Call.Recorded.
+func (f *Feature) recordParty(c softphone.Call, how softphone.Arrival) <-chan struct{} {
 	party := numberJID(c.User, cmp.Or(c.Peer.Number, anonymous))
 	if f.r.Messages() == nil || !f.recorder.Covers(c.User, c.Party, party) {
-		return
+		return nil
 	}
 
 	now := time.Now()
@@ -123,5 +130,5 @@ func (f *Feature) recordParty(c softphone.Call, how softphone.Arrival) {
 
 	r := records.Record{Type: records.Call, From: c.User.String(), To: party.String()}
 	r.XML = stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "", c.User, party, details).AppendTo(nil)
-	f.writeRecord(c.User, r)
+	return f.writeRecord(c.User, r)
 }

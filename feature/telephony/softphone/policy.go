@@ -110,7 +110,7 @@ func (f *Feature) Place(u jid.JID, destination string) (c softphone.Call, refusa
 		case !f.mayCall(u, p.lines[0], number):
 			refusal = &softphone.NotAllowed
 		case walled:
-			f.recordStopped(u, u, other)
+			c.Recorded = f.recordStopped(u, u, other)
 			refusal = wallRefusal
 		}
 	}
@@ -134,7 +134,8 @@ func (f *Feature) Ring(called string, from softphone.Caller, diversions []softph
 	}
 	p, refusal := f.authorize(u)
 	if other, walled := f.walled(u, from.Identities...); refusal == nil && walled {
-		f.recordStopped(u, other, u)
+		c.Recorded = f.recordStopped(u, other, u)
+		c.AwaitRecord(f.running, refusalWait)
 		refusal = &softphone.NotAllowed
 	}
 	if refusal != nil {

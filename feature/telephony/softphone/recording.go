@@ -1,7 +1,6 @@
 package softphone
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -10,74 +9,92 @@ import (
 
 	"muster/feature/records/capture"
 	records "muster/feature/records/state"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router/presencestore"
 )
 
-// A party's compliance record is a row of the soft state until it is committed. If its node fails, the node that
-// inherits the row writes it.
+// A new party is connected only after its record is committed. A hangup, a refusal or an emergency call cannot wait for
+// that, so each record is also a row of the soft state until then. If its node fails, the row's heir writes it.
 
 const (
 	recordPrefix = "softphone-record/"
 
-	recordWait = time.Second // for which a call's signaling waits for a commit; a call outlasts a failover
+	refusalWait = time.Second // for which the refusal of a call waits for its record
 )
 
 // pendingRecord is the content of such a row.
 type pendingRecord struct {
-	Party string `json:"party"`
-	Entry []byte `json:"entry"` // the body of a log entry that is applied once, however often it is proposed
+	Type  records.Type `json:"type"`
+	From  string       `json:"from"`
+	To    string       `json:"to"`
+	Entry []byte       `json:"entry"` // the body of a log entry that is applied once, however often it is proposed
 }
 
-// writeRecord commits a record of a user's call, after the earlier ones. A failure becomes a gap in the record.
-func (f *Feature) writeRecord(u jid.JID, r records.Record) {
+// writeRecord commits a record of a user's call, after the earlier ones. Only success closes the channel.
+func (f *Feature) writeRecord(u jid.JID, r records.Record) <-chan struct{} {
 	id := rand.Text()
-	p := pendingRecord{Party: r.To, Entry: records.EventEntry(f.r.State(), r, []byte(id)).Body}
+	p := pendingRecord{Type: r.Type, From: r.From, To: r.To, Entry: records.EventEntry(f.r.State(), r, []byte(id)).Body}
 	body, _ := json.Marshal(p) // plain values
 
 	row := presencestore.Row{User: u, Resource: recordPrefix + id, Session: rowSession, Lingers: true, Presence: body}
 	_, _ = f.r.Soft().Put(row) // it is far below the size limit
-	f.commitRecord(u, row.Resource)
+	return f.commitRecord(u, row.Resource, p)
 }
 
 // commitRecord queues the record of a row, unless it is already queued.
-func (f *Feature) commitRecord(u jid.JID, resource string) {
-	var p pendingRecord
-	if row, ok := f.r.Soft().Row(u, resource); !ok || json.Unmarshal(row.Presence, &p) != nil {
-		return
-	}
-	if _, queued := f.recording.LoadOrStore(resource, true); queued {
-		return
+func (f *Feature) commitRecord(u jid.JID, resource string, p pendingRecord) <-chan struct{} {
+	committed := make(chan struct{})
+	if earlier, queued := f.recording.LoadOrStore(resource, committed); queued {
+		return earlier.(chan struct{})
 	}
 
-	finish := func(err error) {
-		if err != nil {
-			f.recorder.Lose(&records.Record{Type: records.Call, From: u.String(), To: p.Party}, err)
-		}
+	forget := func() {
 		if f.running.Err() == nil { // a node that stops leaves the row to another
 			f.r.Soft().Delete(u, resource, rowSession, nil, "")
 			f.recording.Delete(resource)
 		}
 	}
+	due := time.Now().Add(sendTimeout)
+	queued := f.toRecord.add(u, func() {
+		if f.proposeRecord(p, due) {
+			close(committed)
+		}
+		forget()
+	})
+	if !queued {
+		f.reportGap(p, errors.New("the user's queue of call records is full"))
+		forget()
+	}
+	return committed
+}
 
-	deadline := time.Now().Add(sendTimeout)
-	if !f.toRecord.add(u, func() { finish(f.proposeRecord(p, deadline)) }) {
-		finish(errors.New("the user's queue of call records is full"))
+// proposeRecord retries until the node stops, because a gap is only in this node's memory until there is a quorum.
+// A record that is later than due is missing from the searches of its time, which also makes it a gap.
+func (f *Feature) proposeRecord(p pendingRecord, due time.Time) (committed bool) {
+	reported := false
+	for {
+		err := capture.Write(f.running, f.r, &log.Entry{Kind: log.ComplianceRecord, Body: p.Entry})
+		if err == nil {
+			return true
+		}
+
+		refused := fault.Is(err, fault.BadRequest) || fault.Is(err, fault.TooLarge)
+		final := refused || pause.For(f.running, sendRetry) != nil
+		if missing := final || time.Now().After(due); missing && !reported {
+			reported = true
+			f.reportGap(p, err)
+		}
+		if final {
+			return false
+		}
 	}
 }
 
-func (f *Feature) proposeRecord(p pendingRecord, deadline time.Time) error {
-	ctx, cancel := context.WithDeadline(f.running, deadline)
-	defer cancel()
-
-	for {
-		err := capture.Write(ctx, f.r, &log.Entry{Kind: log.ComplianceRecord, Body: p.Entry})
-		if err == nil || pause.For(ctx, sendRetry) != nil {
-			return err
-		}
-	}
+func (f *Feature) reportGap(p pendingRecord, err error) {
+	f.recorder.Lose(&records.Record{Type: p.Type, From: p.From, To: p.To}, err)
 }
 
 // commitInherited writes the records whose rows this node has taken over.
@@ -87,22 +104,14 @@ func (f *Feature) commitInherited() {
 	}
 
 	f.r.Soft().Each(f.r.Node(), func(head presencestore.Row) bool {
-		if strings.HasPrefix(head.Resource, recordPrefix) {
-			f.commitRecord(head.User, head.Resource)
+		if !strings.HasPrefix(head.Resource, recordPrefix) {
+			return true
+		}
+
+		var p pendingRecord
+		if row, ok := f.r.Soft().Row(head.User, head.Resource); ok && json.Unmarshal(row.Presence, &p) == nil {
+			f.commitRecord(head.User, head.Resource, p)
 		}
 		return true
 	})
-}
-
-// AwaitRecords implements softphone.Switch.
-func (f *Feature) AwaitRecords(u jid.JID) {
-	done := make(chan struct{})
-	if !f.toRecord.add(u, func() { close(done) }) {
-		return
-	}
-
-	select {
-	case <-done:
-	case <-time.After(recordWait):
-	}
 }

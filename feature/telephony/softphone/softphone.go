@@ -48,7 +48,7 @@ type Feature struct {
 
 	toGateway, toClients lanes
 	toRecord             lanes
-	recording            sync.Map // the resources of the rows that are in toRecord
+	recording            sync.Map // the channel of each record in toRecord, by the resource of its row
 	calls                directory
 	rules                atomic.Pointer[rules]
 	count                counters

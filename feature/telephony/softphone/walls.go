@@ -1,7 +1,6 @@
 package softphone
 
 import (
-	"context"
 	"crypto/rand"
 	"slices"
 	"strings"
@@ -76,23 +75,20 @@ func spellings(number string, own []dialplan.Line) []string {
 	return all
 }
 
-// recordStopped adds a call that a wall has stopped to the compliance record, in the actor of the softphone's user.
-// A failure becomes a gap in the record.
-func (f *Feature) recordStopped(u, caller, callee jid.JID) {
-	if !f.recorder.Covers(caller, callee) {
-		return
+// recordStopped adds a call of the softphone user u that a wall has stopped to the compliance record. It returns
+// Call.Recorded.
+func (f *Feature) recordStopped(u, caller, callee jid.JID) <-chan struct{} {
+	if f.r.Messages() == nil || !f.recorder.Covers(caller, callee) {
+		return nil
 	}
+
 	body := stanza.NewBuilder("").TextElement("body", "", "Phone call").Bytes()
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, rand.Text(), caller, callee, body)
-	go f.guard(func() {
-		ctx, cancel := context.WithTimeout(f.running, sendTimeout)
-		defer cancel()
-		if _, err := f.r.Call(ctx, u, rpcStopped, stanza.AppendBinary(nil, p)); err != nil {
-			f.recorder.Lose(&records.Record{Type: records.StoppedByWall, From: caller.String(), To: callee.String()}, err)
-		}
-	})
+	r := records.Record{Type: records.StoppedByWall, From: caller.String(), To: callee.String(), XML: p.AppendTo(nil)}
+	return f.writeRecord(u, r)
 }
 
+// serveStopped records a stopped call for a node of release 1.7.
 func serveStopped(c *router.Ctx, body []byte, reply func([]byte, error)) {
 	p, err := stanza.DecodeBinary(body)
 	if err == nil {

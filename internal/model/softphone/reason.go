@@ -14,6 +14,10 @@ var (
 	Gone        = Reason{Condition: "gone"}
 	Transferred = Reason{Condition: "success", Code: "transferred"}
 
+	// TransferUnconfirmed ends a call whose party hangs up before it has reported the outcome of a transfer. Some
+	// phones do that when they have succeeded, so clients receive it as Transferred.
+	TransferUnconfirmed = *Transferred.With("The transfer was not confirmed.")
+
 	// AnsweredElsewhere ends an incoming call that another phone has taken. No other unanswered call ends with success.
 	AnsweredElsewhere = Success
 )

@@ -6,6 +6,7 @@ package softphone
 
 import (
 	"context"
+	"time"
 
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -46,6 +47,25 @@ type Call struct {
 	Peer Caller `json:"peer,omitzero"` // who is on the call now; Party and Number stay as they are when the PBX transfers it
 
 	Forwarder *Display `json:"-"` // who forwarded an incoming call; nil if nobody did
+
+	// Recorded is closed when the compliance record of Peer, or of the call's refusal, is committed. It is nil if the
+	// method that returned the call has begun no record.
+	Recorded <-chan struct{} `json:"-"`
+}
+
+// AwaitRecord waits for Recorded, and reports whether the call may go on. An emergency call never waits.
+func (c Call) AwaitRecord(ctx context.Context, timeout time.Duration) bool {
+	if c.Recorded == nil || c.Emergency {
+		return true
+	}
+
+	select {
+	case <-c.Recorded:
+		return true
+	case <-ctx.Done():
+	case <-time.After(timeout):
+	}
+	return false
 }
 
 // Arrival is the way in which a call gets a new party. Its value is stored in the compliance record.
@@ -132,7 +152,7 @@ type Voicemail struct {
 	New, Old int
 }
 
-// Switch is the feature. Only SetVoicemail and Flush block.
+// Switch is the feature. Only Ring, SetVoicemail and Flush block.
 type Switch interface {
 	// UseGateway is called before the router starts.
 	UseGateway(Gateway)
@@ -141,10 +161,9 @@ type Switch interface {
 	HasLine(number string) bool
 	// Admit checks and records a new party of a call, and returns the call with that party as its Peer. Walls apply to
 	// all parties, and between a TransferTarget and the present Peer. The dial rules and the number patterns apply
-	// unless the party is Connected; Number is then the one to send to the trunk.
+	// unless the party is Connected; Number is then the one to send to the trunk. The party must not be
+	// connected before Call.Recorded is closed.
 	Admit(c Call, party Caller, how Arrival) (Call, *Reason)
-	// AwaitRecords waits until the records that Admit has begun for a user are committed, but at most a second.
-	AwaitRecords(user jid.JID)
 	// Consulted returns the party of the call that an attended transfer replaces, which has yet to pass Admit, and the
 	// dialog that Save has shared. That call may be on any node.
 	Consulted(Request) (party Caller, dialog []byte, refusal *Reason)

@@ -40,6 +40,7 @@ type Call struct {
 	trunk  trunkLeg
 	codec  codec // of both legs; empty until the trunk has negotiated
 	hold   bool
+	muted  bool
 	timer  *time.Timer
 	ticks  int
 }
@@ -170,6 +171,13 @@ func (c *Call) Hold(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hold = on
+}
+
+// Mute stops or resumes the audio and the keypad tones in both directions. Unlike Hold, it does not show in SDP.
+func (c *Call) Mute(on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.muted = on
 }
 
 // Codec returns "G722", "PCMU" or "PCMA"; "" until the trunk has negotiated.

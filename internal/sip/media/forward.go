@@ -85,7 +85,7 @@ func (c *Call) forward(from, to *leg, buffer []byte, now time.Time) {
 		negotiated = false
 		c.bridge.invalid.Add(1)
 	}
-	if !negotiated || c.hold || !to.ready || !to.listens {
+	if !negotiated || c.hold || c.muted || !to.ready || !to.listens {
 		to.out.skipped = true
 		return
 	}

@@ -138,6 +138,22 @@ func TestSuspendedTrunk(t *testing.T) {
 	})
 }
 
+func TestMuteOutlastsNegotiation(t *testing.T) {
+	simulate(t, Options{}, func(t *testing.T, r *rig) {
+		r.establish()
+		r.Mute(true)
+		r.Hold(false)
+		wantText(t, r.reoffer(r.phone.sdp("RTP/AVP 0")), "a=sendrecv")
+		r.browser.send(0, "private")
+		r.phone.expectSilence()
+		r.phone.send(0, "private")
+		r.browser.expectSilence()
+
+		r.Mute(false)
+		r.talk(0)
+	})
+}
+
 func TestReinvite(t *testing.T) {
 	simulate(t, Options{}, func(t *testing.T, r *rig) {
 		r.establish()
