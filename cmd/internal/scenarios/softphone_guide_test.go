@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/internal/operation"
+	"muster/feature/telephony/softphone"
 )
 
 // The setups of docs/operator/softphone.md, and the mistakes that it warns of.
@@ -63,15 +63,13 @@ func TestSoftphoneSetupMistakes(t *testing.T) {
 		d.reply(invite, status, "")
 		s.want("<reject")
 	}
-	test := func(w *softphoneWorld, pings int) *operation.TestReport {
+	test := func(w *softphoneWorld) *softphone.TestReport {
 		w.t.Helper()
 		report := make(chan any, 1)
 		go func() { report <- w.do("softphone.test", nil) }()
-		for range pings {
-			ping := w.pbx.next(func(m sipMessage) bool { return strings.HasPrefix(m.first, "OPTIONS ") })
-			w.pbx.dialog(1, "pbx", "muster").reply(ping, "200 OK", "", "Server: Cisco-CUCM14.0")
-		}
-		return (<-report).(*operation.TestReport)
+		ping := w.pbx.next(func(m sipMessage) bool { return strings.HasPrefix(m.first, "OPTIONS ") })
+		w.pbx.dialog(1, "pbx", "muster").reply(ping, "200 OK", "")
+		return (<-report).(*softphone.TestReport)
 	}
 
 	withSoftphone(t, "a remote destination that the PBX does not match", func(w *softphoneWorld) {
@@ -95,8 +93,12 @@ func TestSoftphoneSetupMistakes(t *testing.T) {
 	for name, numbers := range map[string][]string{"a line": {"8002"}, "several numbers": {"8500", "8500", "8501", "8502"}} {
 		withSoftphone(t, "a host name that gets 404 for "+name, func(w *softphoneWorld) {
 			const remedy = "Cluster Fully Qualified Domain Name"
+			if report := test(w); report.Failed || report.Warning != "" {
+				w.t.Errorf("with an IP address: %v", report)
+			}
+
 			w.step("set softphone.trunks localhost:5090/udp")
-			if report := test(w, 2); report.Failed || !strings.Contains(fmt.Sprint(report), "not verified") {
+			if report := test(w); report.Failed || !strings.Contains(report.Warning, remedy) {
 				w.t.Errorf("before a call: %v", report)
 			}
 
@@ -105,14 +107,14 @@ func TestSoftphoneSetupMistakes(t *testing.T) {
 				call(w, number, "404 Not Found")
 			}
 			wantProblem(w, remedy, true)
-			if report := test(w, 1); !strings.Contains(report.Text, "cannot place calls") || !strings.Contains(report.Failures(), remedy) {
+			if report := test(w); !strings.Contains(report.Text, "cannot place calls") || !strings.Contains(report.Failures(), remedy) {
 				w.t.Errorf("after 404: %v", report)
 			}
 
 			call(w, "8002", "486 Busy Here")
 			call(w, "8002", "404 Not Found")
 			wantProblem(w, remedy, false)
-			if report := test(w, 1); strings.Contains(fmt.Sprint(report), remedy) {
+			if report := test(w); strings.Contains(fmt.Sprint(report), remedy) {
 				w.t.Errorf("after a call that arrived: %v", report)
 			}
 		})

@@ -1,17 +1,13 @@
 package softphone
 
 import (
-	"context"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
 
-	"muster/edges/sip/dialog"
-	"muster/edges/sip/leg"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/operation"
@@ -101,35 +97,23 @@ func (g *Gateway) hostNameProblems() (all []string) {
 	return slices.Compact(all)
 }
 
-// testHostNames returns a step for each trunk whose name fails, or is a CUCM's and has not had a call. connections are
-// the steps of leg.TestTrunks.
-func (g *Gateway) testHostNames(ctx context.Context, trunks []stack.Flow, connections []operation.Step) (steps []operation.Step) {
+// testHostNames returns a step for each trunk whose name fails.
+func (g *Gateway) testHostNames(trunks []stack.Flow) (steps []operation.Step) {
 	for _, trunk := range trunks {
-		name := hostName(trunk)
-		down := slices.ContainsFunc(connections, func(s operation.Step) bool { return s.Server == trunk.Source && !s.OK })
-		switch r := g.hostNames.of(name); {
-		case name == "", down, r.works:
-		case r.fails():
+		if name := hostName(trunk); g.hostNames.of(name).fails() {
 			steps = append(steps, operation.Step{Server: trunk.Source, Step: "host name", Result: hostNameProblem(name)})
-		case ctx.Err() == nil && g.runsCUCM(trunk):
-			result := "not verified until a call succeeds; if calls to the name " + name + " get 404: " + hostNameRemedy
-			steps = append(steps, operation.Step{Server: trunk.Source, Step: "host name", OK: true, Result: result})
 		}
 	}
 	return steps
 }
 
-// runsCUCM asks a trunk for its software.
-func (g *Gateway) runsCUCM(trunk stack.Flow) bool {
-	run := g.host.Sender()
-	if run == nil || !g.listening() {
-		return false
+// unverifiedNames returns the host names of which no call has shown whether they work.
+func (g *Gateway) unverifiedNames(trunks []stack.Flow) (all []string) {
+	for _, trunk := range trunks {
+		name := hostName(trunk)
+		if r := g.hostNames.of(name); name != "" && !r.works && !r.fails() && !slices.Contains(all, name) {
+			all = append(all, name)
+		}
 	}
-
-	d := dialog.Start("<sip:softphone@"+g.host.Domain()+">", "<sip:"+hostName(trunk)+">")
-	res := run.Do(leg.Addressed(run, d.Next(sip.OPTIONS, nil), trunk), stack.TrunkTimeout)
-	return res != nil && isCUCM(wire.Header(res, "Server"))
+	return all
 }
-
-// isCUCM reads a Server or User-Agent header.
-func isCUCM(software string) bool { return strings.HasPrefix(software, "Cisco-CUCM") }

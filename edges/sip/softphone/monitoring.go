@@ -79,7 +79,7 @@ func (g *Gateway) Status() softphone.NodeStatus {
 }
 
 // Test implements softphone.Gateway.
-func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool) {
+func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, unverified []string, usable bool) {
 	live := g.Live.With(draft.Settings(ctx))
 	require := func(step string, ok bool, result, problem string) {
 		if !ok {
@@ -117,9 +117,9 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, usable bool
 	}
 
 	results, responds := leg.TestTrunks(ctx, g.host, live, &g.trunks, flows)
-	names := g.testHostNames(ctx, flows, results)
+	names := g.testHostNames(flows)
 	routes := len(flows) > 0 && !g.hostNames.of(hostName(flows[0])).fails() // a 404 does not lead to the next trunk
-	return slices.Concat(steps, results, names), configured && responds && routes
+	return slices.Concat(steps, results, names), g.unverifiedNames(flows), configured && responds && routes
 }
 
 // Metrics returns the gateway's metrics.

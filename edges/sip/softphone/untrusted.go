@@ -71,3 +71,6 @@ func (g *Gateway) untrustedProblem() string {
 	return "calls from " + strings.Join(hosts, ", ") + " are refused as untrusted; " +
 		"if that is your PBX, add it to sip.trunks or sip.trunk_names"
 }
+
+// isCUCM reads a User-Agent header.
+func isCUCM(software string) bool { return strings.HasPrefix(software, "Cisco-CUCM") }

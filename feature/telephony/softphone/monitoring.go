@@ -1,6 +1,8 @@
 package softphone
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"sync"
@@ -125,5 +127,15 @@ func (f *Feature) Checks() []health.Check {
 	if !f.SoftphoneEnabled() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, struct{}{})}
+
+	test := func(ctx context.Context, in *struct{}) (*operation.TestReport, error) {
+		report, err := f.test(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+
+		report.Text = cmp.Or(report.Warning, report.Text)
+		return &report.TestReport, nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", test, struct{}{})}
 }

@@ -25,6 +25,7 @@ var (
 	textTestPassed   = phrase.New("softphone.test-passed", "The softphone is ready.")
 	textTestDegraded = phrase.New("softphone.test-degraded", "The softphone can place calls, but a step has failed.")
 	textTestFailed   = phrase.New("softphone.test-failed", "The softphone cannot place calls on this node.")
+	textUnverified   = phrase.New("softphone.test-unverified", "Outgoing calls are not verified: no call from this node has succeeded through %s. CUCM responds 404 unless its Cluster Fully Qualified Domain Name lists each host name. Call a colleague's line, and test again.")
 )
 
 // Operations implements operation.Declarer.
@@ -79,11 +80,20 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, erro
 	return out, nil
 }
 
-func (f *Feature) test(ctx context.Context, _ *struct{}) (*operation.TestReport, error) {
+// TestReport is the output of softphone.test.
+type TestReport struct {
+	operation.TestReport
+	Warning string `json:"warning,omitempty"` // what only a call can verify
+}
+
+func (f *Feature) test(ctx context.Context, _ *struct{}) (*TestReport, error) {
+	out := &TestReport{}
 	live := f.r.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	if !live.Bool(setEnabled) {
-		return &operation.TestReport{Text: textOff.Text(), Failed: true, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set softphone.enabled to true"}}}, nil
+		out.Text = textOff.Text()
+		out.Add(operation.Step{Server: me.Name, Step: "settings", Result: "to turn it on, set softphone.enabled to true"})
+		return out, nil
 	}
 	patterns := operation.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: strings.TrimSpace(live.String(setAllowed) + " " + live.String(setGroupNumbers))}
 	if patterns.Result == "" {
@@ -92,10 +102,15 @@ func (f *Feature) test(ctx context.Context, _ *struct{}) (*operation.TestReport,
 	if !f.callsEnabled() {
 		patterns = operation.Step{Server: me.Name, Step: "settings", Result: "all calls are rejected; set calls.enabled to true"}
 	}
-	out := &operation.TestReport{Text: textTestPassed.Text(), Steps: append([]operation.Step{patterns}, f.testGroups(live, me.Name)...)}
+	out.Text = textTestPassed.Text()
+	out.Steps = append([]operation.Step{patterns}, f.testGroups(live, me.Name)...)
 	steps, usable := []operation.Step{{Server: me.Name, Step: "SIP listener", Result: "this node has no SIP service; set sip.listen in musterd.yaml"}}, false
 	if f.gateway != nil {
-		steps, usable = f.gateway.Test(ctx)
+		var unverified []string
+		steps, unverified, usable = f.gateway.Test(ctx)
+		if usable && len(unverified) > 0 {
+			out.Warning = textUnverified.Text(strings.Join(unverified, ", "))
+		}
 	}
 	out.Steps = append(out.Steps, steps...)
 	switch {

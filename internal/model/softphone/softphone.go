@@ -199,8 +199,9 @@ type Gateway interface {
 	// Abort ends the SIP dialog of a failed node. It returns false if this node has no SIP listener.
 	Abort(dialog []byte) bool
 	Status() NodeStatus
-	// Test checks the trunks and the media settings. usable: the node can place calls.
-	Test(ctx context.Context) (steps []operation.Step, usable bool)
+	// Test checks the trunks and the media settings. unverified are the trunks' host names that no call has reached.
+	// usable: the node can place calls.
+	Test(ctx context.Context) (steps []operation.Step, unverified []string, usable bool)
 }
 
 // NodeStatus is the load and the failures of one node.
