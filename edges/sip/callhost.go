@@ -3,6 +3,7 @@ package sip
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -74,6 +75,12 @@ func (c callSender) Address(q dialog.Request, f stack.Flow) *sip.Request {
 // Contact implements leg.Sender.
 func (c callSender) Contact(f stack.Flow, peer string) string {
 	return c.s.contact(jid.JID{Local: c.contact}, f, peer)
+}
+
+// Resolve implements leg.Sender.
+func (c callSender) Resolve(ctx context.Context, f stack.Flow) []netip.AddrPort {
+	all, _ := c.run.client.Resolve(ctx, f.Transport, cmp.Or(next(f), f.Source))
+	return all
 }
 
 // Do implements leg.Sender.

@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"regexp"
@@ -64,6 +65,7 @@ func (a *userAgent) dialog(node uint32, from, to string) *peerDialog {
 }
 
 type peerDialog struct {
+	host                         string // of its Contact; empty: the agent's IP address and port
 	a                            *userAgent
 	id, local, remote, node, uri string
 	seq                          int
@@ -71,7 +73,7 @@ type peerDialog struct {
 }
 
 func (d *peerDialog) contact() string {
-	return "Contact: <sip:peer@" + d.a.conn.LocalAddr().String() + ">"
+	return "Contact: <sip:peer@" + cmp.Or(d.host, d.a.conn.LocalAddr().String()) + ">"
 }
 
 func (d *peerDialog) send(method, body string, headers ...string) {

@@ -128,9 +128,19 @@ func TestSoftphoneColleagues(t *testing.T) {
 			d.final("INVITE", "486")
 		}
 	})
+	withSoftphone(t, "a caller with only a directory URI", func(w *softphoneWorld) {
+		for who, want := range map[string]string{"everyone": `<party [^>]*number="8001"`, "nobody": "</reason></retract>"} {
+			w.step("set search.who " + who)
+			d := w.ring("alice", "8002", pbxAudio)
+			s := w.ringing(w.bob, "")
+			d.send("CANCEL", "")
+			s.want(want)
+		}
+		w.wantCalls("^call anonymous>bob", "^call anonymous>bob")
+	})
 	withSoftphone(t, "the history gets numbers to call back, and names", func(w *softphoneWorld) {
 		s, d := w.takeCall(w.bob, "alice", "8002", "P-Asserted-Identity: <sip:alice@example.com>")
-		if !strings.HasPrefix(s.peer, "8001@") {
+		if !strings.HasPrefix(s.peer, "anonymous@") {
 			w.t.Errorf("the caller is %s", s.peer)
 		}
 		d.ask("UPDATE", "", "200", `P-Asserted-Identity: "Kim" <sip:8700@pbx>`)

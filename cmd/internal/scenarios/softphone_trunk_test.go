@@ -283,6 +283,32 @@ func TestSoftphoneTrunkMessages(t *testing.T) {
 		other.ask("BYE", "", "200")
 		s.want("session-terminate")
 	})
+	withSoftphone(t, "an unlisted phone whose Contact is a host name", func(w *softphoneWorld) {
+		w.step("set sip.trunks 127.0.0.3")
+		d := w.agentAt("127.0.0.3:5090").dialog(1, "8500", "8002")
+		d.host = "localhost:5090"
+		d.send("INVITE", pbxAudio, sdpContent)
+		s := w.ringing(w.bob, "")
+		s.answer()
+		d.response(1, "200")
+
+		d.a = w.agentAt("127.0.0.2:5090")
+		d.ask("BYE", "", "403")
+
+		d.a, d.seq = w.pbx, 1
+		d.send("ACK", "")
+		w.step("wait 40s")
+		d.ask("BYE", "", "200")
+		s.want("session-terminate.*<success")
+	})
+	withSoftphone(t, "another trunk that has a host name", func(w *softphoneWorld) {
+		w.steps("set sip.trunks 127.0.0.3", "set softphone.trunks 127.0.0.3:5090/udp localhost:5090/udp")
+		second := w.pbx
+		w.pbx = w.agentAt("127.0.0.3:5090")
+		_, d := w.connect(w.alice, "8500")
+		d.a = second
+		d.ask("BYE", "", "200")
+	})
 	withSoftphone(t, "the source of a CANCEL", func(w *softphoneWorld) {
 		d := w.ring("8500", "8002", pbxAudio)
 		s := w.ringing(w.bob, "")

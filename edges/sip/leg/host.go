@@ -7,6 +7,7 @@ package leg
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -43,6 +44,8 @@ type Sender interface {
 	Address(q dialog.Request, f stack.Flow) *sip.Request
 	// Contact returns this node's Contact value for a flow whose next hop is peer.
 	Contact(f stack.Flow, peer string) string
+	// Resolve returns the addresses of a flow's first hop, or else of its source; none if the DNS lookup fails.
+	Resolve(ctx context.Context, f stack.Flow) []netip.AddrPort
 	// Do returns the final response to a request, or nil.
 	Do(r *sip.Request, timeout time.Duration) *sip.Response
 	// Begin starts a transaction. ctx bounds only the connection attempt.

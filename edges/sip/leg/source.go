@@ -1,6 +1,7 @@
 package leg
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
@@ -17,7 +18,22 @@ func (l *Leg) admits(q *stack.Request) bool {
 	if l.Login || q.Trusted {
 		return true
 	}
-	return l.knows(q.Peer.Addr()) && (l.Admits == nil || l.Admits(q))
+	if l.Admits != nil && !l.Admits(q) {
+		return false
+	}
+	return l.knows(q.Peer.Addr()) || l.resolvesTo(q.Peer.Addr())
+}
+
+// resolvesTo is knows for the peers that have host names. It may wait for DNS, which the check of a response must not.
+func (l *Leg) resolvesTo(host netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(l.Run.Context(), stack.HandlerTimeout)
+	defer cancel()
+
+	d, peer := l.State()
+	peer.Contact, peer.Routes = d.Target, d.Routes
+	return slices.ContainsFunc(append([]stack.Flow{peer}, l.Trunks...), func(f stack.Flow) bool {
+		return slices.ContainsFunc(l.Run.Resolve(ctx, f), func(at netip.AddrPort) bool { return at.Addr() == host })
+	})
 }
 
 // knows reports whether a host has responded in the dialog, or is named by it or by the settings.

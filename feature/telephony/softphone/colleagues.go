@@ -67,7 +67,7 @@ func (f *Feature) numbered(u jid.JID, party softphone.Caller) softphone.Caller {
 
 	var lines []string
 	for _, colleague := range f.usersOf(u, party.Identities) {
-		if line := f.lineOf(colleague); line != "" && !slices.Contains(lines, line) {
+		if line := f.lineOf(colleague); line != "" && f.visible(u, colleague) && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
 	}

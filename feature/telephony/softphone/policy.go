@@ -142,13 +142,15 @@ func (f *Feature) Ring(called string, from softphone.Caller, diversions []softph
 		f.count.refused.Add(1)
 		return c, refusal
 	}
-	from = f.named(f.numbered(u, from))
-	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Peer: from, Grant: p.grant, Node: f.r.Node()}
+	peer := f.named(f.numbered(u, from)) // Party has only what the trunk says, because blocks and searches rely on it
+	c = softphone.Call{User: u, Party: numberJID(u, anonymous), ID: rand.Text(), Incoming: true, Line: line, Number: from.Number, Peer: peer, Grant: p.grant, Node: f.r.Node()}
 	c.Forwarder = f.forwarder(u, diversions)
 	if from.Withheld {
 		return c, nil
 	}
-	if c.Name = from.Name; from.Number != "" {
+
+	c.Name = peer.Name
+	if from.Number != "" {
 		c.Party = numberJID(u, from.Number)
 	}
 	return c, nil
