@@ -107,7 +107,7 @@ func TestSoftphoneSetupMistakes(t *testing.T) {
 				call(w, number, "404 Not Found")
 			}
 			wantProblem(w, remedy, true)
-			if report := test(w); !strings.Contains(report.Text, "cannot place calls") || !strings.Contains(report.Failures(), remedy) {
+			if report := test(w); !strings.Contains(report.Text, "cannot place calls") || !strings.Contains(fmt.Sprint(report.Steps), remedy) {
 				w.t.Errorf("after 404: %v", report)
 			}
 

@@ -465,7 +465,7 @@ func (q *request) cell(p pair) cell {
 }
 
 // saidByServer are the fields whose sentences are always the server's own, and never a person's.
-var saidByServer = []string{"state", "problem", "result"}
+var saidByServer = []string{"state", "problem", "result", "warning"}
 
 // pair is a field of an object as it stands in the JSON.
 type pair struct {

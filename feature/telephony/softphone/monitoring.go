@@ -1,7 +1,6 @@
 package softphone
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -133,9 +132,7 @@ func (f *Feature) Checks() []health.Check {
 		if err != nil {
 			return nil, err
 		}
-
-		report.Text = cmp.Or(report.Warning, report.Text)
-		return &report.TestReport, nil
+		return &operation.TestReport{Text: report.Text, Failed: report.Failed, Steps: report.Steps}, nil
 	}
 	return []health.Check{health.Test(connectionCheck, "", test, struct{}{})}
 }

@@ -80,10 +80,12 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, erro
 	return out, nil
 }
 
-// TestReport is the output of softphone.test.
+// TestReport is the output of softphone.test: an operation.TestReport with a warning.
 type TestReport struct {
-	operation.TestReport
-	Warning string `json:"warning,omitempty"` // what only a call can verify
+	Text    string           `json:"text"`
+	Warning string           `json:"warning,omitempty"` // what only a call can verify
+	Failed  bool             `json:"failed"`
+	Steps   []operation.Step `json:"steps"`
 }
 
 func (f *Feature) test(ctx context.Context, _ *struct{}) (*TestReport, error) {
@@ -91,8 +93,8 @@ func (f *Feature) test(ctx context.Context, _ *struct{}) (*TestReport, error) {
 	live := f.r.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	if !live.Bool(setEnabled) {
-		out.Text = textOff.Text()
-		out.Add(operation.Step{Server: me.Name, Step: "settings", Result: "to turn it on, set softphone.enabled to true"})
+		out.Text, out.Failed = textOff.Text(), true
+		out.Steps = append(out.Steps, operation.Step{Server: me.Name, Step: "settings", Result: "to turn it on, set softphone.enabled to true"})
 		return out, nil
 	}
 	patterns := operation.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: strings.TrimSpace(live.String(setAllowed) + " " + live.String(setGroupNumbers))}
