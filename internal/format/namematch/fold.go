@@ -1,6 +1,7 @@
 package namematch
 
 import (
+	"cmp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -12,11 +13,20 @@ import (
 // typographic apostrophe, which phones type.
 var undecomposed = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ı", "i", "ς", "σ", "’", "'")
 
-// Fold removes case, accents and width, and turns katakana into hiragana.
+// variants maps the variant kanji of common Japanese surnames to the forms that users type. Both have the same pinyin.
+var variants = map[rune]rune{
+	'髙': '高', '﨑': '崎', '𠮷': '吉', '德': '徳', '邊': '辺', '邉': '辺', '澤': '沢', '齋': '斎', '齊': '斉',
+	'嶋': '島', '廣': '広', '國': '国', '櫻': '桜', '眞': '真', '惠': '恵', '瀨': '瀬', '栁': '柳', '濵': '濱',
+}
+
+// Fold removes case, accents and width, and turns katakana into hiragana and variant kanji into the usual ones.
 func Fold(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'ァ' && r <= 'ヶ' {
 			return r - 'ァ' + 'ぁ'
+		}
+		if isHan(r) {
+			return cmp.Or(variants[r], r)
 		}
 		return r
 	}, foldLetters(text))

@@ -78,3 +78,11 @@ func FuzzNames(f *testing.F) {
 		}
 	})
 }
+
+func TestVariantsKeepTheirPinyin(t *testing.T) {
+	for variant, usual := range variants {
+		if want := reading(variant); want != "" && reading(usual) != want {
+			t.Errorf("%c reads %q, but %c reads %q", variant, want, usual, reading(usual))
+		}
+	}
+}

@@ -4,6 +4,10 @@
 import { romanized } from './pinyin.ts';
 
 const undecomposed: Record<string, string> = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ı: 'i', ς: 'σ', '’': '\'' };
+const variants: Record<string, string> = {
+  髙: '高', 﨑: '崎', 𠮷: '吉', 德: '徳', 邊: '辺', 邉: '辺', 澤: '沢', 齋: '斎', 齊: '斉',
+  嶋: '島', 廣: '広', 國: '国', 櫻: '桜', 眞: '真', 惠: '恵', 瀨: '瀬', 栁: '柳', 濵: '濱',
+};
 const unspaced = /[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}\p{Script=Hangul}]/u;
 const kanaScripts = [/[\p{Script=Katakana}ー]/u, /\p{Script=Hiragana}/u];
 const kanaOffset = 0x60; // from a hiragana to its katakana
@@ -20,8 +24,10 @@ const leadingHan = (text: string) => /^\p{Script=Han}*/u.exec(text)?.[0] ?? '';
 const first = (text: string) => [...text.slice(0, 2)][0] ?? '';
 const last = (text: string) => [...text.slice(-2)].at(-1) ?? '';
 
-/** Removes case, accents and width, and turns katakana into hiragana. */
-export const fold = (text: string): string => foldLetters(text).replace(/[ァ-ヶ]/g, (c) => String.fromCharCode(c.charCodeAt(0) - kanaOffset));
+/** Removes case, accents and width, and turns katakana into hiragana and variant kanji into the usual ones. */
+export const fold = (text: string): string => foldLetters(text)
+  .replace(/\p{Script=Han}/gu, (c) => variants[c] ?? c)
+  .replace(/[ァ-ヶ]/g, (c) => String.fromCharCode(c.charCodeAt(0) - kanaOffset));
 
 /** Like fold, but keeps what shows where a word of a message ends. */
 export const foldText = (text: string): string => foldLetters(text).normalize('NFC');
