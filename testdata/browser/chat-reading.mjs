@@ -122,6 +122,14 @@ try {
     await isRead(lab);
   });
 
+  await step("a live burst stays unread", async () => {
+    await peer.post(ward, notes(BACKLOG, BACKLOG + 200));
+    await tab.shows(`Note ${BACKLOG + 199}.`);
+    await page.waitForSelector("[data-do=to-unread]");
+    await tab.click("[data-do=read-all]");
+    await isRead(ward);
+  });
+
   await step("deleted messages and those behind a wall are no mentions", async () => {
     await peer.post(lab, ["Deleted"], xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: mistake }));
     assert.deepEqual(await mentions(), ["The results are in", "Note 1200. @Ann please approve"]);
@@ -172,6 +180,17 @@ try {
     await copy.waitForSelector("#name");
     await copy.close();
     assert(await page.$(".rooms"));
+  });
+
+  await step("sessions end leaves a disconnected page its token", async () => {
+    await tab.sleep();
+    muster("sessions", "end", ann.jid);
+    await tab.wake();
+
+    const sender = await colleague(ben);
+    await sender.post(ann.jid, ["Still there?"]);
+    await tab.shows("Still there?");
+    await sender.client.stop();
   });
 
   const newPassword = () => execFileSync(`${process.env.BIN}/muster`, ["--data", cluster().nodes[0].data, "user", "passwd", ann.jid, "--stdin"], { input: `${ann.password}\n` });

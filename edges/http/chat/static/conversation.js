@@ -52,6 +52,11 @@ export class Conversation {
   added = false;
   /** @type {Message | undefined} the oldest unread message, if no gap can hold an older one */
   firstUnread;
+  /**
+   * Live messages that scroll into view. Until settle(), they are neither counted as unread nor covered by the read marker.
+   * @type {{first: Message, last: Message, shown?: Message} | undefined} shown: the last one that was on the screen
+   */
+  arriving;
   unread = 0;
   mentioned = false;
   /** How many unread messages mention the user. */
@@ -102,7 +107,7 @@ export class Conversation {
     this.timeline = new Timeline();
     this.history = new History(this.timeline, this.history.query, this.history.changed);
     this.summary &&= { ...this.summary, preview: undefined };
-    this.fresh = this.found = this.firstUnread = this.since = undefined;
+    this.fresh = this.found = this.firstUnread = this.arriving = this.since = undefined;
     for (const m of unarchived) this.timeline.add(m);
   }
 
@@ -162,6 +167,14 @@ export class Conversation {
     return moved ? last : undefined;
   }
 
+  /** Reads the arriving messages that were shown, and counts the others. Returns whether the read marker has moved. */
+  settle() {
+    const shown = this.arriving?.shown;
+    this.arriving = undefined;
+    this.count();
+    return !!shown && !!this.markRead(shown);
+  }
+
   /**
    * Loads the surroundings of the read point, but not everything between it and the present.
    * @returns {Promise<Message | undefined>} the first unread message
@@ -194,7 +207,7 @@ export class Conversation {
 
   #readPosition() {
     const { summary } = this;
-    const points = [this.seen, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
+    const points = [this.seen, this.arriving?.last.key, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
     return Math.max(...points.map((id) => this.#position(id || '')));
   }
 
@@ -247,7 +260,8 @@ export class Conversation {
     if (summary && !result.found) result = scan((m) => this.#afterSummary(m));
     const summaryRead = [summary?.id, summary?.preview?.sid].some((id) => id && (id === this.seen || read >= (timeline.position(id) ?? Infinity)));
     const base = result.found || summaryRead ? undefined : summary;
-    const unread = result.unread.concat(this.#unarchived.filter((m) => !m.sid && !m.gone && !m.handled));
+    const arrived = this.arriving ? this.#position(this.arriving.last.key) : -Infinity;
+    const unread = result.unread.concat(this.#unarchived.filter((m) => !m.sid && !m.gone && !m.handled && this.#position(m.key) > arrived));
     const { first, passed } = result.found ? {} : this.#beforeGap();
     const listedMentions = base?.mentions ?? Number(!!base?.mentioned), passedMentions = passed?.filter((m) => m.mentions).length ?? 0;
     this.unread = unread.length + Math.max(0, (base?.unread ?? 0) - (passed?.length ?? 0));

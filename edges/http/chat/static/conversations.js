@@ -1,6 +1,6 @@
 // All conversations of a session: routes stanzas to their timelines, sends messages, and decides what to load.
 
-import { Conversation } from './conversation.js';
+import { Conversation, countable } from './conversation.js';
 import { ConversationSync, unsupported } from './conversation-sync.js';
 import { archiveID, bare, read, stamp, write } from './message.js';
 import { Outbox } from './outbox.js';
@@ -119,14 +119,14 @@ export class Conversations {
     const changes = m.replaces || m.retracts;
     if (!(m.sid || hasContent(m) || changes || m.reacts || m.received || m.displayed || m.call)) return;
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
-    const following = talk === session.open && !session.up && !talk.unread && session.watching(); // it appears on the screen
+    const following = talk === session.open && !session.up && !talk.unread && talk.history.current && session.watching();
     const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
     if (group && !talk.history.current) this.#countReplayed(talk);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);
+    if (following && isNew && !m.mine && countable(m)) this.markers.follow(talk, m);
     this.count(talk);
-    if (following) this.look(talk);
     if (changes) this.#load(talk, true); // it may concern the preview
     this.#callUpdated(talk, m);
     if (changes || (m.mine && (m.displayed || m.call))) this.sync.outdated(talk);

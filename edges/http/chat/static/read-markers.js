@@ -4,6 +4,7 @@ import { isAlias } from './names.js';
 import { ns, xml } from './xml.js';
 
 /** @import { Conversation } from './conversation.js' */
+/** @import { Message } from './timeline.js' */
 
 const publishDelay = 700; // ms in which markers are combined, since the server stores each
 const scrollingDelay = 3000; // the same while unread messages remain: the user's other pages then count them again
@@ -17,6 +18,8 @@ export class ReadMarkers {
   #due = new Set();
   /** The shortest delay after which they are sent. */
   #delay = Infinity;
+  /** @type {Set<Conversation>} those with arriving messages */
+  #followed = new Set();
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -42,11 +45,26 @@ export class ReadMarkers {
 
   /** @param {Conversation} talk */
   publish(talk) {
-    const delay = talk.unread ? scrollingDelay : publishDelay;
-    if (delay < this.#delay) setTimeout(() => this.flush(), delay);
-    this.#delay = Math.min(this.#delay, delay);
+    this.#schedule(talk.unread ? scrollingDelay : publishDelay);
     this.#due.add(talk);
     this.#unconfirmed.add(talk);
+  }
+
+  /**
+   * Takes a live message at the end of the conversation that the user is reading. The next marker covers it if it was shown.
+   * @param {Conversation} talk
+   * @param {Message} m
+   */
+  follow(talk, m) {
+    talk.arriving = { first: m, ...talk.arriving, last: m };
+    this.#followed.add(talk);
+    this.#schedule(publishDelay);
+  }
+
+  /** @param {number} delay */
+  #schedule(delay) {
+    if (delay < this.#delay) setTimeout(() => this.flush(), delay);
+    this.#delay = Math.min(this.#delay, delay);
   }
 
   /** Repeats the markers that were lost with the connection. */
@@ -54,6 +72,12 @@ export class ReadMarkers {
 
   flush() {
     const { session } = this;
+    for (const talk of this.#followed) {
+      if (talk.settle()) this.publish(talk);
+      if (talk.unread) session.changed();
+    }
+    this.#followed.clear();
+
     for (const talk of this.#due) {
       const last = talk.room ? undefined : this.#reportable(talk);
       const marker = markerOf(talk.room ? talk.jid : session.me, talk.seen);

@@ -74,7 +74,8 @@ export class MessageWindow {
       const moved = anchor && (this.element(anchor.dataset.key)?.getBoundingClientRect().top ?? top) - top;
       if (moved && this.scroller) this.scroller.scrollTop += moved;
       for (const run of this.#afterRender.splice(0)) run();
-      requestAnimationFrame(() => this.scrolled());
+      if (this.talk.arriving) queueMicrotask(() => this.scrolled()); // before further messages make another render due
+      else requestAnimationFrame(() => this.scrolled());
     };
   }
 
@@ -191,6 +192,7 @@ export class MessageWindow {
       s.changed();
     }
     if (up) this.#opening = false;
+    this.#follow(scroller, up);
     this.#read(scroller, up);
 
     const loadable = s.stream.online && !talk.history.error && !talk.history.loading;
@@ -198,7 +200,19 @@ export class MessageWindow {
     else if (-scrollTop < clientHeight && (to < messages.length || (section.newer && loadable))) this.extend('newer');
   }
 
-  /** Advances the read marker to the last message whose end is on the screen. */
+  /** Records which arriving messages are shown. A burst that pushes its own beginning off the screen stays unread. */
+  #follow(scroller: HTMLElement, up: boolean) {
+    const { s, talk } = this, { arriving } = talk;
+    if (!arriving) return;
+
+    if (this.#above(scroller, arriving.first)) {
+      talk.arriving = undefined;
+      s.talks.count(talk);
+      s.changed();
+    } else if (!up && s.watching()) arriving.shown = this.#lastOnScreen(scroller, up);
+  }
+
+  /** Advances the read marker over the messages on the screen. */
   #read(scroller: HTMLElement, up: boolean) {
     const { s, talk } = this, unread = talk.unread > 0 && s.talks.ready;
     const inOrder = this.#inOrder || (unread && !this.#above(scroller, talk.firstUnread));
@@ -209,9 +223,14 @@ export class MessageWindow {
     const reaches = (m?: Message) => !talk.firstUnread || this.#position(m) >= this.#position(talk.firstUnread);
     if (!reaches(this.#rendered.at(-1))) return;
 
-    const bottom = scroller.getBoundingClientRect().bottom + (up ? -buttonsHeight : rounding);
-    const last = talk.find(this.#elements().findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
+    const last = this.#lastOnScreen(scroller, up);
     if (last && reaches(last)) s.talks.look(talk, last);
+  }
+
+  /** The last message whose end is on the screen. */
+  #lastOnScreen(scroller: HTMLElement, up: boolean) {
+    const bottom = scroller.getBoundingClientRect().bottom + (up ? -buttonsHeight : rounding);
+    return this.talk.find(this.#elements().findLast((el) => el.getBoundingClientRect().bottom <= bottom)?.dataset.key ?? '');
   }
 
   /** Whether a message is above the screen, as one that is not loaded may be. */
@@ -236,7 +255,7 @@ export class MessageWindow {
 
   focus(): void { this.scroller?.focus(); }
 
-  element(key: string | null | undefined): HTMLElement | undefined { return this.#elements().find((el) => el.dataset.key === key); }
+  element(key: string | null | undefined): HTMLElement | undefined { return this.#elements().findLast((el) => el.dataset.key === key); }
 
   #elements() { return [...this.scroller?.querySelectorAll<HTMLElement>('.msg[data-key]') ?? []]; }
 
