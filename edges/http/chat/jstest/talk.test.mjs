@@ -4,6 +4,7 @@ import './page.mjs';
 
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
+import { options } from 'preact';
 
 import { talkEvents } from '../static/views/talk-actions.ts';
 import { openConversation } from '../static/views/router.ts';
@@ -205,6 +206,21 @@ test('a message is rendered again when the store changes it in place', async () 
   await rendered();
   assert.deepEqual(texts('.say strong'), ['*nine*']);
   assert.match($('.msg time').textContent, / edited$/);
+});
+
+test('a new message renders no component for the other messages', async (t) => {
+  await open(ben);
+  const renders = t.mock.method(options, '__r'), counts = []; // Preact's hook before each component's render
+  for (const earlier of [1, 30]) {
+    for (let n = 0; n < earlier; n++) receive(ben, 'earlier');
+    await rendered();
+
+    renders.mock.resetCalls();
+    receive(ben, 'new');
+    await rendered();
+    counts.push(renders.mock.callCount());
+  }
+  assert.equal(counts[1], counts[0]);
 });
 
 test('a render error stays inside its message or list', async (t) => {

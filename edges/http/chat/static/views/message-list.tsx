@@ -8,13 +8,12 @@ import { resource } from '../message.js';
 import { readOccupant } from '../occupant-list.js';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
-import { Boundary } from './boundary.tsx';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { useFocusFallback } from './hooks.ts';
 import { groupMessages, type Row, type Turn } from './message-rows.ts';
 import { select, selection, setViewHeight, windowOf, type Direction } from './message-window.ts';
-import { MessageItem } from './message.tsx';
+import { useMessageItems } from './message.tsx';
 import type { Conversation, Session } from '../model.d.ts';
 
 interface Props { s: Session, talk: Conversation }
@@ -29,15 +28,12 @@ function TurnItem({ s, talk, turn: { key, pending, messages }, latest }: Props &
   const picture = faced ? s.people.picture(jid) : undefined;
   const shown = (text: string) => (m.bot ? text.replace(/ \[bot\]$/, '') : text); // the label replaces the nickname's suffix
   const face = useMemo(() => faced && <Face jid={jid} name={shown(faceName)} picture={picture} />, [faced, jid, faceName, m.bot, picture]);
+  const item = useMessageItems();
   return (
     <li class={['turn', m.mine && 'mine', pending && 'wait', faced && 'faced'].filter(Boolean).join(' ')} data-key={key}>
       {face}
       <h3 class={faced || m.bot ? undefined : 'sr'}>{shown(name)}{m.bot && <> <small class="bot">{tr`Bot`}</small></>}</h3>
-      <ul>
-        {messages.map((message) => (
-          <Boundary key={message.key} as="li" subject={message.el}><MessageItem s={s} talk={talk} m={message} latest={message === latest} /></Boundary>
-        ))}
-      </ul>
+      <ul>{messages.map((message) => item({ s, talk, m: message }, message === latest))}</ul>
     </li>
   );
 }

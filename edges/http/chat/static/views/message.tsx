@@ -1,5 +1,6 @@
 // One message of the list.
 
+import type { VNode } from 'preact';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { isMissed } from '../call-log.js';
 import { near } from '../files.js';
@@ -8,7 +9,9 @@ import { mentionPattern, ownIdentity } from '../mentions.js';
 import { authorName, isPending, isPinned, pendingText, reactionsOf, type Reaction } from '../message-facts.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
+import type { Message } from '../timeline.js';
 import { Attachment, mediaType, type SharedFile } from './attachment.tsx';
+import { Boundary } from './boundary.tsx';
 import { action } from './dialog.tsx';
 import { Icon, Tool } from './icon.tsx';
 import { actionsOf, discard, reactWithAny, resend, toggleReaction, type MessageAction, type Target } from './message-actions.tsx';
@@ -150,8 +153,27 @@ function Body({ target, view }: Props) {
   );
 }
 
-/** The store changes messages in place, so the description decides whether the body is rendered again. */
-export function MessageItem({ latest, ...target }: Target & { latest: boolean }) {
-  const view = describe(target, latest);
-  return useMemo(() => <Body target={target} view={view} />, [target.m, JSON.stringify(view), view.mentions?.source]);
+/** Describes the message again, so that the error is thrown inside the message's own boundary. */
+const Undescribed = ({ target, latest }: { target: Target, latest: boolean }) => <Body target={target} view={describe(target, latest)} />;
+
+/**
+ * Returns a function that renders a message. The store changes messages in place, so the description decides: while it
+ * stays the same, so does the node, and Preact calls none of its components.
+ */
+export function useMessageItems(): (target: Target, latest: boolean) => VNode {
+  const cache = useMemo(() => new WeakMap<Message, { signature: string, node: VNode }>(), []);
+
+  return (target, latest) => {
+    const { m } = target, confined = (subject: unknown, body: VNode) => <Boundary key={m.key} as="li" subject={subject}>{body}</Boundary>;
+    try {
+      const view = describe(target, latest), signature = JSON.stringify([view, view.mentions?.source]), known = cache.get(m);
+      if (known?.signature === signature) return known.node;
+
+      const node = confined(signature, <Body target={target} view={view} />);
+      cache.set(m, { signature, node });
+      return node;
+    } catch {
+      return confined(m.el, <Undescribed target={target} latest={latest} />);
+    }
+  };
 }

@@ -1,3 +1,4 @@
+import { useComputed } from '@preact/signals';
 import { createContext, render, type ComponentType } from 'preact';
 import { useContext, useLayoutEffect, useMemo } from 'preact/hooks';
 import { Boundary } from './boundary.tsx';
@@ -13,7 +14,8 @@ export function useContainer(properties: { hidden?: boolean, ariaLabel?: string 
 
 function Guarded({ Pane }: { Pane: ComponentType }) {
   const pane = useMemo(() => <Pane />, [Pane]);
-  return <Boundary subject={useSession().open}>{pane}</Boundary>;
+  const open = useComputed(() => currentSession.value && useSession().open);
+  return <Boundary subject={open.value}>{pane}</Boundary>;
 }
 
 /** Renders a pane into an empty element of page.html while a user is logged in. Its state ends with the session. */
