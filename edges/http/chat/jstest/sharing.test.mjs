@@ -1,14 +1,16 @@
 import './page.mjs';
-import { offlineSession, rendered } from './render.mjs';
+import { offlineSession, rendered, show } from './render.mjs';
 
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { h } from 'preact';
+import { h, render } from 'preact';
 
 import { compositionOf } from '../static/composition.ts';
 import { forward } from '../static/forwarding.ts';
 import { readLink, resolve } from '../static/message-references.ts';
 import { RoomAccounts } from '../static/room-accounts.ts';
+import { ChatList } from '../static/views/chat-list.tsx';
+import { searchMessages } from '../static/views/message-search.tsx';
 import { currentSession } from '../static/views/session.ts';
 import { openDialog } from '../static/views/dialog.tsx';
 import { RetractionDialog } from '../static/views/retraction.tsx';
@@ -129,4 +131,20 @@ test('deleting the message of another server\'s file says that it may still down
 test('without a reference, the longest name in the room is mentioned', () => {
   Object.assign(s.rooms.at(desk), { nick: '王伟', people: new Map([['王伟东', { nick: '王伟东' }]]) });
   assert.deepEqual(['@王伟来', '@王伟东请看'].map((text) => archived('Ben', `<body>${text}</body>`).mentions), [true, false]);
+});
+
+test('the sidebar previews a forward without the quotation marks that it added', async (t) => {
+  await forward(s, s.talks.get(desk, true), archived('Ben', '<body>Pump 3\n> is off</body>'), s.talks.get(carla));
+  document.body.insertAdjacentHTML('beforeend', '<div class="list-body"></div>');
+  t.mock.method(document.querySelector('.list-body'), 'addEventListener', () => {}); // jsdom refuses Node's AbortSignal
+
+  const list = show(ChatList, { favorite: [], recent: [carla], ranges: new Map() });
+  assert.equal(list.querySelector('.last').textContent, 'You: Forwarded: Pump 3\n> is off');
+  render(null, list);
+});
+
+test('the file list can be closed without a keyboard', () => {
+  searchMessages({ conversation: ben, files: true });
+  document.querySelector('#leap[open] button[aria-label=Close]').click();
+  assert.equal(document.querySelector('#leap').open, false);
 });

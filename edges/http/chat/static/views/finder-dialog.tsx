@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { tr } from '../texts.ts';
 import { Boundary } from './boundary.tsx';
 import { action, attempt } from './dialog.tsx';
-import { Icon } from './icon.tsx';
+import { Icon, Tool } from './icon.tsx';
 import { isComposing } from './ime.ts';
 import { link } from './router.ts';
 import { currentSession } from './session.ts';
@@ -96,6 +96,7 @@ export function Combobox({ label, value, onInput, onKey, options, status, childr
           </li>
         ))}
       </ul>
+      <Tool icon="close" label={tr`Close`} data-do="close-finder" onClick={closeFinder} />
     </>
   );
 }
