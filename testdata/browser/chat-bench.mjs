@@ -56,7 +56,7 @@ try {
   await laptop.jump("#200:");
   console.log(`search and jump: ${(await cpu() - start).toFixed(0)} ms, ${(await page.$$(".words .msg")).length} messages in the document`);
   await measureBoth("after the jump");
-  await laptop.click(".latest");
+  await laptop.click("[data-do=read-all]"); // so that the following messages advance the read marker
   await laptop.shows("after the jump");
   await measureBoth("back at the end");
 } catch (e) {

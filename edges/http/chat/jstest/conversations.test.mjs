@@ -72,6 +72,7 @@ async function play(seed) {
   for (let round = 0; round < 3; round++) {
     for (let step = 0; step < 50; step++) {
       pick(actions)();
+      if (talk.arriving && step % 2) talk.arriving.shown = talk.arriving.last; // as a render does
       await new Promise(setImmediate);
     }
     if (!session.stream.online) reconnect();
