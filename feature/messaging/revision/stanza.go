@@ -28,6 +28,11 @@ func IsOriginal(p *stanza.Packet) bool {
 	return hasText(p) && childID(p, stanza.NSCorrect, "replace") == ""
 }
 
+// IsRetraction reports whether a stanza retracts a message.
+func IsRetraction(p *stanza.Packet) bool {
+	return p.Kind == stanza.KindMessage && !p.IsError() && retractedID(p) != ""
+}
+
 // Amends reports whether a stanza is a correction, retraction, reaction or other fastening. These may have a fallback body.
 func Amends(p *stanza.Packet) bool {
 	return retractedID(p) != "" || childID(p, stanza.NSCorrect, "replace") != "" || p.Has(nsReactions, "") || p.Has(nsFasten, "apply-to")
