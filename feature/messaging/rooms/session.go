@@ -494,6 +494,8 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question) {
 		}
 
 		switch {
+		case err == nil && refused == nil && about == askSay:
+			c.Sent(p) // for the file transfer log
 		case err == nil:
 			c.Reply(refused)
 		case about == askPrivate: // its carbon copies are out, so it must not be postponed
