@@ -12,11 +12,13 @@ const (
 )
 
 // OnStopped registers fn to run whenever an ethical wall or an admission filter blocks a stanza.
-func (g *Registry) OnStopped(fn func(c *Ctx, p *stanza.Packet, by Stopper)) { g.onStopped = fn }
+func (g *Registry) OnStopped(fn func(c *Ctx, p *stanza.Packet, by Stopper)) {
+	g.onStopped = append(g.onStopped, fn)
+}
 
-// Stopped tells the OnStopped handler that an ethical wall or a message filter has blocked a stanza.
+// Stopped tells the OnStopped handlers that an ethical wall or a message filter has blocked a stanza.
 func (c *Ctx) Stopped(p *stanza.Packet, by Stopper) {
-	if fn := c.r.reg.onStopped; fn != nil {
+	for _, fn := range c.r.reg.onStopped {
 		fn(c, p, by)
 	}
 }

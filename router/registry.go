@@ -98,7 +98,7 @@ type Registry struct {
 	filters             []Filter
 	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls             []func(Walls)
-	onStopped           func(*Ctx, *stanza.Packet, Stopper)
+	onStopped           []func(*Ctx, *stanza.Packet, Stopper)
 	onRejected          func(p *stanza.Packet, why *stanza.Error, cause Rejection)
 	presenceFilters     []Filter
 	inboundFilters      []func(*Ctx, *stanza.Packet) Verdict

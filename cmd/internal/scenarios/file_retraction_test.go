@@ -36,7 +36,7 @@ func (m *mucRig) addFile() {
 
 func (m *mucRig) wantFileRetracted(want bool) {
 	m.t.Helper()
-	m.step("wait 1s")
+	m.step("wait 5s")
 	if file, exists := files.Get(m.machine, keyOf(plainFile)); !exists || file.Retracted != want {
 		m.t.Errorf("retracted should be %t: %+v", want, file)
 	}
@@ -89,7 +89,7 @@ func TestFileRetraction(t *testing.T) {
 	})
 	withRoom(t, "that a crashed node has not applied", "", func(m *mucRig) {
 		m.post("alice", "r", retractionXML(m.idOf("stanza-id", m.post("alice", "p", file))))
-		m.step("wait 1s")
+		m.step("wait 5s")
 		m.addFile() // only now, so that the job's first node passes over the retraction
 		m.wantFileRetracted(false)
 

@@ -85,7 +85,7 @@ func (w *world) retractFile(args []string) bool {
 	const note = "<message type='chat' id='%s'><body>file</body>%s</message>"
 	d.send(fmt.Sprintf(note, id, "<x xmlns='jabber:x:oob'><url>"+u.url+"</url></x>"), nil)
 	d.send(fmt.Sprintf(note, id+"-retraction", "<retract xmlns='urn:xmpp:message-retract:1' id='"+id+"'/>"), nil)
-	time.Sleep(time.Second)
+	time.Sleep(4 * time.Second)
 
 	response, _, _ := w.request(u.cluster, http.MethodGet, u.url, "", nil)
 	return response != nil && response.StatusCode == http.StatusNotFound

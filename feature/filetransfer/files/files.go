@@ -174,6 +174,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(whoseQuery, f.answerWho)
 	f.scheduleExpiry(reg)
 	f.scheduleRetractions(reg)
+	f.scheduleWalledRetractions(reg)
 	f.scheduleReplicas(reg)
 	reg.Schedule(router.Job{Name: "files-bucket", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.bucket.poked, Begin: f.bucket.beginSweeping, Step: f.sweep, OwnAlarm: true})
 	reg.Schedule(router.Job{Name: "files-copies", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.outside.poked, Begin: f.outside.beginCopying, Step: f.copyOut,

@@ -26,7 +26,7 @@ func (f *Feature) importedID(source string) string {
 // ImportedURL returns the download URL of an imported file; "" if it is absent, deleted or quarantined.
 func (f *Feature) ImportedURL(source string) (string, error) {
 	file, ok := state.Get(f.r.State(), f.importedID(source))
-	if !ok || file.Orphan || file.Verdict == state.Refused {
+	if !ok || file.Orphan || file.Retracted || file.Verdict == state.Refused {
 		return "", nil
 	}
 	owner, _ := jid.Parse(file.Owner) // only its domain is used
@@ -87,7 +87,7 @@ func whyNotServed(file state.File) error {
 	switch {
 	case file.Verdict == state.Refused:
 		return fault.New(fault.NotAcceptable, "file.import", "", "the content scanner quarantined the file: see `muster file log`")
-	case file.Orphan:
+	case file.Orphan, file.Retracted:
 		return fault.New(fault.NotAcceptable, "file.import", "", "the file was deleted after an earlier import")
 	}
 	return nil

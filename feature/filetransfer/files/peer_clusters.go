@@ -27,6 +27,8 @@ type Mesh interface {
 	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
 	// CallAll passes each peer's answer to take, until that returns false or ctx ends. complete: all have answered.
 	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
+	// MapJID replaces this cluster's service domains by their aliases if outward is set, and else the reverse.
+	MapJID(text string, outward bool) string
 }
 
 const (
@@ -66,6 +68,7 @@ func (f *Feature) UseMesh(m Mesh) {
 	m.Handle(readEvidenceMethod, evidence.read)
 	m.Handle(claimsMethod, f.answerClaims)
 	m.Handle(retractMethod, f.answerRetract)
+	m.Handle(usesMethod, f.answerUses)
 	m.BeforeRemove(f.refuseRemoval)
 }
 

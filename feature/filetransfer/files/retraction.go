@@ -1,35 +1,33 @@
 package files
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"muster/feature/filetransfer/files/state"
 	message "muster/feature/messaging/message/state"
-	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/messaging/revision"
-	rooms "muster/feature/messaging/rooms/state"
-	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
-	"muster/router/stanza"
 )
 
-// A file's download ends when its uploader retracts (XEP-0424) a message that has it attached, unless another message
-// in the uploader's conversations still has: some clients forward a file by attaching the same URL.
+// A file's download ends when its uploader retracts (XEP-0424) a message that has it attached, unless it is still in
+// use (uses.go). The cluster with the message finds the file, and the cluster with the file decides.
 
 const (
 	retractMethod = "files.retract" // the uploader has retracted the file in a room of the calling cluster
 
-	uploadSkew = time.Minute // between the times of an upload and of messages, which come from different logs
+	// settleTime lets the messages just before a retraction reach the transfer log and the archives of peer clusters.
+	settleTime = gatherTime + time.Second
 )
 
 // Archive reads message archives, including their external part.
@@ -42,21 +40,12 @@ func (f *Feature) UseArchive(a Archive) { f.archive = a }
 
 // retractedFile is a file whose message was retracted, and the request of retractMethod.
 type retractedFile struct {
-	ID     string `json:"id"`
-	Author string `json:"author"`
+	ID     string    `json:"id"`
+	Author string    `json:"author"`
+	To     string    `json:"to"` // the message's recipient or room
+	Sent   time.Time `json:"sent"`
 
-	archive string // the owner of this cluster's archive that has the message; "" on a peer
-}
-
-// attachments returns the keys of the files that a message shares (XEP-0066, XEP-0447). A link in its text is none.
-func attachments(m *message.Message) []string {
-	p, err := stanza.ParsePacket(m.XML)
-	if err != nil || p.Type == stanza.TypeError {
-		return nil
-	}
-
-	shared := p.Without(func(ch *stanza.Child) bool { return ch.Space != stanza.NSOOB && ch.Space != "urn:xmpp:sfs:0" })
-	return capture.LinkedFiles(shared.Inner)
+	versions []message.Message // of the message, if this cluster has it
 }
 
 func (f *Feature) isRoom(address string) bool {
@@ -64,7 +53,7 @@ func (f *Feature) isRoom(address string) bool {
 	return err == nil && f.r.Resolve(j).Class == router.ServiceJID
 }
 
-// applyRetraction does nothing for a message that retracts no file.
+// applyRetraction does nothing for a message that retracts no file. m has no Number if it is not stored.
 func (f *Feature) applyRetraction(ctx context.Context, m *message.Message) error {
 	author, _ := jid.Parse(m.From) // the zero JID owns no file
 	fromPeer := f.isRoom(m.To) && f.r.IsPeer(author)
@@ -73,28 +62,41 @@ func (f *Feature) applyRetraction(ctx context.Context, m *message.Message) error
 	}
 
 	owner := m.To
-	if message.Archived(f.r.Messages(), m.From, m.Number) {
+	refusedInChat := m.Number == 0 && !f.isRoom(m.To)
+	if refusedInChat || message.Archived(f.r.Messages(), m.From, m.Number) {
 		owner = m.From
 	}
 
-	var ids []string
+	var versions []message.Message
 	err := f.archive.ReadView(ctx, f.r.Messages(), owner, func(ctx context.Context, r fsm.Reader) error {
 		view := new(revision.Index).Archive(ctx, r, owner, f.isRoom(owner))
-		for _, version := range view.RetractedBy(m) {
-			ids = append(ids, attachments(&version)...)
-		}
+		versions = view.RetractedBy(m)
 		return view.Err()
 	})
 	if err != nil {
 		return err
 	}
 
-	for _, id := range ids {
+	sent := map[string]time.Time{} // by download key
+	for _, version := range versions {
+		for _, id := range attachments(&version) {
+			sent[id] = version.Time
+		}
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+
+	if err := pause.For(ctx, min(settleTime, settleTime-time.Since(m.Time))); err != nil {
+		return err
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(sent)) {
 		retract := f.retractHere
 		if _, here := state.Get(f.r.State(), id); !here && fromPeer {
 			retract = f.retractOnPeer
 		}
-		err = errors.Join(err, retract(ctx, retractedFile{id, m.From, owner}))
+		err = errors.Join(err, retract(ctx, retractedFile{id, m.From, m.To, sent[id], versions}))
 	}
 	return err
 }
@@ -104,7 +106,7 @@ func (f *Feature) retractHere(ctx context.Context, x retractedFile) error {
 	if !found || file.Owner != x.Author || file.Retracted {
 		return nil
 	}
-	if attached, err := f.stillAttached(ctx, x, file.Time); attached || err != nil {
+	if used, err := f.mayBeInUse(ctx, file, x); used || err != nil {
 		return err
 	}
 
@@ -121,15 +123,12 @@ func (f *Feature) retractOnPeer(ctx context.Context, x retractedFile) error {
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
-	if err != nil { // without the fault's subject, which is the download key
-		return fault.New(fault.Unavailable, retractMethod, x.Author,
-			"a peer cluster does not answer, so a retracted file may still be downloadable; see muster status peer")
-	}
-	if attached, err := f.stillAttached(ctx, x, remote.file.Time); attached || err != nil {
-		return err
+	if err != nil {
+		return errSilentPeer(x.Author)
 	}
 
-	request, _ := json.Marshal(x) // texts
+	x.To = f.mesh.MapJID(x.To, true)
+	request, _ := json.Marshal(x) // texts and a time
 	_, err = f.mesh.Call(ctx, remote.peer, retractMethod, request)
 	return err
 }
@@ -142,43 +141,8 @@ func (f *Feature) answerRetract(ctx context.Context, _ string, request []byte) (
 	return nil, f.retractHere(ctx, x)
 }
 
-// stillAttached reports whether a message that is not retracted has the file, in one of the author's archives.
-func (f *Feature) stillAttached(ctx context.Context, x retractedFile, uploaded time.Time) (attached bool, err error) {
-	for _, owner := range f.archivesOf(x) {
-		err = f.archive.ReadView(ctx, f.r.Messages(), owner, func(ctx context.Context, r fsm.Reader) error {
-			view := new(revision.Index).Archive(ctx, r, owner, f.isRoom(owner))
-			message.Walk(r, message.Range{Owner: owner, Reverse: true}, func(m *message.Message) bool {
-				has := bytes.Contains(m.XML, []byte(x.ID)) && slices.Contains(attachments(m), x.ID)
-				attached = has && view.Apply(new(*m)) != revision.Retracted
-				return !attached && view.Err() == nil && m.Time.After(uploaded.Add(-uploadSkew))
-			})
-			return view.Err()
-		})
-		if attached || err != nil {
-			break
-		}
-	}
-	return attached, err
-}
-
-// archivesOf returns the retraction's archive, the author's own and those of the author's rooms.
-func (f *Feature) archivesOf(x retractedFile) []string {
-	author, _ := jid.Parse(x.Author) // the server wrote it
-	owners := []string{x.Author}
-	if x.archive != "" {
-		owners = append(owners, x.archive)
-	}
-
-	for _, room := range rooms.Affiliated(f.r.State(), author) {
-		owners = append(owners, room.JID.String())
-	}
-	pubsub.Newest(f.r.State(), author, pubsub.BookmarksNode, 0, func(bookmark pubsub.Item) bool {
-		if f.isRoom(bookmark.ID) {
-			owners = append(owners, bookmark.ID)
-		}
-		return true
-	})
-
-	slices.Sort(owners)
-	return slices.Compact(owners)
+// errSilentPeer replaces faults whose subject may be a download key.
+func errSilentPeer(author string) error {
+	return fault.New(fault.Unavailable, retractMethod, author,
+		"a peer cluster does not answer, so a retracted file may still be downloadable; see muster status peer")
 }

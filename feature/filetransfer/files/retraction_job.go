@@ -63,6 +63,7 @@ func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
 	}
 
 	due, more := j.scan(j.f.r.Messages())
+	waiting := len(j.failed)
 	if !more && len(j.failed) > 0 {
 		due = append(due, j.failed[0].message)
 		j.failed = j.failed[1:]
@@ -78,6 +79,7 @@ func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 
+	more = more || len(j.failed) < waiting // after an outage, the others follow without a pause
 	if more || len(j.failed) == 0 {
 		return more, nil
 	}

@@ -101,14 +101,18 @@ func (f *Feature) sent(c *router.Ctx, p *stanza.Packet) {
 			return
 		}
 		id := string(rest[:idLetters])
-		if slices.Contains(named, id) || !f.ours(id) { // clients name it in the text and beside it
+		if slices.Contains(named, id) { // clients name it in the text and beside it
 			continue
 		}
+
+		file, stored := state.Get(c.State(), id)
+		if !stored && !f.ours(id) {
+			continue
+		}
+
 		named = append(named, id)
 		event := state.Event{What: state.Sent, File: id, Who: c.User().String(), To: p.To.Bare().String()}
-		if file, ok := state.Get(c.State(), id); ok {
-			event.Name, event.Size, event.Owner = file.Name, file.Size, file.Owner
-		}
+		event.Name, event.Size, event.Owner = file.Name, file.Size, file.Owner
 		if c.Session != nil {
 			event.From = host(c.Session.Remote)
 		}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"time"
@@ -65,11 +66,29 @@ func JudgeEntry(id string, v Verdict, reason string) *log.Entry {
 
 // Trail calls fn for what happened, the latest first, until it returns false.
 func Trail(r fsm.Reader, fn func(Event) bool) {
-	r.ScanBack(trail, nil, nil, func(_, v []byte) bool {
-		var e filespb.Event
-		fsm.Decode(trail, v, &e)
-		return fn(Event{time.Unix(0, e.Time), e.Mark, e.What, e.File, e.Name, e.Size, e.Owner, e.Who, e.To, e.From})
+	r.ScanBack(trail, nil, nil, func(_, v []byte) bool { return fn(decodeEvent(v)) })
+}
+
+// EventsOf returns a file's events since a time, oldest first.
+func EventsOf(r fsm.Reader, id string, since time.Time) (all []Event) {
+	key := []byte(id)
+	r.Scan(trail, nil, trailKey(since.UnixNano(), 0), func(_, v []byte) bool {
+		if !bytes.Contains(v, key) {
+			return true
+		}
+
+		if e := decodeEvent(v); e.File == id {
+			all = append(all, e)
+		}
+		return true
 	})
+	return all
+}
+
+func decodeEvent(row []byte) Event {
+	var e filespb.Event
+	fsm.Decode(trail, row, &e)
+	return Event{time.Unix(0, e.Time), e.Mark, e.What, e.File, e.Name, e.Size, e.Owner, e.Who, e.To, e.From}
 }
 
 // Oldest returns when the first event was that is remembered; false if none is.

@@ -1,0 +1,74 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/revision"
+	"muster/fsm/cluster"
+	"muster/log"
+	"muster/router"
+	"muster/router/jobs"
+	"muster/router/stanza"
+)
+
+// maxWalledRetractions is how many may wait on a node.
+const maxWalledRetractions = 256
+
+// walledRetractions ends downloads for the retractions that an ethical wall keeps out of the message log. They are
+// neither persisted nor retried: the sender gets an error and still has the message, and so can retract it again.
+type walledRetractions struct {
+	f       *Feature
+	waiting chan *message.Message
+	wake    jobs.Signal
+}
+
+func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
+	w := &walledRetractions{f, make(chan *message.Message, maxWalledRetractions), jobs.NewSignal()}
+	reg.OnStopped(func(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
+		if by == router.ByWall {
+			w.add(c, p)
+		}
+	})
+
+	// A room refuses a user whom a wall has removed like any other non-occupant.
+	reg.FilterOut(func(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+		walls := f.r.Walls()
+		if walls != nil && p.Type == stanza.TypeGroupchat && walls.Covers(c.User()) {
+			w.add(c, p)
+		}
+		return nil
+	})
+
+	reg.Schedule(router.Job{Name: "files/walled-retractions", Where: jobs.EveryNode, Wake: w.wake, Step: w.step})
+}
+
+func (w *walledRetractions) add(c *router.Ctx, p *stanza.Packet) {
+	if c.Session == nil || !revision.IsRetraction(p) {
+		return
+	}
+	if w.f.r.Messages() == nil || !cluster.AtLeast(c.State(), log.RetractedFiles) {
+		return
+	}
+
+	m := &message.Message{Time: time.Now(), From: c.User().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil)}
+	select {
+	case w.waiting <- m:
+		w.wake.Send()
+	default:
+		w.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", "the queue is full")
+	}
+}
+
+func (w *walledRetractions) step(ctx context.Context) (more bool, err error) {
+	select {
+	case m := <-w.waiting:
+		if err := w.f.applyRetraction(ctx, m); err != nil {
+			w.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
+		}
+		return true, nil
+	default:
+		return false, nil
+	}
+}
