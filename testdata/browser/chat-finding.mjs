@@ -109,6 +109,26 @@ async function write(text) {
 /** @type {() => Promise<string>} */
 const fileURL = async () => (await page.waitForSelector(".msg a.file")).evaluate((el) => el.href);
 
+/** @type {(name: string) => Promise<void>} */
+const attach = (name) => page.$eval("#files", (input, n) => {
+  const transfer = new DataTransfer();
+  transfer.items.add(new File(["42"], n, { type: "text/plain" }));
+  input.files = transfer.files;
+  input.dispatchEvent(new Event("change"));
+}, name);
+
+/** @type {(name: string) => Promise<string>} Sends a file to Ann, and returns the URL that she receives. */
+async function sendFile(name) {
+  let url;
+  const received = (stanza) => { url ??= stanza.getChild("x", "jabber:x:oob")?.getChildText("url"); };
+  client.on("stanza", received);
+
+  await attach(name);
+  await write("One more");
+  await until(`${name} arrives`, () => url);
+  return url;
+}
+
 const client = await chat(ann);
 try {
   await logIn(nina, `${home}/chat/#${encodeURIComponent(room)}`);
@@ -127,12 +147,7 @@ try {
   console.log("ok   chat: a message is forwarded, but not across a wall");
 
   await open(ann.jid, "Ann");
-  await page.$eval("#files", (input) => {
-    const transfer = new DataTransfer();
-    transfer.items.add(new File(["42"], "Übersicht.txt", { type: "text/plain" }));
-    input.files = transfer.files;
-    input.dispatchEvent(new Event("change"));
-  });
+  await attach("Übersicht.txt");
   await write("Here are the figures");
   const original = await fileURL(), chatLink = await linkOf("figures");
   await act("figures", "save");
@@ -205,6 +220,29 @@ try {
   assert.equal(await status(copy), 200);
   assert.deepEqual(problems, []);
   console.log("ok   chat: the uploader's deletion ends the download, and a forwarded copy stays");
+
+  await client.send(xml("presence"));
+  const walled = await sendFile("walled.txt");
+  const other = await chat(nina);
+  for (const each of [client, other]) {
+    await each.iqCaller.set(xml("prefs", { xmlns: "urn:xmpp:mam:2", default: "never" }));
+  }
+  await other.stop();
+
+  const unarchived = await sendFile("unarchived.txt");
+  await act("unarchived.txt", "retract");
+  await click("[data-do=retract-now]");
+  await shows("#sheet", "may still be downloadable");
+  assert.equal(await status(unarchived), 200);
+  await page.keyboard.press("Escape");
+  console.log("ok   chat: the uploader is warned if the download continues");
+
+  muster("wall", "add-members", `b-${tag}`, nina.jid);
+  await act("walled.txt", "retract");
+  await click("[data-do=retract-now]");
+  await shows("body", "ethical wall");
+  await until("the download ends", async () => await status(walled) === 404);
+  console.log("ok   chat: a wall refuses the deletion, but the download ends");
 } finally {
   await Promise.all([browser.close(), client.stop()]);
   muster("wall", "delete", tag);

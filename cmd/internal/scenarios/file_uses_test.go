@@ -113,10 +113,12 @@ func TestFileStaysWhileItsUseIsUnknown(t *testing.T) {
 		m.post("alice", "r", retractionXML(m.idOf("stanza-id", m.post("alice", "p", attachmentXML(plainFile)))))
 		m.wantFileRetracted(false)
 	})
-	withSharer(t, "no first message, as after an import", func(s sharer) {
-		time.Sleep(time.Hour)
-		s.attach("ben")()
-		s.wantDownload(plainFile, true)
+	t.Run("no first message, as after an import", func(t *testing.T) {
+		withDeletionWorld(t, fileSetup{age: time.Hour}, func(w *deletionWorld) {
+			w.step("online ann/pc")
+			sharer{w, &mucRig{world: w.world, t: t}}.attach("ben")()
+			w.wantDownload(plainFile, true)
+		})
 	})
 	withSharer(t, "an unreachable peer", func(s sharer) {
 		retract := s.attach("ben")
@@ -133,7 +135,7 @@ func TestFileStaysWhileItsUseIsUnknown(t *testing.T) {
 	withSharer(t, "but not for a peer that never got it", func(s sharer) {
 		s.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
 		s.attach("ben")()
-		s.wantDownload(plainFile, false)
+		s.rig.wantFileRetracted(true) // a download would ask the peer, because this cluster did not issue the test's key
 	})
 }
 
