@@ -95,3 +95,21 @@ test('a message over the size limit is stored, and a refused reaction is not', a
   await server.settle(passTime);
   assert.deepEqual(server.session.store.get('refused.0').map(({ problem }) => problem), ['the message is too long. Send it in parts.']);
 });
+
+test('only a retraction is sent to a room that has removed the user', async () => {
+  const server = new Server({ room: true });
+  const { talk, talks, session } = server;
+  server.connect();
+  await server.settle(() => {});
+
+  const room = {}, sent = [];
+  Object.assign(session.rooms, { joined: () => false, at: () => room });
+  session.stream.send = (text) => sent.push(text);
+  talks.say(talk, { retracts: 'earlier' });
+  talks.say(talk, { text: 'later' });
+  assert.deepEqual(sent, []);
+
+  room.problem = 'You were removed from this room.';
+  talks.outbox.flush();
+  assert.deepEqual(sent.map((text) => text.includes("id='earlier'")), [true]);
+});

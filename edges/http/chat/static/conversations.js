@@ -40,7 +40,20 @@ export class Conversations {
     this.sync = new ConversationSync(this);
     /** @type {RenamedChats} */
     this.renames = new RenamedChats(this);
-    this.outbox = new Outbox(session, ({ to, text }) => this.ready && (!isGroupchat(text) || session.rooms.joined(to)));
+    this.outbox = new Outbox(session, (item) => this.#sendable(item));
+  }
+
+  /**
+   * A room's messages wait for the join. A retraction does not wait for a room that has removed the user: the user must see its
+   * refusal, and behind an ethical wall it still ends the download of a file.
+   * @param {Stored} item
+   */
+  #sendable({ to, text }) {
+    const { rooms } = this.session;
+    if (!this.ready) return false;
+    if (!isGroupchat(text) || rooms.joined(to)) return true;
+
+    return !!rooms.at(to)?.problem && text.includes(`<retract xmlns='${ns.retract}'`);
   }
 
   get waiting() { return this.outbox.items; }
