@@ -27,6 +27,8 @@ type Mesh interface {
 	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
 	// CallAll passes each peer's answer to take, until that returns false or ctx ends. complete: all have answered.
 	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
+	// QueryAll is like CallAll, but returns the IM domains of the peers that have the method and did not answer.
+	QueryAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (unreachable []string)
 	// MapJID replaces this cluster's service domains by their aliases if outward is set, and else the reverse.
 	MapJID(text string, outward bool) string
 }

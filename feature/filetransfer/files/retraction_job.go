@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -24,7 +25,8 @@ const (
 // Handling one twice does no harm.
 type retractionJob struct {
 	f      *Feature
-	next   uint64             // message number
+	next   uint64 // message number
+	queued authorQueues
 	failed []failedRetraction // retried in turn, so that none holds up the others
 }
 
@@ -53,7 +55,7 @@ func (f *Feature) scheduleRetractions(reg *router.Registry) {
 }
 
 func (j *retractionJob) begin() func() {
-	j.next, j.failed = 0, nil
+	j.next, j.queued, j.failed = 0, authorQueues{}, nil
 	return nil
 }
 
@@ -62,9 +64,11 @@ func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
 		return false, nil
 	}
 
-	due, more := j.scan(j.f.r.Messages())
+	more = j.scan(j.f.r.Messages())
+	due := readMessages(j.f.r.Messages(), j.queued.takeRound())
+
 	waiting := len(j.failed)
-	if !more && len(j.failed) > 0 {
+	if !more && len(j.queued) == 0 && len(j.failed) > 0 {
 		due = append(due, j.failed[0].message)
 		j.failed = j.failed[1:]
 	}
@@ -79,15 +83,16 @@ func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 
-	more = more || len(j.failed) < waiting // after an outage, the others follow without a pause
+	recovering := len(j.failed) < waiting // after an outage, the others follow without a pause
+	more = more || recovering || len(j.queued) > 0
 	if more || len(j.failed) == 0 {
 		return more, nil
 	}
 	return false, j.failed[0].err
 }
 
-// scan returns the next messages that may be retractions.
-func (j *retractionJob) scan(r fsm.Reader) (found []*message.Message, more bool) {
+// scan queues the next messages that may be retractions.
+func (j *retractionJob) scan(r fsm.Reader) (more bool) {
 	if newest, ok := message.Newest(r); ok && j.next == 0 {
 		j.next = message.FirstSince(r, newest.Time.Add(-retractionReach))
 	}
@@ -95,11 +100,41 @@ func (j *retractionJob) scan(r fsm.Reader) (found []*message.Message, more bool)
 	left := retractionScan
 	message.EachFrom(r, j.next, func(m *message.Message) bool {
 		if revision.MayAmend(m.XML) {
-			found = append(found, m)
+			j.queued[m.From] = append(j.queued[m.From], m.Number)
 		}
 		j.next = m.Number + 1
 		left--
 		return left > 0
 	})
-	return found, left == 0
+	return left == 0
+}
+
+// authorQueues has message numbers by author. A retraction can take a long search, so the authors take turns.
+type authorQueues map[string][]uint64
+
+// takeRound removes and returns the oldest number of each author, in order.
+func (q authorQueues) takeRound() (round []uint64) {
+	for author, numbers := range q { // order: sorted below
+		round = append(round, numbers[0])
+		q[author] = numbers[1:]
+		if len(numbers) == 1 {
+			delete(q, author)
+		}
+	}
+
+	slices.Sort(round)
+	return round
+}
+
+// readMessages omits the messages that no longer exist.
+func readMessages(r fsm.Reader, numbers []uint64) (found []*message.Message) {
+	for _, number := range numbers {
+		message.EachFrom(r, number, func(m *message.Message) bool {
+			if m.Number == number {
+				found = append(found, m)
+			}
+			return false
+		})
+	}
+	return found
 }

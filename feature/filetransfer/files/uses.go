@@ -171,7 +171,7 @@ func (f *Feature) addUsesOnPeers(ctx context.Context, q usesQuery, found *uses) 
 	q.Archives = slices.DeleteFunc(slices.Clone(q.Archives), func(name string) bool { return !f.isPeerRoom(name) })
 	request, _ := json.Marshal(q) // texts and a time
 	understood := true
-	complete := f.mesh.CallAll(ctx, usesMethod, request, func(_ string, answer []byte) bool {
+	unreachable := f.mesh.QueryAll(ctx, usesMethod, request, func(_ string, answer []byte) bool {
 		var there uses
 		understood = json.Unmarshal(answer, &there) == nil && understood
 		found.Attached = found.Attached || there.Attached
@@ -179,7 +179,7 @@ func (f *Feature) addUsesOnPeers(ctx context.Context, q usesQuery, found *uses) 
 		found.SentTo = append(found.SentTo, there.SentTo...)
 		return true
 	})
-	if !complete || !understood {
+	if len(unreachable) > 0 || !understood {
 		return errSilentPeer(q.Owner)
 	}
 	return nil
