@@ -94,6 +94,18 @@ test('a message that is retracted, expired or behind a wall is neither shown nor
   await assert.rejects(resolve(s, { sid: 'a1' }), /timeout/);
 });
 
+test('a forward from a federated room has the correction that its archive lacks', async () => {
+  const room = 'deal@rooms.partner.example', talk = s.talks.get(room, true);
+  const result = (sid, inner) => (
+    { sid, time: 1000, el: parse(`<message xmlns='${ns.client}' type='groupchat' id='${sid}' from='${room}/Ben'>${inner}</message>`) });
+  const results = [result('a1', '<body>buy 100</body>'), result('a2', `<body>buy 10</body><replace xmlns='${ns.correct}' id='a1'/>`)];
+  for (const each of results) talk.timeline.add(s.talks.parse(each.el, each).m);
+  s.archive.page = async () => ({ results: [results[0]], complete: true });
+
+  await forward(s, talk, talk.find('a1'), s.talks.get(carla));
+  assert.match(textOf(lastSent(), 'body'), /buy 10$/);
+});
+
 test('a file is copied if the cluster can serve it from a peer, and is linked otherwise', async (t) => {
   const url = 'https://peer.example.org/files/key/a.txt', m = archived('Ben', `<x xmlns='${ns.oob}'><url>${url}</url></x>`);
   const statuses = [200, 404, 503], send = () => forward(s, s.talks.get(desk, true), m, s.talks.get(carla));

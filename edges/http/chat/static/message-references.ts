@@ -3,6 +3,7 @@
 
 import { unsupported } from './conversation-sync.js';
 import type { Conversation, Session } from './model.d.ts';
+import { isExternalRoom } from './names.js';
 import { tr } from './texts.ts';
 import { hasContent, type Message } from './timeline.js';
 
@@ -31,8 +32,10 @@ export async function resolve(s: Session, { room, sid }: Reference): Promise<Loc
   });
   if (!found) return undefined;
 
-  const retracted = found.m.gone || s.talks.all.get(found.jid)?.find(sid)?.gone; // a federated archive may not apply it
-  return retracted ? undefined : found;
+  // A federated archive may apply neither retractions nor corrections.
+  const displayed = s.talks.all.get(found.jid)?.find(sid);
+  if (found.m.gone || displayed?.gone) return undefined;
+  return room && isExternalRoom(room) && displayed?.edited ? { jid: found.jid, m: displayed } : found;
 }
 
 async function fromArchive(s: Session, { room, sid }: Reference): Promise<Located | undefined> {
