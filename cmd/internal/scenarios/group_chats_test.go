@@ -24,6 +24,8 @@ func withGroupChats(t *testing.T, name string, created log.ClusterVersion, play 
 			for _, name := range []string{"alice", "bob", "carol"} {
 				m.step("online " + name + "/pc")
 			}
+
+			m.step("wait 1s") // the bookmark job can pause in its first comparison, and no time passes on one node otherwise
 			play(m)
 		})
 	})
