@@ -19,6 +19,7 @@ type generation struct {
 	path    string
 	blocks  *blockCache
 	rows    *rows
+	gaps    gaps
 	buffer  buffer
 	failure error          // of writeBehind; under writes
 	writes  sync.Mutex     // one batch at a time
@@ -58,6 +59,7 @@ func (g *generation) write(ops iter.Seq[fsm.Op]) error {
 	}
 	g.rows.begin()
 	defer g.rows.end()
+	g.gaps.shorten(ops)
 	if err := b.Commit(pebble.NoSync); err != nil {
 		g.rows.clear() // nobody knows what of it is stored
 		return err

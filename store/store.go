@@ -234,7 +234,7 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	if err := g.drain(); err != nil {
 		return fault.Wrap(err, fault.Internal, "store.scan", d.dir)
 	}
-	return scan(g.pebble, lower, upper, fn)
+	return g.scan(lower, upper, fn)
 }
 
 // ScanBack implements fsm.StoreReader.
@@ -320,7 +320,7 @@ func (d *DB) DiskUsageOf(prefix string) uint64 {
 }
 
 // Pebble returns the database in force, for callers that need more than
-// fsm.Store. It is no longer valid after Replace or Close.
+// fsm.Store. It is no longer valid after Replace or Close. A caller that writes rows to it must not use Get or Scan.
 func (d *DB) Pebble() *pebble.DB {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
