@@ -162,6 +162,26 @@ func TestFileRetractionBehindWall(t *testing.T) {
 		retract()
 		s.wantDownload(plainFile, true)
 	})
+	withSharer(t, "while a peer is unreachable", func(s sharer) {
+		failure := func() error { return s.router.Jobs().Status("files/walled-retractions").Failure() }
+		retract := s.attach("ben")
+		s.attach(farRoom)()
+		s.separateFromBen()
+
+		s.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
+		retract()
+		time.Sleep(time.Minute)
+		if failure() == nil {
+			s.t.Error("the job reports success")
+		}
+
+		s.network.HealAll()
+		time.Sleep(3 * time.Minute)
+		s.wantDownload(plainFile, false)
+		if err := failure(); err != nil {
+			s.t.Error(err)
+		}
+	})
 	withSharer(t, "by the recipient", func(s sharer) {
 		s.attach("ben")
 		s.separateFromBen()

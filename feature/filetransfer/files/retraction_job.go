@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"slices"
-	"time"
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
@@ -14,25 +13,14 @@ import (
 	"muster/router/jobs"
 )
 
-const (
-	// retractionReach is how far before the newest message the job begins on a node, and how long it retries.
-	retractionReach = 24 * time.Hour
-	retractionRetry = 5 * time.Second
-	retractionScan  = 10_000 // messages in one step
-)
+const retractionScan = 10_000 // messages between two rounds
 
 // retractionJob follows the message log, so it sees only accepted retractions, and those from before a crash.
-// Handling one twice does no harm.
 type retractionJob struct {
-	f      *Feature
-	next   uint64 // message number
-	queued authorQueues
-	failed []failedRetraction // retried in turn, so that none holds up the others
-}
-
-type failedRetraction struct {
-	message *message.Message
-	err     error
+	f         *Feature
+	next      uint64 // message number
+	queued    authorQueues
+	retractor retractor
 }
 
 func (f *Feature) scheduleRetractions(reg *router.Registry) {
@@ -55,7 +43,7 @@ func (f *Feature) scheduleRetractions(reg *router.Registry) {
 }
 
 func (j *retractionJob) begin() func() {
-	j.next, j.queued, j.failed = 0, authorQueues{}, nil
+	*j = retractionJob{f: j.f, queued: authorQueues{}, retractor: retractor{f: j.f}}
 	return nil
 }
 
@@ -64,31 +52,13 @@ func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
 		return false, nil
 	}
 
+	return j.retractor.step(ctx, j.take)
+}
+
+func (j *retractionJob) take() (due []*message.Message, more bool) {
 	more = j.scan(j.f.r.Messages())
-	due := readMessages(j.f.r.Messages(), j.queued.takeRound())
-
-	waiting := len(j.failed)
-	if !more && len(j.queued) == 0 && len(j.failed) > 0 {
-		due = append(due, j.failed[0].message)
-		j.failed = j.failed[1:]
-	}
-
-	for _, m := range due {
-		switch err := j.f.applyRetraction(ctx, m); {
-		case err == nil:
-		case time.Since(m.Time) < retractionReach:
-			j.failed = append(j.failed, failedRetraction{m, err})
-		default:
-			j.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
-		}
-	}
-
-	recovering := len(j.failed) < waiting // after an outage, the others follow without a pause
-	more = more || recovering || len(j.queued) > 0
-	if more || len(j.failed) == 0 {
-		return more, nil
-	}
-	return false, j.failed[0].err
+	due = readMessages(j.f.r.Messages(), j.queued.takeRound())
+	return due, more || len(j.queued) > 0
 }
 
 // scan queues the next messages that may be retractions.

@@ -13,19 +13,20 @@ import (
 	"muster/router/stanza"
 )
 
-// maxWalledRetractions is how many may wait on a node.
+// maxWalledRetractions is how many may wait on a node for their first attempt, and how many for a retry.
 const maxWalledRetractions = 256
 
 // walledRetractions ends downloads for the retractions that an ethical wall keeps out of the message log. They are
-// neither persisted nor retried: the sender gets an error and still has the message, and so can retract it again.
+// not persisted: the sender gets an error and still has the message, and so can retract it again.
 type walledRetractions struct {
-	f       *Feature
-	waiting chan *message.Message
-	wake    jobs.Signal
+	f         *Feature
+	waiting   chan *message.Message
+	wake      jobs.Signal
+	retractor retractor
 }
 
 func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
-	w := &walledRetractions{f, make(chan *message.Message, maxWalledRetractions), jobs.NewSignal()}
+	w := &walledRetractions{f, make(chan *message.Message, maxWalledRetractions), jobs.NewSignal(), retractor{f: f}}
 	reg.OnStopped(func(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
 		if by == router.ByWall {
 			w.add(c, p)
@@ -41,7 +42,14 @@ func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
 		return nil
 	})
 
-	reg.Schedule(router.Job{Name: "files/walled-retractions", Where: jobs.EveryNode, Wake: w.wake, Step: w.step})
+	reg.Schedule(router.Job{
+		Name:     "files/walled-retractions",
+		Where:    jobs.EveryNode,
+		MaxRetry: retractionRetry,
+		Wake:     w.wake,
+		Step:     w.step,
+		Event:    "files_retraction_failed",
+	})
 }
 
 func (w *walledRetractions) add(c *router.Ctx, p *stanza.Packet) {
@@ -62,13 +70,13 @@ func (w *walledRetractions) add(c *router.Ctx, p *stanza.Packet) {
 }
 
 func (w *walledRetractions) step(ctx context.Context) (more bool, err error) {
-	select {
-	case m := <-w.waiting:
-		if err := w.f.applyRetraction(ctx, m); err != nil {
-			w.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
-		}
-		return true, nil
-	default:
-		return false, nil
+	_, err = w.retractor.step(ctx, w.take)
+	return len(w.waiting) > 0, err
+}
+
+func (w *walledRetractions) take() (due []*message.Message, more bool) {
+	if len(w.waiting) == 0 || len(w.retractor.failed) >= maxWalledRetractions {
+		return nil, false
 	}
+	return []*message.Message{<-w.waiting}, true
 }

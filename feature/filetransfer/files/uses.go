@@ -149,7 +149,7 @@ func (f *Feature) addUsesIn(ctx context.Context, r fsm.Reader, archive string, q
 	return view.Err()
 }
 
-// attachments returns the keys of the files that a message shares (XEP-0066, XEP-0447). A link in its text is none.
+// attachments returns the keys of the files that a message shares (XEP-0066, XEP-0447). It ignores links in the text.
 func attachments(m *message.Message) []string {
 	p, err := stanza.ParsePacket(m.XML)
 	if err != nil || p.Type == stanza.TypeError {

@@ -3,11 +3,13 @@ package state_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/feature/filetransfer/files/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -15,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/store"
 )
 
 var (
@@ -145,4 +148,35 @@ func TestCopies(t *testing.T) {
 		r.Refused(config.SetEntry("files.copies", wrong, 0), fault.NotAcceptable)
 	}
 	r.Verify()
+}
+
+func BenchmarkEventsOf(b *testing.B) {
+	for _, size := range []int{10_000, 100_000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			db, err := store.Open(b.TempDir(), store.Options{})
+			if err != nil {
+				b.Fatal(err)
+			}
+			defer db.Close()
+
+			r := &fsmtest.Rig{TB: b}
+			if r.M, err = fsm.New(db, log.Control, state.Module()); err != nil {
+				b.Fatal(err)
+			}
+
+			events := make([]state.Event, size)
+			for i := range events {
+				events[i] = state.Event{Time: time.Unix(int64(1+i), 0), What: state.Sent, File: fmt.Sprintf("%032d", i), Who: bob.String()}
+			}
+			for some := range slices.Chunk(events, state.MaxEvents) {
+				r.Must(state.TrailEntry(some...))
+			}
+
+			for b.Loop() {
+				if found := state.EventsOf(r.M, events[0].File, events[0].Time); len(found) != 1 {
+					b.Fatal(found)
+				}
+			}
+		})
+	}
 }

@@ -1,0 +1,61 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	message "muster/feature/messaging/message/state"
+)
+
+const (
+	// retractionReach is how long a retraction is retried, and how far before the newest message the search for them begins.
+	retractionReach = 24 * time.Hour
+	retractionRetry = 5 * time.Second
+
+	// retractionSlice is how long a job works on new retractions before it retries and reports the failed ones.
+	retractionSlice = 30 * time.Second
+)
+
+// retractor applies the retractions of one job, and keeps those that fail. Applying one twice does no harm.
+type retractor struct {
+	f      *Feature
+	failed []*message.Message
+}
+
+// step is the job's Step. take returns the next retractions, and whether others are waiting.
+func (r *retractor) step(ctx context.Context, take func() ([]*message.Message, bool)) (more bool, err error) {
+	began := time.Now()
+	for more = true; more && ctx.Err() == nil && time.Since(began) < retractionSlice; {
+		var due []*message.Message
+		due, more = take()
+		for _, m := range due {
+			_ = r.apply(ctx, m) // retry reports a failure that lasts
+		}
+	}
+
+	return more, r.retry(ctx)
+}
+
+// retry ends at the first failure. That retraction goes to the back, so that it does not hold up the others.
+func (r *retractor) retry(ctx context.Context) error {
+	for len(r.failed) > 0 {
+		m := r.failed[0]
+		r.failed = r.failed[1:]
+		if err := r.apply(ctx, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *retractor) apply(ctx context.Context, m *message.Message) error {
+	err := r.f.applyRetraction(ctx, m)
+	switch {
+	case err == nil:
+	case time.Since(m.Time) < retractionReach:
+		r.failed = append(r.failed, m)
+	default:
+		r.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
+	}
+	return err
+}
