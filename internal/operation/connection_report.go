@@ -7,9 +7,10 @@ import (
 
 // TestReport is the output of a connection test.
 type TestReport struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
+	Text    string `json:"text"`
+	Warning string `json:"warning,omitempty"` // what the test could not verify
+	Failed  bool   `json:"failed"`
+	Steps   []Step `json:"steps"`
 }
 
 // Step is one step of a connection test, such as DNS, TLS or authentication.

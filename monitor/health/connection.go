@@ -47,7 +47,12 @@ func Test[In any](c Connection, subject string, test func(context.Context, *In) 
 		rule.Name, rule.Severity, rule.Page, rule.Problem = c.Name, c.Severity, "integrations/"+c.Name, c.Effect
 		r := rule.Result(!report.Failed, phrase.Compile(c.Title).Text(subject)).Because(report.Failures())
 		r.Subject = subject
-		return []Result{r}, nil
+		if report.Warning == "" {
+			return []Result{r}, nil
+		}
+
+		unverified := Result{Name: c.Name + "-unverified", Subject: subject, Group: r.Group, Status: OK, Title: report.Warning}
+		return []Result{r, unverified.AsNotice()}, nil
 	}}
 }
 

@@ -6,9 +6,11 @@ package health
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
+	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -128,6 +130,14 @@ func (r Rule) Result(ok bool, args ...any) Result {
 
 // maxListed is the maximum number of names that List includes in a message.
 const maxListed = 10
+
+// ListUsers is List for user names. It returns "" if the caller's role may not list users.
+func ListUsers(ctx context.Context, names []string) string {
+	if !operation.CallerOf(ctx).May(operation.HelpDesk) {
+		return ""
+	}
+	return List(names)
+}
 
 // List joins up to maxListed names with commas, and adds an ellipsis if there are more.
 func List(names []string) string {

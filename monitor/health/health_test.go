@@ -84,3 +84,14 @@ func TestPrivateDomainsAreNoTestDomains(t *testing.T) {
 		}
 	}
 }
+
+func TestConnectionWarningIsShown(t *testing.T) {
+	test := func(context.Context, *struct{}) (*operation.TestReport, error) {
+		return &operation.TestReport{Warning: "no call yet"}, nil
+	}
+
+	results, err := Test(Connection{Name: "pbx", Title: "PBX"}, "", test, struct{}{}).Run(t.Context())
+	if err != nil || len(results) != 2 || !results[1].Notice || results[1].Title != "no call yet" {
+		t.Errorf("got %+v, %v", results, err)
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/feature/telephony/softphone"
+	"muster/internal/operation"
 )
 
 // The setups of docs/operator/softphone.md, and the mistakes that it warns of.
@@ -63,13 +63,13 @@ func TestSoftphoneSetupMistakes(t *testing.T) {
 		d.reply(invite, status, "")
 		s.want("<reject")
 	}
-	test := func(w *softphoneWorld) *softphone.TestReport {
+	test := func(w *softphoneWorld) *operation.TestReport {
 		w.t.Helper()
 		report := make(chan any, 1)
 		go func() { report <- w.do("softphone.test", nil) }()
 		ping := w.pbx.next(func(m sipMessage) bool { return strings.HasPrefix(m.first, "OPTIONS ") })
 		w.pbx.dialog(1, "pbx", "muster").reply(ping, "200 OK", "")
-		return (<-report).(*softphone.TestReport)
+		return (<-report).(*operation.TestReport)
 	}
 
 	withSoftphone(t, "a remote destination that the PBX does not match", func(w *softphoneWorld) {

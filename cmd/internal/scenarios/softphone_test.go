@@ -10,6 +10,7 @@ import (
 	messages "muster/feature/messaging/message/state"
 	"muster/feature/telephony/softphone"
 	"muster/fsm/user"
+	"muster/internal/operation"
 	"muster/internal/sip/media"
 )
 
@@ -562,12 +563,12 @@ func TestSoftphoneDiscovery(t *testing.T) {
 		}
 		want(w, info(w.alice), `type="error"`)
 		w.ring("8500", "8002", pbxAudio).final("INVITE", "4")
-		want(w, w.do("softphone.test", nil).(*softphone.TestReport).Text, "is off")
+		want(w, w.do("softphone.test", nil).(*operation.TestReport).Text, "is off")
 	})
 	withSoftphone(t, "the test names what is wrong", func(w *softphoneWorld) {
 		w.office.configure("enabled=true", "inbound=true")
 		w.steps("set softphone.groups Nobody", "set calls.enabled false")
-		report := w.do("softphone.test", nil).(*softphone.TestReport)
+		report := w.do("softphone.test", nil).(*operation.TestReport)
 		want(w, fmt.Sprint(report), "cannot place calls", "calls.enabled", "no user group Nobody", "softphone.line_prefix")
 	})
 	withSoftphone(t, "voice messages", func(w *softphoneWorld) {

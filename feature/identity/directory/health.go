@@ -35,11 +35,7 @@ func (f *Feature) checkUncovered(ctx context.Context) ([]health.Result, error) {
 		return nil, ctx.Err()
 	}
 
-	result := ruleUncovered.Result(false, len(names))
-	if operation.CallerOf(ctx).May(operation.HelpDesk) { // other roles may not list users
-		result = result.Because(health.List(names))
-	}
-	return []health.Result{result}, nil
+	return []health.Result{ruleUncovered.Result(false, len(names)).Because(health.ListUsers(ctx, names))}, nil
 }
 
 // uncovered reports whether a domain's users do not authenticate against LDAP.

@@ -1,7 +1,6 @@
 package softphone
 
 import (
-	"context"
 	"slices"
 	"strconv"
 	"sync"
@@ -126,13 +125,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.SoftphoneEnabled() {
 		return nil
 	}
-
-	test := func(ctx context.Context, in *struct{}) (*operation.TestReport, error) {
-		report, err := f.test(ctx, in)
-		if err != nil {
-			return nil, err
-		}
-		return &operation.TestReport{Text: report.Text, Failed: report.Failed, Steps: report.Steps}, nil
-	}
-	return []health.Check{health.Test(connectionCheck, "", test, struct{}{})}
+	return []health.Check{health.Test(connectionCheck, "", f.test, struct{}{})}
 }

@@ -80,16 +80,8 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, erro
 	return out, nil
 }
 
-// TestReport is the output of softphone.test: an operation.TestReport with a warning.
-type TestReport struct {
-	Text    string           `json:"text"`
-	Warning string           `json:"warning,omitempty"` // what only a call can verify
-	Failed  bool             `json:"failed"`
-	Steps   []operation.Step `json:"steps"`
-}
-
-func (f *Feature) test(ctx context.Context, _ *struct{}) (*TestReport, error) {
-	out := &TestReport{}
+func (f *Feature) test(ctx context.Context, _ *struct{}) (*operation.TestReport, error) {
+	out := &operation.TestReport{}
 	live := f.r.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	if !live.Bool(setEnabled) {

@@ -7,7 +7,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
-	"muster/internal/operation"
 	"muster/monitor/health"
 )
 
@@ -44,11 +43,7 @@ func Users(state fsm.Reader, usesLDAP func(domain string) bool) health.Check {
 			return ctx.Err() == nil
 		})
 		result := func(rule health.Rule, names []string) health.Result {
-			r := rule.Result(len(names) == 0, len(names))
-			if operation.CallerOf(ctx).May(operation.HelpDesk) { // other roles may not list users
-				return r.Because(health.List(names))
-			}
-			return r
+			return rule.Result(len(names) == 0, len(names)).Because(health.ListUsers(ctx, names))
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
