@@ -12,7 +12,7 @@ const (
 	retractionReach = 24 * time.Hour
 	retractionRetry = 5 * time.Second
 
-	// retractionSlice is how long a job works on new retractions before it retries and reports the failed ones.
+	// retractionSlice is how long a job works on new retractions, or on failed ones, before it turns to the others.
 	retractionSlice = 30 * time.Second
 )
 
@@ -20,6 +20,7 @@ const (
 type retractor struct {
 	f      *Feature
 	failed []*message.Message
+	limit  int // of failed; 0: none
 }
 
 // step is the job's Step. take returns the next retractions, and whether others are waiting.
@@ -33,12 +34,14 @@ func (r *retractor) step(ctx context.Context, take func() ([]*message.Message, b
 		}
 	}
 
-	return more, r.retry(ctx)
+	err = r.retry(ctx)
+	return more || len(r.failed) > 0, err
 }
 
-// retry ends at the first failure. That retraction goes to the back, so that it does not hold up the others.
+// retry ends at the first failure. That retraction goes to the back, so that each gets its turn.
 func (r *retractor) retry(ctx context.Context) error {
-	for len(r.failed) > 0 {
+	began := time.Now()
+	for len(r.failed) > 0 && time.Since(began) < retractionSlice {
 		m := r.failed[0]
 		r.failed = r.failed[1:]
 		if err := r.apply(ctx, m); err != nil {
@@ -52,7 +55,7 @@ func (r *retractor) apply(ctx context.Context, m *message.Message) error {
 	err := r.f.applyRetraction(ctx, m)
 	switch {
 	case err == nil:
-	case time.Since(m.Time) < retractionReach:
+	case time.Since(m.Time) < retractionReach && (r.limit == 0 || len(r.failed) < r.limit):
 		r.failed = append(r.failed, m)
 	default:
 		r.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)

@@ -26,7 +26,13 @@ type walledRetractions struct {
 }
 
 func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
-	w := &walledRetractions{f, make(chan *message.Message, maxWalledRetractions), jobs.NewSignal(), retractor{f: f}}
+	w := &walledRetractions{
+		f:         f,
+		waiting:   make(chan *message.Message, maxWalledRetractions),
+		wake:      jobs.NewSignal(),
+		retractor: retractor{f: f, limit: maxWalledRetractions},
+	}
+
 	reg.OnStopped(func(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
 		if by == router.ByWall {
 			w.add(c, p)
@@ -70,13 +76,14 @@ func (w *walledRetractions) add(c *router.Ctx, p *stanza.Packet) {
 }
 
 func (w *walledRetractions) step(ctx context.Context) (more bool, err error) {
-	_, err = w.retractor.step(ctx, w.take)
-	return len(w.waiting) > 0, err
+	return w.retractor.step(ctx, w.take)
 }
 
 func (w *walledRetractions) take() (due []*message.Message, more bool) {
-	if len(w.waiting) == 0 || len(w.retractor.failed) >= maxWalledRetractions {
+	select {
+	case m := <-w.waiting:
+		return []*message.Message{m}, true
+	default:
 		return nil, false
 	}
-	return []*message.Message{<-w.waiting}, true
 }
