@@ -201,10 +201,12 @@ func FirstSince(r fsm.Reader, t time.Time) uint64 {
 	if final {
 		return lo
 	}
+
 	hi := Last(r) + 1
+	oldest, _, _ := next(r, lo) // each probe below it would pass the rows that retention has deleted
 	for lo < hi {
 		mid := lo + (hi-lo)/2
-		n, at, ok := next(r, mid)
+		n, at, ok := next(r, max(mid, oldest))
 		switch {
 		case !ok || !at.Before(t):
 			hi = mid
