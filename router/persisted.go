@@ -106,11 +106,18 @@ func (r *Router) MessageChanges(index uint64, changes []fsm.Change) {
 // they missed.
 func (r *Router) ReloadMessages() {
 	r.messageFeed.put(feedItem{index: r.messages.Index(), call: func() {
+		for _, fn := range r.reg.onReloadMessages {
+			r.guard("reload", fn)
+		}
 		for _, a := range r.actors.all() {
 			a.post(event{background: true, call: (*Actor).offerMissed})
 		}
 	}})
 }
+
+// OnReloadMessages registers fn to run after a Raft snapshot has replaced the message log's state. Watch handlers do not
+// see those changes.
+func (g *Registry) OnReloadMessages(fn func()) { g.onReloadMessages = append(g.onReloadMessages, fn) }
 
 // dispatchMessages processes the message log's change feed until the router stops.
 func (r *Router) dispatchMessages() {

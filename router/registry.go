@@ -121,6 +121,7 @@ type Registry struct {
 	callHandlers     map[string]CallHandler
 	nodeCallHandlers map[string]NodeCallHandler
 	onReload         []func()
+	onReloadMessages []func()
 	onRehome         []func()
 	revocations      revocations
 	domainReply      []func(*stanza.Packet)

@@ -18,7 +18,7 @@ type Store struct {
 	keys []string // keys of the rows map, in sorted order
 	rows map[string][]byte
 
-	scans atomic.Uint64
+	gets, scans atomic.Uint64
 }
 
 var _ fsm.Store = (*Store)(nil)
@@ -28,6 +28,7 @@ func NewStore() *Store { return &Store{rows: map[string][]byte{}} }
 
 // Get implements fsm.StoreReader.
 func (s *Store) Get(key []byte) ([]byte, bool, error) {
+	s.gets.Add(1)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	v, ok := s.rows[string(key)]
@@ -54,6 +55,9 @@ func (s *Store) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) e
 	}
 	return nil
 }
+
+// Gets returns the number of Get calls so far.
+func (s *Store) Gets() uint64 { return s.gets.Load() }
 
 // Scans returns the number of Scan and ScanBack calls so far.
 func (s *Store) Scans() uint64 { return s.scans.Load() }

@@ -59,6 +59,32 @@ func TestResumptionBudget(t *testing.T) {
 	}
 }
 
+// A slow failover must not get slower because of the clients that have yet to return.
+func TestWaitingBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWebCluster(t, budgetUsers)
+		defer w.close()
+		readsPerMinute := func() float64 {
+			reads := func() uint64 { return w.nodes[1].stores[1].Gets() + w.nodes[2].stores[1].Gets() }
+			time.Sleep(time.Minute)
+			before := reads()
+			time.Sleep(time.Minute)
+			return float64(reads() - before)
+		}
+
+		w.logIn()
+		idle := readsPerMinute()
+		w.crash(3)
+		if extra := (readsPerMinute() - idle) / (budgetUsers / 3); extra > 6 {
+			t.Errorf("each absent client costs %.1f reads of the message store per minute", extra)
+		}
+
+		w.resumeLost()
+		w.read(15 * time.Second)
+		w.wantEverybodyInRooms()
+	})
+}
+
 // webCluster is a cluster whose users run the web chat.
 type webCluster struct {
 	*world
@@ -177,6 +203,10 @@ func (c *managedClient) readAll(features []string) {
 
 func (w *webCluster) failOver() {
 	w.crash(3)
+	w.resumeLost()
+}
+
+func (w *webCluster) resumeLost() {
 	for i, c := range w.pages {
 		if c.node == 3 {
 			c.resume(uint32(1 + i%2))

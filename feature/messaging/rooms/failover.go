@@ -444,29 +444,6 @@ func (r *room) followNodes(c *router.Ctx) {
 	}
 }
 
-// lookAgain is the time between two looks whether a session can still be resumed.
-const lookAgain = 10 * time.Second
-
-// expect waits for a session whose node is gone, as long as the message log has it and its client may return.
-func (r *room) expect(c *router.Ctx, s *seat) {
-	c.After(lookAgain, func(c *router.Ctx) {
-		if !s.away || r.seats[s.jid] != s {
-			return
-		}
-		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
-		resumable := recorded && mayReturn(c.State(), &rec)
-		if resumable && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
-			r.expect(c, s)
-			return
-		}
-		occupant := r.jid.WithResource(s.who.nick)
-		r.drop(c, s)
-		if resumable { // it was resumed from a record that predates its join
-			r.notifyRemoved(c, membership(router.Member{Session: rec.ID, Claims: rec.Claims, JID: s.jid}, rec.Node, occupant, "", nil))
-		}
-	})
-}
-
 // wakeRooms has rooms begin at their new homes: their occupants may leave, or be lost, before anybody speaks.
 func (f *Feature) wakeRooms() {
 	f.mu.Lock()

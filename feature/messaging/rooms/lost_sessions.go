@@ -10,10 +10,8 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
-	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -119,15 +117,4 @@ func lostSeats(s message.Session, up map[uint32]uint64) (seats []lostSeat) {
 		}
 	}
 	return seats
-}
-
-// mayReturn reports whether a room should wait for a lost session. It does not wait for a revoked one, or for one of a
-// node that a recovery has given up: the session's end may be among the lost log entries.
-func mayReturn(control fsm.Reader, s *message.Session) bool {
-	if _, member := cluster.NodeByID(control, s.Node); !member && cluster.RecoveryID(control) != "" {
-		return false
-	}
-
-	account, exists := user.Get(control, s.User)
-	return exists && account.Active() && !session.GrantOf(account).Revokes(s.Resource, s.Marks)
 }

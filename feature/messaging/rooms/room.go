@@ -58,7 +58,8 @@ type room struct {
 	ending      bool                 // the room is being destroyed
 	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
 
-	dropped map[uint64]droppedSession // by session ID; until the configuration changes
+	dropped   map[uint64]droppedSession // by session ID; until the configuration changes
+	expecting bool                      // checkAway is scheduled
 
 	epoch      uint64                // control log index at which the actor started
 	tombstones map[uint64]*tombstone // by session ID
@@ -200,6 +201,8 @@ type seat struct {
 	resized   bool   // its client has yet to learn that the room crossed the threshold
 	verifying bool   // verify is scheduled
 	polled    bool   // pollHome is running
+
+	firstCheck time.Time // of a seat that is away; see expect
 }
 
 // load reads what the log has of the room.

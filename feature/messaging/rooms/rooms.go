@@ -100,6 +100,7 @@ type Feature struct {
 	serves     func(domain string) bool // whether a domain holds rooms
 	domains    func() []string          // where clients look for rooms
 	lost       lostSessions
+	awaited    awaitedSessions
 
 	mu     sync.Mutex
 	open   map[jid.JID]int       // the rooms that have their actor on this node → how many are in it
@@ -202,6 +203,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
 	reg.Watch(config.SettingTable, f.totpRequirementChanged)
+	f.awaited.watch(reg)
 	f.watchHolders(reg)
 	f.watchThreshold(reg)
 	f.keepAcrossRestart(reg)

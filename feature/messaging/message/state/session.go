@@ -75,13 +75,25 @@ func SessionEntry(s Session, keys []string) *log.Entry {
 
 // SessionByID returns a recorded session and how far it has come.
 func SessionByID(r fsm.Reader, id uint64) (Session, Progress, bool) {
-	var row messagepb.Session
-	if !fsm.Load(r, Sessions, numberKey(id), &row) {
+	s, ok := SessionRecord(r, id)
+	if !ok {
 		return Session{}, Progress{}, false
 	}
 	p := progressOf(r, id)
-	return session(&row), Progress{Handled: max(p.input, p.confirmed, row.Base), Cursor: p.cursor, Refusals: refusalsOf(r, id)}, true
+	return s, Progress{Handled: max(p.input, p.confirmed, s.Base), Cursor: p.cursor, Refusals: refusalsOf(r, id)}, true
 }
+
+// SessionRecord returns a recorded session.
+func SessionRecord(r fsm.Reader, id uint64) (Session, bool) {
+	row, ok := r.Get(Sessions, numberKey(id))
+	if !ok {
+		return Session{}, false
+	}
+	return DecodeSession(row), true
+}
+
+// SessionID decodes a key of Sessions.
+func SessionID(key []byte) uint64 { return numberOf(key) }
 
 // DecodeSession decodes a row of Sessions.
 func DecodeSession(value []byte) Session {
