@@ -25,6 +25,10 @@ const toolMemory = time.Hour
 // httpsReserve is the part of the reserved file descriptors that HTTPS requests may use, so that a full node still answers probes.
 const httpsReserve = descriptorReserve / 2
 
+// fullPause follows each refusal for lack of file descriptors. Further connections wait in the listen backlog, because a
+// web chat takes an immediate refusal for a node that is down, and soon tries again.
+const fullPause = 10 * time.Millisecond
+
 type httpsListener struct {
 	net.Listener
 	srv *Server
@@ -43,6 +47,7 @@ func (l httpsListener) Accept() (net.Conn, error) {
 		if takesReserve(c, min(descriptorLimit(), math.MaxUint32)+httpsReserve) {
 			l.srv.countRefusal(refusedFiles)
 			c.Close()
+			time.Sleep(fullPause)
 			continue
 		}
 		w := newWire(c)

@@ -196,6 +196,12 @@ func (p *pool) reserve() int {
 	return best
 }
 
+func (p *pool) isDown(node int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return node == p.down
+}
+
 // reserveAt counts a connection to a node that the client has chosen.
 func (p *pool) reserveAt(node int) {
 	p.mu.Lock()

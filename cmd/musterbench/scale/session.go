@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"syscall"
 	"time"
 
 	"muster/cmd/musterbench/client"
@@ -60,6 +61,9 @@ func newSession(p *pool, user int) *session {
 
 	if p.config.asPage() {
 		open := func(ctx context.Context, node int) (*client.Conn, error) {
+			if p.isDown(node) { // as the kernel would answer, but without taking CPU time from the other nodes
+				return nil, syscall.ECONNREFUSED
+			}
 			return client.Dial(ctx, p.options(user, node), domain)
 		}
 		order := nodeOrder(p.config.Nodes, len(p.sessions)%p.config.Nodes, page.Connection.Shuffles)

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/internal/process/pause"
 )
 
@@ -78,11 +80,12 @@ func (r *run) awaitHealthy(ctx context.Context) error {
 
 func (r *run) awaitOnline(ctx context.Context, want int) error {
 	offline := func() int { return want - r.clients.Online }
+	messages, recount := 0, rate.Sometimes{Interval: progressEvery} // there can be tens of thousands
 	return r.awaitProgress(ctx, r.Timeout, offline, func() (string, error) {
 		err := r.poll(request{})
-		l := r.chatters.ledger
+		recount.Do(func() { messages = outstanding(r.chatters.ledger, 0, r.chatters.ledger.Count()) })
 		return unless(r.clients.Online == want, "%d of %d clients online, %d failed attempts so far, %d messages outstanding",
-			r.clients.Online, want, r.clients.Failed, outstanding(l, 0, l.Count())), err
+			r.clients.Online, want, r.clients.Failed, messages), err
 	})
 }
 

@@ -19,13 +19,18 @@ type dialer struct {
 	order         []int // nodes
 	first         int   // index in order at which each round begins
 	tried, rounds int
-	busy          map[int]busyNode
+	busy          busyNodes
 }
 
-// busyNode is a node that has queued a connection and then closed it.
-type busyNode struct {
+// busyNodes are the nodes that have queued a connection and then closed it. A page waits at one of them at a time.
+type busyNodes struct {
+	turns    []int
 	refusals int
 	until    time.Time
+}
+
+func (b busyNodes) spared(node int) bool {
+	return slices.Contains(b.turns, node) && (node != b.turns[0] || time.Now().Before(b.until))
 }
 
 // nodeOrder returns the order in which a page that origin has served tries the nodes.
@@ -60,7 +65,7 @@ func (d *dialer) dial(ctx context.Context) attempt {
 
 	for {
 		node, wait := d.next()
-		if pending[node] || time.Now().Before(d.busy[node].until) {
+		if pending[node] || d.busy.spared(node) {
 			continue
 		}
 		if node != noNode {
@@ -77,12 +82,10 @@ func (d *dialer) dial(ctx context.Context) attempt {
 			case a := <-results:
 				delete(pending, a.node)
 				if a.err == nil {
-					d.busy = nil
+					d.busy = busyNodes{}
 					return a
 				}
-				if a.queued {
-					d.spare(a.node)
-				}
+				d.noteFailure(a)
 				d.failed(a.node, a.err)
 				waiting = a.node != node
 			}
@@ -116,18 +119,20 @@ func (d *dialer) try(ctx context.Context, node int) attempt {
 	return attempt{node, conn, err, ctx.Err() == nil && time.Since(began) > d.QueuedTime.Duration()}
 }
 
-// spare leaves a busy node alone for a while.
-func (d *dialer) spare(node int) {
-	if len(d.BusyPauses) == 0 {
+func (d *dialer) noteFailure(a attempt) {
+	b := &d.busy
+	hadTurn := len(b.turns) == 0 || b.turns[0] == a.node
+	b.turns = slices.DeleteFunc(b.turns, func(node int) bool { return node == a.node })
+	if !a.queued || len(d.BusyPauses) == 0 {
 		return
 	}
-	if d.busy == nil {
-		d.busy = map[int]busyNode{}
-	}
 
-	refusals := d.busy[node].refusals
-	longest := d.BusyPauses[min(refusals, len(d.BusyPauses)-1)].Duration()
-	d.busy[node] = busyNode{refusals + 1, time.Now().Add(rand.N(longest))}
+	b.turns = append(b.turns, a.node)
+	if hadTurn {
+		longest := d.BusyPauses[min(b.refusals, len(d.BusyPauses)-1)].Duration()
+		b.until = time.Now().Add(rand.N(longest))
+		b.refusals++
+	}
 }
 
 func (d *dialer) abandon(a attempt) {

@@ -69,7 +69,7 @@ func (t *tab) seekReplacement(ctx context.Context) {
 	t.replacement = r
 
 	d := *t.dialer // a canceled search may still run when the next begins
-	d.busy = nil
+	d.busy = busyNodes{}
 	go func() {
 		defer cancel()
 		opened := d.dial(ctx)

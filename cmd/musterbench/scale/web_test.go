@@ -147,6 +147,27 @@ func TestDialer(t *testing.T) {
 	}
 }
 
+func TestBusyNodesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts, waiting atomic.Int32
+		d := dialer{Connection: webchat.Pages["webchat"].Connection, order: []int{0, 1}, failed: func(int, error) {}}
+		d.open = func(_ context.Context, node int) (*client.Conn, error) {
+			attempt, others := int(attempts.Add(1))-1, waiting.Add(1)-1
+			defer waiting.Add(-1)
+			if node != attempt%2 || attempt > 2 && others > 0 {
+				t.Errorf("attempt %d is at node %d, beside %d others", attempt, node, others)
+			}
+			if attempt == 8 {
+				return nil, nil
+			}
+
+			time.Sleep(15 * time.Second)
+			return nil, io.EOF
+		}
+		d.dial(t.Context())
+	})
+}
+
 func TestSlowNodeKeepsItsPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScriptedTab(t, "webchat")

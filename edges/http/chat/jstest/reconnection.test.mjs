@@ -176,6 +176,19 @@ test('a node that turns the client away is tried less and less often, unless the
   assert.deepEqual(await outcome(), [0, 'a']);
 });
 
+test('a client waits at one busy node at a time, and at each in turn', async (t) => {
+  const nodes = { a: up, b: closes(15) }, { stream, sockets, outcome, pass } = logIn(t, nodes);
+  await outcome();
+
+  nodes.a = closes(15);
+  stream.socket.onclose();
+  await pass(195);
+  assert.equal(sockets.slice(1).map((s) => s.url).join(''), 'ababab');
+
+  Object.assign(nodes, { a: silent, b: up });
+  assert.equal((await outcome())[1], 'b');
+});
+
 for (const [name, other, want] of [['answers again', silent, [true]], ['is replaced', up, ['disconnected', false]]]) {
   test(`the session learns whether it may have missed something when a silent connection ${name}`, async (t) => {
     const nodes = { a: up, b: other }, { stream, outcome, pass } = logIn(t, nodes), seen = [];

@@ -1,5 +1,6 @@
 // Opens the WebSocket of a stream. A browser cannot tell an unreachable node from a busy one, which queues connections
 // before the TLS handshake. So an unanswered connection keeps its place while the next node is tried, and the first to open wins.
+// Once nodes are known to be busy, the client waits at one of them at a time, in turn.
 
 /** Milliseconds after which the next node is tried as well. */
 export const headStart = 4000;
@@ -7,7 +8,7 @@ export const headStart = 4000;
 export const connectTime = 20_000;
 /** A connection that is closed after this many milliseconds was probably queued. Most network errors come sooner. */
 export const queuedTime = 12_000;
-/** Milliseconds, at most, for which a node is spared each time that it has queued a connection and then closed it. */
+/** Milliseconds, at most, for which the busy nodes are spared each time that one has queued a connection and then closed it. */
 export const busyPauses = [15_000, 30_000, 60_000];
 
 export interface Connection { url: string, socket: WebSocket }
@@ -19,7 +20,10 @@ export function shuffled(urls: string[]): string[] {
 
 export class Dialer {
   #pending = new Map<string, { socket: WebSocket, timer: ReturnType<typeof setTimeout> }>();
-  #busy = new Map<string, { refusals: number, until: number }>();
+  /** The nodes that have queued a connection and then closed it, in the order of their turns. */
+  #busy: string[] = [];
+  #refusals = 0;
+  #sparedUntil = 0;
   #opened?: Connection;
   /** Set while dial waits. */
   #changed?: () => void;
@@ -37,7 +41,7 @@ export class Dialer {
    */
   async dial(url?: string): Promise<Connection> {
     if (!url) await this.#until(() => !this.waiting, connectTime);
-    else if (!this.#opened && !this.#pending.has(url) && !this.#isBusy(url)) {
+    else if (!this.#opened && !this.#pending.has(url) && !this.#isSpared(url)) {
       this.#connect(url);
       await this.#until(() => !this.#pending.has(url), headStart);
     }
@@ -50,24 +54,23 @@ export class Dialer {
 
   /** Abandons the connections that have not opened, and forgets which nodes were busy. */
   close(): void {
-    this.#busy.clear();
+    this.#busy = [];
+    this.#refusals = 0;
     for (const url of this.#pending.keys()) this.#remove(url)?.close();
     this.#changed?.();
   }
 
   #connect(url: string) {
     const socket = new WebSocket(url, 'xmpp');
-    const fail = () => {
+    const fail = (queued: boolean) => {
+      this.#noteFailure(url, queued);
       this.#remove(url)?.close();
       this.#changed?.();
     };
-    this.#pending.set(url, { socket, timer: setTimeout(fail, connectTime) });
+    this.#pending.set(url, { socket, timer: setTimeout(() => fail(false), connectTime) });
 
     const began = Date.now();
-    socket.onclose = () => {
-      if (Date.now() - began > queuedTime) this.#spare(url);
-      fail();
-    };
+    socket.onclose = () => fail(Date.now() - began > queuedTime);
     socket.onopen = () => {
       const awaited = !!this.#changed;
       this.#opened = { url, socket };
@@ -77,12 +80,20 @@ export class Dialer {
     };
   }
 
-  #isBusy(url: string): boolean { return Date.now() < (this.#busy.get(url)?.until ?? 0); }
+  #isSpared(url: string): boolean {
+    return this.#busy.includes(url) && (url !== this.#busy[0] || Date.now() < this.#sparedUntil);
+  }
 
-  #spare(url: string): void {
-    const refusals = this.#busy.get(url)?.refusals ?? 0;
-    const longest = busyPauses[Math.min(refusals, busyPauses.length - 1)];
-    this.#busy.set(url, { refusals: refusals + 1, until: Date.now() + Math.random() * longest });
+  #noteFailure(url: string, queued: boolean): void {
+    const hadTurn = this.#busy.length === 0 || this.#busy[0] === url;
+    this.#busy = this.#busy.filter((other) => other !== url);
+    if (!queued) return;
+
+    this.#busy.push(url);
+    if (!hadTurn) return;
+
+    this.#sparedUntil = Date.now() + Math.random() * busyPauses[Math.min(this.#refusals, busyPauses.length - 1)];
+    this.#refusals++;
   }
 
   #remove(url: string) {
