@@ -744,3 +744,30 @@ func (g *rig) homes(t *testing.T, name string) [2]uint32 {
 	}
 	return [2]uint32{h.Node, h.Backup}
 }
+
+func TestFramesForADownNodeShareAReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, 2)
+		defer g.close()
+		g.kill(2)
+		g.down(2)
+		synctest.Wait()
+
+		r := g.nodes[1].r
+		for range 2 {
+			before, proceed := r.Stats().LinkResets, make(chan struct{})
+			r.feed.put(feedItem{call: func() { <-proceed }})
+			for range 100 {
+				if err := r.sendFrame(2, frame.KindPromote, nil, false); err != nil {
+					t.Error(err)
+				}
+			}
+
+			close(proceed)
+			synctest.Wait()
+			if resets := r.Stats().LinkResets - before; resets != 1 {
+				t.Errorf("%d resets", resets)
+			}
+		}
+	})
+}

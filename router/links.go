@@ -124,9 +124,21 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 func (r *Router) sendFrame(node uint32, kind byte, payload []byte, urgent bool) error {
 	err := r.links.Send(node, kind, payload, urgent)
 	if err == nil && !r.upOrRestarted(node) {
-		r.feed.put(feedItem{call: func() { r.links.Reset(node) }})
+		r.resetLinkSoon(node)
 	}
 	return err
+}
+
+// resetLinkSoon resets a link once for all frames that are queued until then, because a reset visits every session.
+func (r *Router) resetLinkSoon(node uint32) {
+	if _, due := r.resetsDue.LoadOrStore(node, true); due {
+		return
+	}
+
+	r.feed.put(feedItem{call: func() {
+		r.resetsDue.Delete(node)
+		r.links.Reset(node)
+	}})
 }
 
 // Lost implements link.Handler. It is called after the link to another node was reset. It reroutes the frames that the

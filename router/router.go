@@ -103,6 +103,7 @@ type Router struct {
 	feed        *feed
 	feedNodes   map[uint32]cluster.Node // the members as of the record that is being dispatched
 	messageFeed *feed                   // changes of the message log
+	resetsDue   sync.Map                // by node ID; see resetLinkSoon
 	parked      parkedActors
 	nodeStarts  nodeStartTimes
 	greeted     greetings
