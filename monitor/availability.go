@@ -62,6 +62,7 @@ type HAFacts struct {
 	Groups        []cluster.Group
 	Logs          []Quorum             // reachable and unreachable voters of each Raft log; may be empty if unknown
 	LastStep      map[uint32]time.Time // node ID → time of the node's last fallback step; used only by PlanHA
+	LastBusy      time.Time            // when Topology.Busy was last true; used only by PlanHA
 }
 
 // NodeAvailability is a node's high availability state with an explanation for administrators.

@@ -281,3 +281,33 @@ func TestCriticalDown(t *testing.T) {
 		}
 	}
 }
+
+// The nodes attach only so many users per second. The backlog must stay small, and the fallback must not dawdle.
+func TestFallbackFollowsCapacity(t *testing.T) {
+	const users, perSlot, tick = 12_800, 12_800 / cluster.Slots, 500 * time.Millisecond
+	for _, c := range []struct {
+		capacity   int
+		alwaysBusy bool
+		within     time.Duration
+	}{{1000, false, 27 * time.Second}, {40, false, 6 * time.Minute}, {40, true, 22 * time.Minute}} {
+		failover := &cluster.Failover{Away: cluster.Slots, Fallback: cluster.Automatic}
+		f := HAFacts{Now: haNow, FallbackRate: 500, LastStep: map[uint32]time.Time{},
+			Nodes: []HANode{{Node: cluster.Node{ID: 1, Up: true, Failover: failover}, HA: true, Users: users}}}
+
+		for backlog := 0; failover.Away > 0; f.Now = f.Now.Add(tick) {
+			backlog = max(backlog-c.capacity/2, 0)
+			if backlog > 100 || c.alwaysBusy {
+				f.LastBusy = f.Now
+			}
+
+			for _, step := range PlanHA(f) {
+				backlog += (failover.Away - step.Away) * perSlot
+				failover.Away = step.Away
+				f.LastStep[1] = f.Now
+			}
+			if backlog > 400 || f.Now.Sub(haNow) > c.within {
+				t.Fatalf("%+v: after %s, %d users wait and %d slots remain", c, f.Now.Sub(haNow), backlog, failover.Away)
+			}
+		}
+	}
+}

@@ -24,6 +24,16 @@ type HAAction struct {
 // step, counting at most this much time. Otherwise a leader that had stalled would move all users at once.
 const maxElapsed = 2 * time.Second
 
+// busyFallbackRate limits a fallback while a node is busy, in users per second. Users that move faster than the nodes
+// can attach them put the returning node behind in replication, and it fails over again. The rate is not 0, because the
+// fallback may be what relieves the busy node.
+const busyFallbackRate = 10
+
+// Busy reports whether a node that is up has a backlog of work.
+func (t Topology) Busy() bool {
+	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool { return n.Up && !n.Witness && t.Reports[n.ID].State.Busy })
+}
+
 // PlanHA returns the failovers and fallback steps that the leader should propose now. It is pure.
 func PlanHA(f HAFacts) []HAAction {
 	p := haPlanner{haView: viewOf(f)}
@@ -104,8 +114,8 @@ func (p *haPlanner) backupsFail(n *HANode) bool {
 }
 
 // pace plans the next step of returning failed-over users to node n. The step moves as many users as ha.fallback_rate
-// allows for the time since the previous step. Users move in whole buckets (see cluster.Slots), and the first step
-// always moves at least one bucket.
+// allows for the time since the previous step, or since a node was last busy. Users move in whole buckets (see
+// cluster.Slots), and the first step always moves at least one bucket.
 func (p *haPlanner) pace(n *HANode, cause cluster.Cause) {
 	away := n.Failover.Away
 	if n.Users == 0 {
@@ -115,12 +125,18 @@ func (p *haPlanner) pace(n *HANode, cause cluster.Cause) {
 	last, stepped := p.LastStep[n.ID]
 	slots := 1
 	if stepped && n.Failover.Fallback != cluster.NoCause {
-		rate := float64(p.FallbackRate) * cluster.Slots / float64(n.Users) // convert users per second to hash slots per second
-		slots = int(min(rate*p.Now.Sub(last).Seconds(), max(rate*maxElapsed.Seconds(), 1)))
+		elapsed := p.Now.Sub(last)
+		calm := min(elapsed, p.Now.Sub(p.LastBusy))
+		slots = max(n.slotsDue(p.FallbackRate, calm), n.slotsDue(min(p.FallbackRate, busyFallbackRate), elapsed))
 	}
 	if slots > 0 {
 		p.step(n, max(away-slots, 0), cause)
 	}
+}
+
+func (n *HANode) slotsDue(usersPerSecond int, elapsed time.Duration) int {
+	rate := float64(usersPerSecond) * cluster.Slots / float64(n.Users)
+	return int(min(rate*elapsed.Seconds(), max(rate*maxElapsed.Seconds(), 1)))
 }
 
 func (p *haPlanner) step(n *HANode, away int, cause cluster.Cause) {

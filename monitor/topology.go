@@ -47,6 +47,7 @@ type NodeState struct {
 	Calls    int           `json:"calls,omitempty"`    // number of softphone calls, which end with the node
 	Backlog  int           `json:"backlog,omitempty"`  // number of connections waiting in the login queue
 	Refusing bool          `json:"refusing,omitempty"` // clients were turned away or kept waiting in the last seconds
+	Busy     bool          `json:"busy,omitempty"`     // work is queued, so a fallback should slow down
 }
 
 // LogState is a node's position in one log.

@@ -113,3 +113,23 @@ func TestIsolationDoesNotPromoteBackgroundWork(t *testing.T) {
 		}
 	})
 }
+
+func TestBusyWhileWorkIsQueued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, 1)
+		defer g.close()
+		r := g.nodes[1].r
+
+		resume := r.pauseBackground()
+		for range busyTasks + 1 {
+			r.Background(func() {})
+		}
+		queued := r.Busy()
+
+		resume()
+		synctest.Wait()
+		if !queued || r.Busy() {
+			t.Errorf("busy with a backlog: %t; without: %t", queued, r.Busy())
+		}
+	})
+}

@@ -118,7 +118,7 @@ func (n *Node) confirmedLeader() bool { return n.group.IsLeader() && n.group.Lea
 // services are down, bring users home step by step, and rebalance where that was ordered.
 func (n *Node) keepAvailable() {
 	stepped := map[uint32]time.Time{}
-	var balanced time.Time
+	var balanced, busy time.Time
 	for pause.For(n.ctx, dutyStep) == nil { // not on ticks: a step that is due a moment after one would wait for the next
 		if !n.leads() {
 			clear(stepped)
@@ -126,7 +126,10 @@ func (n *Node) keepAvailable() {
 			continue
 		}
 		facts := operate.HAFacts(n.machine, n.liveness())
-		facts.LastStep = stepped
+		if n.topology().Busy() {
+			busy = facts.Now
+		}
+		facts.LastStep, facts.LastBusy = stepped, busy
 		for _, o := range monitor.PlanHA(facts) {
 			if err := n.carryOut(o); err != nil {
 				n.logger.Warn("ha_order_refused", "peer", o.Name, "failover", o.Failover, "away", o.Away, "error", err)

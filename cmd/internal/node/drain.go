@@ -33,7 +33,7 @@ type drain struct {
 	final  atomic.Bool // it precedes Stop
 
 	clients, calls, backlog atomic.Int64 // monitor.NodeState.Clients, Calls and Backlog
-	refusing                atomic.Bool  // monitor.NodeState.Refusing
+	refusing, busy          atomic.Bool  // monitor.NodeState.Refusing and Busy
 	backlogSeen             atomic.Pointer[time.Time]
 }
 
@@ -138,6 +138,7 @@ func (n *Node) moveClients() {
 		n.drain.calls.Store(int64(n.calls()))
 		n.drain.backlog.Store(int64(load.Backlog))
 		n.drain.refusing.Store(load.Refusing)
+		n.drain.busy.Store(n.router.Busy() || n.congestion() > 1)
 		t, draining := n.topology(), n.drain.active.Load()
 		if t.RefusesClients() {
 			n.router.NoteClientsRefused()

@@ -96,7 +96,7 @@ func (n *Node) nodeState() monitor.NodeState {
 		CPUDelay: time.Duration(n.shortage.reported.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
-		Refusing: n.drain.refusing.Load()}
+		Refusing: n.drain.refusing.Load(), Busy: n.drain.busy.Load()}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied, Abstains: g.Abstains(), LostLeader: p.LostLeader}
