@@ -53,7 +53,11 @@ type awaitedSessions struct{ byID sync.Map } // of func() awaitedSession
 func (a *awaitedSessions) watch(reg *router.Registry) {
 	reg.Watch(message.Sessions, func(c fsm.Change) { a.byID.Delete(message.SessionID(c.Key)) })
 	reg.Watch(user.Table, func(fsm.Change) { a.byID.Clear() })
-	reg.Watch(cluster.NodeTable, func(fsm.Change) { a.byID.Clear() })
+	reg.Watch(cluster.NodeTable, func(c fsm.Change) {
+		if !sameProcess(c) {
+			a.byID.Clear()
+		}
+	})
 	reg.OnReload(a.byID.Clear)
 	reg.OnReloadMessages(a.byID.Clear)
 }

@@ -383,10 +383,23 @@ func (r *room) startOf(c *router.Ctx, node uint32) uint64 {
 	return n.Incarnation
 }
 
-// nodeChanged follows the log: a node went, or started anew.
-func (f *Feature) nodeChanged(fsm.Change) {
+// nodeChanged follows the control log: a node has failed or started, or its users and rooms have moved.
+func (f *Feature) nodeChanged(change fsm.Change) {
 	f.labels.forget()
-	f.eachOpen(func(c *router.Ctx, r *room) { r.followNodes(c) })
+
+	sessionsSurvive := sameProcess(change)
+	f.eachOpen(func(c *router.Ctx, r *room) {
+		r.followHomes(c)
+		if !sessionsSurvive {
+			r.followNodes(c)
+		}
+	})
+}
+
+// sameProcess reports whether a node has kept running across a change of its row, as in each step of a fallback.
+func sameProcess(c fsm.Change) bool {
+	_, before, after, _ := cluster.DecodeNode(c)
+	return before != nil && after != nil && before.Up && after.Up && before.Incarnation == after.Incarnation
 }
 
 // heard notes what clients have, as a node reports it.
@@ -422,18 +435,22 @@ func (f *Feature) tellHeard(room jid.JID, last map[jid.JID]uint64) {
 // settled is how long after a node's death its users have other homes.
 const settled = time.Second
 
-// followNodes looks whose nodes are gone: some can be resumed, the others have left.
-func (r *room) followNodes(c *router.Ctx) {
+// followHomes replaces the room's copy and the stanzas in transit, which a change of home nodes can lose.
+func (r *room) followHomes(c *router.Ctx) {
 	if len(r.seats) > 0 && r.chooseBackup(c) != r.backup {
 		r.scheduleCopy(c)
 	}
 	r.pollOlder(c)
+	if time.Since(r.spoke) < againFor {
+		c.After(settled, r.again)
+	}
+}
+
+// followNodes looks whose nodes are gone: some can be resumed, the others have left.
+func (r *room) followNodes(c *router.Ctx) {
 	nodes := map[uint32]cluster.Node{}
 	for _, n := range cluster.Nodes(c.State()) {
 		nodes[n.ID] = n
-	}
-	if time.Since(r.spoke) < againFor { // some of it was at a home that is gone
-		c.After(settled, r.again)
 	}
 	for _, o := range slices.Clone(r.occupants) {
 		for _, s := range slices.Clone(o.seats) {

@@ -1,11 +1,11 @@
 package rooms
 
 import (
-	"hash/maphash"
+	"cmp"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
@@ -15,28 +15,56 @@ import (
 	"muster/router/stanza"
 )
 
-// lostSessions finds the resumable sessions of a room that no node reports. Many rooms ask at the same
-// time after a failover, so one scan of the message log serves them all.
+// lostSessions finds the resumable sessions of a room that no node reports. It scans the session records once after a
+// node has failed or started, and then reads only those that change.
 type lostSessions struct {
-	mu      sync.Mutex
-	scanned time.Time
-	up      map[uint32]uint64     // incarnations of the nodes that were up at the scan
-	down    map[string][]*guest   // by room: sessions whose node is down
-	claimed map[string][]*guest   // by room: sessions that were resumed, or are being resumed, at a node that is up
-	records map[uint64][]lostSeat // by the hash of a session's record, so that a scan decodes only what has changed
+	changed changedSessions
+
+	mu     sync.Mutex
+	up     map[uint32]uint64 // incarnations of the nodes that were up at the scan
+	byID   map[uint64][]lostSeat
+	byRoom map[string]map[uint64]*lostSeat
 }
 
 // lostSeat is a lost session's membership of one room.
 type lostSeat struct {
 	guest
 	room    string
-	claimed bool
+	claimed bool // it was resumed, or is being resumed, at a node that is up; otherwise its node is down
 }
 
-var recordSeed = maphash.MakeSeed()
+// changedSessions has its own lock, so that a scan does not delay the message log's watchers.
+type changedSessions struct {
+	mu  sync.Mutex
+	ids map[uint64]bool // nil: unknown
+}
 
-// lostFor is how long a scan is valid while no node fails or starts.
-const lostFor = 2 * time.Second
+// maxChangedSessions is where a scan becomes cheaper than reading each record.
+const maxChangedSessions = 20_000
+
+func (c *changedSessions) add(id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.ids) >= maxChangedSessions {
+		c.ids = nil
+	}
+	if c.ids != nil {
+		c.ids[id] = true
+	}
+}
+
+func (c *changedSessions) swap(next map[uint64]bool) map[uint64]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ids := c.ids
+	c.ids = next
+	return ids
+}
+
+func (l *lostSessions) watch(reg *router.Registry) {
+	reg.Watch(message.Sessions, func(c fsm.Change) { l.changed.add(message.SessionID(c.Key)) })
+	reg.OnReloadMessages(func() { l.changed.swap(nil) })
+}
 
 // in returns a room's sessions whose node is down, and those of the unreported JIDs that are being resumed:
 // between its claim and its attachment, a session belongs to a live node that does not list it yet.
@@ -49,48 +77,67 @@ func (l *lostSessions) in(r *router.Router, room jid.JID, unreported map[string]
 			up[n.ID] = n.Incarnation
 		}
 	}
-	if time.Since(l.scanned) > lostFor || !maps.Equal(up, l.up) {
-		l.scan(r.Messages(), up)
-	}
+	l.update(r.Messages(), up)
 
 	var all []guest
-	for _, g := range l.down[room.String()] {
-		all = append(all, *g)
-	}
-	for _, g := range l.claimed[room.String()] {
-		if unreported[g.JID] {
-			all = append(all, *g)
+	for _, seat := range l.byRoom[room.String()] {
+		if !seat.claimed || unreported[seat.JID] {
+			all = append(all, seat.guest)
 		}
 	}
+	slices.SortFunc(all, func(a, b guest) int { return cmp.Compare(a.Session, b.Session) })
 	return all
 }
 
-func (l *lostSessions) scan(messages fsm.Reader, up map[uint32]uint64) {
-	known := l.records
-	if !maps.Equal(up, l.up) {
-		known = nil
+func (l *lostSessions) update(messages fsm.Reader, up map[uint32]uint64) {
+	changed := l.changed.swap(map[uint64]bool{}) // first, so that a change during the reads is seen next time
+	if changed == nil || !maps.Equal(up, l.up) {
+		l.scan(messages, up)
+		return
 	}
-	l.up, l.down, l.claimed = up, map[string][]*guest{}, map[string][]*guest{}
-	l.records = make(map[uint64][]lostSeat, len(l.records))
+
+	for id := range changed {
+		l.remove(id)
+		if s, recorded := message.SessionRecord(messages, id); recorded {
+			l.add(s)
+		}
+	}
+}
+
+func (l *lostSessions) scan(messages fsm.Reader, up map[uint32]uint64) {
+	l.up = up
+	l.byID = map[uint64][]lostSeat{}
+	l.byRoom = map[string]map[uint64]*lostSeat{}
 
 	messages.Scan(message.Sessions, nil, nil, func(_, record []byte) bool {
-		sum := maphash.Bytes(recordSeed, record)
-		seats, unchanged := known[sum]
-		if !unchanged {
-			seats = lostSeats(message.DecodeSession(record), up)
-		}
-		l.records[sum] = seats
-
-		for i := range seats {
-			seat, into := &seats[i], l.down
-			if seat.claimed {
-				into = l.claimed
-			}
-			into[seat.room] = append(into[seat.room], &seat.guest)
-		}
+		l.add(message.DecodeSession(record))
 		return true
 	})
-	l.scanned = time.Now()
+}
+
+func (l *lostSessions) add(s message.Session) {
+	seats := lostSeats(s, l.up)
+	if len(seats) == 0 {
+		return
+	}
+
+	l.byID[s.ID] = seats
+	for i, seat := range seats {
+		if l.byRoom[seat.room] == nil {
+			l.byRoom[seat.room] = map[uint64]*lostSeat{}
+		}
+		l.byRoom[seat.room][s.ID] = &seats[i]
+	}
+}
+
+func (l *lostSessions) remove(id uint64) {
+	for _, seat := range l.byID[id] {
+		delete(l.byRoom[seat.room], id)
+		if len(l.byRoom[seat.room]) == 0 {
+			delete(l.byRoom, seat.room)
+		}
+	}
+	delete(l.byID, id)
 }
 
 // lostSeats returns a session's rooms, unless it is still on the node where it began.

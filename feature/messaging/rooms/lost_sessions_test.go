@@ -5,11 +5,30 @@ import (
 	"testing"
 
 	message "muster/feature/messaging/message/state"
+	"muster/fsm"
 	"muster/fsm/fsmtest"
 	"muster/router"
 )
 
-func TestLostSessionsDecodeOnlyChangedRecords(t *testing.T) {
+// rowCounter counts the rows that are looked up or scanned.
+type rowCounter struct {
+	fsm.Reader
+	rows int
+}
+
+func (c *rowCounter) Get(table *fsm.Table, key []byte) ([]byte, bool) {
+	c.rows++
+	return c.Reader.Get(table, key)
+}
+
+func (c *rowCounter) Scan(table *fsm.Table, prefix, from []byte, fn func(key, value []byte) bool) {
+	c.Reader.Scan(table, prefix, from, func(key, value []byte) bool {
+		c.rows++
+		return fn(key, value)
+	})
+}
+
+func TestLostSessionsReadOnlyChangedRecords(t *testing.T) {
 	const sessions, lobby, other = 200, "lobby@conference.x.test", "other@conference.x.test"
 	rig := fsmtest.NewMessage(t, message.Module())
 	record := func(id uint64, node uint32, claims uint64, room string) {
@@ -23,19 +42,17 @@ func TestLostSessionsDecodeOnlyChangedRecords(t *testing.T) {
 
 	var l lostSessions
 	up := map[uint32]uint64{1: 1}
-	check := func(when string, wantDecoded, down, claimed int) {
+	check := func(when string, wantRows, down, claimed int) {
 		t.Helper()
-		before := l.records
-		l.scan(rig.M, up)
+		read := &rowCounter{Reader: rig.M}
+		l.update(read, up)
 
-		decoded := 0
-		for sum, seats := range l.records {
-			if old, known := before[sum]; !known || len(seats) > 0 && (len(old) == 0 || &old[0] != &seats[0]) {
-				decoded++
-			}
+		seats := map[bool]int{}
+		for _, seat := range l.byRoom[lobby] {
+			seats[seat.claimed]++
 		}
-		if decoded != wantDecoded || len(l.down[lobby]) != down || len(l.claimed[lobby]) != claimed {
-			t.Errorf("%s: %d decoded, %d down, %d claimed", when, decoded, len(l.down[lobby]), len(l.claimed[lobby]))
+		if read.rows != wantRows || seats[false] != down || seats[true] != claimed {
+			t.Errorf("%s: %d read, %d down, %d claimed", when, read.rows, seats[false], seats[true])
 		}
 	}
 	check("at first", sessions, sessions/2, 0)
@@ -44,7 +61,15 @@ func TestLostSessionsDecodeOnlyChangedRecords(t *testing.T) {
 	record(2, 1, 1, lobby)
 	record(4, 2, 0, other)
 	rig.Must(message.ForgetEntry(message.Ended{Session: 6}))
-	check("after a resumption, a leave and an expiry", 2, sessions/2-3, 1)
+	for _, id := range []uint64{2, 4, 6} {
+		l.changed.add(id)
+	}
+	check("after a resumption, a leave and an expiry", 3, sessions/2-3, 1)
+
+	for id := range uint64(maxChangedSessions + 1) {
+		l.changed.add(id)
+	}
+	check("after too many changes", sessions-1, sessions/2-3, 1)
 
 	up = map[uint32]uint64{1: 2}
 	check("after a restart", sessions-1, sessions-2, 0)

@@ -203,6 +203,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
 	reg.Watch(config.SettingTable, f.totpRequirementChanged)
+	f.lost.watch(reg)
 	f.awaited.watch(reg)
 	f.watchHolders(reg)
 	f.watchThreshold(reg)
