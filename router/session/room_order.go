@@ -86,7 +86,7 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	default: // the client has missed messages, and this node's log may not have all of them yet
 		if h.first == nil {
 			h.first, h.latest = p, p
-			s.awaitLog(h)
+			s.awaitLog(h, firstLogPoll)
 		}
 		return nil, false
 	}
@@ -94,21 +94,24 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	return before, due
 }
 
-// logPollInterval is how often a session retries MUC messages that are on hold because this node's copy of the message
-// log is behind.
-const logPollInterval = 20 * time.Millisecond
+// A session retries MUC messages that are on hold because this node's copy of the message log is behind. The delay
+// doubles, so that the occupants of a large room do not take the CPU time that the node needs to catch up.
+const (
+	firstLogPoll = 20 * time.Millisecond
+	lastLogPoll  = 320 * time.Millisecond
+)
 
 // awaitLog starts a timer that calls deliverDeferred. It is used while a MUC room's messages are on hold because this
 // node's copy of the message log is behind. The caller must hold the s.out mutex.
-func (s *Session) awaitLog(h *roomCursor) {
+func (s *Session) awaitLog(h *roomCursor, delay time.Duration) {
 	p := h.first
-	time.AfterFunc(logPollInterval, func() { s.t.node.Guard("heard", func() { s.deliverDeferred(h, p) }) })
+	time.AfterFunc(delay, func() { s.t.node.Guard("heard", func() { s.deliverDeferred(h, p, delay) }) })
 }
 
 // deliverDeferred retries the delivery of p, the oldest MUC message that is on hold because this node's message log was
 // behind. If the log now contains p, it delivers p and starts waiting for the newest message on hold. Otherwise it
 // schedules another attempt.
-func (s *Session) deliverDeferred(h *roomCursor, p *stanza.Packet) {
+func (s *Session) deliverDeferred(h *roomCursor, p *stanza.Packet, delay time.Duration) {
 	s.out.Lock()
 	over := s.closed || s.t.ctx.Err() != nil || s.cursors[h.service] != h
 	s.out.Unlock()
@@ -124,11 +127,12 @@ func (s *Session) deliverDeferred(h *roomCursor, p *stanza.Packet) {
 	switch {
 	case there && h.latest == p:
 		h.first, h.latest = nil, nil
-		return
 	case there:
 		h.first = h.latest
+		s.awaitLog(h, firstLogPoll)
+	default:
+		s.awaitLog(h, min(2*delay, lastLogPoll))
 	}
-	s.awaitLog(h)
 }
 
 // cursorOf returns the session's mutable delivery state for a MUC room, creating it if necessary. The caller must hold
