@@ -29,7 +29,10 @@ const (
 	congestionPauses = 5 // maximum number of congestionPause sleeps before each background task
 
 	congestedLag = 20 * time.Millisecond // a longer Lag slows low-priority work too, which causes normal-priority work
-	busyTasks    = 100                   // queued low-priority tasks; see Busy
+
+	// The limits of Busy. Ordinary traffic on a loaded node stays below them.
+	busyLag   = 100 * time.Millisecond
+	busyTasks = 100 // of low priority
 
 	// After another node fails, this node takes over that node's idle users at low priority. At full speed, this would
 	// delay reconnecting clients that have messages waiting. Low-priority workers therefore take regular breaks.
@@ -109,7 +112,7 @@ func (r *Router) start(work runner) { r.starts.Add(work) }
 func (r *Router) Lag() time.Duration { return r.starts.Lag() }
 
 // Busy reports whether work of either priority is queued up.
-func (r *Router) Busy() bool { return r.Lag() > congestedLag || r.background.len() > busyTasks }
+func (r *Router) Busy() bool { return r.Lag() > busyLag || r.background.len() > busyTasks }
 
 // assign gives work a goroutine. It prefers an idle worker, which avoids the cost of growing a new goroutine's stack.
 //

@@ -95,6 +95,10 @@ const (
 func (m *commitMeter) observe(took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if idle := time.Since(m.last) - took; idle > 0 { // a quiet node has too few commits to outweigh old ones
+		m.average -= min(idle, m.average)
+	}
+
 	m.average += (min(took, longestCommit) - m.average) / commitWeight
 	m.last = time.Now()
 }
