@@ -52,6 +52,15 @@ func (t Topology) CanTakeClientsOf(id uint32) bool {
 	})
 }
 
+// AwaitsReadiness reports whether no other node can take this node's clients now, but one may soon, for example after an
+// election.
+func (t Topology) AwaitsReadiness() bool {
+	return !t.CanTakeClientsOf(t.Self) && slices.ContainsFunc(cluster.Serving(t.Nodes), func(n cluster.Node) bool {
+		r, reports := t.Reports[n.ID]
+		return n.ID != t.Self && reports && !r.State.Closed && !r.State.Draining && !r.State.Leaving
+	})
+}
+
 // DrainQuota returns how many more clients this node may disconnect now while it is draining (moving all its clients to
 // other nodes). The argument is the number of clients that it has disconnected and that have not yet resumed elsewhere.
 func (t Topology) DrainQuota(moving int) int { return t.quota(DrainWindow, moving) }
@@ -102,10 +111,10 @@ func (b *Rebalancer) Step(t Topology, moving int, now time.Time, move func(limit
 			p.clients, p.moved = clients, 0
 		}
 		switch {
-		case !reports:
+		case !reports || !r.State.Ready: // the mean leaves that node out
 		case excess <= 0 || clients >= mean-slack || p.moved >= probeMoves && now.Sub(p.last) > probeTimeout:
 			delete(b.targets, id)
-		case p.moved < probeMoves && r.State.Ready:
+		case p.moved < probeMoves:
 			effective = true
 		}
 	}

@@ -98,3 +98,42 @@ func TestEarlierReleaseTakesClients(t *testing.T) {
 		}
 	}
 }
+
+func TestRebalancingOutlastsAnUnreadyTarget(t *testing.T) {
+	var b Rebalancer
+	topology := loaded(1400, 1500, 100)
+	step := func() (moved int) {
+		b.Step(topology, 0, time.Now(), func(limit int) int {
+			moved = limit
+			return limit
+		})
+		return moved
+	}
+	topology.Nodes[2].Up = false
+	step()
+	topology.Nodes[2].Up = true
+
+	for i, ready := range []bool{true, false, true} {
+		topology.change(3, func(s *NodeState) { s.Ready = ready })
+		if moved := step(); (moved > 0) != ready {
+			t.Errorf("step %d moved %d clients; the target is ready: %t", i, moved, ready)
+		}
+	}
+}
+
+func TestAwaitsReadiness(t *testing.T) {
+	topology := loaded(1000, 1000)
+	for name, state := range map[string]NodeState{
+		"electing": {}, "ready": {Ready: true}, "closed": {Closed: true}, "draining": {Draining: true}, "stopping": {Leaving: true},
+	} {
+		topology.change(2, func(s *NodeState) { *s = state })
+		if got := topology.AwaitsReadiness(); got != (name == "electing") {
+			t.Errorf("the other node is %s: %t", name, got)
+		}
+	}
+
+	delete(topology.Reports, 2)
+	if topology.AwaitsReadiness() {
+		t.Error("a silent node is awaited")
+	}
+}

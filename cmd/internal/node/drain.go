@@ -22,6 +22,9 @@ const (
 	drainTimeout = 3 * time.Second // for a node's answer
 	// drainAlone is how long a drain outlasts the last other ready node. Then this node takes clients again.
 	drainAlone = 2 * time.Second
+	// stopAlone replaces drainAlone before a stop while Topology.AwaitsReadiness holds. Giving up would disconnect all
+	// clients at once, when the other nodes are least able to take them.
+	stopAlone = 30 * time.Second
 	// backlogMemory spans the pauses of clients between their attempts to connect.
 	backlogMemory = 5 * time.Second
 )
@@ -113,9 +116,14 @@ func (n *Node) awaitCalls(ctx context.Context) {
 // drainClients returns when Stop can hand over the remaining clients at once, or when no other node takes them.
 func (n *Node) drainClients(ctx context.Context) {
 	crowded := func() bool { return n.clients.Load().Connected > monitor.DrainWindow }
-	if ctx.Err() != nil || !crowded() || n.setDrain(true) != nil {
+	if !crowded() || n.awaitOtherNode(ctx) != nil {
 		return
 	}
+	if err := n.setDrain(true); err != nil {
+		n.logger.Warn("drain_abandoned", "reason", err)
+		return
+	}
+
 	for logged := time.Now(); crowded() && n.drain.active.Load(); {
 		if pause.For(ctx, heartbeat.Interval) != nil {
 			n.logger.Warn("drain_timed_out", "clients", n.clients.Load().Connected, "effect", "they are disconnected at once", "remedy", "raise --drain-timeout, or run muster node drain first")
@@ -126,6 +134,24 @@ func (n *Node) drainClients(ctx context.Context) {
 			n.logger.Info("drain_progress", "clients", n.clients.Load().Connected)
 		}
 	}
+}
+
+// awaitOtherNode gives another node stopAlone to become ready. It returns only the context's error.
+func (n *Node) awaitOtherNode(ctx context.Context) error {
+	for began := time.Now(); n.topology().AwaitsReadiness() && time.Since(began) < stopAlone; {
+		if err := pause.For(ctx, heartbeat.Interval); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// patience returns how long the drain pauses for lack of another ready node before it is abandoned.
+func (d *drain) patience(t monitor.Topology) time.Duration {
+	if d.final.Load() && t.AwaitsReadiness() {
+		return stopAlone
+	}
+	return drainAlone
 }
 
 // moveClients publishes this node's load, and disconnects clients for a drain or a rebalancing.
@@ -151,7 +177,7 @@ func (n *Node) moveClients() {
 		}
 		switch {
 		case n.stopping.Load():
-		case now.Sub(accompanied) >= drainAlone:
+		case now.Sub(accompanied) >= n.drain.patience(t):
 			accompanied = now
 			n.logger.Warn("drain_abandoned", "reason", monitor.NoOtherNodeText(), "error", n.setDrain(false))
 		case draining:
