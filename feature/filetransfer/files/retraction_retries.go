@@ -19,8 +19,13 @@ const (
 // retractor applies the retractions of one job, and keeps those that fail. Applying one twice does no harm.
 type retractor struct {
 	f      *Feature
-	failed []*message.Message
+	failed []retractionAttempt
 	limit  int // of failed; 0: none
+}
+
+type retractionAttempt struct {
+	message *message.Message
+	began   time.Time
 }
 
 // step is the job's Step. take returns the next retractions, and whether others are waiting.
@@ -30,7 +35,7 @@ func (r *retractor) step(ctx context.Context, take func() ([]*message.Message, b
 		var due []*message.Message
 		due, more = take()
 		for _, m := range due {
-			_ = r.apply(ctx, m) // retry reports a failure that lasts
+			_ = r.apply(ctx, retractionAttempt{m, time.Now()}) // retry reports a failure that lasts
 		}
 	}
 
@@ -42,21 +47,22 @@ func (r *retractor) step(ctx context.Context, take func() ([]*message.Message, b
 func (r *retractor) retry(ctx context.Context) error {
 	began := time.Now()
 	for len(r.failed) > 0 && time.Since(began) < retractionSlice {
-		m := r.failed[0]
+		attempt := r.failed[0]
 		r.failed = r.failed[1:]
-		if err := r.apply(ctx, m); err != nil {
+		if err := r.apply(ctx, attempt); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *retractor) apply(ctx context.Context, m *message.Message) error {
+func (r *retractor) apply(ctx context.Context, attempt retractionAttempt) error {
+	m := attempt.message
 	err := r.f.applyRetraction(ctx, m)
 	switch {
 	case err == nil:
-	case time.Since(m.Time) < retractionReach && (r.limit == 0 || len(r.failed) < r.limit):
-		r.failed = append(r.failed, m)
+	case time.Since(attempt.began) < retractionReach && (r.limit == 0 || len(r.failed) < r.limit):
+		r.failed = append(r.failed, attempt)
 	default:
 		r.f.logger().Warn("files_retraction_abandoned", "user", m.From, "to", m.To, "error", err)
 	}
