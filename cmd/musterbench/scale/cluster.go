@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sort"
 	"sync/atomic"
 	"time"
 
@@ -165,6 +166,7 @@ func (c *cluster) unhealthy(ctx context.Context) string {
 		}
 	}
 
+	sort.SliceStable(ha.Nodes, func(i, j int) bool { return ha.Nodes[i].Home < ha.Nodes[j].Home }) // name the node whose users move
 	for _, n := range ha.Nodes {
 		pending := n.State != monitor.HANormal
 		if c.down != noNode {

@@ -182,7 +182,7 @@ func (s *session) Disconnected(wasOnline bool, err error) time.Duration {
 
 	switch {
 	case s.replacement != nil:
-	case !s.choosesNode():
+	case s.dialer == nil, !wasOnline && !s.choosesNode():
 		return s.backoff.Next()
 	case wasOnline && s.pool.config.hidden(s.user):
 		return rand.N(s.dialer.HiddenDelay.Duration() + 1)
