@@ -142,6 +142,19 @@ func (a *audience) of(subject jid.JID) *circle {
 	return c
 }
 
+// warm caches the circle of an online subject while the cache has space. A change of presence does that too, but after
+// a snapshot has emptied the cache, idle users would cost a roster read for each watcher that attaches.
+func (a *audience) warm(subject jid.JID) {
+	a.mu.Lock()
+	wanted := a.cached[subject] == nil && a.total < a.limit*3/4
+	a.mu.Unlock()
+
+	if wanted && a.hold.TryRLock() { // the caller may hold it already
+		defer a.hold.RUnlock()
+		a.of(subject)
+	}
+}
+
 // makeRoom drops arbitrary circles until n more bytes fit.
 func (a *audience) makeRoom(n int) {
 	for subject, c := range a.cached {
@@ -226,7 +239,7 @@ func (a *audience) load(subject jid.JID) *circle {
 }
 
 // shows reports whether the watcher may see the subject's presence, and returns the subject's rules. A login or
-// takeover calls it for every contact, so a cache miss reads one roster item and never the subject's whole roster.
+// takeover calls it for every contact, so a miss reads only one roster item: a full cache must not reload whole rosters.
 func (a *audience) shows(subject, watcher jid.JID) (_ *reach.Rules, ok bool) {
 	if c := a.lookup(subject); c != nil {
 		return &c.rules, c.watchers.contains(watcher)

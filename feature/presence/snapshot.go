@@ -96,6 +96,8 @@ func (f *Feature) visibleRows(contact, watcher jid.JID) []presencestore.Row {
 	if len(rows) == 0 {
 		return nil
 	}
+
+	f.audience.warm(contact)
 	rules, ok := f.audience.shows(contact, watcher.Bare())
 	if !ok {
 		return nil

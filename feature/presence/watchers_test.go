@@ -59,6 +59,30 @@ func TestShowsDoesNotScanTheContactsRoster(t *testing.T) {
 	check("dropped", 1, true)
 }
 
+func TestWarmFillsOnlyFreeSpace(t *testing.T) {
+	rig := directory(t)
+	watch(rig, bob, alice)
+	state := &rosterScans{Reader: rig.M}
+	a := newAudience(func() source { return state })
+
+	a.forgetAnd(alice, func() { a.warm(alice) })
+	if a.lookup(alice) != nil {
+		t.Error("a circle was cached while it was being forgotten")
+	}
+
+	a.warm(alice)
+	a.warm(alice)
+	if c := a.lookup(alice); c == nil || !c.watchers.contains(bob) || state.count != 1 {
+		t.Errorf("circle %v after %d roster scans", c, state.count)
+	}
+
+	a.limit = a.total
+	a.warm(bob)
+	if a.lookup(alice) == nil || state.count != 1 {
+		t.Errorf("a full cache was changed, with %d roster scans", state.count)
+	}
+}
+
 func newWatcherSet(domain string, watchers []jid.JID) watcherSet {
 	return watcherSet{own: newJIDSet(domain, watchers)}
 }
