@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 	"unique"
 
 	"muster/router/wire"
@@ -89,5 +90,43 @@ func TestCopyOfAnEarlierClaimIsIgnored(t *testing.T) {
 		if tr, err := table.viewCopy(7, claims); err != nil || (tr != nil) != want {
 			t.Errorf("claim %d: got %v, %v", claims, tr, err)
 		}
+	}
+}
+
+// oneRecord is a message log with one session, until that has ended.
+type oneRecord struct {
+	Recorder
+	ended bool
+	reads int
+}
+
+func (r *oneRecord) Has(uint64) bool {
+	r.reads++
+	return !r.ended
+}
+
+func (r *oneRecord) Claims(uint64) uint64 { return 0 }
+
+func TestOldCopiesAreCheckedRarelyAndStillExpire(t *testing.T) {
+	table, record := newRig(t).table, &oneRecord{}
+	table.Recorder = record
+	view := &keptView{checked: time.Now()}
+	table.kept.byID[7] = view
+	age := func(minutes int) {
+		for range minutes {
+			view.checked = view.checked.Add(-time.Minute)
+			table.expireCopies()
+		}
+	}
+
+	age(60)
+	if record.reads != 6 || len(table.kept.byID) != 1 {
+		t.Errorf("after an hour: %d reads, %d copies", record.reads, len(table.kept.byID))
+	}
+
+	record.ended = true
+	age(16)
+	if len(table.kept.byID) != 0 {
+		t.Error("the copy has outlived its session")
 	}
 }

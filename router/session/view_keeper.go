@@ -75,6 +75,7 @@ type keptView struct {
 	claims      uint64
 	incarnation uint64    // this node's, when the copy began
 	checked     time.Time // when the copy began or was last found current; used only by expireCopies
+	checks      int       // how often it was found current
 	partial     bool
 	entries     viewEntries // a slice, because a map takes twice the memory
 	copies      Copies
@@ -148,6 +149,10 @@ func (t *Table) viewCopy(session, claims uint64) (*Transfer, error) {
 // recordLag is how long this node's replica may lack a session's record or claim.
 const recordLag = time.Minute
 
+// maxCheckDoublings limits the growing interval between two checks of a copy. Most sessions last for hours, and each
+// check reads a record that nothing else keeps in the caches.
+const maxCheckDoublings = 4
+
 // expireCopies deletes the copies of sessions that have ended or moved.
 func (t *Table) expireCopies() {
 	t.kept.mu.Lock()
@@ -155,11 +160,12 @@ func (t *Table) expireCopies() {
 	t.kept.mu.Unlock()
 
 	for id, v := range all { // without the lock, because first presences wait for it
-		if time.Since(v.checked) < recordLag {
+		if time.Since(v.checked) < recordLag<<min(v.checks, maxCheckDoublings) {
 			continue
 		}
 		if t.isCurrent(id, v.claims) {
 			v.checked = time.Now()
+			v.checks++
 			continue
 		}
 
