@@ -285,8 +285,16 @@ func (r *room) again(c *router.Ctx) {
 
 // lastMessage returns the last message that was handed out; nil if it is older than againFor.
 func (r *room) lastMessage(c *router.Ctx) *stanza.Packet {
+	if r.quietAt == r.delivered {
+		return nil
+	}
+
+	applied := message.Last(c.Messages()) >= r.delivered
 	m, ok := r.spokenBefore(c, r.delivered+1)
 	if !ok || time.Since(m.Time) > againFor {
+		if applied {
+			r.quietAt = r.delivered
+		}
 		return nil
 	}
 	p := asSaid(r.jid, &m)

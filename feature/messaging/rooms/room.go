@@ -34,6 +34,7 @@ type room struct {
 	looks     map[string]*occupant // by what their nicknames look like
 	seats     map[jid.JID]*seat
 	delivered uint64            // number of the last message that was handed out
+	quietAt   uint64            // the value of delivered at which lastMessage found no recent message
 	latest    uint64            // number of the last one that somebody said while the room was at this home; 0: none
 	spoke     time.Time         // when that was
 	due       map[uint64]func() // who waits for a message to be handed out
