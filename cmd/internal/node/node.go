@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/auth"
 	"muster/auth/history"
 	"muster/cmd/internal/modules"
@@ -101,6 +103,7 @@ type Node struct {
 	drain     drain
 	shortage  shortage
 	commits   commitMeter
+	pokes     *rate.Limiter
 	standing  standing
 	starts    starts
 	transfers transfers
@@ -138,6 +141,7 @@ type Node struct {
 func Open(o Options) (*Node, error) {
 	o.complete()
 	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1)}
+	n.pokes = rate.NewLimiter(pokesPerSecond, pokeBurst)
 	n.transfers.turn = make(chan struct{}, 1)
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -197,6 +201,13 @@ func (n *Node) openState() (err error) {
 	return err
 }
 
+// A record of the control log wakes the data monitor, within these limits. Beyond them, as with the read markers of a
+// large cluster, the monitor's own polling finds the change.
+const (
+	pokesPerSecond = 4
+	pokeBurst      = 200
+)
+
 // applied hands on what a record changed; it runs in the applying goroutine.
 func (n *Node) applied(index uint64, changes []fsm.Change) {
 	if n.live.Update(changes) {
@@ -219,7 +230,7 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 		n.tell(changes)
 		n.router.Changes(index, changes)
 	}
-	if n.runner != nil {
+	if n.runner != nil && n.pokes.Allow() {
 		n.runner.Poke()
 	}
 }
