@@ -112,6 +112,7 @@ func (b *Rebalancer) Step(t Topology, moving int, now time.Time, move func(limit
 		}
 		switch {
 		case !reports || !r.State.Ready: // the mean leaves that node out
+			p.moved = 0 // those clients could not arrive
 		case excess <= 0 || clients >= mean-slack || p.moved >= probeMoves && now.Sub(p.last) > probeTimeout:
 			delete(b.targets, id)
 		case p.moved < probeMoves:

@@ -113,6 +113,9 @@ func TestRebalancingOutlastsAnUnreadyTarget(t *testing.T) {
 	step()
 	topology.Nodes[2].Up = true
 
+	for range probeMoves/rebalanceWindow - 1 { // the next step uses up the probe
+		step()
+	}
 	for i, ready := range []bool{true, false, true} {
 		topology.change(3, func(s *NodeState) { s.Ready = ready })
 		if moved := step(); (moved > 0) != ready {
