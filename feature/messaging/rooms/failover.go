@@ -13,7 +13,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -63,47 +62,6 @@ func (f *Feature) here(body []byte) []byte {
 	}
 	out, _ := json.Marshal(all) // texts and numbers
 	return out
-}
-
-// gatherTime is for the nodes to say who is in a room. One that is silent is about to be down.
-const gatherTime = 2 * time.Second
-
-// Delays before the nodes are asked again; each is twice the previous one.
-const (
-	firstGatherDelay = 50 * time.Millisecond
-	lastGatherDelay  = 800 * time.Millisecond
-)
-
-// gather asks the nodes about a room. It repeats that while the room's last copy may still turn up: the previous node
-// can learn of the move later than this one.
-func (f *Feature) gather(ctx context.Context, room jid.JID) map[uint32]present {
-	parts := map[uint32]present{}
-	for delay := firstGatherDelay; ; delay *= 2 {
-		attempt, cancel := context.WithTimeout(ctx, gatherTime)
-		for node, answer := range f.r.CallNodes(attempt, askHere, []byte(room.String())) {
-			var part present
-			if json.Unmarshal(answer, &part) == nil {
-				parts[node] = part
-			}
-		}
-		cancel()
-
-		if !awaitsCopy(parts) || delay > lastGatherDelay || pause.For(ctx, delay) != nil {
-			return parts
-		}
-	}
-}
-
-func awaitsCopy(parts map[uint32]present) bool {
-	guests, copies := 0, 0
-	for _, part := range parts {
-		if part.Running {
-			return true
-		}
-		guests += len(part.Guests)
-		copies += len(part.Copies)
-	}
-	return guests > 0 && copies == 0
 }
 
 // runs reports whether a room has occupants on this node.
