@@ -44,6 +44,7 @@ type HANode struct {
 	UnhealthySince time.Time     // when ServiceFailure was first observed
 	HealthySince   time.Time     // since when all critical services have been seen running; zero if one is down or their state is unknown
 	Draining       bool          // whether the node is draining and accepts no new clients
+	Behind         bool          // whether the node is behind in replication; ServiceFailure omits that during a CPU shortage
 }
 
 // HAFacts is one node's view of the cluster's health. It is the input of Availability and PlanHA.
@@ -62,7 +63,8 @@ type HAFacts struct {
 	Groups        []cluster.Group
 	Logs          []Quorum             // reachable and unreachable voters of each Raft log; may be empty if unknown
 	LastStep      map[uint32]time.Time // node ID → time of the node's last fallback step; used only by PlanHA
-	LastBusy      time.Time            // when Topology.Busy was last true; used only by PlanHA
+	Busy          bool                 // Topology.Busy
+	LastBusy      time.Time            // when Busy was last true; used only by PlanHA
 }
 
 // NodeAvailability is a node's high availability state with an explanation for administrators.
@@ -245,10 +247,7 @@ func (v haView) failedOverState(n *HANode, a NodeAvailability) NodeAvailability 
 	case f.Fallback != cluster.NoCause:
 		a.State, a.Reason, a.Since, a.By = HATakingBack, f.Fallback.String(), f.FallbackSince, f.FallbackBy
 		a.Text = textHaFallingBack.Text(a.Home, plural.Count(n.Users, "user is", "users are"))
-		a.Next = "fallback completes in about " + formatDuration(time.Duration(float64(n.Users)*float64(f.Away)/cluster.Slots/float64(max(v.FallbackRate, 1))*float64(time.Second)))
-		if n.ServiceFailure != "" {
-			a.Next = "fallback is paused while a critical service is down: " + n.ServiceFailure
-		}
+		a.Next = v.fallbackOutlook(n)
 	case n.ServiceFailure != "":
 		a.State = HAFailedServices
 		a.Text += "; " + n.ServiceFailure
@@ -260,6 +259,8 @@ func (v haView) failedOverState(n *HANode, a NodeAvailability) NodeAvailability 
 		a.State, a.Next = HAIdle, textHaManualFallback.Text(n.Name)
 	case !v.AutoFallback:
 		a.State, a.Next = HAFailedOver, textHaManualFallback.Text(n.Name)+" (ha.auto_fallback is off)"
+	case n.Behind:
+		a.State, a.Next = HAFailedOver, textHaFallbackBehind.Text()
 	case n.HealthySince.IsZero():
 		a.State, a.Next = HAFailedOver, textHaFallbackDelay.Text(formatDuration(v.FallbackDelay))
 	default:
@@ -267,6 +268,24 @@ func (v haView) failedOverState(n *HANode, a NodeAvailability) NodeAvailability 
 		a.Returning = true
 	}
 	return a
+}
+
+// fallbackOutlook says when a fallback in progress will end, or why it is paused.
+func (v haView) fallbackOutlook(n *HANode) string {
+	remaining := func(usersPerSecond int) string {
+		users := float64(n.Users) * float64(n.Failover.Away) / cluster.Slots
+		return formatDuration(time.Duration(users / float64(max(usersPerSecond, 1)) * float64(time.Second)))
+	}
+
+	switch {
+	case n.ServiceFailure != "":
+		return "fallback is paused while a critical service is down: " + n.ServiceFailure
+	case n.Behind:
+		return textHaFallbackBehind.Text()
+	case v.Busy && v.FallbackRate > busyFallbackRate:
+		return textHaFallbackSlowed.Text(remaining(busyFallbackRate))
+	}
+	return "fallback completes in about " + remaining(v.FallbackRate)
 }
 
 // fallbackTime returns when automatic fallback to a healthy node may start.
@@ -299,7 +318,7 @@ func (v haView) unhealthyState(n *HANode, a NodeAvailability) NodeAvailability {
 // availableBackups returns the backups of a node that could take its users now.
 func (v haView) availableBackups(n *HANode) (out []uint32) {
 	for _, id := range n.BackupNodes {
-		if b := v.byID[id]; b != nil && b.Up && b.Failover == nil && b.ServiceFailure == "" {
+		if b := v.byID[id]; b != nil && b.Up && b.Failover == nil && b.ServiceFailure == "" && !b.Behind {
 			out = append(out, id)
 		}
 	}

@@ -311,3 +311,43 @@ func TestFallbackFollowsCapacity(t *testing.T) {
 		}
 	}
 }
+
+// During a CPU shortage, a node that is behind reports no failure. It still must get no further users.
+func TestLaggingNodeGetsNoUsers(t *testing.T) {
+	for name, change := range map[string]func(f *HAFacts){
+		"fallback is due":      func(f *HAFacts) { f.Nodes[1].Failover = away(cluster.PeerDown, cluster.Slots, 600) },
+		"fallback has begun":   func(f *HAFacts) { f.Nodes[1].Failover = &cluster.Failover{Away: 10, Fallback: cluster.Automatic} },
+		"the other node fails": func(f *HAFacts) { f.Nodes[0].goBad(60) },
+	} {
+		f := pair()
+		change(&f)
+		if len(PlanHA(f)) == 0 {
+			t.Errorf("%s: a node that is caught up gets no users", name)
+		}
+
+		f.Nodes[1].Behind = true
+		if plan := PlanHA(f); len(plan) > 0 {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+}
+
+func TestFallbackEstimate(t *testing.T) {
+	for _, tc := range []struct {
+		busy, behind bool
+		want         string
+	}{
+		{false, false, "completes in about 2 s"},
+		{true, false, "takes up to 100 s"},
+		{true, true, "waits until the node has caught up"},
+	} {
+		f := pair()
+		f.Busy = tc.busy
+		f.Nodes[1].Behind = tc.behind
+		f.Nodes[1].Failover = &cluster.Failover{Away: cluster.Slots, Fallback: cluster.Automatic}
+
+		if nodes, _ := Availability(f); !strings.Contains(nodes[1].Next, tc.want) {
+			t.Errorf("%+v: %s", tc, nodes[1].Next)
+		}
+	}
+}

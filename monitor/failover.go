@@ -63,7 +63,7 @@ func (p *haPlanner) node(n *HANode) {
 			p.add(HAAction{Failover: true, Detail: n.ServiceFailure, Cause: cluster.ServiceDown}, n)
 		}
 	case f.Fallback != cluster.NoCause:
-		if n.ServiceFailure == "" {
+		if n.ServiceFailure == "" && !n.Behind {
 			p.pace(n, f.Fallback)
 		}
 	case f.Cause != cluster.OnRequest && p.AutoFallback && n.isHealthy() && !p.Now.Before(p.fallbackTime(n)):
@@ -76,8 +76,10 @@ func (p *haPlanner) failing(n *HANode) bool {
 	return n.ServiceFailure != "" && p.Now.Sub(n.UnhealthySince) >= p.ServiceDelay
 }
 
-// isHealthy reports whether the node has recently reported that all its critical services are running.
-func (n *HANode) isHealthy() bool { return n.ServiceFailure == "" && !n.HealthySince.IsZero() }
+// isHealthy reports whether the node is caught up, and has recently reported that all its critical services are running.
+func (n *HANode) isHealthy() bool {
+	return n.ServiceFailure == "" && !n.Behind && !n.HealthySince.IsZero()
+}
 
 // failOver plans to move the users of node n to their backup nodes.
 //

@@ -84,6 +84,8 @@ var (
 	textHaOff                          = phrase.New("ha.off", "high availability is off: users have no backup")
 	textHaExposed                      = phrase.New("ha.exposed", "the users of %s would lose service if one more node failed")
 	textHaManualFallback               = phrase.New("ha.manual-fallback", "muster ha fallback %s brings its users back")
+	textHaFallbackBehind               = phrase.New("ha.fallback-behind", "fallback waits until the node has caught up in replication")
+	textHaFallbackSlowed               = phrase.New("ha.fallback-slowed", "fallback is slowed down while a node has a backlog of work, and takes up to %s")
 	textHaFallbackDelay                = phrase.New("ha.fallback-delay", "its users fall back %s after its services are running")
 	textHaFallbackIn                   = phrase.New("ha.fallback-in", "its users return in %s")
 	textHaFallingBack                  = phrase.New("ha.falling-back", "%d %% of its %s back on this node")

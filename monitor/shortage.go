@@ -110,11 +110,14 @@ func (m *ShortageMeter) Withdrawn(now time.Time) {
 	}
 }
 
-// Patience returns the factor that this node asks for; 0 without a shortage. It doubles with each recent withdrawal, and
-// is highest while another node is withdrawn during a shortage.
+// Patience returns the factor that this node asks for; 0 without a shortage. It doubles with each recent withdrawal. It
+// is highest while the other nodes could not take this node's load, or one of them is withdrawn during a shortage.
 func (m *ShortageMeter) Patience(now time.Time, t Topology) int {
 	if m.Delay(now) == 0 {
 		return 0
+	}
+	if t.othersAreShort() {
+		return maxPatience
 	}
 	for _, n := range t.Nodes {
 		if n.ID != t.Self && !n.Up && t.Reports[n.ID].Patience > 0 {
@@ -128,6 +131,26 @@ func (m *ShortageMeter) Patience(now time.Time, t Topology) int {
 		}
 	}
 	return factor
+}
+
+// othersAreShort reports whether there are other nodes in service, and each reports a CPU shortage.
+func (t Topology) othersAreShort() (short bool) {
+	for _, n := range t.Nodes {
+		if n.ID == t.Self || !n.Up || n.Witness {
+			continue
+		}
+		if t.Reports[n.ID].State.CPUDelay == 0 {
+			return false
+		}
+		short = true
+	}
+	return short
+}
+
+// LagExcused reports whether a CPU shortage explains a replication lag, which then causes no withdrawal or failover.
+// Any node's shortage counts, because a leader without CPU time replicates slowly too.
+func LagExcused(lag time.Duration, patience int) bool {
+	return patience > 1 && lag < BehindLag*time.Duration(patience)
 }
 
 // Patience returns the highest factor that a running node asks for; at least 1.

@@ -118,3 +118,37 @@ func TestCongestionPrecedesAShortage(t *testing.T) {
 		t.Errorf("congestion %v after a pause, and %v with slow commits", idle, slow)
 	}
 }
+
+func TestPatienceIsHighestWhenNoNodeHasTimeToSpare(t *testing.T) {
+	var meter ShortageMeter
+	now := time.Now()
+	for range lateSamples {
+		meter.Observe(now, lateTotal)
+	}
+
+	short := func(s *NodeState) { s.CPUDelay = lateDelay }
+	for _, tc := range []struct {
+		name   string
+		change func(*mesh)
+		want   int
+	}{
+		{"one node has time", func(m *mesh) { m.state(2, short) }, firstPatience},
+		{"all are short", func(m *mesh) { m.state(2, short); m.state(3, short) }, maxPatience},
+		{"the third is down", func(m *mesh) { m.state(2, short); m.Nodes[2].Up = false }, maxPatience},
+		{"the third is a witness", func(m *mesh) { m.state(2, short); m.Nodes[2].Witness = true }, maxPatience},
+		{"partitioned", func(m *mesh) { delete(m.Reports, 2); delete(m.Reports, 3) }, firstPatience},
+	} {
+		m := healthyMesh(3)
+		tc.change(m)
+		if got := meter.Patience(now, m.Topology); got != tc.want {
+			t.Errorf("%s: %d, want %d", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestSlowLeaderExcusesItsFollowersLag(t *testing.T) {
+	view := Topology{Reports: map[uint32]Report{1: {Patience: 4}, 2: {State: NodeState{Behind: "behind", Lag: 3 * BehindLag}}}}
+	if got := view.unfit(2); got != "" {
+		t.Errorf("withdrawn: %s", got)
+	}
+}

@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"slices"
-	"time"
 
 	"muster/fsm/cluster"
 )
@@ -93,7 +92,7 @@ func (t Topology) unfit(id uint32) string {
 		return CauseStalled
 	case s.Clock.State == ClockWrong:
 		return CauseClock
-	case s.Behind != "" && s.Lag >= BehindLag*time.Duration(t.Reports[id].Patience):
+	case s.Behind != "" && !LagExcused(s.Lag, t.Patience()):
 		return CauseBehind
 	}
 	return ""

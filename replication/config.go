@@ -74,6 +74,9 @@ type Config struct {
 
 	// Patience returns the factor by which a CPU shortage extends a follower's Raft timeouts; at least 1. It may be nil.
 	Patience func() int
+	// DiskPatience returns the factor by which this node's own CPU shortage extends Timing.StallWarn, StallSilent and
+	// StallExit; at least 1. It may be nil.
+	DiskPatience func() int
 
 	// Exit terminates the process with ExitStatus or RestartStatus. The reason is logged first. If nil, os.Exit is used.
 	Exit func(status int, reason string)

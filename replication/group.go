@@ -107,7 +107,8 @@ func Open(cfg Config) (*Group, error) {
 	g.senders.byNode = map[uint32]*sending{}
 	g.problems = &problemSet{notify: g.reportProblem}
 	g.layer = newStreamLayer(cfg.Mesh, "raft/"+cfg.Name, cfg.NodeID, g.dialFailed)
-	g.watch = &watchdog{timing: cfg.Timing, problems: g.problems, silence: g.layer.setSilent, exit: func(reason string) { g.exitWith(RestartStatus, reason) }}
+	g.watch = &watchdog{timing: cfg.Timing, problems: g.problems, patience: cfg.DiskPatience, silence: g.layer.setSilent,
+		exit: func(reason string) { g.exitWith(RestartStatus, reason) }}
 	if err := g.openStores(); err != nil {
 		g.cancel()
 		return nil, err

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ const watchInterval = 250 * time.Millisecond // interval at which the watchdog c
 type watchdog struct {
 	timing   Timing
 	problems *problemSet
+	patience func() int          // Config.DiskPatience
 	silence  func(bool)          // called when the first write exceeds Timing.StallSilent and when the last one ends; must not block
 	exit     func(reason string) // called when a write exceeds Timing.StallExit
 	speed    diskSpeed
@@ -66,14 +68,25 @@ func (w *watchdog) start(what string, writes func() uint64) (stop func()) {
 	return o.stop
 }
 
+// tick returns how much disk time one tick counts for. A write waits for a processor after each system call, so during a
+// CPU shortage little of its duration is due to the disk.
+func (w *watchdog) tick() time.Duration {
+	if w.patience == nil {
+		return watchInterval
+	}
+	return watchInterval / time.Duration(w.patience())
+}
+
 func (o *watched) check() {
+	runtime.Gosched() // a timer's goroutine runs ahead of the others, and would count the time that the writer waits behind them
+
 	w := o.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if o.timer == nil {
 		return
 	}
-	elapsed := o.elapsed + watchInterval
+	elapsed := o.elapsed + w.tick()
 	if o.writes != nil {
 		if now := o.writes(); now != o.last || now%2 == 0 {
 			o.last, elapsed = now, 0

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -71,6 +72,35 @@ func TestStalledLeaderIsReplacedAndReturns(t *testing.T) {
 		}
 		if exits := first.recorded(&first.exits); len(exits) != 0 {
 			t.Errorf("exits: %q", exits)
+		}
+	})
+}
+
+// A write that only waits for a processor must not take its node out of replication, and a hung one still must.
+func TestCPUShortageIsNoStall(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var patience atomic.Int64
+		patience.Store(16)
+		w := &watchdog{timing: defaultTiming, problems: &problemSet{}, silence: func(bool) {},
+			patience: func() int { return int(patience.Load()) }}
+
+		done := w.guard("the log")
+		time.Sleep(79 * time.Second)
+		if w.stalled.Load() {
+			t.Error("stalled after 79 s of a shortage")
+		}
+		time.Sleep(2 * time.Second)
+		if !w.stalled.Load() {
+			t.Error("not stalled after 81 s of a shortage")
+		}
+		done()
+
+		defer w.guard("the log")()
+		time.Sleep(16 * time.Second)
+		patience.Store(1)
+		time.Sleep(4500 * time.Millisecond)
+		if !w.stalled.Load() {
+			t.Error("not stalled 4.5 s after the shortage")
 		}
 	})
 }

@@ -75,20 +75,23 @@ func (s *services) get(now time.Time, node uint32) operate.NodeLiveness {
 // liveness is what this node knows of the others beyond the log.
 func (n *Node) liveness() operate.Liveness {
 	now := time.Now()
-	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter, Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorums()}
+	t := n.topology()
+	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter,
+		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t), Busy: t.Busy()}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
 		l.Unheard = n.identity.Name + " has no contact with a leader"
 	}
-	reports := n.detector.Reports()
+
 	for _, peer := range cluster.Nodes(n.machine) {
 		w := n.services.get(now, peer.ID)
-		report, running := reports[peer.ID]
+		report, running := t.Reports[peer.ID]
 		w.Draining = report.State.Draining
+		w.Behind = report.State.Behind != ""
 		if !peer.Up {
 			w.Outage = report.State.Outage
 		}
 		if !running || l.Unheard != "" { // else only the link from here is broken
-			w.Silent = reports[n.identity.NodeID].Links[peer.ID].Silent
+			w.Silent = t.Reports[n.identity.NodeID].Links[peer.ID].Silent
 		}
 		l.Nodes[peer.ID] = w
 	}
@@ -101,11 +104,19 @@ func (n *Node) criticalDown() string {
 	if why := cmp.Or(n.diskFull(), n.wrongClock()); why != "" {
 		return why
 	}
-	why := cmp.Or(textOf(&n.standing.behind), monitor.CriticalDown(n.runner.Report()))
+	why := cmp.Or(n.tooFarBehind(), monitor.CriticalDown(n.runner.Report()))
 	if why == "" && n.opened.Load() && n.slowDisk() > 0 {
 		return n.slowerThanOthers(n.topology())
 	}
 	return why
+}
+
+// tooFarBehind says that this node is further behind in replication than a CPU shortage explains; otherwise "".
+func (n *Node) tooFarBehind() string {
+	if monitor.LagExcused(time.Duration(n.standing.lag.Load()), n.shortage.factor()) {
+		return ""
+	}
+	return textOf(&n.standing.behind)
 }
 
 // leads reports whether this node may act for the cluster: it leads the control log, a quorum has just confirmed
@@ -126,7 +137,7 @@ func (n *Node) keepAvailable() {
 			continue
 		}
 		facts := operate.HAFacts(n.machine, n.liveness())
-		if n.topology().Busy() {
+		if facts.Busy {
 			busy = facts.Now
 		}
 		facts.LastStep, facts.LastBusy = stepped, busy

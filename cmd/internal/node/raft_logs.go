@@ -152,8 +152,9 @@ func (n *Node) openGroups() (err error) {
 		DelayRemoval: func(id uint32) bool { return n.directory.Listed(id, replication.MessageLog) },
 		FreeSpace:    n.room(replication.ControlLog), ReclaimSpace: n.space.Strike,
 		CheckOtherLogs: n.directory.CheckOtherLogs(replication.ControlLog),
-		Exit:           n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
-		Peers: n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown, Notices: n.notices,
+		Exit:           n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, DiskPatience: n.shortage.ownFactor,
+		OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
+		Peers:       n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown, Notices: n.notices,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.ControlLog) },
 	})
 	if err != nil {
@@ -165,8 +166,9 @@ func (n *Node) openGroups() (err error) {
 		Store: n.messageState, Machine: n.messageMachine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
 		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
 		FreeSpace: n.room(replication.MessageLog), ReclaimSpace: n.space.Strike, CheckOtherLogs: n.directory.CheckOtherLogs(replication.MessageLog),
-		Exit: n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
-		Peers: n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onMessagesReplaced, Control: n.group,
+		Exit: n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, DiskPatience: n.shortage.ownFactor,
+		OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
+		Peers:       n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onMessagesReplaced, Control: n.group,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.MessageLog) }, NewMachine: newMessageMachine,
 	})
 	if err != nil {

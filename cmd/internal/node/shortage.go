@@ -70,6 +70,9 @@ func (s *shortage) withdrawn() {
 // factor returns by how much this node extends its timeouts; at least 1.
 func (s *shortage) factor() int { return max(1, int(s.patience.Load())) }
 
+// ownFactor is factor without the shortages of other nodes.
+func (s *shortage) ownFactor() int { return max(1, int(s.own.Load())) }
+
 var textShortageFirst = phrase.New("alarm.cpu-first", "a CPU shortage is the probable cause, so resolve the alarm cpu-shortage first: %s")
 
 // explain puts a CPU shortage of any node before the reason of an alarm that it can cause.

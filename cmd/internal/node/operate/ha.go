@@ -34,6 +34,7 @@ type Liveness struct {
 	SilentAfter time.Duration
 	Nodes       map[uint32]NodeLiveness
 	Logs        []monitor.Quorum // the control log first
+	Busy        bool             // monitor.Topology.Busy
 }
 
 // NodeLiveness is what was heard of one node; see monitor.HANode.
@@ -41,7 +42,7 @@ type NodeLiveness struct {
 	Silent              time.Duration
 	Bad, Outage         string
 	BadSince, GoodSince time.Time
-	Draining            bool
+	Draining, Behind    bool
 }
 
 // HAFacts joins what the log says of failovers with what was heard of the nodes.
@@ -49,7 +50,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	f := monitor.HAFacts{Now: l.Now, Observer: l.Observer, StaleReason: l.Unheard, SilentAfter: l.SilentAfter,
 		ServiceDelay: monitor.ServiceDelay.Get(r, 0), AutoFallback: monitor.AutoFallback.Get(r, 0),
 		FallbackDelay: monitor.FallbackDelay.Get(r, 0), FallbackRate: int(monitor.FallbackRate.Get(r, 0)), Groups: cluster.Groups(r), Logs: l.Logs,
-		CrossGroup: cluster.CrossGroup(r), PrimarySite: cluster.PrimarySite(r)}
+		CrossGroup: cluster.CrossGroup(r), PrimarySite: cluster.PrimarySite(r), Busy: l.Busy}
 	ha := map[string]bool{}
 	for _, g := range f.Groups {
 		ha[g.Name] = g.HA
@@ -64,7 +65,8 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	for _, n := range cluster.Nodes(r) {
 		heard := l.Nodes[n.ID]
 		node := monitor.HANode{Node: n, HA: ha[n.Group], Users: counts[n.ID], Settled: settled[n.ID].At, SettledBy: settled[n.ID].By,
-			Silent: heard.Silent, ServiceFailure: heard.Bad, Outage: heard.Outage, UnhealthySince: heard.BadSince, HealthySince: heard.GoodSince, Draining: heard.Draining}
+			Silent: heard.Silent, ServiceFailure: heard.Bad, Outage: heard.Outage, UnhealthySince: heard.BadSince, HealthySince: heard.GoodSince,
+			Draining: heard.Draining, Behind: heard.Behind}
 		for _, b := range cluster.BackupCandidates(r, n) {
 			node.BackupNodes = append(node.BackupNodes, b.ID)
 		}
