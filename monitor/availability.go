@@ -172,6 +172,9 @@ func (v haView) ownState(n *HANode) NodeAvailability {
 		since = n.Settled
 		a.By = n.SettledBy
 	}
+	if n.Behind {
+		return set(HANormal, "Normal", since, a.By, textHaBehind.Text(), textHaBehindNext.Text())
+	}
 	if n.Draining { // draining moves only client connections; the node remains its users' home node, so its state stays Normal
 		return set(HANormal, "Normal", since, a.By, textHaDraining.Text(), textHaDrainingNext.Text(n.Name))
 	}

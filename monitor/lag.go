@@ -34,3 +34,23 @@ func (m *LagMeter) Observe(now time.Time, cluster, applied uint64) time.Duration
 	}
 	return now.Sub(m.pending[0].at)
 }
+
+// LagExcuse decides whether a CPU shortage explains this node's replication lag, which then causes no withdrawal or
+// failover. The excuse outlasts the shortage by as long as the lag that it allowed, so that the node can catch up. It is
+// not safe for concurrent use.
+type LagExcuse struct {
+	limit time.Duration
+	until time.Time
+}
+
+// Observe adds a sample. patience is the highest factor of any node, because a leader without CPU time replicates slowly too.
+func (e *LagExcuse) Observe(now time.Time, lag time.Duration, patience int) (excused bool) {
+	if lag < BehindLag || now.After(e.until) {
+		*e = LagExcuse{}
+	}
+
+	if limit := BehindLag * time.Duration(patience); patience > 1 && limit >= e.limit {
+		*e = LagExcuse{limit: limit, until: now.Add(limit)}
+	}
+	return lag < e.limit
+}

@@ -81,7 +81,7 @@ func (m *ShortageMeter) sustain(now time.Time, delay time.Duration) {
 }
 
 // Reported is Delay for the alarm. Weaker signs sustain it than begin it, so that a shortage that hovers around the
-// threshold is reported once. They extend no timeouts.
+// threshold is reported once. They extend no timeouts by themselves.
 func (m *ShortageMeter) Reported(now time.Time) time.Duration {
 	if now.Sub(m.continued) >= ShortageHold {
 		return 0
@@ -145,12 +145,6 @@ func (t Topology) othersAreShort() (short bool) {
 		short = true
 	}
 	return short
-}
-
-// LagExcused reports whether a CPU shortage explains a replication lag, which then causes no withdrawal or failover.
-// Any node's shortage counts, because a leader without CPU time replicates slowly too.
-func LagExcused(lag time.Duration, patience int) bool {
-	return patience > 1 && lag < BehindLag*time.Duration(patience)
 }
 
 // Patience returns the highest factor that a running node asks for; at least 1.

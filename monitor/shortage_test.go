@@ -146,9 +146,43 @@ func TestPatienceIsHighestWhenNoNodeHasTimeToSpare(t *testing.T) {
 	}
 }
 
-func TestSlowLeaderExcusesItsFollowersLag(t *testing.T) {
-	view := Topology{Reports: map[uint32]Report{1: {Patience: 4}, 2: {State: NodeState{Behind: "behind", Lag: 3 * BehindLag}}}}
-	if got := view.unfit(2); got != "" {
-		t.Errorf("withdrawn: %s", got)
+func TestLagExcuse(t *testing.T) {
+	var excuse LagExcuse
+	began := time.Now()
+	for _, step := range []struct {
+		name              string
+		at, lag, patience int // seconds, and the factor
+		want              bool
+	}{
+		{"no shortage", 0, 10, 1, false},
+		{"a shortage", 1, 11, 4, true},
+		{"more than it explains", 30, 40, 4, false},
+		{"all nodes are short", 31, 41, 16, true},
+		{"the shortage has eased", 100, 90, 4, true},
+		{"it has ended", 190, 60, 1, true},
+		{"the node does not catch up", 192, 60, 1, false},
+		{"another shortage", 200, 20, 16, true},
+		{"caught up", 210, 0, 1, false},
+		{"behind for another reason", 230, 10, 1, false},
+	} {
+		lag := time.Duration(step.lag) * time.Second
+		excused := excuse.Observe(began.Add(time.Duration(step.at)*time.Second), lag, step.patience)
+		if excused != step.want {
+			t.Errorf("%s: excused is %v", step.name, excused)
+		}
+
+		view := Topology{Reports: map[uint32]Report{2: {State: NodeState{Behind: "behind", Lag: lag, Excused: excused}}}}
+		if stays := view.unfit(2) == ""; stays != step.want {
+			t.Errorf("%s: stays in service is %v", step.name, stays)
+		}
+	}
+}
+
+func TestOldReportShowsNoLeader(t *testing.T) {
+	other := NodeState{Ready: true}
+	other.Logs[ControlLog].Leader = 2
+	view := Topology{Self: 1, Reports: map[uint32]Report{2: {State: other, Age: 7 * time.Second, Patience: maxPatience}}}
+	if view.LedElsewhere() {
+		t.Error("a report from before the loss of the leader closes the client ports")
 	}
 }

@@ -32,6 +32,7 @@ type NodeState struct {
 	Logs     [2]LogState   `json:"logs"`
 	Lag      time.Duration `json:"lag,omitempty"`       // time since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why the node is too far behind in replication to serve clients; empty if it is not
+	Excused  bool          `json:"excused,omitempty"`   // LagExcuse
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
 	CPUDelay time.Duration `json:"cpu_delay,omitempty"` // ShortageMeter.Reported
 	Stalled  bool          `json:"stalled,omitempty"`   // a write does not end, so the node has left a log's replication
@@ -177,10 +178,12 @@ func (t Topology) ReadyElsewhere() bool {
 
 // LedElsewhere reports whether another node is ready for clients and says that the control log has a leader other than
 // this node. Being ready does not prove that: a node stays ready for health.ready_delay after it loses the leader. And a
-// leader that is slow to confirm its lease misses nothing, since only it can commit.
+// leader that is slow to confirm its lease misses nothing, since only it can commit. Patience does not prolong a report
+// here, because it may be from before a stall of the whole cluster.
 func (t Topology) LedElsewhere() bool {
 	for id, r := range t.Reports {
-		if leader := r.State.Logs[ControlLog].Leader; id != t.Self && r.State.Ready && leader != 0 && leader != t.Self {
+		leader, recent := r.State.Logs[ControlLog].Leader, r.Age < heartbeat.MaxAge
+		if id != t.Self && recent && r.State.Ready && leader != 0 && leader != t.Self {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"slices"
+	"time"
 
 	"muster/fsm/cluster"
 )
@@ -92,7 +93,7 @@ func (t Topology) unfit(id uint32) string {
 		return CauseStalled
 	case s.Clock.State == ClockWrong:
 		return CauseClock
-	case s.Behind != "" && !LagExcused(s.Lag, t.Patience()):
+	case s.Behind != "" && !s.Excused && s.Lag >= BehindLag*time.Duration(t.Reports[id].Patience): // release 1.7 reports no excuse
 		return CauseBehind
 	}
 	return ""

@@ -61,6 +61,18 @@ func (s *services) update(now time.Time, nodes []replication.NodeHealth) {
 	}
 }
 
+// noteLag restarts ha.fallback_delay for the nodes that are behind. With an excuse, they report no failed service.
+func (s *services) noteLag(t monitor.Topology) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, w := range s.of {
+		if t.Reports[id].State.Behind != "" {
+			w.GoodSince = time.Time{}
+			s.of[id] = w
+		}
+	}
+}
+
 // get returns what is known of a node; nothing if that is too old.
 func (s *services) get(now time.Time, node uint32) operate.NodeLiveness {
 	s.mu.Lock()
@@ -113,7 +125,7 @@ func (n *Node) criticalDown() string {
 
 // tooFarBehind says that this node is further behind in replication than a CPU shortage explains; otherwise "".
 func (n *Node) tooFarBehind() string {
-	if monitor.LagExcused(time.Duration(n.standing.lag.Load()), n.shortage.factor()) {
+	if n.standing.excused.Load() {
 		return ""
 	}
 	return textOf(&n.standing.behind)

@@ -74,3 +74,16 @@ func TestKeptAlarms(t *testing.T) {
 		t.Errorf("%d raised, %d cleared", raised, cleared)
 	}
 }
+
+func TestLagRestartsTheFallbackDelay(t *testing.T) {
+	var s services
+	began, well := time.Now(), []replication.NodeHealth{{Node: 1, Reachable: true}}
+	s.update(began, well)
+	s.noteLag(monitor.Topology{Reports: map[uint32]monitor.Report{1: {State: monitor.NodeState{Behind: "behind", Excused: true}}}})
+
+	later := began.Add(healthStep)
+	s.update(later, well)
+	if got := s.get(later, 1).GoodSince; !got.Equal(later) {
+		t.Errorf("healthy since %v before the lag ended", later.Sub(got))
+	}
+}

@@ -21,6 +21,7 @@ const heartbeatRPC = "heartbeat"
 type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
+	excused   atomic.Bool            // monitor.NodeState.Excused
 	ready     atomic.Bool
 	closed    atomic.Bool                         // monitor.NodeState.Closed
 	outdated  atomic.Bool                         // see Node.outdated
@@ -92,7 +93,8 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
-	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
+	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind),
+		Excused: n.standing.excused.Load(), SlowDisk: n.slowDisk(),
 		CPUDelay: time.Duration(n.shortage.reported.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
@@ -184,6 +186,7 @@ func (n *Node) eachHeartbeat(fn func()) {
 // watchPeers keeps this node's standing current. It never waits for a log.
 func (n *Node) watchPeers() {
 	var meters [2]monitor.LagMeter
+	var excuse monitor.LagExcuse
 	// A leader that was paused hears nobody when it wakes, and may be deposed: it listens before it acts.
 	looked, unsettled := time.Now(), time.Now()
 	var included time.Time // when the node was last in service, or had no reason to send its clients away
@@ -203,7 +206,8 @@ func (n *Node) watchPeers() {
 		n.router.SetPatience(n.shortage.factor())
 		n.router.SetRecovering(t.ReadyElsewhere() || t.ReachesQuorum() && n.diskFull() == "" && n.wrongClock() == "")
 		n.router.LeaderContact(n.group.LeaderContact())
-		n.measureLag(t, &meters)
+		n.measureLag(t, &meters, &excuse)
+		n.services.noteLag(t)
 		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
 		n.standing.outdated.Store(n.outdated(t))
@@ -225,7 +229,7 @@ func (n *Node) clientsRefused() bool {
 }
 
 // measureLag compares this node's logs with those of the others.
-func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter) {
+func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excuse *monitor.LagExcuse) {
 	var worst time.Duration
 	behind, polled := "", n.health.get()
 	for i, g := range n.logs() {
@@ -244,6 +248,8 @@ func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter) {
 			behind = behindText(g, highest)
 		}
 	}
+
+	n.standing.excused.Store(excuse.Observe(time.Now(), worst, n.shortage.factor()))
 	n.standing.lag.Store(int64(worst))
 	n.standing.behind.Store(&behind)
 }
