@@ -100,8 +100,8 @@ type Fanout struct {
 	due    []BufferedSink // client connections whose buffered stanzas still have to be written
 	late   bool           // true if writes to clients may be delayed by presenceFlushDelay
 
-	refill  func(*Router, *Fanout) bool // runs the next task of the queue that this worker serves, if any; guarded by the mu mutex
-	yielded time.Time                   // when this worker last paused its low-priority tasks to let other goroutines run
+	refill func(*Router, *Fanout) bool // runs the next task of the queue that this worker serves, if any; guarded by the mu mutex
+	turn   turn                        // of its low-priority tasks
 }
 
 // actorsPerGoroutine sets the parallelism of delivering one stanza to many users: one goroutine per this many actors.

@@ -2,7 +2,6 @@ package router
 
 import (
 	"runtime"
-	"time"
 
 	"muster/internal/jid"
 	"muster/router/frame"
@@ -55,10 +54,7 @@ func (r *Router) runBulk(v *Fanout) bool {
 		return ok
 	}
 	r.queueBulk(bulkFanout{b.actors[1:], b.late})
-	if time.Since(v.yielded) > backgroundSlice {
-		runtime.Gosched()
-		v.yielded = time.Now()
-	}
+	v.turn.pace(runtime.Gosched)
 	v.mu.Lock()
 	v.late = b.late
 	v.mu.Unlock()

@@ -20,13 +20,18 @@ import (
 
 const (
 	overflowPerCPU  = 16                   // limit, per CPU, on the extra goroutines that run actors when all regular workers are busy
-	backgroundSlice = 2 * time.Millisecond // a background worker runs this long before it yields
+	backgroundSlice = 2 * time.Millisecond // a background worker runs at least this long before it yields
+
+	// On a saturated node, every pause lasts as long as a round of all runnable goroutines. A worker then runs for this
+	// fraction of its last pause, so that presence and takeovers keep a share of the CPU time.
+	backgroundShare = 8
+	longestSlice    = 20 * time.Millisecond
 
 	// Low-priority work slows down while a link to another node is congested. Otherwise it could overflow the link or
 	// delay normal traffic. It never stops completely: one unresponsive node must not block presence updates for all
 	// users.
 	congestionPause  = time.Millisecond
-	congestionPauses = 5 // maximum number of congestionPause sleeps before each background task
+	congestionPauses = 5 // maximum number of congestionPause sleeps in a row
 
 	congestedLag = 20 * time.Millisecond // a longer Lag slows low-priority work too, which causes normal-priority work
 
@@ -202,19 +207,12 @@ func (r *Router) runBackground(v *Fanout) bool {
 	if !ok {
 		return false
 	}
-	if v.yielded.IsZero() {
-		v.yielded = time.Now()
-	} else if time.Since(v.yielded) > backgroundSlice {
-		if failed := r.lastFailover.Load(); failed != nil && time.Since(*failed) < failoverGrace {
-			time.Sleep(failoverRest)
-		} else {
-			runtime.Gosched()
-		}
-		v.yielded = time.Now()
-	}
-	for i := 0; i < congestionPauses && (r.links.Congested() || r.Lag() > congestedLag); i++ {
+
+	v.turn.pace(r.yieldBackground)
+	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
 		time.Sleep(congestionPause)
 	}
+
 	switch {
 	case r.ctx.Err() != nil: // the router has stopped and the stores may be closed, so skip the task
 	case t.fn != nil:
@@ -223,6 +221,36 @@ func (r *Router) runBackground(v *Fanout) bool {
 		t.actor.runHere(v)
 	}
 	return true
+}
+
+// yieldBackground lets normal-priority work run between two slices of background work.
+func (r *Router) yieldBackground() {
+	if failed := r.lastFailover.Load(); failed != nil && time.Since(*failed) < failoverGrace {
+		time.Sleep(failoverRest)
+		return
+	}
+
+	runtime.Gosched()
+	for i := 0; i < congestionPauses && r.Lag() > congestedLag; i++ {
+		time.Sleep(congestionPause)
+	}
+}
+
+// turn divides a low-priority worker's time into slices.
+type turn struct{ ends time.Time }
+
+// pace calls yield if the slice is over, and begins the next one.
+func (t *turn) pace(yield func()) {
+	began := time.Now()
+	if began.Before(t.ends) {
+		return
+	}
+
+	if !t.ends.IsZero() {
+		yield()
+	}
+	slice := min(max(time.Since(began)/backgroundShare, backgroundSlice), longestSlice)
+	t.ends = time.Now().Add(slice)
 }
 
 // schedule queues an event and reports whether the caller must run the actor. The caller must hold the a.mu mutex.

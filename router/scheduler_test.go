@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/router/stanza"
 )
@@ -132,4 +133,26 @@ func TestBusyWhileWorkIsQueued(t *testing.T) {
 			t.Errorf("busy with a backlog: %t; without: %t", queued, r.Busy())
 		}
 	})
+}
+
+func TestBackgroundWorkKeepsItsShare(t *testing.T) {
+	for pause, least := range map[time.Duration]int{time.Millisecond: 6000, 120 * time.Millisecond: 1000, time.Second: 180} {
+		synctest.Test(t, func(t *testing.T) {
+			var worker turn
+			tasks, unbroken, longest := 0, 0, 0
+			for end := time.Now().Add(10 * time.Second); time.Now().Before(end); tasks++ {
+				worker.pace(func() {
+					time.Sleep(pause)
+					unbroken = 0
+				})
+				time.Sleep(time.Millisecond) // the task
+				unbroken++
+				longest = max(longest, unbroken)
+			}
+
+			if tasks < least || longest > 20 {
+				t.Errorf("with pauses of %v: %d tasks in ten seconds, %d in a row", pause, tasks, longest)
+			}
+		})
+	}
 }
