@@ -63,8 +63,7 @@ type HAFacts struct {
 	Groups        []cluster.Group
 	Logs          []Quorum             // reachable and unreachable voters of each Raft log; may be empty if unknown
 	LastStep      map[uint32]time.Time // node ID → time of the node's last fallback step; used only by PlanHA
-	Busy          bool                 // Topology.Busy
-	LastBusy      time.Time            // when Busy was last true; used only by PlanHA
+	LastBusy      time.Time            // when Topology.Busy was last true
 }
 
 // NodeAvailability is a node's high availability state with an explanation for administrators.
@@ -273,6 +272,9 @@ func (v haView) failedOverState(n *HANode, a NodeAvailability) NodeAvailability 
 	return a
 }
 
+// busyMemory keeps the estimate of a fallback steady while the nodes alternate between busy and calm.
+const busyMemory = 30 * time.Second
+
 // fallbackOutlook says when a fallback in progress will end, or why it is paused.
 func (v haView) fallbackOutlook(n *HANode) string {
 	remaining := func(usersPerSecond int) string {
@@ -285,7 +287,7 @@ func (v haView) fallbackOutlook(n *HANode) string {
 		return "fallback is paused while a critical service is down: " + n.ServiceFailure
 	case n.Behind:
 		return textHaFallbackBehind.Text()
-	case v.Busy && v.FallbackRate > busyFallbackRate:
+	case v.Now.Sub(v.LastBusy) < busyMemory && v.FallbackRate > busyFallbackRate:
 		return textHaFallbackSlowed.Text(remaining(busyFallbackRate))
 	}
 	return "fallback completes in about " + remaining(v.FallbackRate)

@@ -334,15 +334,16 @@ func TestLaggingNodeGetsNoUsers(t *testing.T) {
 
 func TestFallbackEstimate(t *testing.T) {
 	for _, tc := range []struct {
-		busy, behind bool
-		want         string
+		calm   int // seconds
+		behind bool
+		want   string
 	}{
-		{false, false, "completes in about 2 s"},
-		{true, false, "takes up to 100 s"},
-		{true, true, "waits until the node has caught up"},
+		{60, false, "completes in about 2 s"},
+		{5, false, "takes up to 100 s"},
+		{0, true, "waits until the node has caught up"},
 	} {
 		f := pair()
-		f.Busy = tc.busy
+		f.LastBusy = ago(tc.calm)
 		f.Nodes[1].Behind = tc.behind
 		f.Nodes[1].Failover = &cluster.Failover{Away: cluster.Slots, Fallback: cluster.Automatic}
 

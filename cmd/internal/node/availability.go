@@ -89,7 +89,10 @@ func (n *Node) liveness() operate.Liveness {
 	now := time.Now()
 	t := n.topology()
 	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter,
-		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t), Busy: t.Busy()}
+		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t)}
+	if seen := n.drain.busySeen.Load(); seen != nil {
+		l.LastBusy = *seen
+	}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
 		l.Unheard = n.identity.Name + " has no contact with a leader"
 	}
@@ -141,7 +144,7 @@ func (n *Node) confirmedLeader() bool { return n.group.IsLeader() && n.group.Lea
 // services are down, bring users home step by step, and rebalance where that was ordered.
 func (n *Node) keepAvailable() {
 	stepped := map[uint32]time.Time{}
-	var balanced, busy time.Time
+	var balanced time.Time
 	for pause.For(n.ctx, dutyStep) == nil { // not on ticks: a step that is due a moment after one would wait for the next
 		if !n.leads() {
 			clear(stepped)
@@ -149,10 +152,7 @@ func (n *Node) keepAvailable() {
 			continue
 		}
 		facts := operate.HAFacts(n.machine, n.liveness())
-		if facts.Busy {
-			busy = facts.Now
-		}
-		facts.LastStep, facts.LastBusy = stepped, busy
+		facts.LastStep = stepped
 		for _, o := range monitor.PlanHA(facts) {
 			if err := n.carryOut(o); err != nil {
 				n.logger.Warn("ha_order_refused", "peer", o.Name, "failover", o.Failover, "away", o.Away, "error", err)

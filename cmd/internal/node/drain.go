@@ -35,9 +35,9 @@ type drain struct {
 	active atomic.Bool
 	final  atomic.Bool // it precedes Stop
 
-	clients, calls, backlog atomic.Int64 // monitor.NodeState.Clients, Calls and Backlog
-	refusing, busy          atomic.Bool  // monitor.NodeState.Refusing and Busy
-	backlogSeen             atomic.Pointer[time.Time]
+	clients, calls, backlog atomic.Int64              // monitor.NodeState.Clients, Calls and Backlog
+	refusing, busy          atomic.Bool               // monitor.NodeState.Refusing and Busy
+	backlogSeen, busySeen   atomic.Pointer[time.Time] // on any node
 }
 
 // setDrain begins or ends this node's drain.
@@ -171,6 +171,9 @@ func (n *Node) moveClients() {
 		}
 		if t.Backlog() > 0 {
 			n.drain.backlogSeen.Store(&now)
+		}
+		if t.Busy() {
+			n.drain.busySeen.Store(&now)
 		}
 		if !draining || t.CanTakeClientsOf(t.Self) {
 			accompanied = now

@@ -34,7 +34,7 @@ type Liveness struct {
 	SilentAfter time.Duration
 	Nodes       map[uint32]NodeLiveness
 	Logs        []monitor.Quorum // the control log first
-	Busy        bool             // monitor.Topology.Busy
+	LastBusy    time.Time        // when monitor.Topology.Busy was last true
 }
 
 // NodeLiveness is what was heard of one node; see monitor.HANode.
@@ -50,7 +50,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	f := monitor.HAFacts{Now: l.Now, Observer: l.Observer, StaleReason: l.Unheard, SilentAfter: l.SilentAfter,
 		ServiceDelay: monitor.ServiceDelay.Get(r, 0), AutoFallback: monitor.AutoFallback.Get(r, 0),
 		FallbackDelay: monitor.FallbackDelay.Get(r, 0), FallbackRate: int(monitor.FallbackRate.Get(r, 0)), Groups: cluster.Groups(r), Logs: l.Logs,
-		CrossGroup: cluster.CrossGroup(r), PrimarySite: cluster.PrimarySite(r), Busy: l.Busy}
+		CrossGroup: cluster.CrossGroup(r), PrimarySite: cluster.PrimarySite(r), LastBusy: l.LastBusy}
 	ha := map[string]bool{}
 	for _, g := range f.Groups {
 		ha[g.Name] = g.HA
