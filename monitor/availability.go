@@ -355,6 +355,9 @@ func (v haView) setBackupState(a *NodeAvailability, all []NodeAvailability) {
 	}
 	if len(whose) > 0 {
 		a.Text = textHaBackupOf.Text(strings.Join(whose, ", "))
+		if v.byID[a.id].Behind {
+			a.Text += "; " + textHaBehind.Text()
+		}
 	}
 }
 

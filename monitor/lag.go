@@ -49,8 +49,9 @@ func (e *LagExcuse) Observe(now time.Time, lag time.Duration, patience int) (exc
 		*e = LagExcuse{}
 	}
 
-	if limit := BehindLag * time.Duration(patience); patience > 1 && limit >= e.limit {
-		*e = LagExcuse{limit: limit, until: now.Add(limit)}
+	if patience > 1 {
+		e.limit = max(e.limit, BehindLag*time.Duration(patience))
+		e.until = now.Add(e.limit)
 	}
 	return lag < e.limit
 }

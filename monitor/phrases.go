@@ -44,7 +44,7 @@ var (
 	textFaultUnreachable               = phrase.New("fault.unreachable", "node %s does not answer heartbeats")
 	textHaWithdrawn                    = phrase.New("ha.withdrawn", "it is running but withdrawn from service; %s")
 	textHaBehind                       = phrase.New("ha.behind", "it is behind in replication and not ready")
-	textHaBehindNext                   = phrase.New("ha.behind.next", "its users fail over unless it catches up; during a CPU shortage, it gets more time")
+	textHaBehindNext                   = phrase.New("ha.behind.next", "during a CPU shortage, it keeps its users while it catches up; see muster alarm list")
 	textHaDraining                     = phrase.New("ha.draining", "it is draining and accepts no new clients")
 	textHaDrainingNext                 = phrase.New("ha.draining.next", "restart it, or run muster node drain --cancel %s")
 	textHaWitnessWithdrawn             = phrase.New("ha.witness-withdrawn", "the witness node is running but does not count toward the quorum")

@@ -91,7 +91,7 @@ func TestSlowLeaderIsNotLedElsewhere(t *testing.T) {
 		other := NodeState{Ready: true}
 		other.Logs[ControlLog].Leader = leader
 		view := Topology{Self: 1, Reports: map[uint32]Report{2: {State: other}}}
-		if got := view.LedElsewhere(); got != want {
+		if got := view.LedElsewhere(time.Second); got != want {
 			t.Errorf("node 2 follows %d: got %v, want %v", leader, got, want)
 		}
 	}
@@ -159,11 +159,11 @@ func TestLagExcuse(t *testing.T) {
 		{"more than it explains", 30, 40, 4, false},
 		{"all nodes are short", 31, 41, 16, true},
 		{"the shortage has eased", 100, 90, 4, true},
-		{"it has ended", 190, 60, 1, true},
-		{"the node does not catch up", 192, 60, 1, false},
-		{"another shortage", 200, 20, 16, true},
-		{"caught up", 210, 0, 1, false},
-		{"behind for another reason", 230, 10, 1, false},
+		{"it has ended", 259, 60, 1, true},
+		{"the node does not catch up", 261, 60, 1, false},
+		{"another shortage", 300, 20, 16, true},
+		{"caught up", 310, 0, 1, false},
+		{"behind for another reason", 330, 10, 1, false},
 	} {
 		lag := time.Duration(step.lag) * time.Second
 		excused := excuse.Observe(began.Add(time.Duration(step.at)*time.Second), lag, step.patience)
@@ -182,7 +182,10 @@ func TestOldReportShowsNoLeader(t *testing.T) {
 	other := NodeState{Ready: true}
 	other.Logs[ControlLog].Leader = 2
 	view := Topology{Self: 1, Reports: map[uint32]Report{2: {State: other, Age: 7 * time.Second, Patience: maxPatience}}}
-	if view.LedElsewhere() {
+	if view.LedElsewhere(4 * time.Second) {
 		t.Error("a report from before the loss of the leader closes the client ports")
+	}
+	if !view.LedElsewhere(8 * time.Second) {
+		t.Error("a late report from after that loss leaves them open")
 	}
 }

@@ -178,11 +178,11 @@ func (t Topology) ReadyElsewhere() bool {
 
 // LedElsewhere reports whether another node is ready for clients and says that the control log has a leader other than
 // this node. Being ready does not prove that: a node stays ready for health.ready_delay after it loses the leader. And a
-// leader that is slow to confirm its lease misses nothing, since only it can commit. Patience does not prolong a report
-// here, because it may be from before a stall of the whole cluster.
-func (t Topology) LedElsewhere() bool {
+// leader that is slow to confirm its lease misses nothing, since only it can commit. Only reports younger than maxAge
+// count, because patience keeps those from before a stall of the whole cluster.
+func (t Topology) LedElsewhere(maxAge time.Duration) bool {
 	for id, r := range t.Reports {
-		leader, recent := r.State.Logs[ControlLog].Leader, r.Age < heartbeat.MaxAge
+		leader, recent := r.State.Logs[ControlLog].Leader, r.Age < maxAge
 		if id != t.Self && recent && r.State.Ready && leader != 0 && leader != t.Self {
 			return true
 		}

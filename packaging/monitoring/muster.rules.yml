@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind in replication"
-          description: "It serves no users until it has caught up. Follow progress with muster node wait on that node."
+          description: "It is not ready until it has caught up. Follow progress with muster node wait on that node."
       - alert: MusterHeartbeatsUnanswered
         expr: muster_heartbeat_age_seconds > 10
         for: 1m

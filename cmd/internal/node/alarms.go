@@ -71,7 +71,7 @@ var (
 		"The node's process repeatedly waits 100 ms or more for a processor. Chat is slow, logins are admitted more slowly, and the cluster takes longer to declare the node down.",
 		"Check the load on the host and its other VMs, and compare the node's CPUs with `muster size`. The alarm clears 30 seconds after the shortage.")
 	alarmBehind = monitor.DeclareAlarm(monitor.FaultBehind+"/NODE", monitor.Warning,
-		"Replication to the node lags by at least 10 seconds. The node serves no users until it has caught up.",
+		"Replication to the node lags by at least 10 seconds. The node is not ready until it has caught up. Its users fail over, unless a CPU shortage explains the lag.",
 		"Follow progress with `muster node wait` on that node. If the lag does not shrink, check the node's disk and its network link to the Raft leader.")
 	alarmLogBudget = monitor.DeclareAlarm("replication-log-budget/LOG", monitor.Warning,
 		"This node deleted Raft log entries that another node or a backup still needed, because the log exceeded `replication.log_budget` or the free disk space. The other node or the backup now needs a full copy of the data.",

@@ -90,7 +90,9 @@ func (n *Node) liveness() operate.Liveness {
 	t := n.topology()
 	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter,
 		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t)}
-	if seen := n.drain.busySeen.Load(); seen != nil {
+	if t.Busy() { // the time since the last heartbeat must not count as calm
+		l.LastBusy = now
+	} else if seen := n.drain.busySeen.Load(); seen != nil {
 		l.LastBusy = *seen
 	}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
@@ -119,19 +121,11 @@ func (n *Node) criticalDown() string {
 	if why := cmp.Or(n.diskFull(), n.wrongClock()); why != "" {
 		return why
 	}
-	why := cmp.Or(n.tooFarBehind(), monitor.CriticalDown(n.runner.Report()))
+	why := cmp.Or(textOf(&n.standing.overdue), monitor.CriticalDown(n.runner.Report()))
 	if why == "" && n.opened.Load() && n.slowDisk() > 0 {
 		return n.slowerThanOthers(n.topology())
 	}
 	return why
-}
-
-// tooFarBehind says that this node is further behind in replication than a CPU shortage explains; otherwise "".
-func (n *Node) tooFarBehind() string {
-	if n.standing.excused.Load() {
-		return ""
-	}
-	return textOf(&n.standing.behind)
 }
 
 // leads reports whether this node may act for the cluster: it leads the control log, a quorum has just confirmed

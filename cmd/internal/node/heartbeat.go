@@ -21,7 +21,7 @@ const heartbeatRPC = "heartbeat"
 type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
-	excused   atomic.Bool            // monitor.NodeState.Excused
+	overdue   atomic.Pointer[string] // behind, unless a CPU shortage excuses it
 	ready     atomic.Bool
 	closed    atomic.Bool                         // monitor.NodeState.Closed
 	outdated  atomic.Bool                         // see Node.outdated
@@ -93,12 +93,13 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
-	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind),
-		Excused: n.standing.excused.Load(), SlowDisk: n.slowDisk(),
+	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
 		CPUDelay: time.Duration(n.shortage.reported.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
 		Refusing: n.drain.refusing.Load(), Busy: n.drain.busy.Load()}
+	s.Excused = s.Behind != "" && textOf(&n.standing.overdue) == ""
+
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied, Abstains: g.Abstains(), LostLeader: p.LostLeader}
@@ -249,7 +250,12 @@ func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excus
 		}
 	}
 
-	n.standing.excused.Store(excuse.Observe(time.Now(), worst, n.shortage.factor()))
+	overdue := behind
+	if excuse.Observe(time.Now(), worst, n.shortage.factor()) {
+		overdue = ""
+	}
+
+	n.standing.overdue.Store(&overdue)
 	n.standing.lag.Store(int64(worst))
 	n.standing.behind.Store(&behind)
 }

@@ -36,7 +36,10 @@ func (n *Node) stale() bool {
 // outdated reports whether the node must accept no credentials, because it has lost the leader and others can revoke them.
 func (n *Node) outdated(t monitor.Topology) bool {
 	unheard := n.group.LeaderContact()
-	return unheard > router.IsolationAfter+monitor.SuspendAfter && t.LedElsewhere() || unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
+	isolatedFor := unheard - router.IsolationAfter
+	leftBehind := isolatedFor > monitor.SuspendAfter && t.LedElsewhere(isolatedFor)
+	partitioned := unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
+	return leftBehind || partitioned
 }
 
 // administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.

@@ -49,7 +49,7 @@ var (
 		Failed: "%s is short of CPU time", Problem: "Chat and logins are slow, and a failure of this node is detected later.",
 		Fix: "Reduce the load on the host, or reserve the CPUs that muster size recommends."})
 	ruleBehind = health.Declare(health.Rule{Name: "node-behind", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
-		Failed: "%s is behind in replication", Problem: "The node serves no users until replication has caught up.", Fix: fixLag})
+		Failed: "%s is behind in replication", Problem: "The node is not ready until replication has caught up. Its users fail over, unless a CPU shortage explains the lag.", Fix: fixLag})
 	ruleLag = health.Declare(health.Rule{Name: "replication-lag", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
 		Passed: "Replication on %s is up to date (lag: %d entries)", Failed: "Replication on %s lags by %d entries",
 		Problem: "This node may return stale data.", Cause: "The node started recently, or its disk or network is slow.", Fix: fixLag})
