@@ -1,6 +1,7 @@
 package session
 
 import (
+	"hash/fnv"
 	"slices"
 	"time"
 
@@ -40,7 +41,7 @@ func (o *overlap) begin() {
 // client acknowledges the current one, so dropping a batch could stall the delivery.
 func (s *Session) repeats(p *stanza.Packet) bool {
 	if p.Number == 0 {
-		return false
+		return s.repeatsRemote(p)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,5 +54,37 @@ func (s *Session) repeats(p *stanza.Packet) bool {
 	case len(o.numbers) < o.limit:
 		o.numbers = append(o.numbers, p.Number)
 	}
+	return false
+}
+
+// maxRemoteRepeats is how many messages of remote MUC rooms a session remembers.
+const maxRemoteRepeats = 64
+
+// repeatsRemote is repeats for the live messages of a federated or peer room, which have no number here. A failed home
+// node may have delivered one without acknowledging it to the node that sent it, which then sends it to the new home.
+func (s *Session) repeatsRemote(p *stanza.Packet) bool {
+	if p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat || p.Stamp != nil {
+		return false
+	}
+	local := s.t.ServiceOrder != nil && s.t.ServiceOrder.Number(p) != 0
+	history := p.Has(stanza.NSDelay, "delay") // each join gets it again
+	if local || history || !p.Has(stanza.NSStanzaID, "stanza-id") {
+		return false
+	}
+
+	hash := fnv.New64a()
+	hash.Write([]byte(p.From.String()))
+	hash.Write(p.Inner)
+	sum := hash.Sum64()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.remoteMessages, sum) {
+		return time.Now().Before(s.overlap.until)
+	}
+	if len(s.remoteMessages) == maxRemoteRepeats {
+		s.remoteMessages = slices.Delete(s.remoteMessages, 0, 1)
+	}
+	s.remoteMessages = append(s.remoteMessages, sum)
 	return false
 }

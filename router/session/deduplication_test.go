@@ -1,10 +1,13 @@
 package session
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/router/frame"
+	"muster/router/stanza"
 )
 
 // TestBothHomesOffer: a persisted message that the old and the new home both send reaches the client once, in either order.
@@ -40,4 +43,41 @@ func TestHomeChangesTwice(t *testing.T) {
 		g.update(second, frame.Item{Op: frame.OpDeliver, Packet: p})
 		c.want(t, "message chat ann one")
 	})
+}
+
+func TestRemoteRoomMessageAfterFailover(t *testing.T) {
+	const id, delay = `<stanza-id xmlns='urn:xmpp:sid:0' by='room@remote.test' id='%d'/>`, `<delay xmlns='urn:xmpp:delay'/>`
+	for _, tc := range []struct {
+		name, first, second string
+		moved, dropped      bool
+	}{
+		{"sent again to the new home", fmt.Sprintf(id, 1), fmt.Sprintf(id, 1), true, true},
+		{"the same text again", fmt.Sprintf(id, 1), fmt.Sprintf(id, 2), true, false},
+		{"a room without IDs", "", "", true, false},
+		{"history", fmt.Sprintf(id, 1) + delay, fmt.Sprintf(id, 1) + delay, true, false},
+		{"no failover", fmt.Sprintf(id, 1), fmt.Sprintf(id, 1), false, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig(t)
+			s, _, _ := g.login()
+			time.Sleep(2 * overlapWindow)
+			repeats := func(children string) bool {
+				p, err := stanza.ParsePacket([]byte(`<message xmlns='jabber:client' type='groupchat' from='room@remote.test/ann'><body>yes</body>` + children + `</message>`))
+				if err != nil {
+					t.Fatal(err)
+				}
+				return s.repeats(p)
+			}
+
+			if repeats(tc.first) {
+				t.Errorf("%s: the first message is dropped", tc.name)
+			}
+			if tc.moved {
+				g.accept(g.move(s, 3))
+			}
+			if got := repeats(tc.second); got != tc.dropped {
+				t.Errorf("%s: dropped is %v", tc.name, got)
+			}
+		})
+	}
 }

@@ -97,6 +97,7 @@ type receipts struct {
 	copies             Copies // as queued
 	copiesAcked        Copies
 	overlap            overlap
+	remoteMessages     []uint64 // hashes of the latest ones from remote rooms; see repeatsRemote
 }
 
 // outbound is the state of the stanzas to the client.
