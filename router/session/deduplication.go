@@ -61,19 +61,20 @@ func (s *Session) repeats(p *stanza.Packet) bool {
 const maxRemoteRepeats = 64
 
 // repeatsRemote is repeats for the live messages of a federated or peer room, which have no number here. A failed home
-// node may have delivered one without acknowledging it to the node that sent it, which then sends it to the new home.
+// node may have delivered one without acknowledging it to the node that sent it. That node cannot know, so it must send
+// the message to the new home too. Only the room's own stanza-id tells such a copy from the same text sent again.
 func (s *Session) repeatsRemote(p *stanza.Packet) bool {
 	if p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat || p.Stamp != nil {
 		return false
 	}
 	local := s.t.ServiceOrder != nil && s.t.ServiceOrder.Number(p) != 0
 	history := p.Has(stanza.NSDelay, "delay") // each join gets it again
-	if local || history || !p.Has(stanza.NSStanzaID, "stanza-id") {
+	if local || history || !p.HasStanzaID(p.From.Bare()) {
 		return false
 	}
 
 	hash := fnv.New64a()
-	hash.Write([]byte(p.From.String()))
+	hash.Write([]byte(p.From.String() + "\x00" + p.ID + "\x00"))
 	hash.Write(p.Inner)
 	sum := hash.Sum64()
 

@@ -47,6 +47,7 @@ func TestHomeChangesTwice(t *testing.T) {
 
 func TestRemoteRoomMessageAfterFailover(t *testing.T) {
 	const id, delay = `<stanza-id xmlns='urn:xmpp:sid:0' by='room@remote.test' id='%d'/>`, `<delay xmlns='urn:xmpp:delay'/>`
+	const relayed = `<stanza-id xmlns='urn:xmpp:sid:0' by='ann@remote.test' id='1'/>`
 	for _, tc := range []struct {
 		name, first, second string
 		moved, dropped      bool
@@ -54,6 +55,7 @@ func TestRemoteRoomMessageAfterFailover(t *testing.T) {
 		{"sent again to the new home", fmt.Sprintf(id, 1), fmt.Sprintf(id, 1), true, true},
 		{"the same text again", fmt.Sprintf(id, 1), fmt.Sprintf(id, 2), true, false},
 		{"a room without IDs", "", "", true, false},
+		{"an occupant's ID", relayed, relayed, true, false},
 		{"history", fmt.Sprintf(id, 1) + delay, fmt.Sprintf(id, 1) + delay, true, false},
 		{"no failover", fmt.Sprintf(id, 1), fmt.Sprintf(id, 1), false, false},
 	} {

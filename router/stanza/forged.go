@@ -98,6 +98,17 @@ func claimsStanzaID(p *Packet, c *Child, local func(string) bool) bool {
 	return err != nil || local(j.Domain)
 }
 
+// HasStanzaID reports whether p has a <stanza-id/> element whose 'by' attribute is the given JID.
+func (p *Packet) HasStanzaID(by jid.JID) bool {
+	return slices.ContainsFunc(p.Children, func(c Child) bool {
+		if c.Space != NSStanzaID || c.Local != "stanza-id" {
+			return false
+		}
+		j, err := jid.Parse(startAttr(p, &c, "by"))
+		return err == nil && j == by
+	})
+}
+
 // claimsDelay reports whether a <delay/> element is forged. It is forged if its 'from' attribute is invalid, or is a
 // JID of a local domain that is not the sender's own.
 func claimsDelay(p *Packet, c *Child, local func(string) bool) bool {
