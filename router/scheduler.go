@@ -209,9 +209,7 @@ func (r *Router) runBackground(v *Fanout) bool {
 	}
 
 	v.turn.pace(r.yieldBackground)
-	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
-		time.Sleep(congestionPause)
-	}
+	pauseWhile(r.links.Congested) // before each task, because the tasks of one slice can overflow a link
 
 	switch {
 	case r.ctx.Err() != nil: // the router has stopped and the stores may be closed, so skip the task
@@ -231,7 +229,12 @@ func (r *Router) yieldBackground() {
 	}
 
 	runtime.Gosched()
-	for i := 0; i < congestionPauses && r.Lag() > congestedLag; i++ {
+	pauseWhile(func() bool { return r.Lag() > congestedLag })
+}
+
+// pauseWhile waits for a congestion to end, but for at most congestionPauses.
+func pauseWhile(congested func() bool) {
+	for i := 0; i < congestionPauses && congested(); i++ {
 		time.Sleep(congestionPause)
 	}
 }

@@ -89,12 +89,7 @@ func (n *Node) liveness() operate.Liveness {
 	now := time.Now()
 	t := n.topology()
 	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter,
-		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t)}
-	if t.Busy() { // the time since the last heartbeat must not count as calm
-		l.LastBusy = now
-	} else if seen := n.drain.busySeen.Load(); seen != nil {
-		l.LastBusy = *seen
-	}
+		Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorumsIn(t), LastBusy: n.drain.observeBusy(t, now)}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
 		l.Unheard = n.identity.Name + " has no contact with a leader"
 	}

@@ -154,6 +154,18 @@ func (d *drain) patience(t monitor.Topology) time.Duration {
 	return drainAlone
 }
 
+// observeBusy records whether a node is busy now, and returns when one last was.
+func (d *drain) observeBusy(t monitor.Topology, now time.Time) time.Time {
+	if t.Busy() {
+		d.busySeen.Store(&now)
+		return now
+	}
+	if seen := d.busySeen.Load(); seen != nil {
+		return *seen
+	}
+	return time.Time{}
+}
+
 // moveClients publishes this node's load, and disconnects clients for a drain or a rebalancing.
 func (n *Node) moveClients() {
 	var rebalancer monitor.Rebalancer
@@ -172,9 +184,7 @@ func (n *Node) moveClients() {
 		if t.Backlog() > 0 {
 			n.drain.backlogSeen.Store(&now)
 		}
-		if t.Busy() {
-			n.drain.busySeen.Store(&now)
-		}
+		n.drain.observeBusy(t, now)
 		if !draining || t.CanTakeClientsOf(t.Self) {
 			accompanied = now
 		}

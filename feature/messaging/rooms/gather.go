@@ -61,8 +61,14 @@ func gatherFrom(ctx context.Context, ask func(context.Context) map[uint32][]byte
 		}
 		cancel()
 
+		running, guests, copies := tally(parts)
+		if !running && copies > 0 {
+			return parts
+		}
+
 		slow := slices.ContainsFunc(reachable(), unanswered)
-		if !awaitsCopy(parts, slow) || delay > lastGatherDelay || pause.For(ctx, delay) != nil {
+		awaitsCopy := running || guests > 0 || slow
+		if !awaitsCopy || delay > lastGatherDelay || pause.For(ctx, delay) != nil {
 			return parts
 		}
 		if slow {
@@ -71,14 +77,11 @@ func gatherFrom(ctx context.Context, ask func(context.Context) map[uint32][]byte
 	}
 }
 
-func awaitsCopy(parts map[uint32]present, incomplete bool) bool {
-	guests, copies := 0, 0
+func tally(parts map[uint32]present) (running bool, guests, copies int) {
 	for _, part := range parts {
-		if part.Running {
-			return true
-		}
+		running = running || part.Running
 		guests += len(part.Guests)
 		copies += len(part.Copies)
 	}
-	return copies == 0 && (guests > 0 || incomplete)
+	return running, guests, copies
 }
