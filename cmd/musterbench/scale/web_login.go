@@ -12,10 +12,11 @@ import (
 	"muster/cmd/musterbench/wire"
 )
 
-// The web chat's times for a request.
+// The web chat's times for a request. The delay before a repetition doubles with each failure (static/retry.ts).
 const (
-	answerTimeout = 30 * time.Second
-	retryDelay    = 3 * time.Second
+	answerTimeout   = 30 * time.Second
+	firstRetryDelay = 3 * time.Second
+	maxRetryDelay   = 5 * time.Minute
 )
 
 // tab is the state of a session's web chat. All its methods need the session locked.
@@ -29,12 +30,15 @@ type tab struct {
 	conversations
 	keepalive
 	nextMarker time.Time
+	markerLost bool // the last read marker was not confirmed, so the next resumption repeats it
 }
 
 type webRequest struct {
-	stanza  string    // without an ID
-	due     time.Time // when it is repeated or given up
-	refused bool      // since it was last sent
+	stanza string        // without an ID
+	due    time.Time     // when it is repeated or given up
+	failed bool          // since it was last sent
+	delay  time.Duration // before its last repetition
+	once   bool          // a failure does not repeat it
 	// Both may be nil.
 	result func(frame []byte) // takes each message that answers it
 	done   func(frame []byte) // takes the IQ result, or nil after a failure
@@ -56,6 +60,9 @@ func (t *tab) beginLogin() {
 // beginResumption sends the requests of a resumed session. It repeats those whose answers may have been lost with a node.
 func (t *tab) beginResumption() {
 	t.sayActive()
+	if t.markerLost {
+		t.nextMarker = time.Time{}
+	}
 	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
 		t.repeat(id)
 	}
@@ -119,7 +126,7 @@ func (t *tab) ask(r *webRequest) {
 	id := "web-" + strconv.Itoa(t.serial)
 	t.requests[id] = r
 	r.due = time.Now().Add(answerTimeout)
-	r.refused = false
+	r.failed = false
 
 	rest := strings.TrimPrefix(r.stanza, "<iq ")
 	t.send([]byte("<iq id='" + id + "' " + strings.Replace(rest, "$id", id, 1)))
@@ -143,7 +150,7 @@ func (t *tab) finish(id string, result []byte) {
 func (t *tab) answered(frame []byte) {
 	id := string(wire.Attr(frame, "id"))
 	r := t.requests[id]
-	if r == nil {
+	if r == nil || r.failed {
 		return
 	}
 
@@ -155,12 +162,24 @@ func (t *tab) answered(frame []byte) {
 	}
 
 	t.pool.refused(namespace)
-	if attrOf(frame, "error", "type") == "wait" && slices.Contains(t.page.Retried, namespace) {
-		r.due = time.Now().Add(retryDelay)
-		r.refused = true
+	if attrOf(frame, "error", "type") == "wait" {
+		t.failTemporarily(id, time.Now())
 	} else {
 		t.finish(id, nil)
 	}
+}
+
+// failTemporarily schedules a request's repetition, or gives it up if the page would.
+func (t *tab) failTemporarily(id string, now time.Time) {
+	r := t.requests[id]
+	if r.once || !slices.Contains(t.page.Retried, namespaceOf(r.stanza)) {
+		t.finish(id, nil)
+		return
+	}
+
+	r.failed = true
+	r.delay = min(max(2*r.delay, firstRetryDelay), maxRetryDelay)
+	r.due = now.Add(r.delay)
 }
 
 // expireRequests repeats or gives up the requests that are due.
@@ -172,14 +191,11 @@ func (t *tab) expireRequests(now time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
 		switch r := t.requests[id]; {
 		case now.Before(r.due):
-		case r.refused:
-			t.repeat(id)
-		case slices.Contains(t.page.Retried, namespaceOf(r.stanza)):
-			t.pool.timedOut()
+		case r.failed:
 			t.repeat(id)
 		default:
 			t.pool.timedOut()
-			t.finish(id, nil)
+			t.failTemporarily(id, now)
 		}
 	}
 }

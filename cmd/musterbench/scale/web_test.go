@@ -110,6 +110,35 @@ func TestLoginRetrievesOnlyUnreadMessages(t *testing.T) {
 	}
 }
 
+func TestUnansweredRequestsBackOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		ask  func(*tab)
+		want []int // the seconds at which it is sent
+	}{
+		"read marker": {(*tab).markRead, []int{0}},
+		"roster": {func(page *tab) {
+			page.ask(&webRequest{stanza: "<iq type='get'><query xmlns='jabber:iq:roster'/></iq>"})
+		}, []int{0, 33, 69, 111, 165, 243, 369, 591, 921}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScriptedTab(t, "webchat")
+			c.ask(s.tab)
+
+			var sent []int
+			for second := range 1000 {
+				s.tab.expireRequests(time.Now())
+				if len(s.Unacknowledged()) > len(sent) {
+					sent = append(sent, second)
+				}
+				time.Sleep(time.Second)
+			}
+			if !slices.Equal(sent, c.want) {
+				t.Errorf("%s: sent at %v", name, sent)
+			}
+		})
+	}
+}
+
 // The cases of the current page are those of edges/http/chat/jstest/reconnection.test.mjs.
 func TestDialer(t *testing.T) {
 	const dead, silent = -1, 1000

@@ -43,8 +43,15 @@ func (t *tab) watch(ctx context.Context, now time.Time) {
 
 	if t.Online() && t.pool.config.reads(t.user) && now.After(t.nextMarker) {
 		t.nextMarker = now.Add(readEvery)
-		t.ask(&webRequest{stanza: fmt.Sprintf(publishMarker, t.stranger(), t.JID, t.serial)})
+		t.markRead()
 	}
 
 	t.checkConnection(ctx, now)
+}
+
+// markRead publishes a read marker. Like the page, it does not repeat one that times out on the same connection.
+func (t *tab) markRead() {
+	t.markerLost = false
+	stanza := fmt.Sprintf(publishMarker, t.stranger(), t.JID, t.serial)
+	t.ask(&webRequest{stanza: stanza, once: true, done: func(result []byte) { t.markerLost = result == nil }})
 }
