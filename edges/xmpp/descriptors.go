@@ -7,9 +7,17 @@ import (
 	"syscall"
 )
 
-// descriptorReserve is how many file descriptors clients leave to the node's
-// stores and links: a store that cannot open its next file ends the process.
-const descriptorReserve = 64
+// Clients leave a share of the file descriptors to the node's stores and links, because a store that cannot open its
+// next file ends the process. The four stores keep up to 256 tables open each, and open most of them only under load.
+const (
+	minDescriptorReserve = 64
+	maxDescriptorReserve = 1024 + minDescriptorReserve
+	descriptorShare      = 32
+)
+
+func descriptorReserve(limit uint64) uint64 {
+	return min(max(limit/descriptorShare, minDescriptorReserve), maxDescriptorReserve)
+}
 
 // descriptorLimit is how many file descriptors the process may have now.
 func descriptorLimit() uint64 {
@@ -24,7 +32,7 @@ func descriptorLimit() uint64 {
 // last descriptors. Their numbers tell: the system gives out the lowest free one.
 func takesReserve(c net.Conn, limit uint64) bool {
 	takes := false
-	_ = withDescriptor(c, func(fd uintptr) { takes = limit < descriptorReserve || uint64(fd) >= limit-descriptorReserve })
+	_ = withDescriptor(c, func(fd uintptr) { takes = uint64(fd)+descriptorReserve(limit) >= limit })
 	return takes
 }
 

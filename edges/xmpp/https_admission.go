@@ -23,7 +23,7 @@ import (
 const toolMemory = time.Hour
 
 // httpsReserve is the part of the reserved file descriptors that HTTPS requests may use, so that a full node still answers probes.
-const httpsReserve = descriptorReserve / 2
+const httpsReserve = minDescriptorReserve / 2
 
 // fullPause follows each refusal for lack of file descriptors. Further connections wait in the listen backlog, because a
 // web chat takes an immediate refusal for a node that is down, and soon tries again.
