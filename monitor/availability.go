@@ -386,7 +386,8 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		if n == nil {
 			continue
 		}
-		if len(v.servers(n)) < 2 {
+		behind := func(id uint32) bool { return v.byID[id].Behind }
+		if len(slices.DeleteFunc(v.servers(n), behind)) < 2 {
 			exposed = append(exposed, id)
 		}
 	}

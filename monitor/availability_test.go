@@ -352,3 +352,15 @@ func TestFallbackEstimate(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupThatIsBehindProtectsNobody(t *testing.T) {
+	for _, behind := range []bool{false, true} {
+		f := pair()
+		f.Logs = nil
+		f.Nodes[1].Behind = behind
+
+		if _, groups := Availability(f); groups[0].Protected == behind {
+			t.Errorf("behind is %v: %+v", behind, groups[0])
+		}
+	}
+}

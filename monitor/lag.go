@@ -36,22 +36,46 @@ func (m *LagMeter) Observe(now time.Time, cluster, applied uint64) time.Duration
 }
 
 // LagExcuse decides whether a CPU shortage explains this node's replication lag, which then causes no withdrawal or
-// failover. The excuse outlasts the shortage by as long as the lag that it allowed, so that the node can catch up. It is
+// failover. Each factor outlasts its shortage by as long as the lag that it allows, so that the node can catch up. It is
 // not safe for concurrent use.
 type LagExcuse struct {
-	limit time.Duration
-	until time.Time
+	until [maxPatience + 1]time.Time // by factor
 }
 
-// Observe adds a sample. patience is the highest factor of any node, because a leader without CPU time replicates slowly too.
+// Observe adds a sample. patience is Topology.ReplicationPatience.
 func (e *LagExcuse) Observe(now time.Time, lag time.Duration, patience int) (excused bool) {
-	if lag < BehindLag || now.After(e.until) {
+	if lag < BehindLag {
 		*e = LagExcuse{}
 	}
-
-	if patience > 1 {
-		e.limit = max(e.limit, BehindLag*time.Duration(patience))
-		e.until = now.Add(e.limit)
+	if factor := min(patience, maxPatience); factor > 1 {
+		e.until[factor] = now.Add(BehindLag * time.Duration(factor))
 	}
-	return lag < e.limit
+
+	for factor, until := range e.until {
+		if now.Before(until) && lag < BehindLag*time.Duration(factor) {
+			return true
+		}
+	}
+	return false
+}
+
+// ReplicationPatience returns the highest factor of this node and its leaders; at least 1. Another node's CPU shortage
+// does not slow this node's replication.
+func (t Topology) ReplicationPatience() int {
+	own := t.Reports[t.Self]
+	factor := max(1, own.Patience)
+	for _, l := range own.State.Logs {
+		factor = max(factor, t.Reports[l.Leader].Patience)
+	}
+	return factor
+}
+
+// CaughtUpElsewhere reports whether another node has recently been ready and level with both logs.
+func (t Topology) CaughtUpElsewhere() bool {
+	for id, r := range t.Reports {
+		if id != t.Self && r.Age < BehindLag/2 && r.State.Ready && r.State.Lag < CaughtUpLag {
+			return true
+		}
+	}
+	return false
 }

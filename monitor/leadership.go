@@ -125,7 +125,7 @@ func (t Topology) ControlTransfer(avoid []uint32) Transfer {
 func (t Topology) viaWitness(avoid []uint32) Transfer {
 	for _, id := range t.successors(ControlLog, avoid) {
 		takesClients := func(n cluster.Node) bool {
-			return n.Up && !n.Witness && t.linked(id, n.ID) && !t.Reports[n.ID].State.Closed && t.handicaps(n.ID).compare(t.handicaps(t.Self)) <= 0
+			return n.Up && !n.Witness && t.linked(id, n.ID) && t.Reports[n.ID].State.open() && t.handicaps(n.ID).compare(t.handicaps(t.Self)) <= 0
 		}
 		if witness, _ := t.node(id); witness.Witness && slices.ContainsFunc(t.Nodes, takesClients) {
 			return Transfer{id, "this node takes no clients, and only the witness reaches one that does"}

@@ -3,6 +3,8 @@ package monitor
 import (
 	"slices"
 	"time"
+
+	"muster/fsm/cluster"
 )
 
 // A node that is short of CPU time looks like one with a broken link or a slow disk. Treating it so makes the shortage
@@ -145,6 +147,15 @@ func (t Topology) othersAreShort() (short bool) {
 		short = true
 	}
 	return short
+}
+
+// SpareElsewhere reports whether another node in service is caught up and has no CPU shortage. Readiness does not
+// count, because a leader's hung write ends that of all nodes.
+func (t Topology) SpareElsewhere() bool {
+	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool {
+		r, reports := t.Reports[n.ID]
+		return n.ID != t.Self && n.Up && !n.Witness && reports && r.State.CPUDelay == 0 && r.State.Behind == ""
+	})
 }
 
 // Patience returns the highest factor that a running node asks for; at least 1.

@@ -159,8 +159,9 @@ func TestLagExcuse(t *testing.T) {
 		{"more than it explains", 30, 40, 4, false},
 		{"all nodes are short", 31, 41, 16, true},
 		{"the shortage has eased", 100, 90, 4, true},
-		{"it has ended", 259, 60, 1, true},
-		{"the node does not catch up", 261, 60, 1, false},
+		{"a lesser shortage does not renew the higher limit", 192, 90, 4, false},
+		{"it has ended", 231, 30, 1, true},
+		{"the node does not catch up", 233, 30, 1, false},
 		{"another shortage", 300, 20, 16, true},
 		{"caught up", 310, 0, 1, false},
 		{"behind for another reason", 330, 10, 1, false},
@@ -187,5 +188,19 @@ func TestOldReportShowsNoLeader(t *testing.T) {
 	}
 	if !view.LedElsewhere(8 * time.Second) {
 		t.Error("a late report from after that loss leaves them open")
+	}
+}
+
+func TestOnlyOwnAndLeadersShortageExcusesLag(t *testing.T) {
+	for short, want := range map[uint32]int{1: firstPatience, 2: firstPatience, 3: 1} {
+		m := healthyMesh(3)
+		m.Self = 2
+		report := m.Reports[short]
+		report.Patience = firstPatience
+		m.Reports[short] = report
+
+		if got := m.ReplicationPatience(); got != want {
+			t.Errorf("node %d is short of CPU time: got %d, want %d", short, got, want)
+		}
 	}
 }

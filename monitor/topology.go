@@ -51,6 +51,9 @@ type NodeState struct {
 	Busy     bool          `json:"busy,omitempty"`     // work is queued, so a fallback should slow down
 }
 
+// open reports whether the node could serve clients if all its links were up.
+func (s NodeState) open() bool { return !s.Closed && s.Behind == "" }
+
 // LogState is a node's position in one log.
 type LogState struct {
 	Leader    uint32 `json:"leader"`

@@ -60,6 +60,10 @@ func TestWhoIsDeclaredDown(t *testing.T) {
 		{"the followers' link is broken", func(m *mesh) { m.cut(2, 3, broken) }, "n3: broken link"},
 		{"the one that is failed over goes", func(m *mesh) { m.cut(2, 3, broken); m.Nodes[1].Failover = &cluster.Failover{} }, "n2: broken link"},
 		{"a drained node goes", func(m *mesh) { m.cut(2, 3, broken); m.state(2, func(s *NodeState) { s.Closed = true }) }, "n2: broken link"},
+		{"a node with an excused lag goes", func(m *mesh) {
+			m.cut(2, 3, broken)
+			m.state(2, func(s *NodeState) { s.Behind, s.Excused = "copying", true })
+		}, "n2: broken link"},
 		{"an earlier release stays", func(m *mesh) { m.cut(2, 3, broken); delete(m.Reports, 3) }, "n2: broken link"},
 		{"the one without a backup stays", func(m *mesh) {
 			m.cut(2, 3, broken)

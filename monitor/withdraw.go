@@ -115,7 +115,7 @@ func (t Topology) impaired() bool {
 type servingSet struct {
 	nodes    []uint32
 	stranded int // number of users that no node in the set would serve
-	open     int // number of nodes in the set that accept clients
+	open     int // number of nodes in the set that accept clients and are not behind
 	legacy   int // number of nodes too old to send heartbeat reports; declaring such a node down does not help, as it returns at once
 	homes    int // number of nodes in the set that are not failed over
 }
@@ -173,7 +173,7 @@ func (t Topology) setOf(nodes []cluster.Node, mask int) (s servingSet) {
 		if _, reports := t.Reports[n.ID]; !reports {
 			s.legacy++
 		}
-		if !t.Reports[n.ID].State.Closed {
+		if t.Reports[n.ID].State.open() {
 			s.open++
 		}
 		if n.Failover == nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -116,11 +117,30 @@ func (n *Node) criticalDown() string {
 	if why := cmp.Or(n.diskFull(), n.wrongClock()); why != "" {
 		return why
 	}
-	why := cmp.Or(textOf(&n.standing.overdue), monitor.CriticalDown(n.runner.Report()))
+	why := cmp.Or(n.lagFailure(), monitor.CriticalDown(n.runner.Report()))
 	if why == "" && n.opened.Load() && n.slowDisk() > 0 {
 		return n.slowerThanOthers(n.topology())
 	}
 	return why
+}
+
+// sinceLagExcuse is the first cluster version whose releases read a node's lag from its heartbeats when they plan a fallback.
+const sinceLagExcuse = log.ClusterVersion(8)
+
+// lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it. A leader of an earlier release
+// must always be told, or it would move users to this node.
+func (n *Node) lagFailure() string {
+	behind := textOf(&n.standing.behind)
+	if behind == "" || !n.standing.excused.Load() {
+		return behind
+	}
+
+	leader := n.group.Leader()
+	leadsWithEarlierRelease := func(peer cluster.Node) bool { return peer.ID == leader && peer.NewestVersion < sinceLagExcuse }
+	if slices.ContainsFunc(n.nodes(), leadsWithEarlierRelease) {
+		return behind
+	}
+	return ""
 }
 
 // leads reports whether this node may act for the cluster: it leads the control log, a quorum has just confirmed

@@ -21,7 +21,8 @@ const heartbeatRPC = "heartbeat"
 type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
-	overdue   atomic.Pointer[string] // behind, unless a CPU shortage excuses it
+	excused   atomic.Bool            // monitor.LagExcuse
+	late      atomic.Bool            // the control log is behind without an excuse, and another node was caught up meanwhile
 	ready     atomic.Bool
 	closed    atomic.Bool                         // monitor.NodeState.Closed
 	outdated  atomic.Bool                         // see Node.outdated
@@ -98,7 +99,7 @@ func (n *Node) nodeState() monitor.NodeState {
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
 		Refusing: n.drain.refusing.Load(), Busy: n.drain.busy.Load()}
-	s.Excused = s.Behind != "" && textOf(&n.standing.overdue) == ""
+	s.Excused = s.Behind != "" && n.standing.excused.Load()
 
 	for i, g := range n.logs() {
 		p := g.Position()
@@ -231,7 +232,7 @@ func (n *Node) clientsRefused() bool {
 
 // measureLag compares this node's logs with those of the others.
 func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excuse *monitor.LagExcuse) {
-	var worst time.Duration
+	var lags [2]time.Duration
 	behind, polled := "", n.health.get()
 	for i, g := range n.logs() {
 		var highest uint64
@@ -243,21 +244,20 @@ func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excus
 				highest = max(highest, h.Status.Applied)
 			}
 		}
-		lag := meters[i].Observe(time.Now(), highest, g.Applied())
-		worst = max(worst, lag)
-		if lag >= monitor.BehindLag && behind == "" && !n.overridden() {
+		lags[i] = meters[i].Observe(time.Now(), highest, g.Applied())
+		if lags[i] >= monitor.BehindLag && behind == "" && !n.overridden() {
 			behind = behindText(g, highest)
 		}
 	}
 
-	overdue := behind
-	if excuse.Observe(time.Now(), worst, n.shortage.factor()) {
-		overdue = ""
-	}
+	worst := slices.Max(lags[:])
+	excused := excuse.Observe(time.Now(), worst, t.ReplicationPatience())
+	missesRevocations := behind != "" && !excused && lags[monitor.ControlLog] >= monitor.BehindLag
 
-	n.standing.overdue.Store(&overdue)
+	n.standing.excused.Store(excused)
 	n.standing.lag.Store(int64(worst))
 	n.standing.behind.Store(&behind)
+	n.standing.late.Store(missesRevocations && (n.standing.late.Load() || t.CaughtUpElsewhere()))
 }
 
 // behindText says how far a log is from an index.

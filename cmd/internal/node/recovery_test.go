@@ -30,6 +30,7 @@ type machine struct {
 	conf  bootstrap.Config
 	exits chan string
 	limit time.Duration // Options.PartitionLimit
+	disk  *slowLog      // of the control log; nil: a file
 
 	features []func() router.Feature // also of the nodes that it admits
 }
@@ -44,7 +45,11 @@ func (m *machine) boot() {
 	for _, create := range m.features {
 		features = append(features, create())
 	}
-	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }})
+	o := Options{Config: m.conf, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }}
+	if m.disk != nil {
+		o.LogStore, o.StableStore = m.disk, m.disk
+	}
+	m.Node = nodetest.Start(m.t, Open, o)
 }
 
 func (m *machine) serves() bool {
@@ -59,13 +64,15 @@ func (m *machine) must(e *log.Entry) {
 	})
 }
 
-func (m *machine) admit(name string) *machine {
+func (m *machine) admit(name string) *machine { return m.admitWith(name, nil) }
+
+func (m *machine) admitWith(name string, disk *slowLog) *machine {
 	m.t.Helper()
 	e, token := m.keeper.NewToken(time.Hour)
 	m.must(e)
 	joiner := newMachine(m.t, name)
 	nodetest.Join(m.t, joiner.conf, m.conf.ClusterAdvertise, token)
-	joiner.features = m.features
+	joiner.features, joiner.disk = m.features, disk
 	joiner.boot()
 	return joiner
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"muster/edges"
@@ -21,6 +22,7 @@ const (
 	closedRemoved  = "this node is no longer a member of the cluster; use another node"
 	closedStale    = "this node has restarted and has not caught up with the cluster, so it cannot verify credentials; use another node, or muster on this host"
 	closedOutdated = "this node has no contact with the cluster's leader, so it cannot verify credentials; use another node, or muster on this host"
+	closedBehind   = "this node is behind in replication, so it cannot verify credentials; use another node, or muster on this host"
 )
 
 // stale reports whether the node has log entries from before its start that it has not applied again.
@@ -33,13 +35,27 @@ func (n *Node) stale() bool {
 	return s.Applied < s.LastLog
 }
 
-// outdated reports whether the node must accept no credentials, because it has lost the leader and others can revoke them.
+// outdated reports whether the node must accept no credentials, because others can revoke them, and it has lost
+// the leader or is behind. Such a node does not learn of its own withdrawal either.
 func (n *Node) outdated(t monitor.Topology) bool {
 	unheard := n.group.LeaderContact()
 	isolatedFor := unheard - router.IsolationAfter
 	leftBehind := isolatedFor > monitor.SuspendAfter && t.LedElsewhere(isolatedFor)
 	partitioned := unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
-	return leftBehind || partitioned
+	return leftBehind || partitioned || n.standing.late.Load()
+}
+
+// outdatedByLag reports whether the node is outdated although it has contact with the leader.
+func (n *Node) outdatedByLag() bool {
+	return n.standing.late.Load() && n.group.LeaderContact() <= router.IsolationAfter
+}
+
+// whyOutdated returns the reason for closed routes while the node is outdated.
+func (n *Node) whyOutdated() string {
+	if n.outdatedByLag() {
+		return closedBehind
+	}
+	return closedOutdated
 }
 
 // administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.
@@ -50,7 +66,7 @@ func (n *Node) administrationClosed() string {
 	case n.stale():
 		return closedStale
 	case n.standing.outdated.Load():
-		return closedOutdated
+		return n.whyOutdated()
 	}
 	return ""
 }
@@ -63,10 +79,11 @@ func closedWhile(reason func() string, routes []edges.Route) []edges.Route {
 				http.Error(w, why, http.StatusServiceUnavailable)
 				return
 			}
+			outdated := func() bool { return slices.Contains([]string{closedOutdated, closedBehind}, reason()) }
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			recheck := time.AfterFunc(time.Second, func() {
-				for reason() != closedOutdated && pause.For(ctx, time.Second) == nil {
+				for !outdated() && pause.For(ctx, time.Second) == nil {
 				}
 				cancel()
 			})

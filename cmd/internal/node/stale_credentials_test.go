@@ -3,14 +3,18 @@ package node
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"muster/cmd/internal/nodetest"
 	"muster/edges"
@@ -96,6 +100,40 @@ func testPartitionedNodeRefusesAdministration(t *testing.T) {
 	}
 	all[1].boot()
 	nodetest.Await(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
+}
+
+// slowLog is a Raft log whose writes take two seconds while slow is set, which is not yet a stall.
+type slowLog struct {
+	*raft.InmemStore
+	slow atomic.Bool
+}
+
+func (l *slowLog) StoreLogs(records []*raft.Log) error {
+	if l.slow.Load() {
+		time.Sleep(2 * time.Second)
+	}
+	return l.InmemStore.StoreLogs(records)
+}
+
+func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		leader, disk := machines(t, 2)[0], &slowLog{InmemStore: raft.NewInmemStore()}
+		behind := leader.admitWith("n3", disk)
+		nodetest.Await(t, "n3 does not catch up", behind.serves)
+
+		disk.slow.Store(true)
+		for i := range 1000 {
+			leader.must(config.SetEntry("c2s.login_queue", fmt.Sprint(1000+i), 0))
+		}
+		leader.must(config.AddDomainEntry("late.test"))
+		nodetest.Await(t, "n3 keeps its client ports open", func() bool { return behind.standing.suspended.Load() != nil })
+		if got := behind.refusal(); got != closedBehind || config.IsDomain(behind.State(), "late.test") {
+			t.Errorf("while n3 is behind: %q", got)
+		}
+
+		disk.slow.Store(false)
+		nodetest.Await(t, "n3 does not open again", func() bool { return behind.serves() && behind.refusal() == "" })
+	})
 }
 
 func TestOutdatedNodeEndsRunningRequests(t *testing.T) {

@@ -66,6 +66,8 @@ func (n *Node) outageReason() string {
 		return textOutageStarting.Text()
 	case n.stalled() != "":
 		return n.stalled()
+	case n.fresh.Load() && n.outdatedByLag():
+		return textOf(&n.standing.behind)
 	case n.fresh.Load() && (n.group.LeaderContact() > n.router.IsolationTimeout() || n.standing.outdated.Load()): // it cannot learn that it is declared down
 		return textOutageNoLeader.Text(n.group.Name())
 	case n.fresh.Load():

@@ -20,7 +20,7 @@ func (n *Node) clientsClosed() string {
 	case n.removed.Load():
 		return closedRemoved
 	case n.standing.outdated.Load():
-		return closedOutdated
+		return n.whyOutdated()
 	}
 	return ""
 }
