@@ -22,7 +22,7 @@ type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
 	excused   atomic.Bool            // monitor.LagExcuse
-	late      atomic.Bool            // the control log is behind without an excuse, and another node was caught up meanwhile
+	late      atomic.Bool            // the control log is behind, and was so without an excuse while another node was caught up
 	ready     atomic.Bool
 	closed    atomic.Bool                         // monitor.NodeState.Closed
 	outdated  atomic.Bool                         // see Node.outdated
@@ -252,12 +252,13 @@ func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excus
 
 	worst := slices.Max(lags[:])
 	excused := excuse.Observe(time.Now(), worst, t.ReplicationPatience())
-	missesRevocations := behind != "" && !excused && lags[monitor.ControlLog] >= monitor.BehindLag
+	missesRevocations := behind != "" && lags[monitor.ControlLog] >= monitor.BehindLag
+	mustClose := n.standing.late.Load() || !excused && t.CaughtUpElsewhere() // a later excuse does not reopen it
 
 	n.standing.excused.Store(excused)
 	n.standing.lag.Store(int64(worst))
 	n.standing.behind.Store(&behind)
-	n.standing.late.Store(missesRevocations && (n.standing.late.Load() || t.CaughtUpElsewhere()))
+	n.standing.late.Store(missesRevocations && mustClose)
 }
 
 // behindText says how far a log is from an index.

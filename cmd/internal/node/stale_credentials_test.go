@@ -131,6 +131,17 @@ func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
 			t.Errorf("while n3 is behind: %q", got)
 		}
 
+		leader.shortage.mu.Lock()
+		for range 3 {
+			leader.shortage.meter.Observe(time.Now(), time.Second)
+		}
+		leader.shortage.mu.Unlock()
+		nodetest.Await(t, "the leader's CPU shortage excuses no lag", behind.standing.excused.Load)
+		time.Sleep(time.Second)
+		if got := behind.refusal(); got != closedBehind {
+			t.Errorf("with an excuse: %q", got)
+		}
+
 		disk.slow.Store(false)
 		nodetest.Await(t, "n3 does not open again", func() bool { return behind.serves() && behind.refusal() == "" })
 	})
