@@ -31,9 +31,18 @@ func descriptorLimit() uint64 {
 // takesReserve reports whether a connection that was just accepted has one of the
 // last descriptors. Their numbers tell: the system gives out the lowest free one.
 func takesReserve(c net.Conn, limit uint64) bool {
-	takes := false
-	_ = withDescriptor(c, func(fd uintptr) { takes = uint64(fd)+descriptorReserve(limit) >= limit })
-	return takes
+	return hasDescriptorAmongLast(c, descriptorReserve(limit), limit)
+}
+
+// takesStoreReserve is takesReserve for HTTPS requests. They may use half of the reserve, so that a full node still
+// answers probes.
+func takesStoreReserve(c net.Conn, limit uint64) bool {
+	return hasDescriptorAmongLast(c, descriptorReserve(limit)/2, limit)
+}
+
+func hasDescriptorAmongLast(c net.Conn, count, limit uint64) (has bool) {
+	_ = withDescriptor(c, func(fd uintptr) { has = uint64(fd)+count >= limit })
+	return has
 }
 
 var errNoDescriptor = errors.New("the connection has no file descriptor")

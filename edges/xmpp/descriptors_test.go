@@ -28,6 +28,9 @@ func TestDescriptorsAreLeft(t *testing.T) {
 			t.Errorf("number %d of %d: %v", number, tc.limit, got)
 		}
 	}
+	if takesStoreReserve(c, number+33) || !takesStoreReserve(c, number+32) {
+		t.Error("HTTPS requests do not get half of the reserve")
+	}
 	near, far := net.Pipe()
 	defer near.Close()
 	defer far.Close()

@@ -22,9 +22,6 @@ import (
 // toolMemory is how long an IP address is known to use HTTP/1.1 for something other than WebSocket.
 const toolMemory = time.Hour
 
-// httpsReserve is the part of the reserved file descriptors that HTTPS requests may use, so that a full node still answers probes.
-const httpsReserve = minDescriptorReserve / 2
-
 // fullPause follows each refusal for lack of file descriptors. Further connections wait in the listen backlog, because a
 // web chat takes an immediate refusal for a node that is down, and soon tries again.
 const fullPause = 10 * time.Millisecond
@@ -44,7 +41,7 @@ func (l httpsListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if takesReserve(c, min(descriptorLimit(), math.MaxUint32)+httpsReserve) {
+		if takesStoreReserve(c, descriptorLimit()) {
 			l.srv.countRefusal(refusedFiles)
 			c.Close()
 			time.Sleep(fullPause)
