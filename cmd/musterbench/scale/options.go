@@ -133,6 +133,7 @@ func (o Options) check() error {
 	}
 	var limit syscall.Rlimit
 	need := max(o.Users/serving, min(o.Users, clientsPerWorker)) + nodeFiles
+	need += need / 31 // a node reserves a 32nd of its limit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil && uint64(limit.Max) < uint64(need) {
 		return fmt.Errorf("a process needs %d open files but the hard limit is %d; raise it, add nodes or reduce --users", need, limit.Max)
 	}

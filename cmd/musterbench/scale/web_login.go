@@ -17,6 +17,7 @@ const (
 	answerTimeout   = 30 * time.Second
 	firstRetryDelay = 3 * time.Second
 	maxRetryDelay   = 5 * time.Minute
+	listRetryDelay  = 5 * time.Second // does not double (static/conversation-sync.js)
 )
 
 // tab is the state of a session's web chat. All its methods need the session locked.
@@ -179,6 +180,9 @@ func (t *tab) failTemporarily(id string, now time.Time) {
 
 	r.failed = true
 	r.delay = min(max(2*r.delay, firstRetryDelay), maxRetryDelay)
+	if namespaceOf(r.stanza) == nsInbox {
+		r.delay = listRetryDelay
+	}
 	r.due = now.Add(r.delay)
 }
 
