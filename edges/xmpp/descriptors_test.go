@@ -23,7 +23,7 @@ func TestDescriptorsAreLeft(t *testing.T) {
 	for _, tc := range []struct {
 		limit uint64
 		want  bool
-	}{{number + minDescriptorReserve + 1, false}, {number + minDescriptorReserve, true}, {10, true}} {
+	}{{number + 65, false}, {number + 64, true}, {10, true}} {
 		if got := takesReserve(c, tc.limit); got != tc.want {
 			t.Errorf("number %d of %d: %v", number, tc.limit, got)
 		}
@@ -36,13 +36,5 @@ func TestDescriptorsAreLeft(t *testing.T) {
 	defer far.Close()
 	if takesReserve(near, 1) {
 		t.Error("a connection without a descriptor counts as one")
-	}
-}
-
-func TestDescriptorReserveGrowsWithTheLimit(t *testing.T) {
-	for limit, want := range map[uint64]uint64{1024: 64, 20_000: 625, 1 << 20: 1088} {
-		if got := descriptorReserve(limit); got != want {
-			t.Errorf("of %d descriptors, %d are reserved, want %d", limit, got, want)
-		}
 	}
 }

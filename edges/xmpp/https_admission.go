@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/edges"
+	"muster/internal/process/openfiles"
 )
 
 // WebSocket and BOSH clients share the HTTPS port with health probes, the console and the APIs, which must not wait in
@@ -41,7 +42,7 @@ func (l httpsListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if takesStoreReserve(c, descriptorLimit()) {
+		if takesStoreReserve(c, openfiles.Limit()) {
 			l.srv.countRefusal(refusedFiles)
 			c.Close()
 			time.Sleep(fullPause)

@@ -11,6 +11,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
+	"muster/internal/process/openfiles"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -65,7 +66,7 @@ func (r *run) admit(c net.Conn, direct bool, shard int) {
 	now := time.Now()
 	addr := clientAddress(c.RemoteAddr())
 	free := addr.IsValid() && r.srv.o.Auth.Unlimited(addr) || !addr.IsValid()
-	if takesReserve(c, descriptorLimit()) {
+	if takesReserve(c, openfiles.Limit()) {
 		r.srv.countRefusal(refusedFiles)
 		c.Close()
 		return

@@ -8,6 +8,7 @@ import (
 	"muster/edges"
 	"muster/edges/xmpp/websocket"
 	"muster/internal/fault"
+	"muster/internal/process/openfiles"
 	"muster/internal/process/panics"
 	"muster/router/xmltok"
 )
@@ -128,7 +129,7 @@ func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream, t *ti
 	if ok {
 		st.wire, ok = secure.NetConn().(*wire)
 	}
-	if !ok || takesReserve(st.wire.Conn, descriptorLimit()) {
+	if !ok || takesReserve(st.wire.Conn, openfiles.Limit()) {
 		if ok {
 			r.srv.countRefusal(refusedFiles)
 		} else {
