@@ -17,6 +17,7 @@ type occupant struct {
 	pending, joined bool
 	large           bool   // the last self-presence said that the room is above its presence threshold
 	refusals        int    // joins that were answered with an error
+	repetitions     int    // of joins, each of which may get an answer of its own
 	extraAnswers    int    // self-presences and errors while no join was pending
 	bytes           int    // of the room's presence
 	posts           uint64 // set of the numbered messages received
@@ -30,8 +31,22 @@ func (s *session) join(room string) {
 	}
 	if o := s.rooms[room]; !o.pending && !o.joined {
 		o.pending = true
-		s.Queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
+		s.sendJoin(room)
 	}
+}
+
+// repeatJoins sends the unanswered joins again. s is locked.
+func (s *session) repeatJoins() {
+	for room, o := range s.rooms {
+		if o.pending {
+			o.repetitions++
+			s.sendJoin(room)
+		}
+	}
+}
+
+func (s *session) sendJoin(room string) {
+	s.Queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
 }
 
 func (s *session) joining() bool {

@@ -10,11 +10,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/webchat"
+	"muster/internal/process/openfiles"
 )
 
 const (
@@ -57,6 +57,7 @@ type Options struct {
 	AllHands       int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
 	LargeGroup     int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`
 	PauseChat      bool              `help:"Send no messages during logins, failover, fallback and rolling, to measure their own costs."`
+	QuietLogins    bool              `help:"Send no messages during the initial logins only, to reach the later phases sooner."`
 	Profile        time.Duration     `help:"Save each node's CPU profile of this much of each phase, at most 1m, in DATA/run. 0: none."`
 	PrepareOnly    bool              `help:"Prepare the data and exit."`
 	RaiseVersion   bool              `help:"Raise the cluster version first, for data that an older release prepared."`
@@ -131,11 +132,11 @@ func (o Options) check() error {
 	if o.selected("failover") || o.selected("rolling") {
 		serving--
 	}
-	var limit syscall.Rlimit
-	need := max(o.Users/serving, min(o.Users, clientsPerWorker)) + nodeFiles
-	need += need / 31 // a node reserves a 32nd of its limit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil && uint64(limit.Max) < uint64(need) {
-		return fmt.Errorf("a process needs %d open files but the hard limit is %d; raise it, add nodes or reduce --users", need, limit.Max)
+
+	limit := openfiles.Limit() // main has raised it to the hard limit
+	need := uint64(max(o.Users/serving, min(o.Users, clientsPerWorker))+nodeFiles) + openfiles.Reserve(limit)
+	if limit < need {
+		return fmt.Errorf("a process needs %d open files but the hard limit is %d; raise it, add nodes or reduce --users", need, limit)
 	}
 	return nil
 }

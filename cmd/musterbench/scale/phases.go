@@ -53,8 +53,9 @@ func (r *run) phases(ctx context.Context) error {
 
 // measureConnections measures a phase in which clients log in or resume.
 func (r *run) measureConnections(ctx context.Context, name string, steps ...func(context.Context) error) (err error) {
-	defer r.chatters.pauseChat(r.PauseChat)()
-	if r.PauseChat { // begin after the last message
+	paused := r.PauseChat || r.QuietLogins && name == "logins"
+	defer r.chatters.pauseChat(paused)()
+	if paused { // begin after the last message
 		if r.last, err = r.read(ctx); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ type Report struct {
 	Certificate  string         `json:"certificate"`
 	Login        string         `json:"login"`
 	ChatPaused   bool           `json:"chat_paused"`
+	QuietLogins  bool           `json:"quiet_logins,omitempty"`
 	Rate         float64        `json:"messages_per_second"`
 	PresenceRate float64        `json:"presence_updates_per_second"`
 	Killed       string         `json:"killed,omitempty"`
@@ -96,7 +97,7 @@ func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}
 	r.computeCosts()
-	require(delivered > 0 || r.ChatPaused, "no message was delivered")
+	require(delivered > 0 || r.ChatPaused || r.QuietLogins && len(r.Phases) == 1, "no message was delivered")
 	if a := r.AllHands; a != nil {
 		require(a.Joined == a.Attendees, "all-hands: %d of %d attendees are in the room", a.Joined, a.Attendees)
 		require(a.ExtraAnswers == 0, "all-hands: %d extra answers to joins", a.ExtraAnswers)
@@ -147,6 +148,9 @@ func (r *Report) WriteJSON(w io.Writer) error {
 func (r *Report) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "\n%d nodes, %d users, %d contacts each (%s), %g messages per second\n", r.Nodes, r.Users, r.Contacts, r.Rosters, r.Rate)
+	if r.QuietLogins {
+		fmt.Fprintln(t, "No messages were sent during the initial logins.")
+	}
 	fmt.Fprintf(t, "%s login, %d rooms of %d members each, shared groups of %d\n", r.Login, r.Rooms, r.RoomSize, r.GroupSize)
 	fmt.Fprintf(t, "node chosen by the %s, %s certificate, %d archived conversations each, %d%% readers, %d%% hidden tabs\n\n",
 		r.Connect, r.Certificate, r.History, r.Readers, r.Hidden)

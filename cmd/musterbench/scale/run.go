@@ -71,7 +71,7 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, er
 	defer lock.Close()
 	r := &run{Options: o, progress: progress, dir: filepath.Join(o.Data, "run"), stopTraffic: func() {},
 		report: Report{Dataset: o.Dataset, Teams: o.Teams, Behavior: o.Behavior, Login: o.Login, Certificate: o.Certificate,
-			ChatPaused: o.PauseChat, Rate: o.Rate, PresenceRate: o.PresenceRate}}
+			ChatPaused: o.PauseChat, QuietLogins: o.QuietLogins, Rate: o.Rate, PresenceRate: o.PresenceRate}}
 	return r.execute(ctx)
 }
 

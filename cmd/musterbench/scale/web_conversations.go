@@ -117,9 +117,9 @@ func (t *tab) checkMissed() {
 
 	for _, stanza := range t.values().Expand(t.page.Check...) {
 		if strings.Contains(stanza, nsDisplayed) {
-			t.ask(&webRequest{stanza: stanza, done: markersRead})
+			t.ask(&webRequest{stanza: stanza, once: true, done: markersRead})
 		} else {
-			t.ask(&webRequest{stanza: stanza, result: archived, done: archiveRead})
+			t.ask(&webRequest{stanza: stanza, once: true, result: archived, done: archiveRead})
 		}
 	}
 	t.steps = append(t.steps, func() {

@@ -42,7 +42,7 @@ func (t *tab) hear(frame []byte) {
 	if onlySlow {
 		t.replacement.cancel()
 		t.replacement = nil
-		t.sayActive()
+		t.continueSession()
 	}
 }
 

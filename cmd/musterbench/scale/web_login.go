@@ -60,10 +60,7 @@ func (t *tab) beginLogin() {
 
 // beginResumption sends the requests of a resumed session. It repeats those whose answers may have been lost with a node.
 func (t *tab) beginResumption() {
-	t.sayActive()
-	if t.markerLost {
-		t.nextMarker = time.Time{}
-	}
+	t.continueSession()
 	for _, id := range slices.Sorted(maps.Keys(t.requests)) {
 		t.repeat(id)
 	}
@@ -73,15 +70,34 @@ func (t *tab) beginResumption() {
 	}
 }
 
-func (t *tab) sayActive() {
+// continueSession does what the page does after any interruption, also if it keeps its connection.
+func (t *tab) continueSession() {
 	_ = t.Write([]byte(`<active xmlns='urn:xmpp:csi:0'/>`)) // after a failure, the next resumption sends it
+	if t.markerLost {
+		t.nextMarker = time.Time{}
+	}
+	t.repeatJoins()
+}
+
+// waiting reports whether the login or resumption waits for an answer. The page repeats a failed request in the
+// background. Only the conversation list counts until it has arrived, because unread messages are found through it.
+func (t *tab) waiting() bool {
+	for _, r := range t.requests {
+		if r.delay == 0 || namespaceOf(r.stanza) == nsInbox {
+			return true
+		}
+	}
+	return t.joining()
 }
 
 // advance takes the steps that are due, and reports whether the login or resumption is complete.
 func (t *tab) advance() bool {
-	for len(t.requests) == 0 && !t.joining() {
+	for !t.waiting() {
 		if len(t.steps) == 0 {
-			t.steps, t.requests, t.unread, t.gap = nil, nil, nil, nil
+			t.steps, t.unread, t.gap = nil, nil, nil
+			if len(t.requests) == 0 {
+				t.requests = nil // frees the map
+			}
 			return true
 		}
 		step := t.steps[0]

@@ -139,6 +139,33 @@ func TestUnansweredRequestsBackOff(t *testing.T) {
 	}
 }
 
+func TestOnlyTheListIsAwaitedAfterAFailure(t *testing.T) {
+	for namespace, want := range map[string]bool{"jabber:iq:roster": true, nsInbox: false} {
+		s := newScriptedTab(t, "webchat")
+		s.tab.ask(&webRequest{stanza: "<iq type='get'><query xmlns='" + namespace + "'/></iq>"})
+		if s.advanceLogin() {
+			t.Errorf("%s: the first attempt is not awaited", namespace)
+		}
+
+		s.tab.expireRequests(time.Now().Add(answerTimeout))
+		if got := s.advanceLogin(); got != want || len(s.tab.requests) != 1 {
+			t.Errorf("%s: online is %v, with %d requests to repeat", namespace, got, len(s.tab.requests))
+		}
+	}
+}
+
+func TestUnansweredJoinIsRepeatedAfterAnInterruption(t *testing.T) {
+	s := newScriptedTab(t, "webchat")
+	s.join("a@rooms.load.test")
+	s.join("b@rooms.load.test")
+	s.handle([]byte("<presence from='a@rooms.load.test/u1'><status code='110'/></presence>"))
+
+	s.tab.continueSession()
+	if sent := s.Unacknowledged(); len(sent) != 3 || !slices.Equal(sent[1], sent[2]) {
+		t.Errorf("sent %q", sent)
+	}
+}
+
 // The cases of the current page are those of edges/http/chat/jstest/reconnection.test.mjs.
 func TestDialer(t *testing.T) {
 	const dead, silent = -1, 1000
