@@ -139,3 +139,7 @@ var (
 	GroupChatTitles = gate(8, "Group chats have a readable title in all clients, announce added members, and invite members again who are no longer joined.")
 	RetractedFiles  = gate(8, "An uploaded file can no longer be downloaded once its uploader has retracted its message.")
 )
+
+// LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its
+// heartbeats. It is no gate, because it applies whatever the cluster version is.
+const LagInHeartbeats ClusterVersion = 8

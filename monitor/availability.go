@@ -225,10 +225,12 @@ func (v haView) substitutes() []uint32 {
 	return cluster.PlacementOf(nodes).Nodes()
 }
 
-// servers returns the running nodes that can serve the users of n, including n itself.
+// servers returns the running nodes that can serve the users of n, including n itself. Another node does not count while
+// it is behind.
 func (v haView) servers(n *HANode) (out []uint32) {
 	for _, b := range v.Nodes {
-		if b.Up && (b.ID == n.ID || slices.Contains(n.BackupNodes, b.ID) || v.CrossGroup && len(n.BackupNodes) > 0 && !b.Witness) {
+		backs := slices.Contains(n.BackupNodes, b.ID) || v.CrossGroup && len(n.BackupNodes) > 0 && !b.Witness
+		if b.Up && (b.ID == n.ID || backs && !b.Behind) {
 			out = append(out, b.ID)
 		}
 	}
@@ -386,8 +388,7 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		if n == nil {
 			continue
 		}
-		behind := func(id uint32) bool { return v.byID[id].Behind }
-		if len(slices.DeleteFunc(v.servers(n), behind)) < 2 {
+		if len(v.servers(n)) < 2 {
 			exposed = append(exposed, id)
 		}
 	}

@@ -362,5 +362,8 @@ func TestBackupThatIsBehindProtectsNobody(t *testing.T) {
 		if _, groups := Availability(f); groups[0].Protected == behind {
 			t.Errorf("behind is %v: %+v", behind, groups[0])
 		}
+		if tolerance := FaultTolerance(f); (tolerance.Nodes == 0) != behind {
+			t.Errorf("behind is %v: %+v", behind, tolerance)
+		}
 	}
 }

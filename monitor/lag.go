@@ -1,10 +1,57 @@
 package monitor
 
 import (
+	"slices"
 	"time"
 
+	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
+	"muster/log"
 )
+
+// LagVerdict is what follows from this node's replication lag.
+type LagVerdict struct {
+	Lag      time.Duration // the higher of the two logs
+	Behind   bool          // too far to serve clients
+	Log      LogID         // the first log that is behind
+	Excused  bool          // a CPU shortage explains the lag
+	Outdated bool          // the node may have missed a revocation, and must accept no credentials
+}
+
+// FailsService reports whether the node must report its lag as a failed service. A control log leader of release 1.7
+// reads no lag from heartbeats, and would otherwise move users to this node.
+func (v LagVerdict) FailsService(nodes []cluster.Node, leader uint32) bool {
+	leadsWithEarlierRelease := func(n cluster.Node) bool { return n.ID == leader && n.NewestVersion < log.LagInHeartbeats }
+	return v.Behind && (!v.Excused || slices.ContainsFunc(nodes, leadsWithEarlierRelease))
+}
+
+// LogProgress is this node's applied index in one log, and the highest of any node.
+type LogProgress struct{ Applied, Highest uint64 }
+
+// LagJudge applies all rules on this node's replication lag. It is not safe for concurrent use.
+type LagJudge struct {
+	meters   [2]LagMeter
+	excuse   LagExcuse
+	outdated bool
+}
+
+// Observe adds a sample. A node whose gates an administrator has forced open is never behind.
+func (j *LagJudge) Observe(now time.Time, t Topology, logs [2]LogProgress, overridden bool) (v LagVerdict) {
+	for i, p := range logs {
+		lag := j.meters[i].Observe(now, p.Highest, p.Applied)
+		v.Lag = max(v.Lag, lag)
+		if lag >= BehindLag && !v.Behind && !overridden {
+			v.Behind, v.Log = true, LogID(i)
+		}
+	}
+	v.Excused = j.excuse.Observe(now, v.Lag, t.ReplicationPatience())
+
+	missesRevocations := v.Behind && v.Log == ControlLog
+	mustClose := j.outdated || !v.Excused && t.CaughtUpElsewhere() // a later excuse does not reopen the node
+	j.outdated = missesRevocations && mustClose
+	v.Outdated = j.outdated
+	return v
+}
 
 // LagMeter measures this node's replication lag in one log. It measures time because entries vary too much in size for
 // a count to be meaningful. It is not safe for concurrent use.

@@ -135,27 +135,27 @@ func (m *ShortageMeter) Patience(now time.Time, t Topology) int {
 	return factor
 }
 
-// othersAreShort reports whether there are other nodes in service, and each reports a CPU shortage.
-func (t Topology) othersAreShort() (short bool) {
-	for _, n := range t.Nodes {
-		if n.ID == t.Self || !n.Up || n.Witness {
-			continue
-		}
-		if t.Reports[n.ID].State.CPUDelay == 0 {
-			return false
-		}
-		short = true
-	}
-	return short
+// othersInService returns the other nodes that could take this node's users.
+func (t Topology) othersInService() []cluster.Node {
+	return slices.DeleteFunc(slices.Clone(t.Nodes), func(n cluster.Node) bool { return n.ID == t.Self || !n.Up || n.Witness })
 }
 
-// SpareElsewhere reports whether another node in service is caught up and has no CPU shortage. Readiness does not
-// count, because a leader's hung write ends that of all nodes.
-func (t Topology) SpareElsewhere() bool {
-	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool {
-		r, reports := t.Reports[n.ID]
-		return n.ID != t.Self && n.Up && !n.Witness && reports && r.State.CPUDelay == 0 && r.State.Behind == ""
-	})
+// othersAreShort reports whether there are other nodes in service, and each reports a CPU shortage.
+func (t Topology) othersAreShort() bool {
+	others := t.othersInService()
+	return len(others) > 0 && !slices.ContainsFunc(others, func(n cluster.Node) bool { return t.Reports[n.ID].State.CPUDelay == 0 })
+}
+
+// DiskPatience returns the factor for this node's writes, given the one that it asks for. A leader's slow writes delay
+// all commits, so it is 1 while a node without a shortage is known to be caught up. Readiness does not count, because a
+// leader's hung write ends that of all nodes.
+func (t Topology) DiskPatience(own int) int {
+	for _, n := range t.othersInService() {
+		if r, reports := t.Reports[n.ID]; reports && r.State.CPUDelay == 0 && r.State.Behind == "" {
+			return 1
+		}
+	}
+	return max(1, own)
 }
 
 // Patience returns the highest factor that a running node asks for; at least 1.

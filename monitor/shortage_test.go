@@ -179,6 +179,43 @@ func TestLagExcuse(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUnexcusedControlLogLagEndsLogins(t *testing.T) {
+	for name, c := range map[string]struct {
+		log                        LogID
+		patience                   int
+		ready, overridden, outdate bool
+	}{
+		"control log":           {log: ControlLog, ready: true, outdate: true},
+		"message log":           {log: MessageLog, ready: true},
+		"excused":               {log: ControlLog, ready: true, patience: firstPatience},
+		"no other node is able": {log: ControlLog},
+		"overridden":            {log: ControlLog, ready: true, overridden: true},
+	} {
+		view := Topology{Self: 1, Reports: map[uint32]Report{1: {Patience: c.patience}, 2: {State: NodeState{Ready: c.ready}}}}
+		var logs [2]LogProgress
+		logs[c.log].Highest = 1
+
+		var judge LagJudge
+		began := time.Now()
+		judge.Observe(began, view, logs, c.overridden)
+		got := judge.Observe(began.Add(BehindLag), view, logs, c.overridden)
+		if got.Outdated != c.outdate || got.Behind == c.overridden || got.Lag != BehindLag {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestExcusedLagIsReportedToAnEarlierRelease(t *testing.T) {
+	nodes := []cluster.Node{{ID: 1, NewestVersion: 7}, {ID: 2, NewestVersion: 8}}
+	excused := LagVerdict{Behind: true, Excused: true}
+	if !excused.FailsService(nodes, 1) || excused.FailsService(nodes, 2) {
+		t.Error("only a leader of release 1.7 must be told of an excused lag")
+	}
+	if !(LagVerdict{Behind: true}).FailsService(nodes, 2) || (LagVerdict{}).FailsService(nodes, 1) {
+		t.Error("without an excuse, exactly the nodes that are behind must report it")
+	}
+}
+
 func TestOldReportShowsNoLeader(t *testing.T) {
 	other := NodeState{Ready: true}
 	other.Logs[ControlLog].Leader = 2

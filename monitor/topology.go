@@ -32,7 +32,7 @@ type NodeState struct {
 	Logs     [2]LogState   `json:"logs"`
 	Lag      time.Duration `json:"lag,omitempty"`       // time since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why the node is too far behind in replication to serve clients; empty if it is not
-	Excused  bool          `json:"excused,omitempty"`   // LagExcuse
+	Excused  bool          `json:"excused,omitempty"`   // LagVerdict.Excused
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
 	CPUDelay time.Duration `json:"cpu_delay,omitempty"` // ShortageMeter.Reported
 	Stalled  bool          `json:"stalled,omitempty"`   // a write does not end, so the node has left a log's replication

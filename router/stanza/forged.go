@@ -94,8 +94,13 @@ func forged(p *Packet, c *Child, local func(string) bool) bool {
 // claimsStanzaID reports whether a <stanza-id/> element is forged. It is forged if its 'by' attribute is missing,
 // invalid, or a JID of a local domain.
 func claimsStanzaID(p *Packet, c *Child, local func(string) bool) bool {
-	j, err := jid.Parse(startAttr(p, c, "by"))
-	return err != nil || local(j.Domain)
+	by, valid := stanzaIDAuthor(p, c)
+	return !valid || local(by.Domain)
+}
+
+func stanzaIDAuthor(p *Packet, c *Child) (by jid.JID, valid bool) {
+	by, err := jid.Parse(startAttr(p, c, "by"))
+	return by, err == nil
 }
 
 // HasStanzaID reports whether p has a <stanza-id/> element whose 'by' attribute is the given JID.
@@ -104,8 +109,8 @@ func (p *Packet) HasStanzaID(by jid.JID) bool {
 		if c.Space != NSStanzaID || c.Local != "stanza-id" {
 			return false
 		}
-		j, err := jid.Parse(startAttr(p, &c, "by"))
-		return err == nil && j == by
+		author, valid := stanzaIDAuthor(p, &c)
+		return valid && author == by
 	})
 }
 

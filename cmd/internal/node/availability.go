@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -124,21 +123,11 @@ func (n *Node) criticalDown() string {
 	return why
 }
 
-// sinceLagExcuse is the first cluster version whose releases read a node's lag from its heartbeats when they plan a fallback.
-const sinceLagExcuse = log.ClusterVersion(8)
-
-// lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it. A leader of an earlier release
-// must always be told, or it would move users to this node.
+// lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it.
 func (n *Node) lagFailure() string {
-	behind := textOf(&n.standing.behind)
-	if behind == "" || !n.standing.excused.Load() {
-		return behind
-	}
-
-	leader := n.group.Leader()
-	leadsWithEarlierRelease := func(peer cluster.Node) bool { return peer.ID == leader && peer.NewestVersion < sinceLagExcuse }
-	if slices.ContainsFunc(n.nodes(), leadsWithEarlierRelease) {
-		return behind
+	l := n.standing.lag()
+	if l.FailsService(n.nodes(), n.group.Leader()) {
+		return l.why
 	}
 	return ""
 }

@@ -19,17 +19,30 @@ const heartbeatRPC = "heartbeat"
 
 // standing is what the node derives from the heartbeats about itself. watchPeers writes it.
 type standing struct {
-	lag       atomic.Int64           // monitor.NodeState.Lag
-	behind    atomic.Pointer[string] // monitor.NodeState.Behind
-	excused   atomic.Bool            // monitor.LagExcuse
-	late      atomic.Bool            // the control log is behind, and was so without an excuse while another node was caught up
+	measured  atomic.Pointer[lag]
 	ready     atomic.Bool
 	closed    atomic.Bool                         // monitor.NodeState.Closed
-	outdated  atomic.Bool                         // see Node.outdated
+	outdated  atomic.Pointer[string]              // see Node.outdated
 	settled   atomic.Bool                         // see Node.leads
 	clocks    atomic.Pointer[[]heartbeat.Reading] // of the other nodes; nil until they cover a quorum
 	suspended atomic.Pointer[time.Time]           // since when the edges are stopped because the node is withdrawn; nil: they are not
 }
+
+// lag is the latest verdict on this node's replication.
+type lag struct {
+	monitor.LagVerdict
+	why string // monitor.NodeState.Behind
+}
+
+func (s *standing) lag() lag {
+	if l := s.measured.Load(); l != nil {
+		return *l
+	}
+	return lag{}
+}
+
+// whyOutdated returns the reason why the node accepts no credentials; "" if it accepts them.
+func (s *standing) whyOutdated() string { return textOf(&s.outdated) }
 
 // starts remembers when this node first saw each node's incarnation.
 type starts struct {
@@ -94,12 +107,12 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
-	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
+	lag := n.standing.lag()
+	s := monitor.NodeState{Lag: lag.Lag, Behind: lag.why, Excused: lag.Behind && lag.Excused, SlowDisk: n.slowDisk(),
 		CPUDelay: time.Duration(n.shortage.reported.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
 		Refusing: n.drain.refusing.Load(), Busy: n.drain.busy.Load()}
-	s.Excused = s.Behind != "" && n.standing.excused.Load()
 
 	for i, g := range n.logs() {
 		p := g.Position()
@@ -187,8 +200,7 @@ func (n *Node) eachHeartbeat(fn func()) {
 
 // watchPeers keeps this node's standing current. It never waits for a log.
 func (n *Node) watchPeers() {
-	var meters [2]monitor.LagMeter
-	var excuse monitor.LagExcuse
+	var judge monitor.LagJudge
 	// A leader that was paused hears nobody when it wakes, and may be deposed: it listens before it acts.
 	looked, unsettled := time.Now(), time.Now()
 	var included time.Time // when the node was last in service, or had no reason to send its clients away
@@ -208,16 +220,18 @@ func (n *Node) watchPeers() {
 		n.router.SetPatience(n.shortage.factor())
 		n.router.SetRecovering(t.ReadyElsewhere() || t.ReachesQuorum() && n.diskFull() == "" && n.wrongClock() == "")
 		n.router.LeaderContact(n.group.LeaderContact())
-		n.measureLag(t, &meters, &excuse)
+		n.standing.measured.Store(n.measureLag(t, &judge))
 		n.services.noteLag(t)
 		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
-		n.standing.outdated.Store(n.outdated(t))
+
+		outdated := n.outdated(t)
+		n.standing.outdated.Store(&outdated)
 		switch {
-		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere() && !n.standing.outdated.Load():
+		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere() && outdated == "":
 			included = now
 			n.standing.suspended.Store(nil)
-		case now.Sub(included) >= t.ClientGrace(), n.standing.outdated.Load():
+		case now.Sub(included) >= t.ClientGrace(), outdated != "":
 			n.standing.suspended.Store(new(included))
 		}
 	})
@@ -231,9 +245,9 @@ func (n *Node) clientsRefused() bool {
 }
 
 // measureLag compares this node's logs with those of the others.
-func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excuse *monitor.LagExcuse) {
-	var lags [2]time.Duration
-	behind, polled := "", n.health.get()
+func (n *Node) measureLag(t monitor.Topology, judge *monitor.LagJudge) *lag {
+	var logs [2]monitor.LogProgress
+	polled := n.health.get()
 	for i, g := range n.logs() {
 		var highest uint64
 		for _, r := range t.Reports {
@@ -244,21 +258,14 @@ func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter, excus
 				highest = max(highest, h.Status.Applied)
 			}
 		}
-		lags[i] = meters[i].Observe(time.Now(), highest, g.Applied())
-		if lags[i] >= monitor.BehindLag && behind == "" && !n.overridden() {
-			behind = behindText(g, highest)
-		}
+		logs[i] = monitor.LogProgress{Applied: g.Applied(), Highest: highest}
 	}
 
-	worst := slices.Max(lags[:])
-	excused := excuse.Observe(time.Now(), worst, t.ReplicationPatience())
-	missesRevocations := behind != "" && lags[monitor.ControlLog] >= monitor.BehindLag
-	mustClose := n.standing.late.Load() || !excused && t.CaughtUpElsewhere() // a later excuse does not reopen it
-
-	n.standing.excused.Store(excused)
-	n.standing.lag.Store(int64(worst))
-	n.standing.behind.Store(&behind)
-	n.standing.late.Store(missesRevocations && mustClose)
+	l := &lag{LagVerdict: judge.Observe(time.Now(), t, logs, n.overridden())}
+	if l.Behind {
+		l.why = behindText(n.logs()[l.Log], logs[l.Log].Highest)
+	}
+	return l
 }
 
 // behindText says how far a log is from an index.
@@ -296,7 +303,7 @@ func (n *Node) faultAlarms() {
 
 func (n *Node) heartbeatSamples() []metric.Sample {
 	out := []metric.Sample{
-		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", time.Duration(n.standing.lag.Load()).Seconds()),
+		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", n.standing.lag().Lag.Seconds()),
 		metric.Gauge("muster_cpu_delay_seconds", "Time for which musterd waits for a processor during a CPU shortage. 0: no shortage.", time.Duration(n.shortage.reported.Load()).Seconds()),
 		metric.Gauge("muster_message_commit_seconds", "Recent average time to commit this node's message log entries. Above 0.5, logins are admitted more slowly.", n.commits.delay().Seconds()),
 		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),

@@ -47,7 +47,7 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 	if why := s.n.odd.Load(); why != nil { // what it would show people may be wrong
 		f.Stopped[xmpp.ServiceName] = "the cluster, since " + *why
 	}
-	if o, ok := cluster.Override(m, self); ok && time.Now().Before(o.Until) && !s.n.standing.outdated.Load() {
+	if o, ok := cluster.Override(m, self); ok && time.Now().Before(o.Until) && s.n.standing.whyOutdated() == "" {
 		f.OverrideUntil, f.OverrideBy = o.Until, "an administrator"
 		if o.Reason != "" {
 			f.OverrideBy += " (" + o.Reason + ")"

@@ -32,7 +32,7 @@ func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
 
 // unfit says why a link, the disk or replication keeps this node from serving; "" if none does.
 func (n *Node) unfit(t monitor.Topology) string {
-	why := cmp.Or(n.withdrawn(), n.stalled(), textOf(&n.standing.behind), n.slowerThanOthers(t))
+	why := cmp.Or(n.withdrawn(), n.stalled(), n.standing.lag().why, n.slowerThanOthers(t))
 	if why == "" && n.fresh.Load() && n.group.LeaderContact() < heartbeat.SilentAfter { // without a leader, health.ready_delay applies
 		if peer, ok := t.Disconnected(); ok {
 			return monitor.LinkDownText(n.identity.Name, peer.Name)
@@ -77,7 +77,7 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 	out := make([]monitor.Quorum, 0, 2)
 	for i, g := range n.logs() {
 		q := monitor.Quorum{Messages: i == 1, SinceLeaderContact: g.LeaderContact(), SinceCommit: g.SinceCommit(),
-			Behind: time.Duration(n.standing.lag.Load()) > monitor.CaughtUpLag, LedElsewhere: t.ReadyElsewhere()}
+			Behind: n.standing.lag().Lag > monitor.CaughtUpLag, LedElsewhere: t.ReadyElsewhere()}
 		var said []replication.NodeHealth
 		if i < len(health) {
 			said = health[i]

@@ -23,7 +23,7 @@ type shortage struct {
 	reported atomic.Int64 // monitor.ShortageMeter.Reported
 	own      atomic.Int64 // monitor.ShortageMeter.Patience
 	patience atomic.Int64 // monitor.Topology.Patience
-	spare    atomic.Bool  // monitor.Topology.SpareElsewhere
+	disk     atomic.Int64 // monitor.Topology.DiskPatience
 }
 
 // measureScheduling samples how long a goroutine waits for the kernel or the hypervisor, and then behind this process's other work.
@@ -60,7 +60,7 @@ func (s *shortage) update(now time.Time, t monitor.Topology) {
 	s.reported.Store(int64(s.meter.Reported(now)))
 	s.own.Store(int64(own))
 	s.patience.Store(int64(max(own, t.Patience())))
-	s.spare.Store(t.SpareElsewhere())
+	s.disk.Store(int64(t.DiskPatience(own)))
 }
 
 func (s *shortage) withdrawn() {
@@ -72,14 +72,8 @@ func (s *shortage) withdrawn() {
 // factor returns by how much this node extends its timeouts; at least 1.
 func (s *shortage) factor() int { return max(1, int(s.patience.Load())) }
 
-// diskFactor returns by how much this node extends the time for a write; at least 1. A leader's slow writes delay all
-// commits, so it does not wait longer while a node without a shortage could replace it.
-func (s *shortage) diskFactor() int {
-	if s.spare.Load() {
-		return 1
-	}
-	return max(1, int(s.own.Load()))
-}
+// diskFactor returns by how much this node extends the time for a write; at least 1.
+func (s *shortage) diskFactor() int { return max(1, int(s.disk.Load())) }
 
 var textShortageFirst = phrase.New("alarm.cpu-first", "a CPU shortage is the probable cause, so resolve the alarm cpu-shortage first: %s")
 

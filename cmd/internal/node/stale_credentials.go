@@ -25,6 +25,9 @@ const (
 	closedBehind   = "this node is behind in replication, so it cannot verify credentials; use another node, or muster on this host"
 )
 
+// outdatedReasons are the results of Node.outdated.
+var outdatedReasons = []string{closedOutdated, closedBehind}
+
 // stale reports whether the node has log entries from before its start that it has not applied again.
 // After a crash the state is older than the log, and only a leader can tell which entries were committed.
 func (n *Node) stale() bool {
@@ -35,27 +38,22 @@ func (n *Node) stale() bool {
 	return s.Applied < s.LastLog
 }
 
-// outdated reports whether the node must accept no credentials, because others can revoke them, and it has lost
-// the leader or is behind. Such a node does not learn of its own withdrawal either.
-func (n *Node) outdated(t monitor.Topology) bool {
+// outdated says why the node must accept no credentials: others can revoke them, and it has lost the leader or is
+// behind. Such a node does not learn of its own withdrawal either. Otherwise it returns "".
+func (n *Node) outdated(t monitor.Topology) string {
 	unheard := n.group.LeaderContact()
 	isolatedFor := unheard - router.IsolationAfter
 	leftBehind := isolatedFor > monitor.SuspendAfter && t.LedElsewhere(isolatedFor)
 	partitioned := unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
-	return leftBehind || partitioned || n.standing.late.Load()
-}
+	behind := n.standing.lag().Outdated
 
-// outdatedByLag reports whether the node is outdated although it has contact with the leader.
-func (n *Node) outdatedByLag() bool {
-	return n.standing.late.Load() && n.group.LeaderContact() <= router.IsolationAfter
-}
-
-// whyOutdated returns the reason for closed routes while the node is outdated.
-func (n *Node) whyOutdated() string {
-	if n.outdatedByLag() {
+	switch {
+	case leftBehind, partitioned, behind && isolatedFor > 0:
+		return closedOutdated
+	case behind:
 		return closedBehind
 	}
-	return closedOutdated
+	return ""
 }
 
 // administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.
@@ -65,10 +63,8 @@ func (n *Node) administrationClosed() string {
 		return closedRemoved
 	case n.stale():
 		return closedStale
-	case n.standing.outdated.Load():
-		return n.whyOutdated()
 	}
-	return ""
+	return n.standing.whyOutdated()
 }
 
 // closedWhile makes routes answer 503 while reason returns a text. Running requests, such as event streams, end when the node is outdated.
@@ -79,7 +75,7 @@ func closedWhile(reason func() string, routes []edges.Route) []edges.Route {
 				http.Error(w, why, http.StatusServiceUnavailable)
 				return
 			}
-			outdated := func() bool { return slices.Contains([]string{closedOutdated, closedBehind}, reason()) }
+			outdated := func() bool { return slices.Contains(outdatedReasons, reason()) }
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			recheck := time.AfterFunc(time.Second, func() {

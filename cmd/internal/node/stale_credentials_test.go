@@ -136,7 +136,7 @@ func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
 			leader.shortage.meter.Observe(time.Now(), time.Second)
 		}
 		leader.shortage.mu.Unlock()
-		nodetest.Await(t, "the leader's CPU shortage excuses no lag", behind.standing.excused.Load)
+		nodetest.Await(t, "the leader's CPU shortage excuses no lag", func() bool { return behind.standing.lag().Excused })
 		time.Sleep(time.Second)
 		if got := behind.refusal(); got != closedBehind {
 			t.Errorf("with an excuse: %q", got)

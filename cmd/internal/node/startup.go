@@ -43,7 +43,7 @@ func (n *Node) startupState() (status string, needed time.Duration) {
 	status = "Not serving: " + v.Reason
 
 	led := max(n.group.LeaderContact(), n.messages.LeaderContact()) < 2*time.Second
-	votes := led && !n.group.Abstains() && !n.messages.Abstains() && time.Duration(n.standing.lag.Load()) < monitor.CaughtUpLag
+	votes := led && !n.group.Abstains() && !n.messages.Abstains() && n.standing.lag().Lag < monitor.CaughtUpLag
 	switch {
 	case v.Ready && votes:
 		return "Serving clients", startupServing

@@ -61,14 +61,15 @@ func (n *Node) onFenced() {
 
 // outageReason says why this running node is not in service; "" if it is.
 func (n *Node) outageReason() string {
+	outdated := n.standing.whyOutdated()
 	switch {
 	case !n.routing.Load():
 		return textOutageStarting.Text()
 	case n.stalled() != "":
 		return n.stalled()
-	case n.fresh.Load() && n.outdatedByLag():
-		return textOf(&n.standing.behind)
-	case n.fresh.Load() && (n.group.LeaderContact() > n.router.IsolationTimeout() || n.standing.outdated.Load()): // it cannot learn that it is declared down
+	case n.fresh.Load() && outdated == closedBehind:
+		return n.standing.lag().why
+	case n.fresh.Load() && (n.group.LeaderContact() > n.router.IsolationTimeout() || outdated != ""): // it cannot learn that it is declared down
 		return textOutageNoLeader.Text(n.group.Name())
 	case n.fresh.Load():
 		return ""

@@ -19,8 +19,6 @@ func (n *Node) clientsClosed() string {
 		return monitor.ReasonWitness
 	case n.removed.Load():
 		return closedRemoved
-	case n.standing.outdated.Load():
-		return n.whyOutdated()
 	}
-	return ""
+	return n.standing.whyOutdated()
 }
