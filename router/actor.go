@@ -23,11 +23,13 @@ type Actor struct {
 	service *ServiceDomain // the service, such as MUC, that this actor belongs to; nil for a user's actor
 	scope   Scope          // selects the IQ handlers and service discovery information of a service actor
 	busy    atomic.Int32   // number of sessions, unfinished operations and deferred events; the actor is not evicted while this is nonzero
+	urgent  atomic.Bool    // true if an urgent event is waiting to be handled; changed only under mu
 
 	mu       sync.Mutex
 	queue    []event
 	stanzas  int  // number of incoming stanzas that the actor has not handled yet; limited by MaxMailbox
 	running  bool // true while a goroutine is handling the queued events
+	due      bool // true from when running is set until a goroutine takes the queued events
 	live     bool // true if a normal-priority (not background) event is waiting to be handled
 	deferred bool // true while the actor waits in the router's low-priority background queue
 	inBulk   bool // true while the actor waits in the queue of bulk fan-outs
@@ -85,6 +87,7 @@ type event struct {
 	kind       eventKind
 	hops       uint8
 	background bool   // start the actor at background priority (scheduler.go)
+	urgent     bool   // a connected client waits for this call; see isUrgent
 	bulk       bool   // start the actor as bulk work (fanout_bulk.go)
 	epoch      uint64 // control log index that this node must apply before it handles the event
 	seq        uint64 // for a stanza from the user's client, its sequence number; for an incoming stanza, the number of a persisted message to deliver first
@@ -164,8 +167,14 @@ func (a *Actor) runHere(v *Fanout) {
 // meanwhile. The second result, if not nil, is another actor that was idle until the last event gave it work. The
 // caller must run that actor.
 func (a *Actor) drain(v *Fanout) (more bool, next *Actor) {
-	a.fanout = v
 	a.mu.Lock()
+	if !a.due { // an urgent start has overtaken this one, or the reverse
+		a.mu.Unlock()
+		return false, nil
+	}
+	a.due = false
+	a.urgent.Store(false)
+	a.fanout = v
 	overrun := a.overrun
 	a.overrun = false
 	batch := a.queue
@@ -189,6 +198,7 @@ func (a *Actor) drain(v *Fanout) (more bool, next *Actor) {
 	a.stanzas -= a.handled
 	a.handled = 0
 	a.running = len(a.queue) > 0 || a.overrun
+	a.due = a.running
 	a.live = a.live && (a.running || len(a.parked) > 0)
 	return a.running, next
 }

@@ -28,7 +28,8 @@ type attachRequest struct {
 func (r *Router) attachHere(req *attachRequest) error {
 	for {
 		a := r.actors.need(r, req.User, req.Epoch)
-		switch a.post(event{epoch: req.Epoch, background: r.canDefer(req), call: func(a *Actor) { a.attach(req) }}) {
+		idle := r.canDefer(req)
+		switch a.post(event{epoch: req.Epoch, background: idle, urgent: req.Reattached && !idle, call: func(a *Actor) { a.attach(req) }}) {
 		case posted:
 			return nil
 		case refused:

@@ -199,7 +199,7 @@ func (o *asyncWork) run() {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	err := a.r.guarded(ctx, o.work)
 	cancel()
-	a.finish(func(a *Actor) { a.finished(o.c, o.from, o.done, err) })
+	a.force(event{urgent: o.isUrgent(), call: func(a *Actor) { a.finished(o.c, o.from, o.done, err) }})
 }
 
 // overloaded reports whether the actor has reached its limit of outstanding asynchronous work.
@@ -233,8 +233,13 @@ func (r *Router) guarded(ctx context.Context, work func(context.Context) error) 
 
 // finish queues fn to run in the actor, even if the mailbox is full. Asynchronous operations use it to deliver their
 // results.
-func (a *Actor) finish(fn func(*Actor)) {
-	if a.forceEnqueue(event{call: fn}) {
+func (a *Actor) finish(fn func(*Actor)) { a.force(event{call: fn}) }
+
+// finishUrgently is finish for a result that holds a session's input.
+func (a *Actor) finishUrgently(fn func(*Actor)) { a.force(event{urgent: true, call: fn}) }
+
+func (a *Actor) force(e event) {
+	if a.forceEnqueue(e) {
 		a.r.start(a)
 	}
 }

@@ -100,7 +100,7 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 	case frame.KindToken:
 		return with(frame.ParseToken, payload, func(k Token) {
 			if a, ok := r.tokens.Add(k); ok {
-				a.post(event{call: (*Actor).deliverWaiting})
+				a.post(event{urgent: true, call: (*Actor).deliverWaiting})
 			}
 		})
 	case frame.KindCall:

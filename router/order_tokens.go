@@ -74,7 +74,7 @@ func (a *Actor) waitsForMessage(e *event) bool {
 func (a *Actor) scheduleWaiting() {
 	a.busy.Add(1)
 	time.AfterFunc(time.Until(a.waitingMessages[0].until), func() {
-		a.post(event{call: func(a *Actor) { a.busy.Add(-1); a.deliverWaiting() }})
+		a.post(event{urgent: true, call: func(a *Actor) { a.busy.Add(-1); a.deliverWaiting() }})
 	})
 }
 

@@ -176,7 +176,7 @@ func (r *Router) enqueuePersisted(ch fsm.Change, woken []*Actor) []*Actor {
 			c.receiveInOrder(p, m.Follows)
 		}
 	}
-	if _, start := a.enqueue(event{call: func(a *Actor) { a.serve(receive) }}); start {
+	if _, start := a.enqueue(event{urgent: true, call: func(a *Actor) { a.serve(receive) }}); start {
 		woken = append(woken, a)
 	}
 	return woken

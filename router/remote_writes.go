@@ -80,7 +80,7 @@ func (w *remoteWrite) try() bool {
 	}
 
 	done := func(c *Ctx, err error) { w.respond(c, refusal, err) }
-	a.finish(func(a *Actor) { a.finished(w.c, w.from, done, err) })
+	a.finishUrgently(func(a *Actor) { a.finished(w.c, w.from, done, err) })
 	return true
 }
 

@@ -96,28 +96,29 @@ type Router struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	homes       *homes.Homes
-	actors      *actors
-	sessions    *session.Table
-	attached    attachments
-	feed        *feed
-	feedNodes   map[uint32]cluster.Node // the members as of the record that is being dispatched
-	messageFeed *feed                   // changes of the message log
-	resetsDue   sync.Map                // by node ID; see resetLinkSoon
-	parked      parkedActors
-	nodeStarts  nodeStartTimes
-	greeted     greetings
-	calls       outboundCalls
-	order       order.Queue
-	writes      *writes
-	starts      *launch.Queue[runner] // normal-priority work that has no goroutine yet
-	runnable    chan runner           // passes work to idle workers
-	overflow    runQueue[*Actor]      // actors with normal-priority work that are waiting because all workers were busy
-	background  runQueue[backgroundTask]
-	bulk        runQueue[bulkFanout]
-	delayed     delayedFlushes
-	tokens      order.Tokens[*Actor]
-	count       counters
+	homes        *homes.Homes
+	actors       *actors
+	sessions     *session.Table
+	attached     attachments
+	feed         *feed
+	feedNodes    map[uint32]cluster.Node // the members as of the record that is being dispatched
+	messageFeed  *feed                   // changes of the message log
+	resetsDue    sync.Map                // by node ID; see resetLinkSoon
+	parked       parkedActors
+	nodeStarts   nodeStartTimes
+	greeted      greetings
+	calls        outboundCalls
+	order        order.Queue
+	writes       *writes
+	starts       *launch.Queue[runner] // normal-priority work that has no goroutine yet
+	urgentStarts *launch.Queue[runner] // the same for urgent work
+	runnable     chan launched         // passes work to idle workers
+	overflow     runQueue[*Actor]      // actors with normal-priority work that are waiting because all workers were busy
+	background   runQueue[backgroundTask]
+	bulk         runQueue[bulkFanout]
+	delayed      delayedFlushes
+	tokens       order.Tokens[*Actor]
+	count        counters
 
 	pauses         atomic.Uint32 // numbers the pauses of handovers
 	savedSessions  bool          // savedSessionsFile exists; only Start and sweep use it
@@ -169,8 +170,8 @@ func New(o Options) (*Router, error) {
 	r.stopDeadline, r.forceStop = context.WithCancel(context.Background())
 	r.membersChanged = make(chan struct{}, 1)
 	r.ended = make(chan struct{})
-	r.writes, r.runnable = &writes{r: r}, make(chan runner)
-	r.starts = launch.NewQueue(r.assign)
+	r.writes, r.runnable = &writes{r: r}, make(chan launched)
+	r.starts, r.urgentStarts = r.newLaunchQueue(), r.newLaunchQueue()
 	cores := runtime.GOMAXPROCS(0)
 	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
 	r.bulk.limit = r.background.limit

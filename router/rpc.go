@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,12 @@ func (g *Registry) OnCall(method string, h CallHandler) {
 		panic("router: two handlers for the question " + method)
 	}
 	g.callHandlers[method] = h
+}
+
+// OnWriteCall is OnCall for the method of a RemoteWrite. Its sender waits, so it is handled before other RPCs.
+func (g *Registry) OnWriteCall(method string, h CallHandler) {
+	g.OnCall(method, h)
+	g.writeCalls = append(g.writeCalls, method)
 }
 
 // outboundCalls tracks this node's RPCs that await a response from another node.
@@ -182,7 +189,7 @@ func (r *Router) callLocal(to jid.JID, epoch uint64, method string, body []byte,
 	}
 	for {
 		a := r.actors.need(r, to, epoch)
-		done, start := a.enqueue(event{call: call, epoch: epoch})
+		done, start := a.enqueue(event{call: call, epoch: epoch, urgent: slices.Contains(r.reg.writeCalls, method)})
 		if done == refused {
 			response(callResponse{err: fault.New(fault.Overloaded, "router.ask", to.String(), "the recipient's queue is full; try again later")})
 		}

@@ -2,10 +2,13 @@ package router
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/process/launch"
+	"muster/router/stanza"
 )
 
 // The Go scheduler has no priorities, so Raft's goroutines wait behind every other runnable goroutine. The router
@@ -14,6 +17,9 @@ import (
 //     the results of log writes.
 //   - Background work waits in a queue that at most half of the cores serve. Examples are taking over another node's
 //     users, broadcasting presence to contacts and expiring sessions.
+//
+// A failover causes tens of thousands of normal-priority tasks within seconds, such as the resynchronization of MUC
+// rooms. Normal-priority work for which a connected client waits is therefore urgent, and has a queue of its own.
 //
 // The priority decides only when an actor starts, never the order of its events. A normal-priority event starts the
 // actor, which first handles any background events that were queued earlier.
@@ -48,7 +54,31 @@ const (
 
 // runner is work for a worker goroutine: an actor, a delivery to many clients (Fanout), or a blocking call outside an
 // actor.
-type runner interface{ run() }
+type runner interface {
+	run()
+	isUrgent() bool
+}
+
+// launched is work that has left a launch queue, which must be told when it begins.
+type launched struct {
+	work runner
+	from *launch.Queue[runner]
+}
+
+func (l launched) begin() { l.from.Begun() }
+
+// run runs the work, and perhaps more from its queue.
+func (l launched) run() { l.from.Run(l.work, runner.run) }
+
+func (l launched) runAlone() {
+	l.begin()
+	l.work.run()
+}
+
+func (r *Router) newLaunchQueue() (q *launch.Queue[runner]) {
+	q = launch.NewQueue(func(work runner) { r.assign(launched{work, q}) })
+	return q
+}
 
 // runQueue is a FIFO queue served by a bounded number of goroutines, which exist only while it has items.
 type runQueue[T any] struct {
@@ -111,54 +141,57 @@ func (q *runQueue[T]) len() int {
 }
 
 // start runs work at normal priority.
-func (r *Router) start(work runner) { r.starts.Add(work) }
+func (r *Router) start(work runner) {
+	if work.isUrgent() {
+		r.urgentStarts.Add(work)
+		return
+	}
+	r.starts.Add(work)
+}
 
 // Lag returns how long normal-priority work waits before it starts.
-func (r *Router) Lag() time.Duration { return r.starts.Lag() }
+func (r *Router) Lag() time.Duration { return max(r.starts.Lag(), r.urgentStarts.Lag()) }
 
 // Busy reports whether work of either priority is queued up.
 func (r *Router) Busy() bool { return r.Lag() > busyLag || r.background.len() > busyTasks }
 
 // assign gives work a goroutine. It prefers an idle worker, which avoids the cost of growing a new goroutine's stack.
 //
-// If all workers are busy, an actor waits in a queue (Router.overflow). Any other work gets a new goroutine, because
-// such work may block. Callers already limit how much of it they start.
-func (r *Router) assign(work runner) {
+// If all workers are busy, an actor waits in a queue (Router.overflow), unless it is urgent. Other work gets a new
+// goroutine, because it may block. Callers already limit how much of it they start.
+func (r *Router) assign(l launched) {
 	select {
-	case r.runnable <- work:
+	case r.runnable <- l:
 		return
 	default:
 	}
-	a, isActor := work.(*Actor)
+	a, isActor := l.work.(*Actor)
 	switch {
+	case l.from == r.urgentStarts:
+		go l.run()
 	case !isActor:
-		go r.runAssigned(work)
+		go l.runAlone()
 	case r.overflow.push(a):
-		go r.runOverflow()
+		go r.runOverflow(l)
 	default:
-		r.starts.Begun()
+		l.begin()
 	}
-}
-
-func (r *Router) runAssigned(work runner) {
-	r.starts.Begun()
-	work.run()
 }
 
 // work is the loop of a worker goroutine: it runs normal-priority work until the router stops.
 func (r *Router) work() {
 	for {
 		select {
-		case work := <-r.runnable:
-			r.runAssigned(work)
+		case l := <-r.runnable:
+			l.run()
 		case <-r.ctx.Done():
 			return
 		}
 	}
 }
 
-func (r *Router) runOverflow() {
-	r.starts.Begun()
+func (r *Router) runOverflow(first launched) {
+	first.begin()
 	for a, ok := r.overflow.pop(); ok; a, ok = r.overflow.pop() {
 		a.runHere(nil)
 		runtime.Gosched() // yield after each actor, so that this loop does not keep other goroutines off the CPU
@@ -265,10 +298,14 @@ func (a *Actor) schedule(e event) (start bool) {
 		return start
 	}
 	a.live = a.live || !e.background
+	turnsUrgent := e.isUrgent() && !a.urgent.Swap(true)
+
 	switch {
+	case a.due && turnsUrgent && a.r.starts.Lag() > 0: // whichever of the two starts comes first handles the events
+		a.r.start(a)
 	case a.running:
 	case a.live:
-		a.running = true
+		a.running, a.due = true, true
 		return true
 	case !a.deferred:
 		a.deferred = true
@@ -286,10 +323,30 @@ func (a *Actor) claim(queued *bool) bool {
 	if a.running || len(a.queue) == 0 {
 		return false
 	}
-	a.running = true
+	a.running, a.due = true, true
 	return true
 }
 
-// promote makes a user's actor handle its low-priority events now. It queues an empty normal-priority event, which
-// starts the actor.
-func (r *Router) promote(user jid.JID) { r.Active(user, func(*Ctx) {}) }
+// isUrgent reports whether a connected client waits for the event.
+func (e *event) isUrgent() bool {
+	switch e.kind {
+	case eventInput:
+		return e.end == nil
+	case eventRouted:
+		return e.p.Kind != stanza.KindPresence && e.p.Type != stanza.TypeHeadline
+	}
+	return e.urgent
+}
+
+func (a *Actor) isUrgent() bool     { return a.urgent.Load() }
+func (v *Fanout) isUrgent() bool    { return slices.ContainsFunc(v.actors, (*Actor).isUrgent) }
+func (o *asyncWork) isUrgent() bool { return o.c.Session != nil } // it holds the session's input
+func (*record) isUrgent() bool      { return true }
+func (*remoteWrite) isUrgent() bool { return true }
+
+// promote makes a user's actor handle its queued events now. It queues an empty urgent event, which starts the actor.
+func (r *Router) promote(user jid.JID) {
+	if a := r.actors.get(user.Bare()); a != nil {
+		a.post(event{urgent: true, call: func(*Actor) {}})
+	}
+}

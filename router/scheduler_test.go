@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/internal/process/launch"
 	"muster/router/stanza"
 )
 
@@ -155,4 +156,50 @@ func TestBackgroundWorkKeepsItsShare(t *testing.T) {
 			}
 		})
 	}
+}
+
+// holdOrdinaryStarts keeps live work that is not urgent from starting until release is called.
+func holdOrdinaryStarts(r *Router) (release func()) {
+	gate := make(chan struct{})
+	var q *launch.Queue[runner]
+	q = launch.NewQueue(func(work runner) {
+		go func() {
+			<-gate
+			r.assign(launched{work, q})
+		}()
+	})
+	r.starts = q
+
+	for q.Lag() == 0 {
+		r.start(&Fanout{r: r})
+		time.Sleep(time.Millisecond)
+	}
+	return func() { close(gate) }
+}
+
+func TestChatOvertakesABacklog(t *testing.T) {
+	simulate(t, 2, func(g *rig) {
+		r, clients := g.nodes[1].r, g.crowd(3, 2)
+		release := holdOrdinaryStarts(r)
+		var ran [3]atomic.Int32
+		for i, c := range clients {
+			r.Active(c.s.JID(), func(*Ctx) { ran[i].Add(1) })
+		}
+
+		_ = clients[0].s.Receive(context.Background(), stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "m1", clients[0].s.JID(), clients[1].s.JID(), []byte("<body>a</body>")))
+		if got := clients[1].take(); len(got) != 1 {
+			g.t.Errorf("behind a backlog, the recipient has %v", got)
+		}
+		if ran[0].Load() != 1 || ran[1].Load() != 1 || ran[2].Load() != 0 {
+			g.t.Error("exactly the two parties must have handled their earlier events")
+		}
+
+		release()
+		synctest.Wait()
+		for i := range ran {
+			if n := ran[i].Load(); n != 1 {
+				g.t.Errorf("the event of user %d ran %d times", i, n)
+			}
+		}
+	})
 }

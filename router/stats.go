@@ -44,9 +44,10 @@ type Stats struct {
 	Sessions           int    // sessions connected to this node
 	Attached           int    // sessions attached to this node's actors
 	Actors             int
-	BackgroundTasks    int   // number of queued low-priority tasks, such as taking over a failed node's users, broadcasting presence and expiring sessions
-	Rows               int   // rows in the presence store
-	RowBytes           int64 // size of the presence data held in memory, in bytes
+	BackgroundTasks    int           // number of queued low-priority tasks, such as taking over a failed node's users, broadcasting presence and expiring sessions
+	Lag, UrgentLag     time.Duration // how long other and urgent normal-priority work waits before it starts
+	Rows               int           // rows in the presence store
+	RowBytes           int64         // size of the presence data held in memory, in bytes
 }
 
 // Stats returns the counters since the start and the present sizes.
@@ -61,7 +62,7 @@ func (r *Router) Stats() Stats {
 		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesReceived: taken, RowChanges: c.rowChanges.Load(),
 		SessionsHandedOver: moved.HandedOver.Load(), SessionsReconciled: moved.Reconciled.Load(), SessionsRefused: moved.Refused.Load(),
-		BackgroundTasks: r.background.len(), Calls: c.calls.Load(),
+		BackgroundTasks: r.background.len(), Lag: r.starts.Lag(), UrgentLag: r.urgentStarts.Lag(), Calls: c.calls.Load(),
 		Sessions: r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.presenceStore.Count(), RowBytes: r.presenceStore.ResidentBytes(),
 	}
 }

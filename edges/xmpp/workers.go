@@ -65,8 +65,7 @@ func (w *workers) reserve() *worker {
 
 func (w *workers) work(k *worker) {
 	for t := range k.next {
-		w.queue.Begun()
-		t.run(t.st)
+		w.queue.Run(t, func(t task) { t.run(t.st) })
 		if !w.rest(k) {
 			return
 		}

@@ -101,6 +101,8 @@ func (n *Node) routerSamples() []metric.Sample {
 		metric.Gauge("muster_sessions_attached", "Sessions, on any node, of users whose home is this node.", float64(s.Attached)),
 		metric.Gauge("muster_actors", "Active users whose home is this node.", float64(s.Actors)),
 		metric.Gauge("muster_background_tasks", "Queued background tasks: takeover, presence fan-out and session expiry.", float64(s.BackgroundTasks)),
+		metric.Gauge("muster_chat_wait_seconds", "Time for which the stanzas of connected clients wait for a worker.", s.UrgentLag.Seconds()),
+		metric.Gauge("muster_task_wait_seconds", "Time for which logins, presence and the recovery of MUC rooms wait for a worker.", s.Lag.Seconds()),
 		metric.Gauge("muster_isolated", "1 while this node is partitioned and does not act as a home node.", metric.Flag(n.router.Status().Isolated)),
 	}
 }

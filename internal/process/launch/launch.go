@@ -13,6 +13,10 @@ import (
 // startingPerCPU is the number of a queue's tasks that may wait in the scheduler's run queues.
 const startingPerCPU = 8
 
+// slice is how long a goroutine continues with the backlog. The scheduler gives a busy goroutine 10 ms per round, so a
+// fixed number of tasks per round would leave cheap ones, such as keepalives, almost no share of a saturated process.
+const slice = time.Millisecond
+
 // Queue starts tasks in order, and limits those that have a goroutine which has not run yet. A task that has begun does
 // not count, so tasks may block and wait for each other.
 type Queue[T any] struct {
@@ -30,7 +34,7 @@ type queued[T any] struct {
 	since time.Time
 }
 
-// NewQueue returns a queue. start must pass a task to a goroutine without blocking, and that must call Begun first.
+// NewQueue returns a queue. start must pass a task to a goroutine without blocking, and that must call Run or Begun first.
 func NewQueue[T any](start func(T)) *Queue[T] {
 	return &Queue[T]{start: start, limit: startingPerCPU * runtime.GOMAXPROCS(0)}
 }
@@ -47,6 +51,29 @@ func (q *Queue[T]) Add(task T) {
 	q.mu.Unlock()
 
 	q.start(task)
+}
+
+// Run calls Begun and runs a started task. If that leaves time, it continues with tasks of the backlog.
+func (q *Queue[T]) Run(task T, run func(T)) {
+	q.Begun()
+
+	ends := time.Now().Add(slice)
+	for more := true; more; task, more = q.takeBefore(ends) {
+		run(task)
+	}
+}
+
+func (q *Queue[T]) takeBefore(deadline time.Time) (task T, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if len(q.backlog) == 0 || !time.Now().Before(deadline) {
+		return task, false
+	}
+	task = q.backlog[0].task
+	q.backlog[0] = queued[T]{}
+	q.backlog = q.backlog[1:]
+	return task, true
 }
 
 // Begun reports that a task has left the scheduler's run queue.

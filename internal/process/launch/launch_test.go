@@ -62,3 +62,23 @@ func TestBacklogStartsInOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestStartedTaskContinuesWithTheBacklog(t *testing.T) {
+	for cost, want := range map[time.Duration]int{slice / 10: 10, slice: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			q := &Queue[int]{limit: 4, start: func(int) {}} // the other goroutines get no CPU time
+			for i := range 100 {
+				q.Add(i)
+			}
+
+			var ran []int
+			q.Run(0, func(i int) {
+				ran = append(ran, i)
+				time.Sleep(cost)
+			})
+			if len(ran) != want || want > 1 && (ran[1] != 4 || ran[want-1] != want+2) {
+				t.Errorf("tasks of %v: one goroutine ran %v", cost, ran)
+			}
+		})
+	}
+}
