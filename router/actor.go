@@ -23,7 +23,9 @@ type Actor struct {
 	service *ServiceDomain // the service, such as MUC, that this actor belongs to; nil for a user's actor
 	scope   Scope          // selects the IQ handlers and service discovery information of a service actor
 	busy    atomic.Int32   // number of sessions, unfinished operations and deferred events; the actor is not evicted while this is nonzero
-	urgent  atomic.Bool    // true if an urgent event is waiting to be handled; changed only under mu
+
+	urgentParked atomic.Bool // true if an urgent event is among the parked ones
+	urgent       atomic.Bool // true if an urgent event is waiting to be handled; changed only under mu
 
 	mu       sync.Mutex
 	queue    []event
@@ -274,6 +276,9 @@ func (a *Actor) mustWait(e *event) bool {
 func (a *Actor) park(e event, early bool) {
 	first := len(a.parked) == 0
 	a.parked = append(a.parked, e)
+	if e.isUrgent() {
+		a.urgentParked.Store(true)
+	}
 	if first {
 		a.busy.Add(1)
 	}
@@ -305,7 +310,7 @@ func (a *Actor) begin() {
 	if a.awaited != nil {
 		a.busy.Add(1)
 		time.AfterFunc(attachWaitTimeout, func() {
-			a.post(event{background: true, call: func(a *Actor) { a.busy.Add(-1); a.stopAwaitingSessions() }})
+			a.post(event{background: true, urgent: a.urgentParked.Load(), call: func(a *Actor) { a.busy.Add(-1); a.stopAwaitingSessions() }})
 		})
 	}
 }
@@ -334,6 +339,7 @@ func (a *Actor) stopAwaitingSessions() {
 func (a *Actor) wake() {
 	events := a.parked
 	a.parked = nil
+	a.urgentParked.Store(false)
 	if len(events) > 0 {
 		a.busy.Add(-1)
 	}

@@ -176,7 +176,7 @@ func (r *Router) unpark() {
 	r.parked.m = map[*Actor]struct{}{}
 	r.parked.mu.Unlock()
 	for a := range waiting {
-		if a.forceEnqueue(event{kind: eventWake, background: true}) {
+		if a.forceEnqueue(event{kind: eventWake, background: true, urgent: a.urgentParked.Load()}) {
 			r.start(a)
 		}
 	}

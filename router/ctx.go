@@ -96,7 +96,7 @@ func (w *write) proposeControl() {
 		from := c.from
 		c.await(c.Session)
 		time.AfterFunc(writeRetryDelay, func() {
-			c.finish(func(a *Actor) { a.finished(c, from, func(*Ctx, error) { w.proposeControl() }, nil) })
+			c.finishUrgently(func(a *Actor) { a.finished(c, from, func(*Ctx, error) { w.proposeControl() }, nil) })
 		})
 	}, w.entry)
 }
@@ -235,7 +235,7 @@ func (r *Router) guarded(ctx context.Context, work func(context.Context) error) 
 // results.
 func (a *Actor) finish(fn func(*Actor)) { a.force(event{call: fn}) }
 
-// finishUrgently is finish for a result that holds a session's input.
+// finishUrgently is finish for a result that holds up a session's input or its messages.
 func (a *Actor) finishUrgently(fn func(*Actor)) { a.force(event{urgent: true, call: fn}) }
 
 func (a *Actor) force(e event) {

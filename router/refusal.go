@@ -57,7 +57,7 @@ func (a *Actor) postpone(p *stanza.Packet, err error) bool {
 		r.from = at.current
 	}
 	a.holdInput(at)
-	time.AfterFunc(postponeFor, func() { a.finish(func(a *Actor) { a.release(at) }) })
+	time.AfterFunc(postponeFor, func() { a.finishUrgently(func(a *Actor) { a.release(at) }) })
 	return true
 }
 
@@ -123,4 +123,6 @@ func (a *Actor) releaseBounces(at *Attached, n int) {
 }
 
 // Bounced implements session.Home.
-func (h *localHome) Bounced() { h.actor.finish(func(a *Actor) { a.releaseBounces((*Attached)(h), 1) }) }
+func (h *localHome) Bounced() {
+	h.actor.finishUrgently(func(a *Actor) { a.releaseBounces((*Attached)(h), 1) })
+}

@@ -221,11 +221,20 @@ func (a *Actor) redirectCalls() {
 // retry from this node could arrive out of order, after the client's later stanzas.
 func (c *Ctx) Call(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
 	var response []byte
+	queued := time.Now()
 	c.Async(func(ctx context.Context) (err error) {
+		if time.Since(queued) > maxCallDelay {
+			return errOverloaded(c.Actor)
+		}
+
 		response, err = c.r.callWhile(ctx, to, method, func(bool) []byte { return body }, c.ownsInput)
 		return err
 	}, func(c *Ctx, err error) { done(c, response, err) })
 }
+
+// maxCallDelay limits how long an actor's RPC waits for a worker. Urgent RPCs overtake it meanwhile, and its handler
+// recognizes an outdated request only for a limited time.
+const maxCallDelay = time.Minute
 
 // ownsInput reports whether this actor must still handle the client's stanzas. It returns false once the actor has
 // stopped, or the session has moved or was replaced. Any goroutine may call it.

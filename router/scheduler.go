@@ -152,6 +152,9 @@ func (r *Router) start(work runner) {
 // Lag returns how long normal-priority work waits before it starts.
 func (r *Router) Lag() time.Duration { return max(r.starts.Lag(), r.urgentStarts.Lag()) }
 
+// backlogged reports whether actors that are not urgent wait for a goroutine.
+func (r *Router) backlogged() bool { return r.starts.Lag() > 0 || r.overflow.len() > 0 }
+
 // Busy reports whether work of either priority is queued up.
 func (r *Router) Busy() bool { return r.Lag() > busyLag || r.background.len() > busyTasks }
 
@@ -301,7 +304,7 @@ func (a *Actor) schedule(e event) (start bool) {
 	turnsUrgent := e.isUrgent() && !a.urgent.Swap(true)
 
 	switch {
-	case a.due && turnsUrgent && a.r.starts.Lag() > 0: // whichever of the two starts comes first handles the events
+	case a.due && turnsUrgent && a.r.backlogged(): // whichever of the two starts comes first handles the events
 		a.r.start(a)
 	case a.running:
 	case a.live:

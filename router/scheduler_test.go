@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/internal/fault"
 	"muster/internal/process/launch"
 	"muster/router/stanza"
 )
@@ -200,6 +201,25 @@ func TestChatOvertakesABacklog(t *testing.T) {
 			if n := ran[i].Load(); n != 1 {
 				g.t.Errorf("the event of user %d ran %d times", i, n)
 			}
+		}
+	})
+}
+
+func TestLateCallIsNotSent(t *testing.T) {
+	simulate(t, 1, func(g *rig) {
+		r, c := g.nodes[1].r, g.crowd(1, 1)[0]
+		release := holdOrdinaryStarts(r)
+		var got error
+		r.Active(c.s.JID(), func(c *Ctx) {
+			c.Call(c.User(), "unknown", nil, func(_ *Ctx, _ []byte, err error) { got = err })
+		})
+		r.promote(c.s.JID())
+
+		time.Sleep(maxCallDelay + time.Second)
+		release()
+		synctest.Wait()
+		if !fault.Is(got, fault.Overloaded) {
+			g.t.Errorf("the result is %v", got)
 		}
 	})
 }

@@ -145,7 +145,7 @@ func (h *localHome) End(e *session.Ending) {
 
 // More implements session.Home.
 func (h *localHome) More() {
-	h.actor.post(event{call: func(a *Actor) { a.continueBacklog((*Attached)(h)) }})
+	h.actor.post(event{urgent: true, call: func(a *Actor) { a.continueBacklog((*Attached)(h)) }})
 }
 
 // Confirmed implements session.Home.
