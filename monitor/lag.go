@@ -1,12 +1,9 @@
 package monitor
 
 import (
-	"slices"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
-	"muster/log"
 )
 
 // LagVerdict is what follows from this node's replication lag.
@@ -20,9 +17,8 @@ type LagVerdict struct {
 
 // FailsService reports whether the node must report its lag as a failed service. A control log leader of release 1.7
 // reads no lag from heartbeats, and would otherwise move users to this node.
-func (v LagVerdict) FailsService(nodes []cluster.Node, leader uint32) bool {
-	leadsWithEarlierRelease := func(n cluster.Node) bool { return n.ID == leader && n.NewestVersion < log.LagInHeartbeats }
-	return v.Behind && (!v.Excused || slices.ContainsFunc(nodes, leadsWithEarlierRelease))
+func (v LagVerdict) FailsService(earlierReleaseLeads bool) bool {
+	return v.Behind && (!v.Excused || earlierReleaseLeads)
 }
 
 // LogProgress is this node's applied index in one log, and the highest of any node.

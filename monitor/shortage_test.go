@@ -206,12 +206,11 @@ func TestOnlyAnUnexcusedControlLogLagEndsLogins(t *testing.T) {
 }
 
 func TestExcusedLagIsReportedToAnEarlierRelease(t *testing.T) {
-	nodes := []cluster.Node{{ID: 1, NewestVersion: 7}, {ID: 2, NewestVersion: 8}}
 	excused := LagVerdict{Behind: true, Excused: true}
-	if !excused.FailsService(nodes, 1) || excused.FailsService(nodes, 2) {
+	if !excused.FailsService(true) || excused.FailsService(false) {
 		t.Error("only a leader of release 1.7 must be told of an excused lag")
 	}
-	if !(LagVerdict{Behind: true}).FailsService(nodes, 2) || (LagVerdict{}).FailsService(nodes, 1) {
+	if !(LagVerdict{Behind: true}).FailsService(false) || (LagVerdict{}).FailsService(true) {
 		t.Error("without an excuse, exactly the nodes that are behind must report it")
 	}
 }

@@ -126,7 +126,12 @@ func (n *Node) criticalDown() string {
 // lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it.
 func (n *Node) lagFailure() string {
 	l := n.standing.lag()
-	if l.FailsService(n.nodes(), n.group.Leader()) {
+	if !l.Behind {
+		return ""
+	}
+
+	leader, known := cluster.NodeByID(n.machine, n.group.Leader())
+	if l.FailsService(known && leader.NewestVersion < log.LagInHeartbeats) {
 		return l.why
 	}
 	return ""
