@@ -53,9 +53,12 @@ func (q *Queue[T]) Add(task T) {
 	q.start(task)
 }
 
-// Run calls Begun and runs a started task. If that leaves time, it continues with tasks of the backlog.
+// Run calls Begun and runs a started task. If there is a backlog and time is left, it continues with that.
 func (q *Queue[T]) Run(task T, run func(T)) {
-	q.Begun()
+	if backlogged := q.begin(); !backlogged {
+		run(task)
+		return
+	}
 
 	ends := time.Now().Add(slice)
 	for more := true; more; task, more = q.takeBefore(ends) {
@@ -77,7 +80,9 @@ func (q *Queue[T]) takeBefore(deadline time.Time) (task T, ok bool) {
 }
 
 // Begun reports that a task has left the scheduler's run queue.
-func (q *Queue[T]) Begun() {
+func (q *Queue[T]) Begun() { q.begin() }
+
+func (q *Queue[T]) begin() (backlogged bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
@@ -86,6 +91,7 @@ func (q *Queue[T]) Begun() {
 		q.dispatching = true
 		go q.dispatch()
 	}
+	return len(q.backlog) > 0
 }
 
 // dispatch starts the next tasks of the backlog, after the goroutines that are runnable now.
