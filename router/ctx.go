@@ -95,9 +95,7 @@ func (w *write) proposeControl() {
 
 		from := c.from
 		c.await(c.Session)
-		time.AfterFunc(writeRetryDelay, func() {
-			c.finishUrgently(func(a *Actor) { a.finished(c, from, func(*Ctx, error) { w.proposeControl() }, nil) })
-		})
+		time.AfterFunc(writeRetryDelay, func() { c.complete(from, func(*Ctx, error) { w.proposeControl() }, nil) })
 	}, w.entry)
 }
 
@@ -199,7 +197,7 @@ func (o *asyncWork) run() {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	err := a.r.guarded(ctx, o.work)
 	cancel()
-	a.force(event{urgent: o.isUrgent(), call: func(a *Actor) { a.finished(o.c, o.from, o.done, err) }})
+	o.c.complete(o.from, o.done, err)
 }
 
 // overloaded reports whether the actor has reached its limit of outstanding asynchronous work.
@@ -234,9 +232,6 @@ func (r *Router) guarded(ctx context.Context, work func(context.Context) error) 
 // finish queues fn to run in the actor, even if the mailbox is full. Asynchronous operations use it to deliver their
 // results.
 func (a *Actor) finish(fn func(*Actor)) { a.force(event{call: fn}) }
-
-// finishUrgently is finish for a result that holds up a session's input or its messages.
-func (a *Actor) finishUrgently(fn func(*Actor)) { a.force(event{urgent: true, call: fn}) }
 
 func (a *Actor) force(e event) {
 	if a.forceEnqueue(e) {

@@ -25,7 +25,7 @@ func (a *Actor) redeliverLater(at *Attached, p *stanza.Packet) {
 		return
 	}
 	at.resendFrom = p.Number
-	time.AfterFunc(redeliverAfter, func() { a.finishUrgently(func(a *Actor) { a.resumeDelivery(at) }) })
+	time.AfterFunc(redeliverAfter, func() { at.proceed(func(a *Actor) { a.resumeDelivery(at) }) })
 }
 
 func (a *Actor) resumeDelivery(at *Attached) {

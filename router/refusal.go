@@ -57,7 +57,7 @@ func (a *Actor) postpone(p *stanza.Packet, err error) bool {
 		r.from = at.current
 	}
 	a.holdInput(at)
-	time.AfterFunc(postponeFor, func() { a.finishUrgently(func(a *Actor) { a.release(at) }) })
+	time.AfterFunc(postponeFor, func() { at.proceed(func(a *Actor) { a.release(at) }) })
 	return true
 }
 
@@ -124,5 +124,6 @@ func (a *Actor) releaseBounces(at *Attached, n int) {
 
 // Bounced implements session.Home.
 func (h *localHome) Bounced() {
-	h.actor.finishUrgently(func(a *Actor) { a.releaseBounces((*Attached)(h), 1) })
+	at := (*Attached)(h)
+	at.proceed(func(a *Actor) { a.releaseBounces(at, 1) })
 }

@@ -119,7 +119,6 @@ type Registry struct {
 	watches          map[*fsm.Table][]func(fsm.Change) // change handlers per table, for both the control log and the message log; table names are unique across the two
 	services         []*ServiceDomain
 	callHandlers     map[string]CallHandler
-	writeCalls       []string // the methods of OnWriteCall
 	nodeCallHandlers map[string]NodeCallHandler
 	onReload         []func()
 	onReloadMessages []func()

@@ -58,7 +58,7 @@ func (w *remoteWrite) try() bool {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	defer cancel()
 
-	refusal, err := a.r.callWhile(ctx, w.To, w.Method, w.request, w.c.ownsInput)
+	refusal, err := a.r.callFor(ctx, w.c, w.To, w.Method, w.request)
 	switch {
 	case a.r.ctx.Err() != nil:
 		return true // without a result: if the session continues, its next home repeats the write
@@ -79,8 +79,7 @@ func (w *remoteWrite) try() bool {
 		}
 	}
 
-	done := func(c *Ctx, err error) { w.respond(c, refusal, err) }
-	a.finishUrgently(func(a *Actor) { a.finished(w.c, w.from, done, err) })
+	w.c.complete(w.from, func(c *Ctx, err error) { w.respond(c, refusal, err) }, err)
 	return true
 }
 

@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,12 +23,6 @@ func (g *Registry) OnCall(method string, h CallHandler) {
 		panic("router: two handlers for the question " + method)
 	}
 	g.callHandlers[method] = h
-}
-
-// OnWriteCall is OnCall for the method of a RemoteWrite. Its sender waits, so it is handled before other RPCs.
-func (g *Registry) OnWriteCall(method string, h CallHandler) {
-	g.OnCall(method, h)
-	g.writeCalls = append(g.writeCalls, method)
 }
 
 // outboundCalls tracks this node's RPCs that await a response from another node.
@@ -65,21 +58,29 @@ func (r *Router) Call(ctx context.Context, to jid.JID, method string, body []byt
 // true on a retry. It can put that flag in the request, so that the handler avoids repeating the effects of an earlier
 // attempt.
 func (r *Router) CallWithRetryFlag(ctx context.Context, to jid.JID, method string, body func(again bool) []byte) ([]byte, error) {
-	return r.callWhile(ctx, to, method, body, func() bool { return true })
+	return r.callFor(ctx, &Ctx{}, to, method, body)
 }
 
-// callWhile is like CallWithRetryFlag, but calls wanted() before each attempt and fails with a Gone fault if that
-// returns false.
-func (r *Router) callWhile(ctx context.Context, to jid.JID, method string, body func(again bool) []byte, wanted func() bool) ([]byte, error) {
+// rpc is one attempt of an RPC.
+type rpc struct {
+	to     jid.JID // zero: the node itself
+	method string
+	body   []byte
+	urgent bool
+}
+
+// callFor is like CallWithRetryFlag, on behalf of the caller's session if it has one. It fails with a Gone fault once
+// that session has moved.
+func (r *Router) callFor(ctx context.Context, caller *Ctx, to jid.JID, method string, body func(again bool) []byte) ([]byte, error) {
 	to = to.Bare()
 	for again := false; ; again = true {
-		if !wanted() {
+		if !caller.ownsInput() {
 			return nil, fault.New(fault.Gone, "router.ask", to.String(), "the requesting session has moved to another node")
 		}
 		if r.ctx.Err() != nil {
 			return nil, ErrStopped
 		}
-		response := r.callOnce(ctx, to, method, body(again))
+		response := r.callOnce(ctx, rpc{to: to, method: method, body: body(again), urgent: caller.isUrgent()})
 		if !response.lost {
 			return response.body, response.err
 		}
@@ -98,37 +99,36 @@ func (r *Router) callWhile(ctx context.Context, to jid.JID, method string, body 
 // callRetryDelay is the delay between attempts to reach a JID's actor.
 const callRetryDelay = 100 * time.Millisecond
 
-func (r *Router) callOnce(ctx context.Context, to jid.JID, method string, body []byte) callResponse {
-	home, where := r.locate(to)
+func (r *Router) callOnce(ctx context.Context, q rpc) callResponse {
+	home, where := r.locate(q.to)
 	ch := make(chan callResponse, 1)
 	switch where {
 	case unknownUser:
-		return callResponse{err: fault.New(fault.NotFound, "router.ask", to.String(), "there is no "+to.String()+" on this cluster; check the JID")}
+		return callResponse{err: fault.New(fault.NotFound, "router.ask", q.to.String(), "there is no "+q.to.String()+" on this cluster; check the JID")}
 	case nowhere:
 		return callResponse{lost: true}
 	case here:
 		r.count.calls.Add(1)
-		r.callLocal(to, 0, method, body, func(a callResponse) { ch <- a }).runHere(nil) // run the target actor on this goroutine, which would otherwise only wait for the response
+		r.callLocal(q, 0, func(a callResponse) { ch <- a }).runHere(nil) // run the target actor on this goroutine, which would otherwise only wait for the response
 	case elsewhere:
-		return r.callPeer(ctx, home, to, method, body)
+		return r.callPeer(ctx, home, q)
 	}
-	return r.awaitResponse(ctx, ch, method)
+	return r.awaitResponse(ctx, ch, q.method)
 }
 
-// callPeer sends an RPC to an actor on another node. If the target JID is zero, the RPC is addressed to the node
-// itself.
-func (r *Router) callPeer(ctx context.Context, home cluster.Home, to jid.JID, method string, body []byte) callResponse {
-	if err := r.checkRPCSupport(home.Node, method); err != nil {
+// callPeer sends an RPC to another node, or to an actor there.
+func (r *Router) callPeer(ctx context.Context, home cluster.Home, q rpc) callResponse {
+	if err := r.checkRPCSupport(home.Node, q.method); err != nil {
 		return callResponse{err: err}
 	}
 	ch := make(chan callResponse, 1)
 	r.count.calls.Add(1)
-	id := r.calls.add(home.Node, ch)
+	id := r.calls.add(home.Node, q.urgent, ch)
 	defer r.calls.drop(id)
-	if err := r.sendFrame(home.Node, frame.KindCall, frame.Call{Epoch: home.Epoch, ID: id, To: to, Method: method, Body: body}.Encode(), false); err != nil {
+	if err := r.sendFrame(home.Node, frame.KindCall, frame.Call{Epoch: home.Epoch, ID: id, To: q.to, Method: q.method, Body: q.body}.Encode(), false); err != nil {
 		return callResponse{err: err}
 	}
-	return r.awaitResponse(ctx, ch, method)
+	return r.awaitResponse(ctx, ch, q.method)
 }
 
 func (r *Router) awaitResponse(ctx context.Context, ch <-chan callResponse, method string) callResponse {
@@ -156,10 +156,10 @@ func (r *Router) checkRPCSupport(node uint32, method string) error {
 }
 
 // callLocal queues an RPC for an actor on this node. It returns the actor if the caller must run it, else nil.
-func (r *Router) callLocal(to jid.JID, epoch uint64, method string, body []byte, response func(callResponse)) *Actor {
-	h := r.reg.callHandlers[method]
+func (r *Router) callLocal(q rpc, epoch uint64, response func(callResponse)) *Actor {
+	h := r.reg.callHandlers[q.method]
 	if h == nil {
-		response(callResponse{err: fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request; see muster upgrade status")})
+		response(callResponse{err: fault.New(fault.NotSupported, "router.ask", q.method, "this node's release does not support this request; see muster upgrade status")})
 		return nil
 	}
 	call := func(a *Actor) {
@@ -168,30 +168,30 @@ func (r *Router) callLocal(to jid.JID, epoch uint64, method string, body []byte,
 			return
 		}
 		a.from = jid.JID{}
-		q := &inboundCall{response}
+		inbound := &inboundCall{response}
 		if a.inboundCalls == nil {
 			a.inboundCalls = map[*inboundCall]struct{}{}
 		}
-		a.inboundCalls[q] = struct{}{}
+		a.inboundCalls[inbound] = struct{}{}
 		reply := func(b []byte, err error) {
-			if _, open := a.inboundCalls[q]; open {
-				delete(a.inboundCalls, q)
+			if _, open := a.inboundCalls[inbound]; open {
+				delete(a.inboundCalls, inbound)
 				response(callResponse{body: b, err: err})
 			}
 		}
 		defer func() {
 			if v := recover(); v != nil {
-				reply(nil, fault.New(fault.Internal, "router.ask", method, ""))
+				reply(nil, fault.New(fault.Internal, "router.ask", q.method, ""))
 				panic(v) // panic again so that the actor's recovery handler logs it
 			}
 		}()
-		h(&a.self, body, reply)
+		h(&a.self, q.body, reply)
 	}
 	for {
-		a := r.actors.need(r, to, epoch)
-		done, start := a.enqueue(event{call: call, epoch: epoch, urgent: slices.Contains(r.reg.writeCalls, method)})
+		a := r.actors.need(r, q.to, epoch)
+		done, start := a.enqueue(event{call: call, epoch: epoch, urgent: q.urgent})
 		if done == refused {
-			response(callResponse{err: fault.New(fault.Overloaded, "router.ask", to.String(), "the recipient's queue is full; try again later")})
+			response(callResponse{err: fault.New(fault.Overloaded, "router.ask", q.to.String(), "the recipient's queue is full; try again later")})
 		}
 		switch {
 		case start:
@@ -223,18 +223,18 @@ func (c *Ctx) Call(to jid.JID, method string, body []byte, done func(c *Ctx, res
 	var response []byte
 	queued := time.Now()
 	c.Async(func(ctx context.Context) (err error) {
-		if time.Since(queued) > maxCallDelay {
+		if time.Since(queued) > MaxCallDelay {
 			return errOverloaded(c.Actor)
 		}
 
-		response, err = c.r.callWhile(ctx, to, method, func(bool) []byte { return body }, c.ownsInput)
+		response, err = c.r.callFor(ctx, c, to, method, func(bool) []byte { return body })
 		return err
 	}, func(c *Ctx, err error) { done(c, response, err) })
 }
 
-// maxCallDelay limits how long an actor's RPC waits for a worker. Urgent RPCs overtake it meanwhile, and its handler
-// recognizes an outdated request only for a limited time.
-const maxCallDelay = time.Minute
+// MaxCallDelay limits how long an RPC of Ctx.Call waits for a worker, while urgent RPCs overtake it. A handler that
+// must recognize an outdated request has to remember the later ones for longer.
+const MaxCallDelay = time.Minute
 
 // ownsInput reports whether this actor must still handle the client's stanzas. It returns false once the actor has
 // stopped, or the session has moved or was replaced. Any goroutine may call it.
@@ -247,15 +247,17 @@ func (c *Ctx) ownsInput() bool {
 	return !c.dead && !c.Session.transferred()
 }
 
-func (as *outboundCalls) add(node uint32, ch chan callResponse) uint64 {
+func (as *outboundCalls) add(node uint32, urgent bool, ch chan callResponse) (id uint64) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.m == nil {
 		as.m = map[uint64]*outboundCall{}
 	}
+
 	as.last++
-	as.m[as.last] = &outboundCall{node: node, response: ch}
-	return as.last
+	id = frame.CallID(as.last, urgent)
+	as.m[id] = &outboundCall{node: node, response: ch}
+	return id
 }
 
 func (as *outboundCalls) drop(id uint64) {
@@ -333,7 +335,8 @@ func (r *Router) handlePeerCall(peer uint32, f frame.Call) {
 			return
 		}
 	}
-	if a := r.callLocal(f.To, f.Epoch, f.Method, f.Body, response); a != nil {
+	q := rpc{to: f.To, method: f.Method, body: f.Body, urgent: f.Urgent()}
+	if a := r.callLocal(q, f.Epoch, response); a != nil {
 		r.start(a)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/jid"
 )
 
 // NodeCallHandler handles an RPC addressed to a node. It runs outside any actor and must respond without waiting for
@@ -51,7 +50,7 @@ func (r *Router) CallNode(ctx context.Context, node uint32, method string, body 
 	if node == r.node {
 		return r.handleNodeCall(method, body)
 	}
-	a := r.callPeer(ctx, cluster.Home{Node: node}, jid.JID{}, method, body)
+	a := r.callPeer(ctx, cluster.Home{Node: node}, rpc{method: method, body: body})
 	if a.lost {
 		return nil, fault.New(fault.Unavailable, "router.ask", method, "the cluster node stopped before it answered; try again")
 	}

@@ -2,13 +2,11 @@ package router
 
 import (
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
 	"muster/internal/jid"
 	"muster/internal/process/launch"
-	"muster/router/stanza"
 )
 
 // The Go scheduler has no priorities, so Raft's goroutines wait behind every other runnable goroutine. The router
@@ -18,8 +16,7 @@ import (
 //   - Background work waits in a queue that at most half of the cores serve. Examples are taking over another node's
 //     users, broadcasting presence to contacts and expiring sessions.
 //
-// A failover causes tens of thousands of normal-priority tasks within seconds, such as the resynchronization of MUC
-// rooms. Normal-priority work for which a connected client waits is therefore urgent, and has a queue of its own.
+// Some normal-priority work is urgent, and has a queue of its own (urgency.go).
 //
 // The priority decides only when an actor starts, never the order of its events. A normal-priority event starts the
 // actor, which first handles any background events that were queued earlier.
@@ -328,28 +325,4 @@ func (a *Actor) claim(queued *bool) bool {
 	}
 	a.running, a.due = true, true
 	return true
-}
-
-// isUrgent reports whether a connected client waits for the event.
-func (e *event) isUrgent() bool {
-	switch e.kind {
-	case eventInput:
-		return e.end == nil
-	case eventRouted:
-		return e.p.Kind != stanza.KindPresence && e.p.Type != stanza.TypeHeadline
-	}
-	return e.urgent
-}
-
-func (a *Actor) isUrgent() bool     { return a.urgent.Load() }
-func (v *Fanout) isUrgent() bool    { return slices.ContainsFunc(v.actors, (*Actor).isUrgent) }
-func (o *asyncWork) isUrgent() bool { return o.c.Session != nil } // it holds the session's input
-func (*record) isUrgent() bool      { return true }
-func (*remoteWrite) isUrgent() bool { return true }
-
-// promote makes a user's actor handle its queued events now. It queues an empty urgent event, which starts the actor.
-func (r *Router) promote(user jid.JID) {
-	if a := r.actors.get(user.Bare()); a != nil {
-		a.post(event{urgent: true, call: func(*Actor) {}})
-	}
 }

@@ -205,6 +205,41 @@ func TestChatOvertakesABacklog(t *testing.T) {
 	})
 }
 
+func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
+	simulate(t, 2, func(g *rig) {
+		caller := g.crowd(1, 1)[0].s.JID()
+		g.users(2, "held", "aside")
+		var handled []string
+		g.nodes[2].r.reg.OnCall("note", func(c *Ctx, _ []byte, reply func([]byte, error)) {
+			handled = append(handled, c.User().Local)
+			reply(nil, nil)
+		})
+		release := holdOrdinaryStarts(g.nodes[2].r)
+
+		var answers atomic.Int32
+		count := func(_ *Ctx, _ []byte, err error) {
+			if err == nil {
+				answers.Add(1)
+			}
+		}
+		g.nodes[1].r.Active(caller, func(c *Ctx) {
+			c.Call(addr("aside"), "note", nil, count)
+			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).Call(addr("held"), "note", nil, count)
+		})
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if !slices.Equal(handled, []string{"held"}) || answers.Load() != 1 {
+			g.t.Errorf("behind a backlog, %v were handled and %d answered", handled, answers.Load())
+		}
+
+		release()
+		time.Sleep(time.Second)
+		if answers.Load() != 2 {
+			g.t.Errorf("%d of 2 were answered", answers.Load())
+		}
+	})
+}
+
 func TestLateCallIsNotSent(t *testing.T) {
 	simulate(t, 1, func(g *rig) {
 		r, c := g.nodes[1].r, g.crowd(1, 1)[0]
@@ -215,7 +250,7 @@ func TestLateCallIsNotSent(t *testing.T) {
 		})
 		r.promote(c.s.JID())
 
-		time.Sleep(maxCallDelay + time.Second)
+		time.Sleep(MaxCallDelay + time.Second)
 		release()
 		synctest.Wait()
 		if !fault.Is(got, fault.Overloaded) {

@@ -154,7 +154,8 @@ func (h *localHome) Confirmed(bounce *stanza.Packet) { h.bounces.Remove(bounce) 
 // Published implements session.Home.
 func (h *localHome) Published(n uint64, row presencestore.Position) {
 	if h.session == nil { // the actor waits for this confirmation only if the client is connected to another node
-		h.actor.finishUrgently(func(a *Actor) { a.confirmPublish((*Attached)(h), n, row) })
+		at := (*Attached)(h)
+		at.proceed(func(a *Actor) { a.confirmPublish(at, n, row) })
 	}
 }
 

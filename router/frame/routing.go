@@ -171,6 +171,20 @@ type Call struct {
 	Body      []byte
 }
 
+// urgentCall is a bit of Call.ID. A release that does not know it still returns it in the Reply.
+const urgentCall = 1 << 63
+
+// CallID returns the ID of a node's nth call.
+func CallID(n uint64, urgent bool) uint64 {
+	if urgent {
+		return n | urgentCall
+	}
+	return n
+}
+
+// Urgent reports whether a connected client waits for the reply.
+func (f Call) Urgent() bool { return f.ID&urgentCall != 0 }
+
 // Encode returns the binary payload of the frame.
 func (f Call) Encode() []byte {
 	return append(wire.AppendText(wire.AppendText(appendUint64s(nil, f.Epoch, f.ID), f.To.String()), f.Method), f.Body...)

@@ -46,8 +46,8 @@ type tombstone struct {
 }
 
 const (
-	tombstoneFor  = 2 * time.Minute // longer than an RPC is retried
-	maxTombstones = 50_000          // per room; further ones are not recorded
+	tombstoneFor  = 2 * router.MaxCallDelay // longer than an RPC waits and is retried
+	maxTombstones = 50_000                  // per room; further ones are not recorded
 )
 
 // outdated reports whether the room has applied this update of a session, or a later one.

@@ -1,0 +1,49 @@
+package router
+
+import (
+	"slices"
+
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// A failover causes tens of thousands of normal-priority tasks within seconds, such as the resynchronization of MUC
+// rooms. Work for which a connected client waits is urgent, and overtakes them:
+//   - a client's input, and any operation that holds its further input, including the far end of an RPC;
+//   - messages and IQs for a client, and the events that continue their delivery;
+//   - writes to the message log.
+
+// isUrgent reports whether a connected client waits for the event.
+func (e *event) isUrgent() bool {
+	switch e.kind {
+	case eventInput:
+		return e.end == nil
+	case eventRouted:
+		return e.p.Kind != stanza.KindPresence && e.p.Type != stanza.TypeHeadline
+	}
+	return e.urgent
+}
+
+// isUrgent reports whether an operation in this context holds a session's input (Actor.await).
+func (c *Ctx) isUrgent() bool { return c.Session != nil }
+
+func (a *Actor) isUrgent() bool       { return a.urgent.Load() }
+func (v *Fanout) isUrgent() bool      { return slices.ContainsFunc(v.actors, (*Actor).isUrgent) }
+func (o *asyncWork) isUrgent() bool   { return o.c.isUrgent() }
+func (w *remoteWrite) isUrgent() bool { return w.c.isUrgent() }
+func (*record) isUrgent() bool        { return true }
+
+// complete ends an operation that Actor.await has recorded, and runs done in the actor. Any goroutine may call it.
+func (c *Ctx) complete(from jid.JID, done func(*Ctx, error), err error) {
+	c.force(event{urgent: c.isUrgent(), call: func(a *Actor) { a.finished(c, from, done, err) }})
+}
+
+// proceed is Actor.finish for a step that the session's input or its messages wait for.
+func (at *Attached) proceed(step func(*Actor)) { at.actor.force(event{urgent: true, call: step}) }
+
+// promote makes a user's actor handle its queued events now. It queues an empty urgent event, which starts the actor.
+func (r *Router) promote(user jid.JID) {
+	if a := r.actors.get(user.Bare()); a != nil {
+		a.post(event{urgent: true, call: func(*Actor) {}})
+	}
+}
