@@ -125,13 +125,14 @@ func (n *Node) criticalDown() string {
 
 // lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it.
 func (n *Node) lagFailure() string {
-	l := n.standing.lag()
-	if !l.Behind {
-		return ""
-	}
+	leader, _ := cluster.NodeByID(n.machine, n.group.Leader())
+	return n.standing.lag().failureUnder(leader)
+}
 
-	leader, known := cluster.NodeByID(n.machine, n.group.Leader())
-	if l.FailsService(known && leader.NewestVersion < log.LagInHeartbeats) {
+// failureUnder is lagFailure under a control log leader, which is zero if it is unknown.
+func (l lag) failureUnder(leader cluster.Node) string {
+	earlierReleaseLeads := leader.ID != 0 && leader.NewestVersion < log.LagInHeartbeats
+	if l.FailsService(earlierReleaseLeads) {
 		return l.why
 	}
 	return ""
