@@ -51,7 +51,7 @@ func (s *session) attend(join bool) Attendance {
 	if o == nil {
 		return Attendance{}
 	}
-	a := Attendance{Attendees: 1, Refusals: o.refusals, ExtraAnswers: max(0, o.extraAnswers-o.repetitions), PresenceBytes: o.bytes,
+	a := Attendance{Attendees: 1, Refusals: o.refusals, ExtraAnswers: o.extraAnswers, PresenceBytes: o.bytes,
 		Delivered: bits.OnesCount64(o.posts), Duplicates: o.duplicates}
 	if o.joined {
 		a.Joined = 1

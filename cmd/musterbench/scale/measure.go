@@ -51,6 +51,7 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	after, readErr := r.read(ctx)
 	r.last = after
 	p := between(name, before, after)
+	p.chatPaused = r.chatters.chatPaused.Load()
 	r.report.Phases = append(r.report.Phases, p)
 	m := summarize(r.chatters.ledger, before.messages, after.messages)
 	r.logf("%s: %.1f s, clients back after %.1f s, longest offline %.1f s, slowest message %.0f ms, %d bounced, terms +%d/+%d, %.1f CPU s",

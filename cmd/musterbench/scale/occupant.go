@@ -3,6 +3,7 @@ package scale
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,12 +16,13 @@ const rejoinDelay = 3 * time.Second
 // occupant is a session's state in one MUC room.
 type occupant struct {
 	pending, joined bool
-	large           bool   // the last self-presence said that the room is above its presence threshold
-	refusals        int    // joins that were answered with an error
-	repetitions     int    // of joins, each of which may get an answer of its own
-	extraAnswers    int    // self-presences and errors while no join was pending
-	bytes           int    // of the room's presence
-	posts           uint64 // set of the numbered messages received
+	large           bool     // the last self-presence said that the room is above its presence threshold
+	refusals        int      // joins that were answered with an error
+	repetitions     int      // of joins
+	unanswered      []string // IDs of the latest join and its repetitions, each of which may get one answer
+	extraAnswers    int      // self-presences and errors that no join asked for
+	bytes           int      // of the room's presence
+	posts           uint64   // set of the numbered messages received
 	duplicates      int
 }
 
@@ -30,23 +32,25 @@ func (s *session) join(room string) {
 		s.rooms[room] = &occupant{}
 	}
 	if o := s.rooms[room]; !o.pending && !o.joined {
-		o.pending = true
-		s.sendJoin(room)
+		o.pending, o.unanswered = true, []string{""}
+		s.sendJoin(room, "")
 	}
 }
 
-// repeatJoins sends the unanswered joins again. s is locked.
+// repeatJoins sends the unanswered joins again. Unlike the page, it gives them IDs, to match the answers. s is locked.
 func (s *session) repeatJoins() {
 	for room, o := range s.rooms {
 		if o.pending {
 			o.repetitions++
-			s.sendJoin(room)
+			id := "join-" + strconv.Itoa(o.repetitions)
+			o.unanswered = append(o.unanswered, id)
+			s.sendJoin(room, " id='"+id+"'")
 		}
 	}
 }
 
-func (s *session) sendJoin(room string) {
-	s.Queue(fmt.Appendf(nil, `<presence to='%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local))
+func (s *session) sendJoin(room, attributes string) {
+	s.Queue(fmt.Appendf(nil, `<presence to='%s/%s'%s><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>`, room, account(s.user).Local, attributes))
 }
 
 func (s *session) joining() bool {
@@ -101,15 +105,29 @@ func (o *occupant) takePresence(frame []byte) (rejoin bool) {
 	case kind == "unavailable":
 		o.joined = false
 		return true
-	case !o.pending:
-		o.extraAnswers++
-		o.joined = o.joined || kind == ""
-	case kind == "error":
-		o.pending = false
-		o.refusals++
-		return string(wire.Attr(wire.Tag(frame, "error"), "type")) == "wait"
 	default:
-		o.pending, o.joined = false, true
+		return o.takeAnswer(frame, kind == "error")
 	}
 	return false
+}
+
+// takeAnswer handles a self-presence or an error, and reports whether the client should join again.
+func (o *occupant) takeAnswer(frame []byte, refused bool) (rejoin bool) {
+	asked := slices.Index(o.unanswered, string(wire.Attr(frame, "id")))
+	switch {
+	case asked >= 0:
+		o.unanswered = slices.Delete(o.unanswered, asked, asked+1)
+	case !o.pending:
+		o.extraAnswers++
+	}
+
+	wasPending := o.pending
+	o.pending = false
+	o.joined = o.joined || !refused
+	if !refused || !wasPending {
+		return false
+	}
+
+	o.refusals++
+	return string(wire.Attr(wire.Tag(frame, "error"), "type")) == "wait"
 }

@@ -59,6 +59,7 @@ type Phase struct {
 	Cost            float64 `json:"cpu_ms_per_client,omitempty"`              // per login, resumption or all-hands join
 	CostWithoutChat float64 `json:"cpu_ms_per_client_without_chat,omitempty"` // 0: unknown
 
+	chatPaused       bool
 	firstMessage     int
 	measuredMessages int // sent while CPU was measured
 }
@@ -78,7 +79,7 @@ func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 			r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 		}
 	}
-	delivered := 0
+	delivered, chatted := 0, false
 	for i := range r.Phases {
 		p, end := &r.Phases[i], l.Count()
 		if i+1 < len(r.Phases) {
@@ -90,6 +91,7 @@ func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 		m := summarize(l, p.firstMessage, end)
 		p.Messages = m
 		delivered += m.Delivered
+		chatted = chatted || !p.chatPaused
 		require(m.Missing == 0, "%s: %d acknowledged messages missing", p.Name, m.Missing)
 		require(m.BouncedDelivered == 0, "%s: %d messages both bounced and delivered", p.Name, m.BouncedDelivered)
 		require(m.Unanswered == 0, "%s: %d messages neither acknowledged nor delivered", p.Name, m.Unanswered)
@@ -97,7 +99,7 @@ func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}
 	r.computeCosts()
-	require(delivered > 0 || r.ChatPaused || r.QuietLogins && len(r.Phases) == 1, "no message was delivered")
+	require(delivered > 0 || !chatted, "no message was delivered")
 	if a := r.AllHands; a != nil {
 		require(a.Joined == a.Attendees, "all-hands: %d of %d attendees are in the room", a.Joined, a.Attendees)
 		require(a.ExtraAnswers == 0, "all-hands: %d extra answers to joins", a.ExtraAnswers)

@@ -182,28 +182,45 @@ func TestAttendance(t *testing.T) {
 	const self, refusal = "<presence" + from + "><status code='110'/></presence>", "<presence type='error'" + from + "/>"
 	const large = "<presence" + from + "><status code='110'/><large xmlns='urn:muster:rooms'/></presence>"
 	const post = "<message type='groupchat' id='post-0'" + from + "/>"
+	const repeat, selfAgain = "", "<presence id='join-1'" + from + "><status code='110'/></presence>"
 	for name, c := range map[string]struct {
 		frames  []string
 		failure string
 	}{
-		"right":                {[]string{"<presence" + from + "/>", self, post}, ""},
-		"threshold crossed":    {[]string{self, large, post}, ""},
-		"answered twice":       {[]string{large, large, post}, "all-hands: 1 extra answers to joins"},
-		"unanswered":           {[]string{post}, "all-hands: 0 of 1 attendees are in the room"},
-		"refused, but in":      {[]string{refusal, self, post}, "all-hands: 1 extra answers to joins"},
-		"error after the join": {[]string{self, refusal, post}, "all-hands: 1 extra answers to joins"},
-		"lost":                 {[]string{self}, "all-hands: 1 room messages missing, 0 duplicated"},
-		"duplicated":           {[]string{self, post, post}, "all-hands: 0 room messages missing, 1 duplicated"},
+		"right":                          {[]string{"<presence" + from + "/>", self, post}, ""},
+		"threshold crossed":              {[]string{self, large, post}, ""},
+		"answered twice":                 {[]string{large, large, post}, "all-hands: 1 extra answers to joins"},
+		"repeated":                       {[]string{repeat, selfAgain, self, post}, ""},
+		"repeated, first answered twice": {[]string{repeat, self, self, post}, "all-hands: 1 extra answers to joins"},
+		"unanswered":                     {[]string{post}, "all-hands: 0 of 1 attendees are in the room"},
+		"refused, but in":                {[]string{refusal, self, post}, "all-hands: 1 extra answers to joins"},
+		"error after the join":           {[]string{self, refusal, post}, "all-hands: 1 extra answers to joins"},
+		"lost":                           {[]string{self}, "all-hands: 1 room messages missing, 0 duplicated"},
+		"duplicated":                     {[]string{self, post, post}, "all-hands: 0 room messages missing, 1 duplicated"},
 	} {
 		p := testPool(t)
 		p.poll(request{Join: []int{1}, Attendance: true})
 		for _, frame := range c.frames {
+			if frame == repeat {
+				p.sessions[0].repeatJoins()
+				continue
+			}
 			p.sessions[0].handle([]byte(frame))
 		}
 		r := run{posts: 1, clients: p.poll(request{Attendance: true})}
-		report := Report{AllHands: r.attendance(), ChatPaused: true}
+		report := Report{AllHands: r.attendance()}
 		if report.finish(p.ledger, 0); strings.Join(report.Failures, "; ") != c.failure {
 			t.Errorf("%s: %q", name, report.Failures)
+		}
+	}
+}
+
+func TestRunWithChatMustDeliver(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		r := Report{Phases: []Phase{{chatPaused: true}, {chatPaused: paused}}}
+		r.finish(testPool(t).ledger, 0)
+		if passed := len(r.Failures) == 0; passed != paused {
+			t.Errorf("paused is %v: %q", paused, r.Failures)
 		}
 	}
 }
