@@ -154,7 +154,7 @@ func (a *Actor) add(req *attachRequest, resource string) *Attached {
 	}
 	a.bound++
 	at.number = a.bound
-	at.ctx = Ctx{a, at}
+	at.ctx = Ctx{Actor: a, Session: at}
 	a.sessions = append(a.sessions, at)
 	a.busy.Add(1)
 	a.r.attached.add(at)

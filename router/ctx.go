@@ -18,6 +18,8 @@ import (
 type Ctx struct {
 	*Actor
 	Session *Attached // the user's session that sent the stanza, was bound or has ended; nil for other events
+
+	holdsStream bool // see CallForRemote
 }
 
 // Own reports whether the event is from one of the user's own sessions.

@@ -223,13 +223,20 @@ func (c *Ctx) Call(to jid.JID, method string, body []byte, done func(c *Ctx, res
 	var response []byte
 	queued := time.Now()
 	c.Async(func(ctx context.Context) (err error) {
-		if time.Since(queued) > MaxCallDelay {
+		if !c.holdsStream && time.Since(queued) > MaxCallDelay {
 			return errOverloaded(c.Actor)
 		}
 
 		response, err = c.r.callFor(ctx, c, to, method, func(bool) []byte { return body })
 		return err
 	}, func(c *Ctx, err error) { done(c, response, err) })
+}
+
+// CallForRemote is Call for a stanza from another server, whose sender's later stanzas the caller holds until done
+// runs. The RPC is therefore urgent. Nothing can overtake it, so MaxCallDelay does not apply.
+func (c *Ctx) CallForRemote(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
+	remote := &Ctx{Actor: c.Actor, holdsStream: true}
+	remote.Call(to, method, body, func(_ *Ctx, response []byte, err error) { done(c, response, err) })
 }
 
 // MaxCallDelay limits how long an RPC of Ctx.Call waits for a worker, while urgent RPCs overtake it. A handler that

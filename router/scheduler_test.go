@@ -208,10 +208,12 @@ func TestChatOvertakesABacklog(t *testing.T) {
 func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 	simulate(t, 2, func(g *rig) {
 		caller := g.crowd(1, 1)[0].s.JID()
-		g.users(2, "held", "aside")
-		var handled []string
+		g.users(2, "held", "remote", "aside")
+		var ordinary atomic.Bool
 		g.nodes[2].r.reg.OnCall("note", func(c *Ctx, _ []byte, reply func([]byte, error)) {
-			handled = append(handled, c.User().Local)
+			if c.User().Local == "aside" {
+				ordinary.Store(true)
+			}
 			reply(nil, nil)
 		})
 		release := holdOrdinaryStarts(g.nodes[2].r)
@@ -224,18 +226,19 @@ func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 		}
 		g.nodes[1].r.Active(caller, func(c *Ctx) {
 			c.Call(addr("aside"), "note", nil, count)
+			c.CallForRemote(addr("remote"), "note", nil, count)
 			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).Call(addr("held"), "note", nil, count)
 		})
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if !slices.Equal(handled, []string{"held"}) || answers.Load() != 1 {
-			g.t.Errorf("behind a backlog, %v were handled and %d answered", handled, answers.Load())
+		if ordinary.Load() || answers.Load() != 2 {
+			g.t.Errorf("behind a backlog, %d were answered; the ordinary one was handled: %v", answers.Load(), ordinary.Load())
 		}
 
 		release()
 		time.Sleep(time.Second)
-		if answers.Load() != 2 {
-			g.t.Errorf("%d of 2 were answered", answers.Load())
+		if answers.Load() != 3 {
+			g.t.Errorf("%d of 3 were answered", answers.Load())
 		}
 	})
 }

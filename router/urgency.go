@@ -24,8 +24,8 @@ func (e *event) isUrgent() bool {
 	return e.urgent
 }
 
-// isUrgent reports whether an operation in this context holds a session's input (Actor.await).
-func (c *Ctx) isUrgent() bool { return c.Session != nil }
+// isUrgent reports whether an operation in this context holds a session's input (Actor.await), or another server's.
+func (c *Ctx) isUrgent() bool { return c.Session != nil || c.holdsStream }
 
 func (a *Actor) isUrgent() bool       { return a.urgent.Load() }
 func (v *Fanout) isUrgent() bool      { return slices.ContainsFunc(v.actors, (*Actor).isUrgent) }
