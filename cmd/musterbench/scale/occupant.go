@@ -19,7 +19,7 @@ type occupant struct {
 	large           bool     // the last self-presence said that the room is above its presence threshold
 	refusals        int      // joins that were answered with an error
 	repetitions     int      // of joins
-	unanswered      []string // IDs of the latest join and its repetitions, each of which may get one answer
+	unanswered      []string // IDs of the joins that may still get one answer each
 	extraAnswers    int      // self-presences and errors that no join asked for
 	bytes           int      // of the room's presence
 	posts           uint64   // set of the numbered messages received
@@ -32,7 +32,7 @@ func (s *session) join(room string) {
 		s.rooms[room] = &occupant{}
 	}
 	if o := s.rooms[room]; !o.pending && !o.joined {
-		o.pending, o.unanswered = true, []string{""}
+		o.pending, o.unanswered = true, append(o.unanswered, "")
 		s.sendJoin(room, "")
 	}
 }
@@ -113,11 +113,9 @@ func (o *occupant) takePresence(frame []byte) (rejoin bool) {
 
 // takeAnswer handles a self-presence or an error, and reports whether the client should join again.
 func (o *occupant) takeAnswer(frame []byte, refused bool) (rejoin bool) {
-	asked := slices.Index(o.unanswered, string(wire.Attr(frame, "id")))
-	switch {
-	case asked >= 0:
+	if asked := slices.Index(o.unanswered, string(wire.Attr(frame, "id"))); asked >= 0 {
 		o.unanswered = slices.Delete(o.unanswered, asked, asked+1)
-	case !o.pending:
+	} else {
 		o.extraAnswers++
 	}
 

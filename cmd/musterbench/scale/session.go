@@ -119,7 +119,7 @@ func (s *session) NewSession() [][]byte {
 	s.pinging = false
 	clear(s.view)
 	for _, o := range s.rooms {
-		o.pending, o.joined = false, false
+		o.pending, o.joined, o.unanswered = false, false, nil
 	}
 	if s.tab != nil {
 		s.tab.beginLogin()

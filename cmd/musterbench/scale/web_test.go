@@ -161,7 +161,7 @@ func TestUnansweredJoinIsRepeatedAfterAnInterruption(t *testing.T) {
 	s.handle([]byte("<presence from='a@rooms.load.test/u1'><status code='110'/></presence>"))
 
 	s.tab.continueSession()
-	if sent := s.Unacknowledged(); len(sent) != 3 || !slices.Equal(sent[1], sent[2]) {
+	if sent := s.Unacknowledged(); len(sent) != 3 || string(sent[1]) != strings.Replace(string(sent[2]), " id='join-1'", "", 1) {
 		t.Errorf("sent %q", sent)
 	}
 }
