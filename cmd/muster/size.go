@@ -30,7 +30,7 @@ type clientCosts struct {
 
 var (
 	minimalClients = clientCosts{contacts: 50, failoverCPU: 32, steadyMiB: 1035, peakMiB: 1554}
-	webChatClients = clientCosts{contacts: 69, failoverCPU: 94, steadyMiB: 2047, peakMiB: 2935}
+	webChatClients = clientCosts{contacts: 69, failoverCPU: 94, steadyMiB: 2269, peakMiB: 3143}
 )
 
 // What is assumed where nobody says otherwise.

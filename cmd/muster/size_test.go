@@ -56,7 +56,7 @@ func TestSizeCoversTheMeasuredFailover(t *testing.T) {
 		costs                clientCosts
 		failoverCores, cores int
 		failoverMiB          int64
-	}{{false, minimalClients, 2, 3, 519}, {true, webChatClients, 4, 5, 888}} {
+	}{{false, minimalClients, 2, 3, 519}, {true, webChatClients, 4, 5, 874}} {
 		for _, figure := range []string{fmt.Sprint(scaleMessageCPU, " ms"), fmt.Sprint(tc.costs.failoverCPU, " s"), thousands(tc.costs.steadyMiB) + " MiB", thousands(tc.costs.peakMiB) + " MiB"} {
 			if !strings.Contains(string(text), " "+figure) {
 				t.Errorf("docs/chaos.md does not state %s: change both", figure)
