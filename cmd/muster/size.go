@@ -91,14 +91,30 @@ type witnessSize struct {
 	VolumeBytes int64 `json:"volume_bytes"`
 }
 
+// check names the first flag that is out of range. NaN is in no range.
+func (c *sizeCmd) check() error {
+	for _, flag := range []struct {
+		name, allowed string
+		valid         bool
+	}{
+		{"users", "1 to 10000000", c.Users >= 1 && c.Users <= 10_000_000},
+		{"clients-per-user", "greater than zero and at most 100", c.ClientsPerUser > 0 && c.ClientsPerUser <= 100},
+		{"contacts", "0 to 100000", c.Contacts >= 0 && c.Contacts <= 100_000},
+		{"messages-per-hour", "0 to 1000000", c.MessagesPer >= 0 && c.MessagesPer <= 1e6},
+	} {
+		if !flag.valid {
+			return fault.New(fault.BadRequest, "size", flag.name, fmt.Sprintf("--%s must be %s", flag.name, flag.allowed))
+		}
+	}
+	return c.Storage.check()
+}
+
 // Run says what nodes a cluster needs.
 func (c *sizeCmd) Run(a *app) error {
-	if c.Users < 1 || c.ClientsPerUser <= 0 || c.Contacts < 0 || c.MessagesPer < 0 || c.Users > 10_000_000 || c.ClientsPerUser > 100 || c.Contacts > 100_000 || c.MessagesPer > 1e6 {
-		return fault.New(fault.BadRequest, "size", "", "the number of users and of clients per user must be greater than zero")
-	}
-	if err := c.Storage.check(); err != nil {
+	if err := c.check(); err != nil {
 		return err
 	}
+
 	s := c.size()
 	if c.JSON {
 		return printJSON(a.out, s)

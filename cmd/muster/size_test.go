@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"strings"
 	"testing"
@@ -42,6 +43,19 @@ func TestSize(t *testing.T) {
 		}
 		if s.Cores < 2 || s.MemoryBytes < 1<<30 || s.DiskBytes <= 0 {
 			t.Errorf("%d users: %+v", tc.users, s)
+		}
+	}
+}
+
+func TestSizeNamesTheInvalidFlag(t *testing.T) {
+	for flag, c := range map[string]sizeCmd{
+		"--users":             {Users: 20_000_000, ClientsPerUser: 1},
+		"--clients-per-user":  {Users: 1, ClientsPerUser: math.NaN()},
+		"--contacts":          {Users: 1, ClientsPerUser: 1, Contacts: -1},
+		"--messages-per-hour": {Users: 1, ClientsPerUser: 1, MessagesPer: math.NaN()},
+	} {
+		if err := c.check(); err == nil || !strings.Contains(err.Error(), flag+" must be") {
+			t.Errorf("%s: %v", flag, err)
 		}
 	}
 }
