@@ -25,7 +25,7 @@ var (
 	FallbackDelay = config.Duration("ha.fallback_delay", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time a failed-over node and its critical services must be up before automatic fallback starts. 0: no delay.")
 	FallbackRate = config.Int("ha.fallback_rate", 500, 1, 100_000, config.Cluster,
-		"Maximum rate at which users move back to their home node after a failover, in users per second. While a node has a backlog of work, the rate is at most 10.")
+		"Rate at which users move back to their home node after a failover, in users per second.")
 	RebalanceRate = config.Int("assign.rebalance_rate", 100, 1, 10_000, config.Cluster,
 		"Rate at which muster assign rebalance moves users, in users per second.")
 )
