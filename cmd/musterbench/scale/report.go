@@ -99,7 +99,8 @@ func (r *Report) finish(l *ledger.Ledger, maxLatency time.Duration) {
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}
 	r.computeCosts()
-	require(delivered > 0 || !chatted, "no message was delivered")
+	onlyPaused := len(r.Phases) > 0 && !chatted
+	require(delivered > 0 || onlyPaused, "no message was delivered")
 	if a := r.AllHands; a != nil {
 		require(a.Joined == a.Attendees, "all-hands: %d of %d attendees are in the room", a.Joined, a.Attendees)
 		require(a.ExtraAnswers == 0, "all-hands: %d extra answers to joins", a.ExtraAnswers)

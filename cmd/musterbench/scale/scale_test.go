@@ -208,7 +208,7 @@ func TestAttendance(t *testing.T) {
 			p.sessions[0].handle([]byte(frame))
 		}
 		r := run{posts: 1, clients: p.poll(request{Attendance: true})}
-		report := Report{AllHands: r.attendance()}
+		report := Report{Phases: []Phase{{chatPaused: true}}, AllHands: r.attendance()}
 		if report.finish(p.ledger, 0); strings.Join(report.Failures, "; ") != c.failure {
 			t.Errorf("%s: %q", name, report.Failures)
 		}

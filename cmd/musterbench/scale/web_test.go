@@ -161,7 +161,12 @@ func TestUnansweredJoinIsRepeatedAfterAnInterruption(t *testing.T) {
 	s.handle([]byte("<presence from='a@rooms.load.test/u1'><status code='110'/></presence>"))
 
 	s.tab.continueSession()
-	if sent := s.Unacknowledged(); len(sent) != 3 || string(sent[1]) != strings.Replace(string(sent[2]), " id='join-1'", "", 1) {
+	sent := s.Unacknowledged()
+	if len(sent) != 3 {
+		t.Fatalf("sent %q", sent)
+	}
+	before, after, hasID := strings.Cut(string(sent[2]), " id='join-1'")
+	if !hasID || before+after != string(sent[1]) {
 		t.Errorf("sent %q", sent)
 	}
 }
