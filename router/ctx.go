@@ -18,8 +18,6 @@ import (
 type Ctx struct {
 	*Actor
 	Session *Attached // the user's session that sent the stanza, was bound or has ended; nil for other events
-
-	holdsStream bool // see CallForRemote
 }
 
 // Own reports whether the event is from one of the user's own sessions.
@@ -97,7 +95,8 @@ func (w *write) proposeControl() {
 
 		from := c.from
 		c.await(c.Session)
-		time.AfterFunc(writeRetryDelay, func() { c.complete(from, func(*Ctx, error) { w.proposeControl() }, nil) })
+		retry := c.completion(c.isUrgent(), from, func(*Ctx, error) { w.proposeControl() }, nil)
+		time.AfterFunc(writeRetryDelay, func() { c.force(retry) })
 	}, w.entry)
 }
 
@@ -177,13 +176,17 @@ func (c *Ctx) ProposeMessage(done func(c *Ctx, res fsm.Result), e *log.Entry) {
 // The session's later stanzas wait until the callback has run. The callback is skipped if the user's home node changes
 // meanwhile.
 func (c *Ctx) Async(work func(ctx context.Context) error, done func(c *Ctx, err error)) {
+	c.async(c.isUrgent(), work, done)
+}
+
+func (c *Ctx) async(urgent bool, work func(ctx context.Context) error, done func(c *Ctx, err error)) {
 	a := c.Actor
 	if a.overloaded() {
 		done(c, errOverloaded(a))
 		return
 	}
 	a.await(c.Session)
-	a.r.start(&asyncWork{c: c, from: a.from, work: work, done: done})
+	a.r.start(&asyncWork{c: c, from: a.from, work: work, done: done, urgent: urgent})
 }
 
 // asyncWork is a Ctx.Async call that runs outside the actor.
@@ -192,6 +195,8 @@ type asyncWork struct {
 	from jid.JID
 	work func(ctx context.Context) error
 	done func(c *Ctx, err error)
+
+	urgent bool
 }
 
 func (o *asyncWork) run() {
@@ -199,7 +204,7 @@ func (o *asyncWork) run() {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	err := a.r.guarded(ctx, o.work)
 	cancel()
-	o.c.complete(o.from, o.done, err)
+	a.force(o.c.completion(o.urgent, o.from, o.done, err))
 }
 
 // overloaded reports whether the actor has reached its limit of outstanding asynchronous work.

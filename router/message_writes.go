@@ -300,5 +300,5 @@ func (w *write) end(res fsm.Result) (start bool) {
 		}
 		w.done(c, res)
 	}
-	return w.c.Actor.forceEnqueue(event{urgent: true, call: func(a *Actor) { a.finished(w.c, w.from, done, nil) }})
+	return w.c.forceEnqueue(w.c.completion(true, w.from, done, nil))
 }

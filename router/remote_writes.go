@@ -58,7 +58,7 @@ func (w *remoteWrite) try() bool {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	defer cancel()
 
-	refusal, err := a.r.callFor(ctx, w.c, w.To, w.Method, w.request)
+	refusal, err := a.r.callWithRetries(ctx, rpc{to: w.To, method: w.Method, urgent: w.isUrgent(), caller: w.c}, w.request)
 	switch {
 	case a.r.ctx.Err() != nil:
 		return true // without a result: if the session continues, its next home repeats the write
@@ -79,7 +79,7 @@ func (w *remoteWrite) try() bool {
 		}
 	}
 
-	w.c.complete(w.from, func(c *Ctx, err error) { w.respond(c, refusal, err) }, err)
+	a.force(w.c.completion(w.isUrgent(), w.from, func(c *Ctx, err error) { w.respond(c, refusal, err) }, err))
 	return true
 }
 

@@ -58,29 +58,34 @@ func (r *Router) Call(ctx context.Context, to jid.JID, method string, body []byt
 // true on a retry. It can put that flag in the request, so that the handler avoids repeating the effects of an earlier
 // attempt.
 func (r *Router) CallWithRetryFlag(ctx context.Context, to jid.JID, method string, body func(again bool) []byte) ([]byte, error) {
-	return r.callFor(ctx, &Ctx{}, to, method, body)
+	return r.callWithRetries(ctx, rpc{to: to, method: method}, body)
 }
 
-// rpc is one attempt of an RPC.
+// rpc is a request to an actor or a node.
 type rpc struct {
-	to     jid.JID // zero: the node itself
-	method string
-	body   []byte
-	urgent bool
+	to       jid.JID // zero: the node itself
+	method   string
+	body     []byte
+	urgent   bool
+	caller   *Ctx          // nil outside an actor
+	maxDelay time.Duration // limits the wait for a worker; zero: no limit
 }
 
-// callFor is like CallWithRetryFlag, on behalf of the caller's session if it has one. It fails with a Gone fault once
-// that session has moved.
-func (r *Router) callFor(ctx context.Context, caller *Ctx, to jid.JID, method string, body func(again bool) []byte) ([]byte, error) {
-	to = to.Bare()
+// callWithRetries sends an RPC until it is answered; body builds each attempt. It fails with a Gone fault once the
+// caller's session has moved.
+func (r *Router) callWithRetries(ctx context.Context, q rpc, body func(again bool) []byte) ([]byte, error) {
+	to := q.to.Bare()
+	q.to = to
 	for again := false; ; again = true {
-		if !caller.ownsInput() {
+		if q.caller != nil && !q.caller.ownsInput() {
 			return nil, fault.New(fault.Gone, "router.ask", to.String(), "the requesting session has moved to another node")
 		}
 		if r.ctx.Err() != nil {
 			return nil, ErrStopped
 		}
-		response := r.callOnce(ctx, rpc{to: to, method: method, body: body(again), urgent: caller.isUrgent()})
+
+		q.body = body(again)
+		response := r.callOnce(ctx, q)
 		if !response.lost {
 			return response.body, response.err
 		}
@@ -220,23 +225,28 @@ func (a *Actor) redirectCalls() {
 // The RPC is no longer retried once the session moves to another node. That node handles the client's stanza again. A
 // retry from this node could arrive out of order, after the client's later stanzas.
 func (c *Ctx) Call(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
-	var response []byte
-	queued := time.Now()
-	c.Async(func(ctx context.Context) (err error) {
-		if !c.holdsStream && time.Since(queued) > MaxCallDelay {
-			return errOverloaded(c.Actor)
-		}
-
-		response, err = c.r.callFor(ctx, c, to, method, func(bool) []byte { return body })
-		return err
-	}, func(c *Ctx, err error) { done(c, response, err) })
+	c.call(rpc{to: to, method: method, body: body, urgent: c.isUrgent(), maxDelay: MaxCallDelay}, done)
 }
 
 // CallForRemote is Call for a stanza from another server, whose sender's later stanzas the caller holds until done
 // runs. The RPC is therefore urgent. Nothing can overtake it, so MaxCallDelay does not apply.
 func (c *Ctx) CallForRemote(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
-	remote := &Ctx{Actor: c.Actor, holdsStream: true}
-	remote.Call(to, method, body, func(_ *Ctx, response []byte, err error) { done(c, response, err) })
+	c.call(rpc{to: to, method: method, body: body, urgent: true}, done)
+}
+
+func (c *Ctx) call(q rpc, done func(c *Ctx, response []byte, err error)) {
+	q.caller = c
+	queued := time.Now()
+
+	var response []byte
+	c.async(q.urgent, func(ctx context.Context) (err error) {
+		if q.maxDelay > 0 && time.Since(queued) > q.maxDelay {
+			return errOverloaded(c.Actor)
+		}
+
+		response, err = c.r.callWithRetries(ctx, q, func(bool) []byte { return q.body })
+		return err
+	}, func(c *Ctx, err error) { done(c, response, err) })
 }
 
 // MaxCallDelay limits how long an RPC of Ctx.Call waits for a worker, while urgent RPCs overtake it. A handler that

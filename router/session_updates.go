@@ -145,7 +145,8 @@ func (h *localHome) End(e *session.Ending) {
 
 // More implements session.Home.
 func (h *localHome) More() {
-	h.actor.post(event{urgent: true, call: func(a *Actor) { a.continueBacklog((*Attached)(h)) }})
+	at := (*Attached)(h)
+	at.proceed(func(a *Actor) { a.continueBacklog(at) })
 }
 
 // Confirmed implements session.Home.

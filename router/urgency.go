@@ -24,18 +24,18 @@ func (e *event) isUrgent() bool {
 	return e.urgent
 }
 
-// isUrgent reports whether an operation in this context holds a session's input (Actor.await), or another server's.
-func (c *Ctx) isUrgent() bool { return c.Session != nil || c.holdsStream }
+// isUrgent reports whether an operation in this context holds a session's input (Actor.await).
+func (c *Ctx) isUrgent() bool { return c.Session != nil }
 
 func (a *Actor) isUrgent() bool       { return a.urgent.Load() }
 func (v *Fanout) isUrgent() bool      { return slices.ContainsFunc(v.actors, (*Actor).isUrgent) }
-func (o *asyncWork) isUrgent() bool   { return o.c.isUrgent() }
+func (o *asyncWork) isUrgent() bool   { return o.urgent }
 func (w *remoteWrite) isUrgent() bool { return w.c.isUrgent() }
 func (*record) isUrgent() bool        { return true }
 
-// complete ends an operation that Actor.await has recorded, and runs done in the actor. Any goroutine may call it.
-func (c *Ctx) complete(from jid.JID, done func(*Ctx, error), err error) {
-	c.force(event{urgent: c.isUrgent(), call: func(a *Actor) { a.finished(c, from, done, err) }})
+// completion returns the event that ends an operation which Actor.await has recorded, and runs done in the actor.
+func (c *Ctx) completion(urgent bool, from jid.JID, done func(*Ctx, error), err error) event {
+	return event{urgent: urgent, call: func(a *Actor) { a.finished(c, from, done, err) }}
 }
 
 // proceed is Actor.finish for a step that the session's input or its messages wait for.

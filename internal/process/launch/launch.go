@@ -55,7 +55,7 @@ func (q *Queue[T]) Add(task T) {
 
 // Run calls Begun and runs a started task. If there is a backlog and time is left, it continues with that.
 func (q *Queue[T]) Run(task T, run func(T)) {
-	if backlogged := q.begin(); !backlogged {
+	if backlogged := q.Begun(); !backlogged {
 		run(task)
 		return
 	}
@@ -79,10 +79,8 @@ func (q *Queue[T]) takeBefore(deadline time.Time) (task T, ok bool) {
 	return task, true
 }
 
-// Begun reports that a task has left the scheduler's run queue.
-func (q *Queue[T]) Begun() { q.begin() }
-
-func (q *Queue[T]) begin() (backlogged bool) {
+// Begun reports that a task has left the scheduler's run queue. It returns whether other tasks wait.
+func (q *Queue[T]) Begun() (backlogged bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
