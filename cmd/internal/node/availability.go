@@ -125,8 +125,13 @@ func (n *Node) criticalDown() string {
 
 // lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it.
 func (n *Node) lagFailure() string {
+	lag := n.standing.lag()
+	if lag.why == "" {
+		return ""
+	}
+
 	leader, _ := cluster.NodeByID(n.machine, n.group.Leader())
-	return n.standing.lag().failureUnder(leader)
+	return lag.failureUnder(leader)
 }
 
 // failureUnder is lagFailure under a control log leader, which is zero if it is unknown.
