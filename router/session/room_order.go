@@ -51,6 +51,10 @@ type roomCursor struct {
 	// earlier ones and this node's message log cannot supply those yet. Only these two are stored here. The messages
 	// between them are later read from the log.
 	first, latest *stanza.Packet
+
+	// The newest message that Follow refused although the client was not sent it, or nil. After a resumption, that
+	// happens until the room's attribute has the client's position.
+	refused *stanza.Packet
 }
 
 // maxRoomCursors is the maximum number of MUC rooms for which a session tracks delivery state.
@@ -74,6 +78,10 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	}
 	h := s.cursorOf(p.From.Bare())
 	before, due, gap, up := o.Follow(s, h.sent, n, p)
+	if !due && n > up.Number && (h.refused == nil || n > o.Number(h.refused)) {
+		h.refused = p
+	}
+
 	switch {
 	case h.first != nil && up.Number > o.Number(h.first):
 		if n > o.Number(h.latest) {
@@ -92,6 +100,26 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	}
 	h.sent = up
 	return before, due
+}
+
+// retryRefused offers a room's refused message again, after the room's attribute has changed. The replay from the home
+// may lack it, because the home's message log can be behind the room's.
+func (s *Session) retryRefused(name string, batch Batch) {
+	room, err := jid.Parse(name)
+	if err != nil {
+		return
+	}
+
+	var p *stanza.Packet
+	s.out.Lock()
+	if h := s.cursors[room]; h != nil {
+		p, h.refused = h.refused, nil
+	}
+	s.out.Unlock()
+
+	if p != nil {
+		s.Deliver(p, batch)
+	}
 }
 
 // A session retries MUC messages that are on hold because this node's copy of the message log is behind. The delay

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"strings"
+
 	"muster/internal/fault"
 	"muster/router/frame"
 	"muster/router/stanza"
@@ -145,6 +147,9 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		s.sweepView(generation, frame.Buckets(it.N), batch)
 	case frame.OpAttr:
 		s.setAttr(it)
+		if room, ok := strings.CutPrefix(it.Key, ServiceAttr); ok {
+			s.retryRefused(room, batch)
+		}
 	case frame.OpPublish:
 		row := s.publish(it.N, it.Packet)
 		s.mu.Lock()

@@ -352,6 +352,18 @@ func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	return results, nil
 }
 
+// delayMessageLog stops a node from applying the message log, or lets it catch up.
+func (w *world) delayMessageLog(id uint32, delay bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	n := w.nodes[id]
+	n.logLags = delay
+	for i := n.messages.Index(); !delay && i < uint64(len(w.kept)); i++ {
+		n.messages.Apply(i+1, w.kept[i])
+	}
+}
+
 func (w *world) must(e *log.Entry) fsm.Result {
 	w.t.Helper()
 	e.Time = time.Now()

@@ -298,22 +298,12 @@ func TestRoomGapAheadOfTheLog(t *testing.T) {
 	withLateNews(t, func(t *testing.T, w *world, room jid.JID, bob *client) {
 		knock(bob, room)
 		say(w, "alice/x", room, "1")
-		lag := func(behind bool) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			n := w.nodes[4]
-			if n.logLags = behind; !behind {
-				for i := n.messages.Index(); i < uint64(len(w.kept)); i++ {
-					n.messages.Apply(i+1, w.kept[i])
-				}
-			}
-		}
-		lag(true)
+		w.delayMessageLog(4, true)
 		w.net.Cut(host(2), host(3))
 		say(w, "alice/x", room, "2")
 		say(w, "alice/x", room, "3")
 		moveBob(w, 1) // the room repeats its last message
-		lag(false)
+		w.delayMessageLog(4, false)
 		healLinks(w)
 		if got := fmt.Sprint(bob.bodies()); got != "[1 2 3]" {
 			t.Errorf("the client received %s", got)
@@ -338,4 +328,38 @@ func TestReplacedSessionWithAMessageInDoubt(t *testing.T) {
 			t.Error("the replaced session is in the room")
 		}
 	})
+}
+
+// TestResumptionAheadOfTheLog: the room learns of bob's resumption before his home has applied its latest messages.
+// Nothing is said afterwards, so no later message reveals the gap.
+func TestResumptionAheadOfTheLog(t *testing.T) {
+	for name, node := range map[string]uint32{"at the home": 2, "at another node": 1} {
+		t.Run(name, func(t *testing.T) {
+			withLateNews(t, func(t *testing.T, w *world, room jid.JID, _ *client) {
+				bob := w.deviceAt(4, "bob/phone")
+				bob.send("<presence to='" + room.String() + "/bob'/>")
+				say(w, "alice/x", room, "1")
+				bob.hear(0, true)
+				w.step("wait 5s")
+				w.step("kill 4")
+				w.step("wait 5s")
+
+				w.net.Cut(host(2), host(3))
+				if err := bob.move(node); err != nil {
+					t.Fatal(err)
+				}
+				w.step("wait 1s")
+				w.delayMessageLog(2, true)
+				say(w, "alice/x", room, "2")
+				say(w, "alice/x", room, "3")
+				healLinks(w)
+				w.delayMessageLog(2, false)
+				w.step("wait 5s")
+
+				if _, bodies := roomView(room, "bob", bob.received()); fmt.Sprint(bodies) != "[2 3]" {
+					t.Errorf("the client received %v, want [2 3]", bodies)
+				}
+			})
+		})
+	}
 }

@@ -101,14 +101,16 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 	all := r.chain(s, span, changes, self)
 	switch {
 	case !interrupted:
-		if last := r.lastMessage(c); last != nil {
-			all = append(all, last)
-		}
 	case s.heard > s.joined, exact && position > s.listed: // it has confirmed a stanza that followed the subject
 	case exact: // first, so that a higher position covers it
 		all = slices.Insert(all, 0, r.subjectMessage())
 	default:
 		all = append(all, r.subjectMessage())
+	}
+
+	// The last message tells the session's node how far to replay, even if its log or the home's is behind.
+	if last := r.lastMessage(c); last != nil && (!interrupted || r.f.numberOf(last) > s.heard) {
+		all = append(all, last)
 	}
 	r.sendBatch(c, s, all)
 }
