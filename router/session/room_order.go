@@ -52,9 +52,9 @@ type roomCursor struct {
 	// between them are later read from the log.
 	first, latest *stanza.Packet
 
-	// The newest message that Follow refused although the client was not sent it, or nil. After a resumption, that
+	// The newest message that Follow withheld and the client was not sent, or nil. After a resumption, that
 	// happens until the room's attribute has the client's position.
-	refused *stanza.Packet
+	withheld *stanza.Packet
 }
 
 // maxRoomCursors is the maximum number of MUC rooms for which a session tracks delivery state.
@@ -78,8 +78,9 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	}
 	h := s.cursorOf(p.From.Bare())
 	before, due, gap, up := o.Follow(s, h.sent, n, p)
-	if !due && n > up.Number && (h.refused == nil || n > o.Number(h.refused)) {
-		h.refused = p
+	owed := !due && n > up.Number && p.Stamp != nil // only a stamp reveals a gap that this node's log lacks
+	if owed && (h.withheld == nil || n > o.Number(h.withheld)) {
+		h.withheld = p
 	}
 
 	switch {
@@ -102,9 +103,9 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	return before, due
 }
 
-// retryRefused offers a room's refused message again, after the room's attribute has changed. The replay from the home
-// may lack it, because the home's message log can be behind the room's.
-func (s *Session) retryRefused(name string, batch Batch) {
+// retryWithheld offers a room's withheld message again, after the room's attribute has changed. The replay from the home
+// may lack it, if it overtook the room's response.
+func (s *Session) retryWithheld(name string, batch Batch) {
 	room, err := jid.Parse(name)
 	if err != nil {
 		return
@@ -113,7 +114,7 @@ func (s *Session) retryRefused(name string, batch Batch) {
 	var p *stanza.Packet
 	s.out.Lock()
 	if h := s.cursors[room]; h != nil {
-		p, h.refused = h.refused, nil
+		p, h.withheld = h.withheld, nil
 	}
 	s.out.Unlock()
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/router/frame"
 	"muster/router/stanza"
 )
 
@@ -75,6 +76,41 @@ func TestGapAheadOfTheLog(t *testing.T) {
 				if got := bob.take(); fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Errorf("got %q, want %q", got, want)
 				}
+			})
+		})
+	}
+}
+
+// TestWithheldMessageIsOfferedAgain: messages arrive before the room's attribute has the client's position.
+func TestWithheldMessageIsOfferedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		attr string
+		want []string
+	}{
+		"the position arrives": {"certain", []string{show(messageAt(1)), show(messageAt(2)), show(messageAt(3))}},
+		"the session leaves":   {"", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				service, g := &laggingRoom{}, newRig(t)
+				g.table.ServiceOrder = service
+				s, bob, req := g.login()
+				key := ServiceAttr + addr("hall").String()
+				g.update(req, frame.Item{Op: frame.OpAttr, Key: key, Value: "returning"})
+
+				service.needs.Store(100)
+				for _, index := range []uint64{3, 2} {
+					p := messageAt(index)
+					p.Stamp = &stanza.Stamp{Previous: (index - 1) << fsm.OrdinalBits}
+					s.Deliver(p, nil)
+				}
+				bob.want(t)
+
+				service.needs.Store(1)
+				service.index.Store(3)
+				g.stored.Store(4<<fsm.OrdinalBits - 1)
+				g.update(req, frame.Item{Op: frame.OpAttr, Key: key, Value: c.attr})
+				bob.want(t, c.want...)
 			})
 		})
 	}

@@ -148,7 +148,7 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 	case frame.OpAttr:
 		s.setAttr(it)
 		if room, ok := strings.CutPrefix(it.Key, ServiceAttr); ok {
-			s.retryRefused(room, batch)
+			s.retryWithheld(room, batch)
 		}
 	case frame.OpPublish:
 		row := s.publish(it.N, it.Packet)

@@ -363,3 +363,29 @@ func TestResumptionAheadOfTheLog(t *testing.T) {
 		})
 	}
 }
+
+// TestResumptionSkipsWhatTheHistoryOmitted: the first live message reaches a resumed client before the room's response.
+func TestResumptionSkipsWhatTheHistoryOmitted(t *testing.T) {
+	withLateNews(t, func(t *testing.T, w *world, room jid.JID, _ *client) {
+		say(w, "alice/x", room, "1")
+		w.client("alice/x").send("<message type='groupchat' id='omitted' to='" + room.String() + "'><displayed xmlns='" + stanza.NSMarkers + "' id='1'/></message>")
+		bob := w.deviceAt(4, "bob/phone")
+		bob.send("<presence to='" + room.String() + "/bob'/>")
+		bob.hear(0, true)
+		w.step("wait 5s")
+
+		w.net.Cut(host(2), host(3))
+		if err := bob.move(1); err != nil {
+			t.Fatal(err)
+		}
+		say(w, "alice/x", room, "2")
+		healLinks(w)
+
+		if _, bodies := roomView(room, "bob", bob.received()); fmt.Sprint(bodies) != "[2]" {
+			t.Errorf("the client received %v, want [2]", bodies)
+		}
+		if slices.ContainsFunc(bob.received(), func(p *stanza.Packet) bool { return p.ID == "omitted" }) {
+			t.Error("the client received a message from before its join")
+		}
+	})
+}

@@ -106,6 +106,8 @@ func (f *Feature) Follow(s *router.Session, sent router.Position, n uint64, p *s
 	}
 	var after uint64
 	switch m, ok := parseSessionAttr(s.Attr(attrKey(room))); {
+	case ok && m.how == returning && sent.History:
+		return nil, false, false, sent // gapStart cannot tell yet what the join history omitted
 	case sent.Number != 0:
 		after = gapStart(sent, m, n)
 	case !ok || m.how == entering && n <= m.since:

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
@@ -14,14 +15,22 @@ import (
 // A session that attaches to a home sends its membership to each of its rooms. The room answers with the removal
 // notice, or with the presence that the client may have missed.
 
-// takeBack answers askBack. If the client may lack messages, the answer is the number of the last one that it has.
+// takeBack answers askBack. If the client may lack messages, the answer has two numbers: the last message that it
+// has, and the last that the room has sent. Release 1.7 and earlier know only the first.
 func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 	if s, interrupted := r.resync(c, q); interrupted {
-		reply(numberAnswer(s.heard), nil)
+		reply(append(numberAnswer(s.heard), numberAnswer(r.delivered)...), nil)
 		r.pace(c, q.packet.From)
 		return
 	}
 	reply(nil, nil)
+}
+
+// lastSent returns the second number of takeBack's answer, or 0.
+func lastSent(answer []byte) uint64 {
+	_, size := binary.Uvarint(answer)
+	n, _ := binary.Uvarint(answer[max(size, 0):])
+	return n
 }
 
 // resync applies a session's claim to be in the room. interrupted: it is in, and did not receive from the room for a while.
@@ -101,16 +110,14 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 	all := r.chain(s, span, changes, self)
 	switch {
 	case !interrupted:
+		if last := r.lastMessage(c); last != nil {
+			all = append(all, last)
+		}
 	case s.heard > s.joined, exact && position > s.listed: // it has confirmed a stanza that followed the subject
 	case exact: // first, so that a higher position covers it
 		all = slices.Insert(all, 0, r.subjectMessage())
 	default:
 		all = append(all, r.subjectMessage())
-	}
-
-	// The last message tells the session's node how far to replay, even if its log or the home's is behind.
-	if last := r.lastMessage(c); last != nil && (!interrupted || r.f.numberOf(last) > s.heard) {
-		all = append(all, last)
 	}
 	r.sendBatch(c, s, all)
 }

@@ -358,7 +358,7 @@ func (f *Feature) resync(c *router.Ctx, at *router.Attached, room jid.JID) {
 		if err != nil && !unanswerable(err) {
 			c.After(comeBackAgain, func(c *router.Ctx) { f.resync(c, at, room) })
 		} else if since, in := nowCertain(c, at, room, answer); in {
-			f.giveMissed(c, at, room, since)
+			f.giveMissed(c, at, room, since, lastSent(answer), firstLogPoll)
 		}
 	})
 }
@@ -366,8 +366,23 @@ func (f *Feature) resync(c *router.Ctx, at *router.Attached, room jid.JID) {
 // comeBackAgain is the time between two attempts to reach a room that a session is in.
 const comeBackAgain = time.Second
 
-// giveMissed gives a client what was said in a room after a number. Its node drops what came meanwhile.
-func (f *Feature) giveMissed(c *router.Ctx, at *router.Attached, room jid.JID, since uint64) {
+// firstLogPoll is the first delay while this node's message log is behind a room. It doubles up to comeBackAgain.
+const firstLogPoll = 20 * time.Millisecond
+
+// giveMissed gives a client what was said in a room after the number since, once this node's log has the room's last
+// message. The session's node drops duplicates.
+func (f *Feature) giveMissed(c *router.Ctx, at *router.Attached, room jid.JID, since, last uint64, poll time.Duration) {
+	if message.Last(c.Messages()) < last {
+		before, _ := parseSessionAttr(at.Attr(attrKey(room)))
+		c.After(poll, func(c *router.Ctx) {
+			m, in := parseSessionAttr(at.Attr(attrKey(room)))
+			if sameMembership := in && m.how == certain && m.since == before.since; sameMembership && !at.Gone() {
+				f.giveMissed(c, at, room, since, last, min(2*poll, comeBackAgain))
+			}
+		})
+		return
+	}
+
 	for _, p := range f.saidAfter(room, since, math.MaxUint64) {
 		if f.r.FilterPersisted(c.User(), p).Passes() {
 			c.Deliver(at, addressed(p, at.JID))
