@@ -4,11 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 
 import { createUser, device, eventually } from "./chat-devices.mjs";
 import { browse, cluster } from "./desk.mjs";
 import { desktop } from "./desktop.mjs";
+
+const TYPING_MS = 2000; // until screen.json shows what was typed
 
 const problems = [], complain = (text) => problems.push(text), { domain, nodes: [{ addresses }] } = cluster();
 const [ann, ben, carla, dan] = ["Ann", "Ben", "Carla", "Dan"].map(createUser);
@@ -42,10 +45,16 @@ const gajim = {
       assert.ok(find(result), `Gajim does not show “${result}”: ${widgets().map(({ text }) => text).filter(Boolean).join(" | ")}`);
     });
   },
-  /** @param {string} text */
+  /** @param {string} text Typed again until the input has it, because keys are lost while a chat opens. */
   async say(text) {
-    await this.click("MessageInputTextView", "MessageInputTextView");
-    screen.run("xdotool", "type", text);
+    const typed = () => widgets().findLast(({ kind }) => kind === "MessageInputTextView")?.text;
+    await eventually(async () => {
+      await this.click("MessageInputTextView", "MessageInputTextView");
+      screen.run("xdotool", "key", "ctrl+a");
+      screen.run("xdotool", "type", text);
+      await sleep(TYPING_MS);
+      assert.equal(typed(), text, "the text in Gajim's input");
+    });
     screen.run("xdotool", "key", "Return");
   },
 };
