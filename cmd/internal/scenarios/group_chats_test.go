@@ -25,7 +25,6 @@ func withGroupChats(t *testing.T, name string, created log.ClusterVersion, play 
 				m.step("online " + name + "/pc")
 			}
 
-			m.step("wait 1s") // the bookmark job can pause in its first comparison, and no time passes on one node otherwise
 			play(m)
 		})
 	})

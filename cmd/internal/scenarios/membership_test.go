@@ -27,6 +27,7 @@ const (
 
 // bookmarkOf returns the XML of a user's bookmark, or "".
 func (w *world) bookmarkOf(who string, room jid.JID) string {
+	time.Sleep(100 * time.Millisecond) // the job pauses between comparisons, and no time passes on one node otherwise
 	w.settle()
 	item, _ := pubsub.GetItem(w.living().machine, jid.MustParse(at(who)), pubsub.BookmarksNode, room.String())
 	return string(item.XML)
