@@ -25,9 +25,14 @@ const (
 	closedOption = "membersonly=1 roomname=Desk"
 )
 
-// bookmarkOf returns the XML of a user's bookmark, or "".
+// bookmarkOf returns the XML of a user's bookmark, or "", once the bookmark job has had time to run.
 func (w *world) bookmarkOf(who string, room jid.JID) string {
 	time.Sleep(100 * time.Millisecond) // the job pauses between comparisons, and no time passes on one node otherwise
+	return w.currentBookmark(who, room)
+}
+
+// currentBookmark is bookmarkOf without the wait for the job.
+func (w *world) currentBookmark(who string, room jid.JID) string {
 	w.settle()
 	item, _ := pubsub.GetItem(w.living().machine, jid.MustParse(at(who)), pubsub.BookmarksNode, room.String())
 	return string(item.XML)
@@ -287,7 +292,7 @@ func TestLargeGroupDelaysNoOtherMember(t *testing.T) {
 		w.settle()
 		_, entry = deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Member})
 		w.must(entry)
-		for w.bookmarkOf("bob", room) == "" && len(membership.Users(w.machine, room.String())) < len(names) {
+		for w.currentBookmark("bob", room) == "" && len(membership.Users(w.machine, room.String())) < len(names) {
 			time.Sleep(time.Millisecond)
 		}
 		if done := len(membership.Users(w.machine, room.String())); done > len(names) {
