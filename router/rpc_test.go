@@ -58,6 +58,7 @@ func TestResponseLargerThanAFrame(t *testing.T) {
 	simulate(t, 2, func(g *rig) {
 		want := strings.Repeat("abcde", maxReplyPart) + "end"
 		g.nodes[2].r.reg.OnCallNode("large", func([]byte) []byte { return []byte(want) })
+		time.Sleep(time.Second) // a node fails its RPCs to another until it has applied that node's start
 		if got, err := g.nodes[1].r.CallNode(context.Background(), 2, "large", nil); err != nil || string(got) != want {
 			t.Errorf("got %d of %d bytes: %v", len(got), len(want), err)
 		}
