@@ -175,8 +175,12 @@ func (w *world) newNode(id uint32, options []any) *node {
 		}
 		n.router.Changes(index, changes)
 	})
+
+	storage := &pebble.Options{FS: vfs.NewMem(), Logger: quiet{}}
+	// As in package store. The default scheduler's ticker makes long waits in virtual time expensive.
+	storage.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	var err error
-	if n.db, err = pebble.Open("", &pebble.Options{FS: vfs.NewMem(), Logger: quiet{}}); err != nil {
+	if n.db, err = pebble.Open("", storage); err != nil {
 		t.Fatal(err)
 	}
 	if n.hot, err = presencestore.Open(presencestore.Options{DB: n.db, Self: id}); err != nil {
@@ -186,7 +190,7 @@ func (w *world) newNode(id uint32, options []any) *node {
 		t.Fatal(err)
 	}
 	n.router, err = router.New(router.Options{
-		NodeID: id, State: n.machine, Live: live, Proposer: w, Mesh: n, PresenceStore: n.hot, Features: n.features, Env: env,
+		NodeID: id, State: n.machine, Live: live, Proposer: n, Mesh: n, PresenceStore: n.hot, Features: n.features, Env: env,
 		Messages: n.messages, MessageLog: keeper{w},
 		Incarnation: func() uint64 { return n.incarnation }, Logger: slog.New(panicstest.Fail(t)),
 	})
@@ -282,6 +286,17 @@ func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 		}
 	}
 	return results, nil
+}
+
+// Propose implements router.Proposer for one node. A dead node commits nothing, although its router still has to stop.
+func (n *node) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	n.w.mu.Lock()
+	dead := n.dead
+	n.w.mu.Unlock()
+	if dead {
+		return nil, context.DeadlineExceeded
+	}
+	return n.w.Propose(ctx, entries...)
 }
 
 // lagControlLog keeps nodes from applying the control log until the returned function is called.
