@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -83,3 +84,46 @@ func TestRemoteRoomMessageAfterFailover(t *testing.T) {
 		})
 	}
 }
+
+// TestRemoteRoomMessageAfterHandover: the node that gave the session away was also its home node, and may not have
+// acknowledged a message that is in the queue.
+func TestRemoteRoomMessageAfterHandover(t *testing.T) {
+	numbered := func(id int) *stanza.Packet {
+		p, err := stanza.ParsePacket(fmt.Appendf(nil, `<message xmlns='jabber:client' type='groupchat' from='room@remote.test/ann'>`+
+			`<body>yes</body><stanza-id xmlns='urn:xmpp:sid:0' by='room@remote.test' id='%d'/></message>`, id))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+
+	g := newRig(t)
+	old := g.table.newSession(7, addr("bob"), &movingClient{}, "", "")
+	old.Deliver(numbered(1), nil)
+	encoded, err := json.Marshal(old.transfer(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	k := &takeover{transfer: new(Transfer)}
+	if err := json.Unmarshal(encoded, k.transfer); err != nil {
+		t.Fatal(err)
+	}
+	next := g.table.newSession(7, addr("bob"), &client{}, "", "")
+	next.load(k, addr("bob/b"))
+
+	if !next.repeats(numbered(1)) {
+		t.Error("the message is delivered again")
+	}
+	if next.repeats(numbered(2)) {
+		t.Error("the next message is dropped")
+	}
+}
+
+// movingClient is a client that has acknowledged everything, and whose session can move.
+type movingClient struct {
+	client
+	Mover
+}
+
+func (*movingClient) Queue() *Queue { return &Queue{} }

@@ -176,6 +176,10 @@ func (s *Session) loadQueue(k *takeover) {
 	k.move = Move{Basis: k.move.Basis, HasQueue: true, Pause: tr.Pause, Final: tr.Final, Offered: tr.Offered, Age: tr.Age}
 	s.since = s.since.Add(-tr.Age)
 	s.copies = tr.Copies.interrupted()
+	if len(tr.RemoteMessages) > 0 { // a stopping node may have been the home node too
+		s.remoteMessages = slices.Clone(tr.RemoteMessages)
+		s.overlap.begin()
+	}
 
 	k.positions = maps.Clone(s.positions)
 	for _, room := range tr.Rooms {

@@ -34,6 +34,8 @@ type Transfer struct {
 	Remote    string            `json:"remote,omitempty"`
 	Pause     uint64            `json:"pause,omitempty"` // the home node holds all later stanzas under this number; 0: it does not
 	Final     bool              `json:"final,omitempty"` // the old node never serves the client again
+
+	RemoteMessages []uint64 `json:"remote_messages,omitempty"` // see repeatsRemote; each is in the queue or was acknowledged
 }
 
 // Queue is a session's outbound queue (XEP-0198 section 4).
