@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"muster/internal/fault"
 	"muster/router/frame"
@@ -22,10 +23,19 @@ func (r *Router) Hello(peer uint32) []byte {
 
 // Admit implements link.Handler. It refuses a connection from a server process that the control log shows as replaced
 // or down. The incarnation number identifies the process. A refused node must rejoin the cluster with a higher number.
+//
+// The link is reset when this node applies a process's start, which repeats the stanzas in flight. A new process is
+// therefore admitted ahead of the log only after startWait.
 func (r *Router) Admit(peer uint32, incarnation uint64) bool {
 	n, ok := r.homes.Node(peer)
-	return ok && (incarnation > n.Incarnation || incarnation == n.Incarnation && n.Up)
+	if ok && incarnation > n.Incarnation {
+		return time.Since(r.greeted.firstAttempt(peer, incarnation)) >= startWait
+	}
+	return ok && incarnation == n.Incarnation && n.Up
 }
+
+// startWait is longer than a healthy node takes to apply another node's committed start.
+const startWait = 300 * time.Millisecond
 
 // Up implements link.Handler. On a new link (fresh is true), it starts sending the other node this node's presence and
 // temporary in-memory data (Router.Soft). A resumed link needs no such step.
@@ -229,8 +239,28 @@ func (r *Router) upOrRestarted(node uint32) bool {
 // greetings records which server process last connected from each other node. A process is identified by its
 // incarnation, a number that increases at each restart.
 type greetings struct {
-	mu sync.Mutex
-	m  map[uint32]uint64
+	mu    sync.Mutex
+	m     map[uint32]uint64
+	early map[uint32]attempt // of the latest process that tried to connect before the control log showed its start
+}
+
+type attempt struct {
+	incarnation uint64
+	at          time.Time
+}
+
+// firstAttempt returns when a process first tried to connect ahead of the control log, which may be now.
+func (g *greetings) firstAttempt(node uint32, incarnation uint64) time.Time {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.early == nil {
+		g.early = map[uint32]attempt{}
+	}
+
+	if g.early[node].incarnation != incarnation {
+		g.early[node] = attempt{incarnation, time.Now()}
+	}
+	return g.early[node].at
 }
 
 func (g *greetings) set(node uint32, incarnation uint64) {

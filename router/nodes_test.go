@@ -62,3 +62,31 @@ func TestStartUnseen(t *testing.T) {
 		alice.want("presence unavailable bob/b ")
 	})
 }
+
+// TestRestartAheadOfTheLog: a restarted node's link waits for a moment until its start is applied, which resets it.
+func TestRestartAheadOfTheLog(t *testing.T) {
+	for lag, early := range map[time.Duration]bool{startWait - time.Millisecond: false, 2 * time.Second: true} {
+		for restarted, other := range map[uint32]uint32{1: 2, 2: 1} { // node 1 dials
+			simulate(t, 2, func(g *rig) {
+				time.Sleep(time.Second)
+				n := g.nodes[other]
+				connected := func() bool { return n.r.links.Peers()[0].Connected }
+
+				n.lagging.Store(true)
+				g.kill(restarted)
+				g.start(restarted)
+				time.Sleep(lag)
+				if connected() != early {
+					t.Errorf("after %v, node %d is connected ahead of the log: %t", lag, restarted, !early)
+				}
+
+				n.lagging.Store(false)
+				n.catchUp()
+				time.Sleep(time.Second)
+				if !connected() {
+					t.Errorf("after %v, node %d does not connect", lag, restarted)
+				}
+			})
+		}
+	}
+}
