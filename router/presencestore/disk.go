@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -38,14 +36,14 @@ func seenKey(user jid.JID) []byte { return user.Append([]byte{keySeen}) }
 // database would no longer match the in-memory state.
 type batch struct {
 	s *Store
-	b *pebble.Batch
+	b databaseBatch
 }
 
 func (s *Store) batch() batch {
 	if s.db == nil {
 		return batch{s: s}
 	}
-	return batch{s, s.db.NewBatch()}
+	return batch{s, s.db.newBatch()}
 }
 
 func (b batch) put(r *Row) {
@@ -53,12 +51,12 @@ func (b batch) put(r *Row) {
 		return
 	}
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, 96+len(r.Presence)), r.Incarnation)
-	must(b.b.Set(rowKey(r), appendOperation(value, &operation{kind: opPut, row: *r}), nil))
+	must(b.b.set(rowKey(r), appendOperation(value, &operation{kind: opPut, row: *r})))
 }
 
 func (b batch) remove(r *Row) {
 	if b.b != nil {
-		must(b.b.Delete(rowKey(r), nil))
+		must(b.b.delete(rowKey(r)))
 	}
 }
 
@@ -66,7 +64,7 @@ func (b batch) seen(user jid.JID, at time.Time, status string) {
 	if b.b == nil {
 		return
 	}
-	must(b.b.Set(seenKey(user), append(binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())), status...), nil))
+	must(b.b.set(seenKey(user), append(binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())), status...)))
 }
 
 func (b batch) position(node uint32, p Position) {
@@ -74,7 +72,7 @@ func (b batch) position(node uint32, p Position) {
 		return
 	}
 	v := binary.BigEndian.AppendUint64(nil, p.Incarnation)
-	must(b.b.Set(positionKey(node), binary.BigEndian.AppendUint64(v, p.Sequence), nil))
+	must(b.b.set(positionKey(node), binary.BigEndian.AppendUint64(v, p.Sequence)))
 }
 
 func (b batch) commit() {
@@ -84,7 +82,7 @@ func (b batch) commit() {
 	b.s.gate.RLock()
 	defer b.s.gate.RUnlock()
 	if !b.b.Empty() && !b.s.closed {
-		must(b.b.Commit(pebble.NoSync))
+		must(b.b.commit())
 	}
 	must(b.b.Close())
 }
@@ -102,12 +100,7 @@ func (s *Store) get(key []byte) ([]byte, bool) {
 	if s.closed || s.db == nil {
 		return nil, false
 	}
-	v, closer, err := s.db.Get(key)
-	if err != nil {
-		return nil, false
-	}
-	defer closer.Close()
-	return clone(v), true
+	return s.db.get(key)
 }
 
 // read loads a complete presence row, including its stanza, from the database. It returns false if the row has been
@@ -131,7 +124,7 @@ func (s *Store) load() error {
 	if s.db == nil {
 		return nil
 	}
-	if err := s.scan(keyPosition, func(k, v []byte) {
+	if err := s.db.scan(keyPosition, func(k, v []byte) {
 		if len(k) == 5 && len(v) == 16 {
 			o := s.origins.get(binary.BigEndian.Uint32(k[1:]))
 			o.pos = Position{binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(v[8:])}
@@ -140,7 +133,7 @@ func (s *Store) load() error {
 	}); err != nil {
 		return err
 	}
-	return s.scan(keyRow, func(k, v []byte) {
+	return s.db.scan(keyRow, func(k, v []byte) {
 		if len(k) < 5 || len(v) < 8 {
 			return
 		}
@@ -151,22 +144,6 @@ func (s *Store) load() error {
 		op.row.Node, op.row.Incarnation = binary.BigEndian.Uint32(k[1:]), binary.BigEndian.Uint64(v)
 		s.shard(op.row.User).insert(s, &op.row)
 	})
-}
-
-func (s *Store) scan(kind byte, fn func(k, v []byte)) error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
-	if err != nil {
-		return fault.Wrap(err, fault.Internal, "hot.load", "")
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		v, err := it.ValueAndErr()
-		if err != nil {
-			return fault.Wrap(err, fault.Internal, "hot.load", "")
-		}
-		fn(it.Key(), v)
-	}
-	return fault.Wrap(it.Error(), fault.Internal, "hot.load", "")
 }
 
 // LastSeen returns when the user's last session went offline, and its status text. ok is false if the user is online or
@@ -192,7 +169,7 @@ func (s *Store) SetLastSeen(user jid.JID, at time.Time, status string) {
 // DeleteLastSeen deletes the last-seen record of a deleted user.
 func (s *Store) DeleteLastSeen(user jid.JID) {
 	if b := s.batch(); b.b != nil {
-		must(b.b.Delete(seenKey(user), nil))
+		must(b.b.delete(seenKey(user)))
 		b.commit()
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // Store is the presence store of one node. It is safe for concurrent use.
 type Store struct {
-	db       *pebble.DB
+	db       database // nil: memory only
 	self     uint32
 	limit    int64
 	resident atomic.Int64
@@ -69,10 +69,13 @@ func Open(o Options) (*Store, error) {
 	if o.Resident == 0 {
 		o.Resident = DefaultResident
 	}
+	s := &Store{self: o.Self, limit: o.Resident, seed: maphash.MakeSeed(), absence: func() time.Duration { return 0 }}
 	if o.DB == nil {
-		o.Resident = math.MaxInt64
+		s.limit = math.MaxInt64
+	} else {
+		s.db = pebbleDatabase{o.DB}
 	}
-	s := &Store{db: o.DB, self: o.Self, limit: o.Resident, seed: maphash.MakeSeed(), absence: func() time.Duration { return 0 }}
+
 	for i := range s.shards {
 		s.shards[i].users = map[jid.JID][]*slot{}
 	}
