@@ -11,7 +11,9 @@ GO ?= go
 # FIPS=1 links this frozen version of Go's cryptographic module, and turns FIPS mode on.
 FIPS_MODULE := $(if $(filter-out 0,$(FIPS)),v1.0.0)
 # One set of flags for every target and for the builds that tests start, so that each package is compiled once.
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+# Every link drops the debugging information, which takes about a seventh of the compiler's time.
+SHARED_FLAGS := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null))
 # The compiler and the tests are faster with fewer garbage collections. Not for targets that run musterd, which paces them itself.
 GOGC_TOOLS := GOGC=$(or $(GOGC),400)
 CPUS := $(shell getconf _NPROCESSORS_ONLN)
