@@ -109,3 +109,61 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 		awaitWall("alice@sim.test", "new@c.example", true, a, b, c)
 	})
 }
+
+func TestRestoredUserIsNotBehindTheNextHoldersWall(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
+		alias := user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias
+		time.Sleep(10 * time.Second)
+		a.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
+		time.Sleep(10 * time.Second)
+		buildWall(a, "bob@sim.test", "carol@sim.test")
+		awaitWall("bob", "carol", true, a, b, c)
+
+		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+		time.Sleep(10 * time.Second)
+		awaitWall("robert", "carol", false, a, b, c)
+		awaitWall("bob", "carol", true, a, b, c)
+	})
+}
+
+func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
+		alias := user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias
+		time.Sleep(10 * time.Second)
+		buildWall(a, mover, "carol@sim.test")
+		awaitWall("bob", "carol", true, a, b, c)
+
+		m.Cut(a, b)
+		m.Cut(a, c)
+		b.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
+		time.Sleep(10 * time.Second)
+		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+		awaitWall("robert", "carol", true, b, c)
+
+		m.Heal(a, b)
+		m.Heal(a, c)
+		time.Sleep(time.Minute)
+		awaitWall("robert", "carol", true, a, b, c)
+	})
+}
+
+func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		buildWall(a, "bob@sim.test", "carol@sim.test")
+		awaitWall("bob", "carol", true, a, b, c)
+
+		m.Cut(a, b)
+		m.Cut(a, c)
+		c.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
+		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
+		time.Sleep(10 * time.Second)
+		b.Must(user.RestoreEntry(user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias, "robert@sim.test"))
+		awaitWall("robert", "carol", true, b, c)
+	})
+}

@@ -47,7 +47,7 @@ func Module() fsm.Module {
 		UserRetained:     retainUser,
 		UserRestored:     restoreUser,
 		UserDeparted:     departUser,
-		MessagesSetAside: moveAllowances,
+		MessagesSetAside: setAside,
 		RightsShelved:    shelveWalls,
 		ContactRenamed:   fsm.ForContacts(renameUser),
 		Revoked:          laterWallMembers,
