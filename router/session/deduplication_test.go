@@ -65,11 +65,7 @@ func TestRemoteRoomMessageAfterFailover(t *testing.T) {
 			s, _, _ := g.login()
 			time.Sleep(2 * overlapWindow)
 			repeats := func(children string) bool {
-				p, err := stanza.ParsePacket([]byte(`<message xmlns='jabber:client' type='groupchat' from='room@remote.test/ann'><body>yes</body>` + children + `</message>`))
-				if err != nil {
-					t.Fatal(err)
-				}
-				return s.repeats(p)
+				return s.repeats(remoteRoomMessage(t, children))
 			}
 
 			if repeats(tc.first) {
@@ -89,12 +85,7 @@ func TestRemoteRoomMessageAfterFailover(t *testing.T) {
 // acknowledged a message that is in the queue.
 func TestRemoteRoomMessageAfterHandover(t *testing.T) {
 	numbered := func(id int) *stanza.Packet {
-		p, err := stanza.ParsePacket(fmt.Appendf(nil, `<message xmlns='jabber:client' type='groupchat' from='room@remote.test/ann'>`+
-			`<body>yes</body><stanza-id xmlns='urn:xmpp:sid:0' by='room@remote.test' id='%d'/></message>`, id))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p
+		return remoteRoomMessage(t, fmt.Sprintf(`<stanza-id xmlns='urn:xmpp:sid:0' by='room@remote.test' id='%d'/>`, id))
 	}
 
 	g := newRig(t)
@@ -118,6 +109,14 @@ func TestRemoteRoomMessageAfterHandover(t *testing.T) {
 	if next.repeats(numbered(2)) {
 		t.Error("the next message is dropped")
 	}
+}
+
+func remoteRoomMessage(t *testing.T, children string) *stanza.Packet {
+	p, err := stanza.ParsePacket([]byte(`<message xmlns='jabber:client' type='groupchat' from='room@remote.test/ann'><body>yes</body>` + children + `</message>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
 }
 
 // movingClient is a client that has acknowledged everything, and whose session can move.

@@ -43,10 +43,23 @@ func (t *Table) fetch(ctx context.Context, q fetchRequest) (*Transfer, error) {
 	if tr := t.deposits.find(q); tr != nil {
 		return tr, nil
 	}
-	if s != nil {
-		return s.handOver(ctx, q)
+	if s == nil {
+		return t.viewCopy(q.Session, q.Claims)
 	}
-	return t.viewCopy(q.Session, q.Claims)
+	if t.resumedSince(q) { // the caller must not disconnect a later request's client; it reads the record again
+		return nil, errMoving()
+	}
+	return s.handOver(ctx, q)
+}
+
+// resumedSince reports whether the client has resumed at this node since the caller of a fetch read the record.
+func (t *Table) resumedSince(q fetchRequest) bool {
+	if t.Recorder == nil {
+		return false
+	}
+
+	rec, _ := t.Recorder.Lookup(q.Session)
+	return rec.Claims == q.Claims && rec.Requested > q.Requested
 }
 
 // handOver disconnects the client and returns the session's state; nil if the session has ended here.

@@ -40,6 +40,35 @@ func TestTransferredCountWrapsAround(t *testing.T) {
 	}
 }
 
+func TestFetchFromBeforeALocalResumption(t *testing.T) {
+	g := newRig(t)
+	g.table.Recorder = &records{m: map[uint64]Recorded{7: {ID: 7, Requested: 20}}}
+	c := &detachingClient{}
+	s := g.table.newSession(7, addr("bob"), c, "", "")
+	g.table.add(s)
+
+	_, err := g.table.fetch(t.Context(), fetchRequest{Session: 7, Owner: g.table.self, Requested: 10})
+	if err == nil || c.asked || s.Offered() {
+		t.Errorf("an outdated fetch got %v; detached: %v, offered: %v", err, c.asked, s.Offered())
+	}
+
+	_, _ = g.table.fetch(t.Context(), fetchRequest{Session: 7, Owner: g.table.self, Requested: 20})
+	if !c.asked {
+		t.Error("a current fetch does not detach the client")
+	}
+}
+
+// detachingClient notes that it was asked to detach, and declines.
+type detachingClient struct {
+	movingClient
+	asked bool
+}
+
+func (c *detachingClient) Detach() bool {
+	c.asked = true
+	return false
+}
+
 func FuzzTransfer(f *testing.F) {
 	encoded, _ := json.Marshal(sampleTransfer(2))
 	f.Add(encoded, uint32(0))
