@@ -146,6 +146,11 @@ func LastLeft(r fsm.Reader, name string, before time.Time) (left time.Time) {
 	return left
 }
 
+// LeftByRename reports whether a JID's last local holder was renamed, so that the JID names no account, not even a deleted one.
+func LeftByRename(r fsm.Reader, name string) bool {
+	return !Exists(r, name) && lastTenure(r, name).GetRenamedTo() != ""
+}
+
 // VacatedBy returns the ID of the deleted account that stored messages still name by a JID, or "".
 func VacatedBy(r fsm.Reader, name string) ID {
 	if t := lastTenure(r, name); t.GetVacant() {

@@ -57,6 +57,34 @@ func testWallsJudgeDeletedAuthors(t *testing.T) {
 	expect("a wall against the whole domain", "rita", false, true)
 }
 
+func TestWallsJudgeAnAuthorWhoIsRenamedAtOnce(t *testing.T) {
+	nodetest.Run(t, testWallsJudgeAnAuthorWhoIsRenamedAtOnce)
+}
+
+func testWallsJudgeAnAuthorWhoIsRenamedAtOnce(t *testing.T) {
+	l := newLab(t, "local")
+	for name := range strings.FieldsSeq("tom tina rita") {
+		l.createWithEmail(name+"@x.test", "")
+	}
+	l.operate("wall.add-members", `{"group":"Trading","users":["tom@x.test","tina@x.test"]}`)
+	l.operate("wall.add-members", `{"group":"Research","users":["rita@x.test"]}`)
+	l.operate("wall.set", `{"name":"deal","side_a":["group:Trading"],"side_b":["group:Research"]}`)
+	l.operate("room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
+
+	tom := l.sessionOf("tom", "desk")
+	tom.exchange("<presence to='"+labRoom+"/tom'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
+	tom.exchange("<message type='groupchat' to='"+labRoom+"'><body>by tom</body></message>", "by tom")
+	tom.exchange("<presence type='unavailable' to='"+labRoom+"/tom'/>", "unavailable")
+	l.operate("user.rename", `{"user":"tom@x.test","to":"thomas@x.test"}`)
+
+	for reader, want := range map[string]bool{"tina": true, "rita": false} {
+		got := l.sessionOf(reader, "desk").iq("type='set' to='"+labRoom+"'", "<query xmlns='urn:xmpp:mam:2'/>")
+		if !strings.Contains(got, "<fin") || strings.Contains(got, "by tom") != want {
+			t.Errorf("%s reads %s", reader, got)
+		}
+	}
+}
+
 func TestGroupHoldCoversDeletedMembers(t *testing.T) {
 	nodetest.Run(t, testGroupHoldCoversDeletedMembers)
 }
