@@ -133,7 +133,7 @@ var (
 	DiskErasure  = gate(8, "Deleted and purged data leaves the data directory within 30 days. The full backup after each monthly erasure is larger.")
 	FormerGroups = gate(8, "Ethical walls apply to an erased user's room messages by the groups that the user had, instead of hiding them from both sides.")
 
-	RestoredPeerWalls = gate(8, "A user who is restored under a new JID is not put behind a peer's ethical walls that cover only the old JID's next holder.")
+	RestoredPeerWalls = gate(8, "A restored user is behind the peers' ethical walls of that account, whoever has had its JID meanwhile.")
 
 	GroupDoubts      = gate(8, "A synchronized group stores why its members may be incomplete, and muster config apply keeps rights on a renamed group.")
 	AttachedAccounts = gate(8, "Help desk can set an LDAP user's password without detaching the account from its LDAP entry.")

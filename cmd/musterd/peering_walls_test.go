@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"muster/feature/compliance/walls"
 	blocking "muster/feature/contacts/blocking/state"
 	directory "muster/feature/identity/groups/state"
+	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering/move"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -110,46 +113,91 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 	})
 }
 
+// deleteBob deletes bob on his cluster, and returns his alias.
+func deleteBob(c *simnode.Cluster) string {
+	c.Must(user.DeleteEntry(controlOf(c), "bob@sim.test"))
+	return user.DeletedWith(controlOf(c), "bob@sim.test")[0].Alias
+}
+
+// awaitJournal waits until the peers have applied a cluster's renames, deletions and restores.
+func awaitJournal(from *simnode.Cluster, clusters ...*simnode.Cluster) {
+	for _, c := range clusters {
+		peer, _ := peeringOf(from.AnyReady()).PeerByName(c.Name())
+		from.Until(c.Name()+" has applied the journal", trafficWait, func() bool { return !peers.Confirmable(controlOf(from), peer.ID, math.MaxUint64) })
+	}
+}
+
 func TestRestoredUserIsNotBehindTheNextHoldersWall(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
-		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
-		alias := user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias
-		time.Sleep(10 * time.Second)
+		alias := deleteBob(b)
+		awaitJournal(b, a, c)
 		a.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
-		time.Sleep(10 * time.Second)
+		awaitIdentity(b, a, "bob@sim.test")
 		buildWall(a, "bob@sim.test", "carol@sim.test")
 		awaitWall("bob", "carol", true, a, b, c)
 
 		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
-		time.Sleep(10 * time.Second)
+		awaitIdentity(a, b, "robert@sim.test")
+		awaitIdentity(c, b, "robert@sim.test")
 		awaitWall("robert", "carol", false, a, b, c)
 		awaitWall("bob", "carol", true, a, b, c)
 	})
 }
 
+// Bob is in a group of cluster a, which is unreachable when he is restored as robert.
 func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
-		a, b, c := meshOfThree(m, 1, 1)
-		a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
-		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
-		alias := user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias
-		time.Sleep(10 * time.Second)
-		buildWall(a, mover, "carol@sim.test")
-		awaitWall("bob", "carol", true, a, b, c)
+	const pulled = 5 * time.Second // of virtual time, in which a change reaches every peer that it can reach
 
-		m.Cut(a, b)
-		m.Cut(a, c)
-		b.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
-		time.Sleep(10 * time.Second)
-		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
-		awaitWall("robert", "carol", true, b, c)
+	for _, steps := range []string{
+		"wall cut delete reuse",
+		"delete wall cut reuse",
+		"wall delete reuse cut",
+		"delete reuse wall cut",
+		"delete cut reuse wall heal cut",
+		"cut-b delete wall reuse",
+	} {
+		t.Run(steps, func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, b, c := meshOfThree(m, 1, 1)
+				a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
 
-		m.Heal(a, b)
-		m.Heal(a, c)
-		time.Sleep(time.Minute)
-		awaitWall("robert", "carol", true, a, b, c)
-	})
+				var alias string
+				for step := range strings.FieldsSeq(steps) {
+					switch step {
+					case "wall":
+						buildWall(a, mover, "carol@sim.test")
+					case "delete":
+						alias = deleteBob(b)
+					case "reuse":
+						b.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
+					case "cut":
+						m.Cut(a, b)
+						m.Cut(a, c)
+					case "cut-b":
+						m.Cut(a, b)
+					case "heal":
+						m.Heal(a, b)
+						m.Heal(a, c)
+						awaitWall("bob", "carol", true, b, c)
+					}
+					time.Sleep(pulled)
+				}
+
+				b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+				awaitWall("robert", "carol", true, c)
+				if !strings.HasPrefix(steps, "cut-b") { // otherwise b has never had the wall
+					awaitWall("robert", "carol", true, b)
+				}
+
+				m.Heal(a, b)
+				m.Heal(a, c)
+				awaitJournal(b, a, c)
+				time.Sleep(pulled)
+				awaitWall("robert", "carol", true, a, b, c)
+			})
+		})
+	}
 }
 
 func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
@@ -161,9 +209,9 @@ func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
 		m.Cut(a, b)
 		m.Cut(a, c)
 		c.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
-		b.Must(user.DeleteEntry(controlOf(b), "bob@sim.test"))
-		time.Sleep(10 * time.Second)
-		b.Must(user.RestoreEntry(user.DeletedWith(controlOf(b), "bob@sim.test")[0].Alias, "robert@sim.test"))
+		alias := deleteBob(b)
+		awaitJournal(b, c)
+		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
 		awaitWall("robert", "carol", true, b, c)
 	})
 }

@@ -44,6 +44,27 @@ func KeptKeys(r fsm.Reader, alias, kind string) (all []string) {
 	return all
 }
 
+// EachKept calls fn for the values of one kind of all deleted accounts, including those of peer clusters. The value is
+// valid only during the call.
+func EachKept(r fsm.Reader, kind string, fn func(alias, key string, value []byte)) {
+	for alias := nextKeptAlias(r, nil); alias != ""; alias = nextKeptAlias(r, []byte(alias+"\x01")) {
+		prefix := fsm.Prefix(alias, kind)
+		r.Scan(kept, prefix, nil, func(k, v []byte) bool {
+			fn(alias, string(k[len(prefix):]), v[8:])
+			return true
+		})
+	}
+}
+
+// nextKeptAlias returns the alias of the first row from a key on, or "".
+func nextKeptAlias(r fsm.Reader, from []byte) (alias string) {
+	r.Scan(kept, nil, from, func(k, _ []byte) bool {
+		alias = fsm.SplitKey(k)[0]
+		return false
+	})
+	return alias
+}
+
 // PresentJID returns the JID, alias or placeholder of the account whose JID was the key when the value was set aside.
 func (k Kept) PresentJID(r fsm.Reader) string { return Follow(r, k.Key, k.tick) }
 

@@ -28,6 +28,7 @@ const (
 type export struct {
 	Walls []state.Wall
 	// Members has, by party key, the members of the wall groups in Walls, and this cluster's members of the other groups of any wall in the mesh.
+	// Deleted members who can be restored are listed by alias, so that a restore puts them behind the walls at once.
 	Members  map[string][]string
 	Enforces bool // the cluster applies its peers' walls
 }
@@ -39,10 +40,12 @@ func storesPeerWalls(r fsm.Reader) bool {
 func exportOf(r fsm.Reader) export {
 	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: storesPeerWalls(r)}
 	all := meshWalls(r)
+	restorable := sync.OnceValue(func() map[string][]groups.Member { return groups.RestorableMembers(r) })
+
 	for _, w := range all {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
 			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
-				out.addMembers(r, p, all)
+				out.addMembers(r, p, all, restorable()[p.GroupID()])
 			}
 		}
 	}
@@ -54,11 +57,11 @@ func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
 
 // addMembers reports presumed members as ordinary ones too, for peers of earlier releases. That is omitted where such a
 // peer would then take the user from the side of one of the facing domains.
-func (e export) addMembers(r fsm.Reader, p state.Party, all []wall) {
+func (e export) addMembers(r fsm.Reader, p state.Party, all []wall, deleted []groups.Member) {
 	facing := sync.OnceValue(func() []string { return domainsFacing(all, p) })
 
 	var ordinary []string
-	groups.EachMember(r, p.GroupID(), "", func(m groups.Member) bool {
+	add := func(m groups.Member) bool {
 		if m.Presumed() {
 			e.Members[presumedKey(p)] = append(e.Members[presumedKey(p)], m.JID)
 		}
@@ -70,7 +73,12 @@ func (e export) addMembers(r fsm.Reader, p state.Party, all []wall) {
 			ordinary = append(ordinary, m.JID)
 		}
 		return true
-	})
+	}
+
+	groups.EachMember(r, p.GroupID(), "", add)
+	for _, m := range deleted {
+		add(m)
+	}
 	e.Members[p.Key()] = ordinary
 }
 

@@ -19,6 +19,7 @@ import (
 	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
@@ -207,7 +208,7 @@ func reportedMembers(r fsm.Reader) map[group][]string {
 	}
 	all := map[group][]string{}
 	state.EachPeerMember(r, func(peerID string, m state.PeerMember, _ []string) {
-		if g := groupOf(peerID, m.Party); current[peerID] {
+		if g := groupOf(peerID, m.Party); current[peerID] && !user.IsAlias(m.JID) {
 			all[g] = append(all[g], m.JID)
 		}
 	})

@@ -9,10 +9,7 @@ import (
 	"muster/log"
 )
 
-const (
-	keptBlockers  = "blockers"   // user who blocks the bare JID → that JID
-	keptPeerWalls = "peer-walls" // key in PeerWallMembers; the empty key asks for the list
-)
+const keptBlockers = "blockers" // user who blocks the bare JID → that JID
 
 // retainUser sets a deleted user's lists aside. Other users' lists keep the JID, apart from moveAllowances.
 func retainUser(tx *fsm.Tx, name, alias string) error {
@@ -21,7 +18,6 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 			user.Keep(tx, alias, keptBlockers, parts[0], []byte(name))
 		}
 	}
-	markRestorable(tx, alias)
 	return moveLists(tx, name, alias)
 }
 
@@ -39,48 +35,32 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 	return moveLists(tx, alias, name)
 }
 
-// markRestorable makes keepPeerWalls apply to a deleted account. Nothing would remove its rows for an erased one.
-func markRestorable(tx *fsm.Tx, alias string) {
-	if tx.Version() >= log.RestoredPeerWalls {
-		user.Keep(tx, alias, keptPeerWalls, "", nil)
-	}
-}
-
-// setAside implements fsm.Module.MessagesSetAside.
+// setAside implements fsm.Module.MessagesSetAside. When a deleted account's JID passes to another account, its alias
+// gets the JID's memberships, because a peer may not have reported the alias yet.
 func setAside(tx *fsm.Tx, from, to string) error {
-	keepPeerWalls(tx, to)
+	if tx.Version() >= log.RestoredPeerWalls && user.IsAlias(to) {
+		extendPeerMemberships(tx, user.OriginalJID(from), to)
+	}
 	return moveAllowances(tx, from, to)
 }
 
-// keepPeerWalls records which of the peers' groups list a deleted account's JID when it passes to another account.
-func keepPeerWalls(tx *fsm.Tx, alias string) {
-	if len(user.KeptKeys(tx, alias, keptPeerWalls)) == 0 {
-		return
-	}
-
-	for _, key := range peerMemberships(tx, user.OriginalJID(alias)) {
-		user.Keep(tx, alias, keptPeerWalls, string(key), nil)
-	}
-}
-
-// restorePeerWalls covers a user who returns under a new JID, until the peers list that JID. If the old JID has passed
-// to another account, the groups that it has joined since are that account's. No peer would ever list the restored user
-// in them, and so end the cover.
+// restorePeerWalls covers a restored user until the peers have applied the restore. Once the old JID has passed to
+// another account, its memberships may be that account's, so only those of the alias count.
 func restorePeerWalls(tx *fsm.Tx, alias, name string) {
-	kept := user.TakeKept(tx, alias, keptPeerWalls)
+	byAlias := tx.Version() >= log.RestoredPeerWalls
 	original := user.OriginalJID(alias)
-	if original == name {
+	reused := byAlias && user.OwnerName(tx, original) != alias
+	if original != name && !reused {
+		extendPeerMemberships(tx, original, name)
+	}
+	if !byAlias {
 		return
 	}
 
-	memberships := peerMemberships(tx, original)
-	reused := user.OwnerName(tx, original) != alias
-	if reused && len(kept) > 0 {
-		memberships = slices.DeleteFunc(memberships, func(key []byte) bool {
-			return !slices.ContainsFunc(kept, func(k user.Kept) bool { return k.Key == string(key) })
-		})
+	extendPeerMemberships(tx, alias, name)
+	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(alias)) {
+		tx.Delete(PeerWallMembers, key)
 	}
-	extendPeerMemberships(tx, memberships, original, name)
 }
 
 func moveLists(tx *fsm.Tx, from, to string) error {

@@ -102,15 +102,10 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 	return nil
 }
 
-// peerMemberships returns a JID's keys in PeerWallMembers.
-func peerMemberships(r fsm.Reader, name string) [][]byte {
-	return fsm.Keys(r, PeerWallMembers, fsm.Prefix(name))
-}
-
 // extendPeerMemberships puts a user's new JID behind the peers' walls at once, because a peer may be unreachable.
 // The old JID stays until the peer no longer reports it.
-func extendPeerMemberships(tx *fsm.Tx, keys [][]byte, from, to string) {
-	for _, key := range keys {
+func extendPeerMemberships(tx *fsm.Tx, from, to string) {
+	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(from)) {
 		former, _ := tx.Get(PeerWallMembers, key)
 		tx.Put(PeerWallMembers, slices.Concat([]byte(to), key[len(from):]), slices.Concat(former, []byte(from+"\n")))
 	}

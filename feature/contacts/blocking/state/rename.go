@@ -40,7 +40,7 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 	for _, group := range earlierGroups(tx) {
 		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
 	}
-	extendPeerMemberships(tx, peerMemberships(tx, from), from, to)
+	extendPeerMemberships(tx, from, to)
 	return moveLists(tx, from, to)
 }
 
@@ -83,9 +83,6 @@ func editLists(tx *fsm.Tx, listed string, edit func(*PrivacyList)) {
 func shelveWalls(tx *fsm.Tx, from, to string) error {
 	if user.IsReserved(tx, from) {
 		restorePeerWalls(tx, from, to)
-	}
-	if user.IsReserved(tx, to) {
-		markRestorable(tx, to)
 	}
 	for _, group := range earlierGroups(tx) {
 		if value, ok := tx.Get(groups.WallMembers, fsm.Key(group, from)); ok {

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"muster/feature/identity/groups/state/groupspb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -44,6 +45,20 @@ func OfDeleted(r fsm.Reader, name string) (ids []string, known bool) {
 	ids = user.KeptKeys(r, alias, keptGroups)
 	_, known = user.GetDeleted(r, alias) // last, so that a concurrent purge does not look like a user without groups
 	return ids, known
+}
+
+// RestorableMembers returns, by group ID, the memberships that deleted users get back at a restore. Their JIDs are aliases.
+func RestorableMembers(r fsm.Reader) map[string][]Member {
+	all := map[string][]Member{}
+	user.EachKept(r, keptGroups, func(alias, id string, value []byte) {
+		var kept groupspb.Kept
+		fsm.Decode(Members, value, &kept)
+
+		m := memberOf(kept.Member)
+		m.JID = alias
+		all[id] = append(all[id], m)
+	})
+	return all
 }
 
 // Custodians returns those whom a legal hold on a group covers: its Users, and the deleted members who can be restored.
