@@ -12,7 +12,7 @@ GO ?= go
 FIPS_MODULE := $(if $(filter-out 0,$(FIPS)),v1.0.0)
 # One set of flags for every target and for the builds that tests start, so that each package is compiled once.
 # Every link drops the debugging information, which takes about a seventh of the compiler's time.
-SHARED_FLAGS := -trimpath -gcflags=all=-dwarf=false
+SHARED_FLAGS := $(shell cat .ci/goflags)
 export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null))
 # The compiler and the tests are faster with fewer garbage collections. Not for targets that run musterd, which paces them itself.
 GOGC_TOOLS := GOGC=$(or $(GOGC),400)

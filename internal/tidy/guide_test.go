@@ -57,7 +57,7 @@ func TestGuideExample(t *testing.T) {
 	} {
 		cmd := exec.Command("go", append([]string{"test"}, strings.Fields(args)...)...)
 		// The Makefile's flags reuse the compiled dependencies; without optimization the rest compiles faster.
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-trimpath -gcflags=all=-dwarf=false -vet=off -buildvcs=false -ldflags=-s '-gcflags=muster/...=-N -l -dwarf=false'")
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS="+strings.TrimSpace(read(t, ".ci/goflags"))+" -vet=off -buildvcs=false -ldflags=-s '-gcflags=muster/...=-N -l -dwarf=false'")
 		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "no tests to run") {
 			t.Fatalf("go test %s: %v\n%s", args, err, out)
 		}
