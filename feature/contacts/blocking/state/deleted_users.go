@@ -5,6 +5,7 @@ import (
 
 	"muster/feature/contacts/blocking/state/blockingpb"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/log"
 )
@@ -42,6 +43,20 @@ func setAside(tx *fsm.Tx, from, to string) error {
 		extendPeerMemberships(tx, user.OriginalJID(from), to)
 	}
 	return moveAllowances(tx, from, to)
+}
+
+// migratePeerWalls does the same for the JIDs that passed on at an earlier cluster version.
+func migratePeerWalls(tx *fsm.Tx, from log.ClusterVersion) {
+	if from >= log.RestoredPeerWalls || !cluster.AtLeast(tx, log.RestoredPeerWalls) {
+		return
+	}
+
+	user.ScanDeleted(tx, func(d user.Deleted) bool {
+		if d.MessageName(tx) == d.Alias {
+			extendPeerMemberships(tx, d.Name, d.Alias)
+		}
+		return true
+	})
 }
 
 // restorePeerWalls covers a restored user until the peers have applied the restore. Once the old JID has passed to

@@ -50,6 +50,7 @@ func Module() fsm.Module {
 		MessagesSetAside: setAside,
 		RightsShelved:    shelveWalls,
 		ContactRenamed:   fsm.ForContacts(renameUser),
+		Upgraded:         migratePeerWalls,
 		Revoked:          laterWallMembers,
 		RevokedBy:        []*fsm.Table{groups.Members, groups.Rosters},
 	}
