@@ -146,13 +146,23 @@ type unfinished struct {
 }
 
 // loseSession makes the client log in again. Without the server's count it resends only the messages that the server
-// can recognize (xmpp.md): others could arrive twice (XEP-0198 section 4).
+// can recognize (xmpp.md): others could arrive twice (XEP-0198 section 4). After an outage of the session's node, the
+// count can omit room messages, which the server recognizes only from the same resource.
 func (d *device) loseSession(counted bool) {
 	s := d.session
 	d.forgetSession()
 
 	messages := filter(s.unacked, func(o outgoing) bool {
-		return o.token != nil && !o.token.bounced && (counted || o.token.room == "" && !d.generatesResource())
+		switch {
+		case o.token == nil || o.token.bounced:
+			return false
+		case !counted:
+			return o.token.room == "" && !d.generatesResource()
+		case o.token.room != "" && d.generatesResource() && s.outageSince(o.token.sent):
+			d.w.count("excused: room message not sent again from another resource")
+			return false
+		}
+		return true
 	})
 	d.unfinished = &unfinished{s.cluster, s.wantedRooms(), messages}
 }
