@@ -122,6 +122,7 @@ func TestBusyWhileWorkIsQueued(t *testing.T) {
 		g := newRig(t, 1)
 		defer g.close()
 		r := g.nodes[1].r
+		synctest.Wait() // the router's first look at the nodes pauses and resumes the background work too
 
 		resume := r.pauseBackground()
 		for range busyTasks + 1 {
