@@ -11,9 +11,9 @@ import (
 	"muster/internal/operation"
 )
 
-func TestWallsJudgeDeletedAuthors(t *testing.T) { nodetest.Run(t, testWallsJudgeDeletedAuthors) }
-
-func testWallsJudgeDeletedAuthors(t *testing.T) {
+// newWalledRoom returns a lab with a room, and a wall between tom and tina on one side and rita on the other. Each author
+// has written "by NAME" in the room, and left.
+func newWalledRoom(t *testing.T, authors ...string) *lab {
 	l := newLab(t, "local")
 	for name := range strings.FieldsSeq("tom tina rita hanna") {
 		l.createWithEmail(name+"@x.test", "")
@@ -22,12 +22,20 @@ func testWallsJudgeDeletedAuthors(t *testing.T) {
 	l.operate("wall.add-members", `{"group":"Research","users":["rita@x.test"]}`)
 	l.operate("wall.set", `{"name":"deal","side_a":["group:Trading"],"side_b":["group:Research"]}`)
 	l.operate("room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
-	for _, name := range []string{"tom", "hanna"} {
+
+	for _, name := range authors {
 		c := l.sessionOf(name, "desk")
 		c.exchange("<presence to='"+labRoom+"/"+name+"'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
 		c.exchange("<message type='groupchat' to='"+labRoom+"'><body>by "+name+"</body></message>", "by "+name)
 		c.exchange("<presence type='unavailable' to='"+labRoom+"/"+name+"'/>", "unavailable")
 	}
+	return l
+}
+
+func TestWallsJudgeDeletedAuthors(t *testing.T) { nodetest.Run(t, testWallsJudgeDeletedAuthors) }
+
+func testWallsJudgeDeletedAuthors(t *testing.T) {
+	l := newWalledRoom(t, "tom", "hanna")
 	time.Sleep(time.Minute) // near a change of holder, a message counts as that of both
 
 	expect := func(when, reader string, tom, hanna bool) {
@@ -62,19 +70,7 @@ func TestWallsJudgeAnAuthorWhoIsRenamedAtOnce(t *testing.T) {
 }
 
 func testWallsJudgeAnAuthorWhoIsRenamedAtOnce(t *testing.T) {
-	l := newLab(t, "local")
-	for name := range strings.FieldsSeq("tom tina rita") {
-		l.createWithEmail(name+"@x.test", "")
-	}
-	l.operate("wall.add-members", `{"group":"Trading","users":["tom@x.test","tina@x.test"]}`)
-	l.operate("wall.add-members", `{"group":"Research","users":["rita@x.test"]}`)
-	l.operate("wall.set", `{"name":"deal","side_a":["group:Trading"],"side_b":["group:Research"]}`)
-	l.operate("room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
-
-	tom := l.sessionOf("tom", "desk")
-	tom.exchange("<presence to='"+labRoom+"/tom'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
-	tom.exchange("<message type='groupchat' to='"+labRoom+"'><body>by tom</body></message>", "by tom")
-	tom.exchange("<presence type='unavailable' to='"+labRoom+"/tom'/>", "unavailable")
+	l := newWalledRoom(t, "tom")
 	l.operate("user.rename", `{"user":"tom@x.test","to":"thomas@x.test"}`)
 
 	for reader, want := range map[string]bool{"tina": true, "rita": false} {
