@@ -51,7 +51,7 @@ func TestPeerJobsReportAnOutage(t *testing.T) {
 		a, b, _ := meshOfThree(m, 1, 1)
 		h := a.AnyReady()
 		a.Must(user.RenameEntry(mover, "alicia@sim.test"))
-		awaitConfirmation(a, b)
+		awaitJournal(a, b)
 		m.Cut(a, b)
 		awaitJobState(t, h, "peer-sync", "failing")
 		time.Sleep(10 * time.Second)
@@ -87,7 +87,7 @@ func TestRenamesJobReportsEachPeer(t *testing.T) {
 		})
 		a.Must(user.RenameEntry(mover, "alicia@sim.test"))
 		began := time.Now()
-		if awaitConfirmation(a, c); time.Since(began) > time.Second {
+		if awaitJournal(a, c); time.Since(began) > time.Second {
 			t.Errorf("c waited %s for b, which hangs", time.Since(began))
 		}
 		answer(func(context.Context) ([]byte, error) { return []byte("0"), nil }) // applies nothing

@@ -32,7 +32,7 @@ func historyOf(cl *simnode.Client, owner string) string {
 
 func awaitPeerRenames(from *simnode.Cluster, peers ...*simnode.Cluster) {
 	for _, c := range peers {
-		awaitConfirmation(from, c)
+		awaitJournal(from, c)
 		c.Until("the archives are renamed", trafficWait, func() bool { return len(user.PendingRenames(controlOf(c))) == 0 })
 	}
 }

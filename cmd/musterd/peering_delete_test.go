@@ -10,7 +10,6 @@ import (
 	"muster/cmd/internal/simnode"
 	blocking "muster/feature/contacts/blocking/state"
 	groups "muster/feature/identity/groups/state"
-	peers "muster/feature/identity/peers/state"
 	moves "muster/feature/peering/move/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -46,11 +45,6 @@ func expectRights(t *testing.T, alice *simnode.Client, want bool) {
 	}
 }
 
-func awaitConfirmation(from, to *simnode.Cluster) {
-	peer, _ := peeringOf(from.AnyReady()).PeerByName(to.Name())
-	from.Until(to.Name()+" has confirmed the deletion", trafficWait, func() bool { return !peers.Unconfirmed(controlOf(from), peer.ID, mover) })
-}
-
 func TestDeletionEndsRightsOnPeers(t *testing.T) {
 	// Each case deletes alice, and returns the cluster of the next account with her JID.
 	for name, replace := range map[string]func(m *simnode.Mesh, a, b, c *simnode.Cluster, alice *simnode.Client) *simnode.Cluster{
@@ -75,7 +69,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 			a.Must(user.EraseEntry(mover))
 			time.Sleep(time.Minute)
 			m.Heal(a, c)
-			awaitConfirmation(a, c)
+			awaitJournal(a, c)
 			return b
 		},
 		"after a move": func(m *simnode.Mesh, a, b, c *simnode.Cluster, _ *simnode.Client) *simnode.Cluster {
@@ -92,7 +86,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 				a, b, c := meshOfThree(m, 1, 1)
 				alice, carol := grantRights(t, a, c)
 				home := replace(m, a, b, c, alice)
-				awaitConfirmation(home, c)
+				awaitJournal(home, c)
 				if got := rosterOf(c, "carol"); got != "" {
 					t.Errorf("carol's roster has %s", got)
 				}
@@ -135,8 +129,8 @@ func TestRightsOnPeersOutliveOtherEvents(t *testing.T) {
 		b.CreateUsers("alice")
 		m.Settle(a, b, c)
 		b.Must(user.EraseEntry(mover)) // a duplicate to which nobody else routes
-		awaitConfirmation(b, a)
-		awaitConfirmation(b, c)
+		awaitJournal(b, a)
+		awaitJournal(b, c)
 		m.Settle(a, b, c) // else the removal below hands the JID to the duplicate
 		expectRights(t, alice, true)
 
@@ -174,7 +168,7 @@ func TestLocalDuplicateHasItsOwnRights(t *testing.T) {
 
 		duplicate()
 		a.Must(user.EraseEntry(mover))
-		awaitConfirmation(a, c)
+		awaitJournal(a, c)
 		c.Must(user.EraseEntry(mover))
 		a.CreateUsers("alice")
 		m.Settle(a, c)

@@ -127,19 +127,52 @@ func awaitJournal(from *simnode.Cluster, clusters ...*simnode.Cluster) {
 	}
 }
 
+// wallOffNextHolder gives bob's JID to a new account on cluster a, and separates that from carol.
+func wallOffNextHolder(a, home *simnode.Cluster) {
+	awaitJournal(home, a)
+	a.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
+	awaitIdentity(home, a, "bob@sim.test")
+	buildWall(a, "bob@sim.test", "carol@sim.test")
+}
+
 func TestRestoredUserIsNotBehindTheNextHoldersWall(t *testing.T) {
+	for name, late := range map[string]bool{"in order": false, "the third cluster learns of the deletion last": true} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, b, c := meshOfThree(m, 1, 1)
+				if late {
+					m.Cut(b, c)
+				}
+				alias := deleteBob(b)
+				wallOffNextHolder(a, b)
+				awaitWall("bob", "carol", true, a, b, c)
+
+				b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+				awaitIdentity(a, b, "robert@sim.test")
+				m.Heal(b, c)
+				awaitJournal(b, a, c)
+				awaitWall("robert", "carol", false, a, b, c)
+				awaitWall("bob", "carol", true, a, b, c)
+			})
+		})
+	}
+}
+
+// Cluster c restores bob with an outdated copy of the wall, in which his JID has meanwhile passed to the next holder.
+func TestRestoredUserLeavesAWallAtThePeersNextReport(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
-		alias := deleteBob(b)
-		awaitJournal(b, a, c)
-		a.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
-		awaitIdentity(b, a, "bob@sim.test")
 		buildWall(a, "bob@sim.test", "carol@sim.test")
 		awaitWall("bob", "carol", true, a, b, c)
 
+		m.Cut(a, c)
+		a.MustDo("wall.remove-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+		alias := deleteBob(b)
+		wallOffNextHolder(a, b)
 		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
-		awaitIdentity(a, b, "robert@sim.test")
-		awaitIdentity(c, b, "robert@sim.test")
+		awaitWall("robert", "carol", true, c)
+
+		m.Heal(a, c)
 		awaitWall("robert", "carol", false, a, b, c)
 		awaitWall("bob", "carol", true, a, b, c)
 	})
@@ -156,6 +189,7 @@ func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
 		"delete reuse wall cut",
 		"delete cut reuse wall heal cut",
 		"cut-b delete wall reuse",
+		"cut-b delete reuse wall",
 	} {
 		t.Run(steps, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
@@ -212,6 +246,31 @@ func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
 		alias := deleteBob(b)
 		awaitJournal(b, c)
 		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+		awaitWall("robert", "carol", true, b, c)
+	})
+}
+
+// Cluster a shelves the restored user's memberships, because it has an account with the new JID.
+func TestRestoredUserStaysBehindAWallAsADuplicate(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+		alias := deleteBob(b)
+		awaitJournal(b, a, c)
+		buildWall(a, mover, "carol@sim.test")
+		awaitWall("alice", "carol", true, a, b, c)
+
+		m.Cut(a, b)
+		m.Cut(a, c)
+		a.Must(user.CreateEntry(user.User{Name: "robert@sim.test", IM: true}))
+		b.Must(user.RestoreEntry(alias, "robert@sim.test"))
+		awaitWall("robert", "carol", true, b, c)
+
+		m.Heal(a, b)
+		m.Heal(a, c)
+		awaitJournal(b, a, c)
+		a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"dave@c.example"}}, nil)
+		awaitWall("dave@c.example", "carol", true, b, c)
 		awaitWall("robert", "carol", true, b, c)
 	})
 }

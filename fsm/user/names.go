@@ -7,6 +7,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/user/userpb"
+	"muster/internal/jid"
 	"muster/log"
 )
 
@@ -146,9 +147,21 @@ func LastLeft(r fsm.Reader, name string, before time.Time) (left time.Time) {
 	return left
 }
 
-// LeftByRename reports whether a JID's last local holder was renamed, so that the JID names no account, not even a deleted one.
+// LeftByRename reports whether a local JID's last holder was renamed, so that the JID names no account, not even a deleted one.
 func LeftByRename(r fsm.Reader, name string) bool {
-	return !Exists(r, name) && lastTenure(r, name).GetRenamedTo() != ""
+	j, err := jid.Parse(name)
+	return err == nil && IsLocal(r, j) && !Exists(r, name) && lastTenure(r, name).GetRenamedTo() != ""
+}
+
+// Predecessors calls fn for the accounts that were deleted under a JID, latest first, with the alias that each got and
+// its present JID or alias. It omits the one that VacatedBy returns.
+func Predecessors(r fsm.Reader, name string, fn func(alias, present string)) {
+	eachTenure(r, name, func(t tenure) bool {
+		if t.RenamedTo == "" && !t.Vacant {
+			fn(t.next(), Follow(r, t.next(), t.tick))
+		}
+		return true
+	})
 }
 
 // VacatedBy returns the ID of the deleted account that stored messages still name by a JID, or "".

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/fault"
 )
 
@@ -29,6 +31,7 @@ type export struct {
 	Walls []state.Wall
 	// Members has, by party key, the members of the wall groups in Walls, and this cluster's members of the other groups of any wall in the mesh.
 	// Deleted members who can be restored are listed by alias, so that a restore puts them behind the walls at once.
+	// It also has state.Followed for the predecessors of each member.
 	Members  map[string][]string
 	Enforces bool // the cluster applies its peers' walls
 }
@@ -49,7 +52,31 @@ func exportOf(r fsm.Reader) export {
 			}
 		}
 	}
+
+	out.addFollowed(r)
 	return out
+}
+
+func (e export) addFollowed(r fsm.Reader) {
+	jids := slices.Concat(slices.Collect(maps.Values(e.Members))...)
+	slices.Sort(jids) // for a stable digest
+
+	for _, name := range slices.Compact(jids) {
+		user.Predecessors(r, name, func(alias, present string) {
+			m := state.Followed(alias, present)
+			e.Members[m.Party] = append(e.Members[m.Party], m.JID)
+		})
+	}
+}
+
+// encodeExport reads one state, because a deletion or a restore in between could drop the account from the export.
+func (f *Feature) encodeExport() ([]byte, error) {
+	view, release, err := fsm.Consistent(f.r.State())
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return json.Marshal(exportOf(view))
 }
 
 // presumedKey is the key in export.Members of a party's presumed members. Earlier releases store and ignore it.
@@ -117,7 +144,7 @@ func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) (
 	defer timeout.Stop()
 	for {
 		changed := f.compiled.next()
-		body, err := json.Marshal(exportOf(f.r.State()))
+		body, err := f.encodeExport()
 		if err != nil || digestOf(body) != string(known) {
 			return body, err
 		}

@@ -109,11 +109,11 @@ func updates(r fsm.Reader, next state.PeerCopy, members map[string][]string) (en
 		case peerID != next.ID:
 		case wanted[m] && len(former) == 0:
 			delete(add, m)
-		case !slices.ContainsFunc(append(former, m.JID), func(j string) bool { return wanted[state.PeerMember{Party: m.Party, JID: j}] }):
+		case !m.Confirmed(former, wanted):
 			remove = append(remove, m)
 		}
 	})
-	for part := range slices.Chunk(slices.Collect(maps.Keys(add)), membersPerEntry) {
+	for part := range slices.Chunk(followedLast(add), membersPerEntry) {
 		entries = append(entries, state.PeerMembersEntry(next.ID, part, nil))
 	}
 	stored := state.PeerCopy{ID: next.ID}
@@ -132,4 +132,18 @@ func updates(r fsm.Reader, next state.PeerCopy, members map[string][]string) (en
 		entries = append(entries, state.PeerMembersEntry(next.ID, nil, part))
 	}
 	return entries
+}
+
+// followedLast orders additions so that a restore between two entries never finds state.Followed without the account's
+// memberships.
+func followedLast(additions map[state.PeerMember]bool) []state.PeerMember {
+	var members, followed []state.PeerMember
+	for m := range additions {
+		if m.IsFollowed() {
+			followed = append(followed, m)
+		} else {
+			members = append(members, m)
+		}
+	}
+	return append(members, followed...)
 }

@@ -62,15 +62,9 @@ func possibleAuthors(r fsm.Reader, m *message.Message) []string {
 		if !ok || !left.After(from) {
 			return names
 		}
-		if next := compliance.PresentName(r, m.From, left); next != m.From || !isVacant(r, next) {
+		if next := compliance.PresentName(r, m.From, left); next != m.From || !user.LeftByRename(r, next) {
 			names = append(names, next)
 		}
 		until = left
 	}
-}
-
-// isVacant reports whether a local JID has had no holder since its last one was renamed.
-func isVacant(r fsm.Reader, name string) bool {
-	j, err := jid.Parse(name)
-	return err == nil && user.IsLocal(r, j) && user.LeftByRename(r, name)
 }

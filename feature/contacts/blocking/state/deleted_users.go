@@ -5,9 +5,7 @@ import (
 
 	"muster/feature/contacts/blocking/state/blockingpb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
-	"muster/log"
 )
 
 const keptBlockers = "blockers" // user who blocks the bare JID → that JID
@@ -34,48 +32,6 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 		}
 	}
 	return moveLists(tx, alias, name)
-}
-
-// setAside implements fsm.Module.MessagesSetAside. When a deleted account's JID passes to another account, its alias
-// gets the JID's memberships, because a peer may not have reported the alias yet.
-func setAside(tx *fsm.Tx, from, to string) error {
-	if tx.Version() >= log.RestoredPeerWalls && user.IsAlias(to) {
-		extendPeerMemberships(tx, user.OriginalJID(from), to)
-	}
-	return moveAllowances(tx, from, to)
-}
-
-// migratePeerWalls does the same for the JIDs that passed on at an earlier cluster version.
-func migratePeerWalls(tx *fsm.Tx, from log.ClusterVersion) {
-	if from >= log.RestoredPeerWalls || !cluster.AtLeast(tx, log.RestoredPeerWalls) {
-		return
-	}
-
-	user.ScanDeleted(tx, func(d user.Deleted) bool {
-		if d.MessageName(tx) == d.Alias {
-			extendPeerMemberships(tx, d.Name, d.Alias)
-		}
-		return true
-	})
-}
-
-// restorePeerWalls covers a restored user until the peers have applied the restore. Once the old JID has passed to
-// another account, its memberships may be that account's, so only those of the alias count.
-func restorePeerWalls(tx *fsm.Tx, alias, name string) {
-	byAlias := tx.Version() >= log.RestoredPeerWalls
-	original := user.OriginalJID(alias)
-	reused := byAlias && user.OwnerName(tx, original) != alias
-	if original != name && !reused {
-		extendPeerMemberships(tx, original, name)
-	}
-	if !byAlias {
-		return
-	}
-
-	extendPeerMemberships(tx, alias, name)
-	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(alias)) {
-		tx.Delete(PeerWallMembers, key)
-	}
 }
 
 func moveLists(tx *fsm.Tx, from, to string) error {

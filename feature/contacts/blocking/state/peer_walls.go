@@ -40,6 +40,13 @@ type PeerMember struct {
 	JID   string
 }
 
+func (m PeerMember) key(peerID string) []byte { return fsm.Key(m.JID, peerID, m.Party) }
+
+func decodePeerMember(key []byte) (peerID string, m PeerMember) {
+	parts := strings.SplitN(string(key), "\x00", 3)
+	return parts[1], PeerMember{Party: parts[2], JID: parts[0]}
+}
+
 // PeerCopies returns the copies in order of peer ID.
 func PeerCopies(r fsm.Reader) (all []PeerCopy) {
 	for k, row := range fsm.Rows[blockingpb.PeerWalls](r, PeerWalls, nil) {
@@ -55,8 +62,8 @@ func PeerCopies(r fsm.Reader) (all []PeerCopy) {
 // EachPeerMember calls fn for the members of all peers' groups. former has the member's JIDs before renames that the peer has not reported yet.
 func EachPeerMember(r fsm.Reader, fn func(peerID string, m PeerMember, former []string)) {
 	r.Scan(PeerWallMembers, nil, nil, func(k, v []byte) bool {
-		parts := strings.SplitN(string(k), "\x00", 3)
-		fn(parts[1], PeerMember{Party: parts[2], JID: parts[0]}, strings.Fields(string(v)))
+		peerID, m := decodePeerMember(k)
+		fn(peerID, m, strings.Fields(string(v)))
 		return true
 	})
 }
@@ -106,7 +113,14 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 // The old JID stays until the peer no longer reports it.
 func extendPeerMemberships(tx *fsm.Tx, from, to string) {
 	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(from)) {
-		former, _ := tx.Get(PeerWallMembers, key)
-		tx.Put(PeerWallMembers, slices.Concat([]byte(to), key[len(from):]), slices.Concat(former, []byte(from+"\n")))
+		copyPeerMembership(tx, key, to, from)
 	}
+}
+
+// copyPeerMembership copies a row of PeerWallMembers to another JID. names begins with the row's JID, and is appended
+// to its former JIDs.
+func copyPeerMembership(tx *fsm.Tx, key []byte, to string, names ...string) {
+	former, _ := tx.Get(PeerWallMembers, key)
+	added := strings.Join(names, "\n") + "\n"
+	tx.Put(PeerWallMembers, slices.Concat([]byte(to), key[len(names[0]):]), slices.Concat(former, []byte(added)))
 }

@@ -47,10 +47,9 @@ func Module() fsm.Module {
 		UserRetained:     retainUser,
 		UserRestored:     restoreUser,
 		UserDeparted:     departUser,
-		MessagesSetAside: setAside,
+		MessagesSetAside: moveAllowances,
 		RightsShelved:    shelveWalls,
 		ContactRenamed:   fsm.ForContacts(renameUser),
-		Upgraded:         migratePeerWalls,
 		Revoked:          laterWallMembers,
 		RevokedBy:        []*fsm.Table{groups.Members, groups.Rosters},
 	}
