@@ -23,7 +23,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/security/fips"
-	"muster/monitor/health"
 )
 
 // version is the release; the linker sets it.
@@ -107,57 +106,28 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// newParser returns the parser of the command line. It calls exit after printing help or the release.
-func newParser(c *cli, out, errs io.Writer, exit func(int)) (*kong.Kong, error) {
-	return kong.New(c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
-		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
-		kong.Vars{"version": "muster " + fips.Release(version)}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(exit),
-		kong.Help(printHelp), kong.PostBuild(func(k *kong.Kong) error {
-			nameCommands(k.Model.Node, "muster")
-			gatherVerbs(k.Model.Node)
-			return nil
-		}))
-}
-
 // run is main without the process around it. It returns the exit status.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	var c cli
 	operations := modules.Operations(modules.Features(version))
-	c.addOperations(operations)
-	status := -1
-	parser, err := newParser(&c, out, errs, func(code int) { status = code })
-	if err != nil {
-		fmt.Fprintln(errs, "muster:", err)
-		return exitStatus(err)
+	c, cmd, status := parse(args, operations, out, errs)
+	if cmd == nil {
+		return status
 	}
-	cmd, err := parser.Parse(args)
-	if former := asBackupFile(args); err != nil && status < 0 && former != nil {
-		if create, invalid := parser.Parse(former); invalid == nil {
-			cmd, err = create, nil
-		}
-	}
-	if status >= 0 {
-		return status // help or the release was asked for
-	}
-	if err != nil {
-		misused(parser, err, args, errs)
-		if parse, ok := errors.AsType[*kong.ParseError](err); ok && isCheck(parse.Context) {
-			return checkStatuses[health.Unknown]
-		}
-		return usageStatus
-	}
+
 	a := &app{ctx: ctx, in: in, out: out, errs: errs}
-	if cmd.Selected() == childNamed(parser.Model.Node, "help") {
-		return c.Help.show(a, parser.Model.Node)
+	if cmd.Selected() == childNamed(cmd.Model.Node, "help") {
+		return c.Help.show(a, cmd.Model.Node)
 	}
-	if a.where, err = locate(&c, cmd); err == nil {
+
+	var err error
+	if a.where, err = locate(c, cmd); err == nil {
 		a.node = adminapi.NewClient(a.data)
 		if o, flags, ok := selectedOperation(cmd, operations); ok {
 			err = a.do(o, flags)
 		} else if command, values, ok := selectedBuiltin(cmd); ok {
 			err = a.runBuiltin(command, values)
 		} else {
-			err = a.asService(cmd, func() error { return cmd.Run(a, parser) })
+			err = a.asService(cmd, func() error { return cmd.Run(a, cmd.Kong) })
 		}
 		err = a.unanswered(err)
 	}

@@ -41,7 +41,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 			*plugins = append(*plugins, reflect.New(commands).Interface())
 		default:
 			tag := fmt.Sprintf(`cmd:"" name:%q help:%q`, group, cmp.Or(groupHelp[group], summary(groups[group])))
-			c.Plugins = append(c.Plugins, reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Group", Type: commands, Tag: reflect.StructTag(tag)}})).Interface())
+			c.Plugins = append(c.Plugins, reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Operations", Type: commands, Tag: reflect.StructTag(tag)}})).Interface())
 		}
 	}
 }

@@ -75,8 +75,7 @@ var prose = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "\n", " ").Repl
 
 func cliPage(t *testing.T, p *page) {
 	var c cli
-	c.addOperations(modules.Operations(modules.Features(version)))
-	parser, err := newParser(&c, io.Discard, io.Discard, func(int) {})
+	parser, err := newParser(&c, modules.Operations(modules.Features(version)), io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

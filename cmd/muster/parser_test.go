@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"muster/cmd/internal/modules"
+)
+
+// grammarOf lists a command's names, operation, flags and arguments, and those of its subcommands.
+func grammarOf(n *kong.Node) []string {
+	line := fmt.Sprint(commandLine(n), n.Aliases, n.Tag.Get("operation"), n.DefaultCmd != nil)
+	for _, f := range n.Flags {
+		line += fmt.Sprint(" ", f, f.Required, f.Default, f.Enum)
+	}
+	for _, p := range n.Positional {
+		line += " " + p.Summary()
+	}
+
+	all := []string{line}
+	for _, child := range n.Children {
+		all = append(all, grammarOf(child)...)
+	}
+	return all
+}
+
+func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
+	operations := modules.Operations(modules.Features(version))
+	whole, err := newParser(new(cli), operations, io.Discard, io.Discard, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range whole.Model.Children {
+		if slices.Contains(needAllGroups, want.Name) {
+			continue
+		}
+
+		var got []string
+		for _, name := range append([]string{want.Name}, want.Aliases...) { // one of them is the declared name
+			parser, err := newGroupParser(new(cli), name, operations, func(int) {})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, group := range parser.Model.Children {
+				got = append(got, grammarOf(group)...)
+			}
+		}
+		if !slices.Equal(got, grammarOf(want)) {
+			t.Errorf("%s alone:\n%s\nin the whole grammar:\n%s", want.Name, strings.Join(got, "\n"), strings.Join(grammarOf(want), "\n"))
+		}
+	}
+}
+
+func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
+	operations := modules.Operations(modules.Features(version))
+	for line, want := range map[string]string{
+		"user list":                "user list",
+		"--data room wall list":    "wall list",
+		"--data=/x node list -d y": "node list",
+		"user list --help":         "",
+		"user lost":                "",
+		"--version user list":      "",
+		"status":                   "",
+		"":                         "",
+	} {
+		got := ""
+		if _, cmd := parseInGroup(strings.Fields(line), operations); cmd != nil {
+			got = cmd.Command()
+		}
+		if got != want {
+			t.Errorf("%q selects %q", line, got)
+		}
+	}
+}
