@@ -29,9 +29,11 @@ func (r *Router) newExecutor(features []Feature) *operation.Executor {
 		}
 		return r.PeerName(user)
 	}
+
+	var declared []operation.Operation
 	for _, f := range features {
 		if d, ok := f.(operation.Declarer); ok {
-			x.Add(d.Operations()...)
+			declared = append(declared, d.Operations()...)
 		}
 		if s, ok := f.(AuditSpool); ok {
 			r.auditSpool = s
@@ -40,6 +42,8 @@ func (r *Router) newExecutor(features []Feature) *operation.Executor {
 			x.Grantors = append(x.Grantors, g)
 		}
 	}
+
+	x.Add(declared...)
 	return x
 }
 

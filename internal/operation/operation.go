@@ -21,6 +21,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/internal/fault"
@@ -185,11 +186,22 @@ type Field struct {
 	index      int
 }
 
-// Fields returns what goes in, in the order of the declaration.
+var fieldsByInput sync.Map // reflect.Type → []Field
+
+// Fields returns what goes in, in the order of the declaration. The caller must not modify it.
 func (o Operation) Fields() []Field {
 	if o.Custom {
 		return nil
 	}
+
+	all, ok := fieldsByInput.Load(o.in)
+	if !ok {
+		all, _ = fieldsByInput.LoadOrStore(o.in, slices.Clip(o.parseFields()))
+	}
+	return all.([]Field)
+}
+
+func (o Operation) parseFields() []Field {
 	var all []Field
 	for i := range o.in.NumField() {
 		f := o.in.Field(i)
