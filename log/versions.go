@@ -140,6 +140,8 @@ var (
 
 	GroupChatTitles = gate(8, "Group chats have a readable title in all clients, announce added members, and invite members again who are no longer joined.")
 	RetractedFiles  = gate(8, "An uploaded file can no longer be downloaded once its uploader has retracted its message.")
+
+	AmendmentIndex = gate(8, "A query for an old page of an archive skips the later messages that were stored from this version on, instead of reading them all.")
 )
 
 // LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its

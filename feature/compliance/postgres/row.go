@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	message "muster/feature/messaging/message/state"
-	"muster/feature/messaging/revision"
 	"muster/feature/records/capture"
 	compliance "muster/feature/records/state"
 	"muster/fsm/user"
@@ -244,7 +243,7 @@ func (r *row) appendFirstColumns(b []byte) []byte {
 	for _, n := range [...]uint64{uint64(r.Time.UnixMicro() - copyEpoch), r.Number, r.Archive} {
 		b = binary.BigEndian.AppendUint64(append(b, 0, 0, 0, 8), n)
 	}
-	retraction := revision.MayAmend(r.XML) // the column also marks corrections
+	retraction := message.MayAmend(r.XML) // the column also marks corrections
 	for _, flag := range [...]bool{r.recorded, r.Preserved, r.inSender, r.inRecipient, retraction, r.superseded, r.rawOnly} {
 		if b = append(b, 0, 0, 0, 1, 0); flag {
 			b[len(b)-1] = 1

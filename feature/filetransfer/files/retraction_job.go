@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	message "muster/feature/messaging/message/state"
-	"muster/feature/messaging/revision"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/log"
@@ -26,7 +25,7 @@ type retractionJob struct {
 func (f *Feature) scheduleRetractions(reg *router.Registry) {
 	job, wake := &retractionJob{f: f}, jobs.NewSignal()
 	reg.Watch(message.Messages, func(c fsm.Change) {
-		if revision.MayAmend(c.After) {
+		if message.MayAmend(c.After) {
 			wake.Send()
 		}
 	})
@@ -69,7 +68,7 @@ func (j *retractionJob) scan(r fsm.Reader) (more bool) {
 
 	left := retractionScan
 	message.EachFrom(r, j.next, func(m *message.Message) bool {
-		if revision.MayAmend(m.XML) {
+		if message.MayAmend(m.XML) {
 			j.queued[m.From] = append(j.queued[m.From], m.Number)
 		}
 		j.next = m.Number + 1

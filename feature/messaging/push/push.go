@@ -194,7 +194,7 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	if err != nil {
 		return
 	}
-	if !replayed && revision.MayAmend(m.XML) {
+	if !replayed && message.MayAmend(m.XML) {
 		f.browsers.Amended(to, p.From.Bare())
 	}
 	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p)

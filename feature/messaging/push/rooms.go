@@ -148,7 +148,7 @@ func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
 	if len(members) == 0 && !f.browsers.Follows(room) {
 		return
 	}
-	if !replayed && revision.MayAmend(m.XML) {
+	if !replayed && message.MayAmend(m.XML) {
 		f.browsers.RoomAmended(room, members)
 	}
 	p, err := stanza.ParsePacket(m.XML)

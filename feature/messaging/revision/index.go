@@ -93,7 +93,7 @@ func (v *View) readNear(c *conversation, m *message.Message) {
 
 // add indexes m if it is an amendment. It is idempotent.
 func (v *View) add(c *conversation, m *message.Message) {
-	if !MayAmend(m.XML) {
+	if !message.MayAmend(m.XML) {
 		return
 	}
 	h := readHeader(m, v.owner)

@@ -9,7 +9,7 @@ import (
 // message of its own (XEP-0308). Each entry examined is taken from budget. The result is false if an earlier version may
 // lie beyond the budget or in the external archive.
 func IsOrphan(r fsm.Reader, conversation message.Range, m *message.Message, budget *int) bool {
-	if *budget <= 0 || !MayAmend(m.XML) {
+	if *budget <= 0 || !message.MayAmend(m.XML) {
 		return false
 	}
 	h := readHeader(m, conversation.Owner)

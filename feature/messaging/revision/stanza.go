@@ -1,7 +1,6 @@
 package revision
 
 import (
-	"bytes"
 	"hash/crc32"
 	"slices"
 
@@ -17,11 +16,6 @@ const (
 	nsReply      = "urn:xmpp:reply:0"
 	nsReactions  = "urn:xmpp:reactions:0"
 )
-
-// MayAmend reports, without parsing, whether a stanza can be a retraction or a correction.
-func MayAmend(xml []byte) bool {
-	return bytes.Contains(xml, []byte("urn:xmpp:message-retract:")) || bytes.Contains(xml, []byte(stanza.NSCorrect))
-}
 
 // IsOriginal reports whether a stanza is a message with text, plain or encrypted, that does not amend or react to another.
 func IsOriginal(p *stanza.Packet) bool {

@@ -98,7 +98,7 @@ type source struct {
 	mixed  bool      // the archive has messages from another server
 	listed []Message // those of IDs, in order; nil without IDs
 
-	retractions bool // moved messages other than retractions and corrections may be left out
+	retractions bool // messages other than retractions and corrections may be left out
 	external    bool // moved messages were read
 }
 
@@ -239,17 +239,22 @@ func (s *source) scan(part span, back bool, fn func(n uint64) bool) {
 		table, prefix = withTable, fsm.Prefix(s.q.Owner, s.q.With)
 	}
 	key := func(n uint64) []byte { return append(slices.Clip(prefix), numberKey(n)...) }
-	if back {
-		s.r.ScanBack(table, prefix, key(part.hi), func(k, _ []byte) bool {
-			n := numberOf(k)
-			return n >= part.lo && fn(n)
-		})
-		return
+	visit := func(k, v []byte) bool {
+		switch n := numberOf(k); {
+		case n < part.lo || n >= part.hi:
+			return false
+		case s.retractions && isPlain(v):
+			return true
+		default:
+			return fn(n)
+		}
 	}
-	s.r.Scan(table, prefix, key(part.lo), func(k, _ []byte) bool {
-		n := numberOf(k)
-		return n < part.hi && fn(n)
-	})
+
+	if back {
+		s.r.ScanBack(table, prefix, key(part.hi), visit)
+	} else {
+		s.r.Scan(table, prefix, key(part.lo), visit)
+	}
 }
 
 // scanPast calls fn for the places of the messages from another server in a span.

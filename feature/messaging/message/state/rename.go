@@ -195,9 +195,10 @@ func (w *rewriter) rewrite(n uint64) {
 	}
 	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
 	tx.Save(Messages, numberKey(n), &row)
+	m := markOf(tx, row.Xml)
 	refile := func(owner, other string, d Direction) { // not Insert: the rows may exist in the store
-		tx.Put(archives, archiveKey(owner, n), []byte{byte(d)})
-		tx.Put(withTable, withKey(owner, other, n), nil)
+		tx.Put(archives, archiveKey(owner, n), m.after(d))
+		tx.Put(withTable, withKey(owner, other, n), m)
 	}
 	if row.KeepSent {
 		refile(row.From, row.To, Sent)

@@ -43,8 +43,8 @@ const TablePrefix = "message."
 // Tables of this module.
 var (
 	Messages   = fsm.NewTable("message.messages")             // number → MessageRow
-	archives   = fsm.NewTable("message.archives").Unwatched() // owner, number → direction
-	withTable  = fsm.NewTable("message.with").Unwatched()     // owner, other, number → empty
+	archives   = fsm.NewTable("message.archives").Unwatched() // owner, number → direction, mark
+	withTable  = fsm.NewTable("message.with").Unwatched()     // owner, other, number → mark
 	origins    = fsm.NewTable("message.origins")              // hash of sender and Origin → number
 	inputs     = fsm.NewTable("message.inputs").Unwatched()   // session → progress
 	Sessions   = fsm.NewTable("message.sessions")             // session → Session
@@ -284,11 +284,12 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 		row.Session, row.Input = body.Session, body.Input
 	}
 	tx.Insert(Messages, numberKey(n), fsm.Encode(row))
+	m := markOf(tx, body.Xml)
 	if body.KeepReceived {
-		file(tx, body.To, body.From, Received, n)
+		file(tx, body.To, body.From, Received, n, m)
 	}
 	if body.KeepSent && !(body.KeepReceived && body.From == body.To) {
-		file(tx, body.From, body.To, Sent, n)
+		file(tx, body.From, body.To, Sent, n, m)
 	}
 	tx.SetResult(append(numberKey(n), byte(New)))
 	return record(tx, body, message(n, row))
@@ -342,9 +343,9 @@ func (p progress) advance(tx *fsm.Tx, body *messagepb.Put, n uint64) {
 }
 
 // file puts a message into an archive.
-func file(tx *fsm.Tx, owner, other string, d Direction, n uint64) {
-	tx.Insert(archives, archiveKey(owner, n), []byte{byte(d)})
-	tx.Insert(withTable, withKey(owner, other, n), nil)
+func file(tx *fsm.Tx, owner, other string, d Direction, n uint64, m mark) {
+	tx.Insert(archives, archiveKey(owner, n), m.after(d))
+	tx.Insert(withTable, withKey(owner, other, n), m)
 }
 
 func unfile(tx *fsm.Tx, owner, other string, n uint64) {
