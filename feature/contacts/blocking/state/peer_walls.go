@@ -96,10 +96,10 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 		if !user.IsAccountJID(m.Jid) {
 			return fault.New(fault.BadRequest, "wall.peer", m.Jid, "a member must be a bare JID")
 		}
-		tx.Put(PeerWallMembers, fsm.Key(m.Jid, body.Peer, m.Party), nil)
+		tx.Put(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer), nil)
 	}
 	for _, m := range body.Remove {
-		tx.Delete(PeerWallMembers, fsm.Key(m.Jid, body.Peer, m.Party))
+		tx.Delete(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer))
 	}
 	if body.Walls.GetName() != "" {
 		tx.Save(PeerWalls, []byte(body.Peer), body.Walls)

@@ -24,6 +24,14 @@ func Followed(alias, reportedAs string) PeerMember {
 // IsFollowed reports whether m is a result of Followed.
 func (m PeerMember) IsFollowed() bool { return strings.HasPrefix(m.Party, followedPrefix) }
 
+// follows reports whether a peer reports a deleted account by one of the names, other than its old JID.
+func follows(reports func(PeerMember) bool, alias string, names []string) bool {
+	original := user.OriginalJID(alias)
+	return slices.ContainsFunc(names, func(name string) bool {
+		return name != original && reports(Followed(alias, name))
+	})
+}
+
 // restorePeerWalls covers a restored user until the peers have applied the restore.
 func restorePeerWalls(tx *fsm.Tx, alias, name string) {
 	original := user.OriginalJID(alias)
@@ -36,11 +44,11 @@ func restorePeerWalls(tx *fsm.Tx, alias, name string) {
 
 	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(original)) {
 		peerID, _ := decodePeerMember(key)
-		follows := func(reportedAs string) bool {
-			_, ok := tx.Get(PeerWallMembers, Followed(alias, reportedAs).key(peerID))
+		reports := func(m PeerMember) bool {
+			_, ok := tx.Get(PeerWallMembers, m.key(peerID))
 			return ok
 		}
-		if original != name && !follows(alias) && !follows(name) {
+		if original != name && !follows(reports, alias, []string{alias, name}) {
 			copyPeerMembership(tx, key, name, original, alias)
 		}
 	}
@@ -56,15 +64,19 @@ func restorePeerWalls(tx *fsm.Tx, alias, name string) {
 // Confirmed reports whether a peer's report still has a stored member, by its JID or one of its former JIDs. The JID
 // under which the member was deleted does not count once the peer follows the account.
 func (m PeerMember) Confirmed(former []string, report map[PeerMember]bool) bool {
+	if report[m] {
+		return true
+	}
+
 	names := append(slices.Clip(former), m.JID)
+	reports := func(m PeerMember) bool { return report[m] }
 	followedFrom := func(jid string) bool {
 		return slices.ContainsFunc(former, func(alias string) bool {
-			reportsAs := func(name string) bool { return name != jid && report[Followed(alias, name)] }
-			return user.IsAlias(alias) && user.OriginalJID(alias) == jid && slices.ContainsFunc(names, reportsAs)
+			return user.IsAlias(alias) && user.OriginalJID(alias) == jid && follows(reports, alias, names)
 		})
 	}
 
-	return report[m] || slices.ContainsFunc(former, func(jid string) bool {
+	return slices.ContainsFunc(former, func(jid string) bool {
 		return report[PeerMember{Party: m.Party, JID: jid}] && !followedFrom(jid)
 	})
 }
