@@ -21,7 +21,7 @@ import (
 // needAllGroups are the commands that list or lead to the commands of other groups.
 var needAllGroups = strings.Fields("complete help man secret status test")
 
-// parse returns the selected command. If there is none, it has printed help or an error, and returns the exit status.
+// parse returns the selected command. If there is none, it has printed help or an error, and returns the exit code.
 func parse(args []string, operations []operation.Operation, out, errs io.Writer) (*cli, *kong.Context, int) {
 	if c, cmd := parseInGroup(args, operations); cmd != nil {
 		return c, cmd, 0
@@ -118,11 +118,22 @@ func newGroupParser(c *cli, group string, operations []operation.Operation, exit
 func firstCommand(args []string) string {
 	for i := 0; i < len(args); i++ {
 		switch {
-		case slices.Contains([]string{"-d", "--data", "-c", "--config"}, args[i]):
+		case takesValue(args[i]):
 			i++ // its value
 		case !strings.HasPrefix(args[i], "-"):
 			return args[i]
 		}
 	}
 	return ""
+}
+
+// takesValue reports whether arg is a global flag whose value is the next argument.
+func takesValue(arg string) bool {
+	for f := range reflect.TypeFor[cli]().Fields() {
+		named := arg == "--"+commandName(f) || arg == "-"+f.Tag.Get("short")
+		if named && f.Type.Kind() == reflect.String {
+			return true
+		}
+	}
+	return false
 }

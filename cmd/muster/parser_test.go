@@ -63,6 +63,7 @@ func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
 		"user list":                "user list",
 		"--data room wall list":    "wall list",
 		"--data=/x node list -d y": "node list",
+		"-c room wall list":        "wall list",
 		"user list --help":         "",
 		"user lost":                "",
 		"--version user list":      "",
