@@ -284,7 +284,11 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 		row.Session, row.Input = body.Session, body.Input
 	}
 	tx.Insert(Messages, numberKey(n), fsm.Encode(row))
-	m := markOf(tx, body.Xml)
+
+	var m mark
+	if body.KeepReceived || body.KeepSent {
+		m = markOf(tx, body.Xml)
+	}
 	if body.KeepReceived {
 		file(tx, body.To, body.From, Received, n, m)
 	}
