@@ -13,14 +13,23 @@ func Outvoted(nodes []replication.NodeHealth, self uint32) (tables []string) {
 	if i < 0 {
 		return nil
 	}
-	for _, mine := range nodes[i].Digests {
+	own := nodes[i]
+
+	// This runs at every health poll, and normally all nodes agree.
+	others := map[string][]uint64{} // by table, the digests of the nodes that disagree about any table
+	for _, n := range nodes {
+		if n.Index != own.Index || slices.Equal(n.Digests, own.Digests) {
+			continue
+		}
+		for _, d := range n.Digests {
+			others[d.Table] = append(others[d.Table], d.Digest)
+		}
+	}
+
+	for _, mine := range own.Digests {
 		votes := map[uint64]int{}
-		for _, n := range nodes {
-			for _, d := range n.Digests {
-				if n.Index == nodes[i].Index && d.Table == mine.Table {
-					votes[d.Digest]++
-				}
-			}
+		for _, digest := range others[mine.Table] {
+			votes[digest]++
 		}
 		for digest, count := range votes {
 			if digest != mine.Digest && 2*count > len(nodes) {

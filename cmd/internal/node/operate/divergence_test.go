@@ -20,6 +20,7 @@ func TestOutvoted(t *testing.T) {
 		"equal":               {[]replication.NodeHealth{node(1, 9, 1, 1), node(2, 9, 1, 1), node(3, 9, 1, 1)}, nil},
 		"alone with a table":  {[]replication.NodeHealth{node(1, 9, 1, 7), node(2, 9, 1, 1), node(3, 9, 1, 1)}, []string{"rosters"}},
 		"another one differs": {[]replication.NodeHealth{node(1, 9, 1, 1), node(2, 9, 1, 7), node(3, 9, 1, 1)}, nil},
+		"others differ too":   {[]replication.NodeHealth{node(1, 9, 1, 7), node(2, 9, 2, 1), node(3, 9, 1, 1)}, []string{"rosters"}},
 		"two nodes":           {[]replication.NodeHealth{node(1, 9, 1, 7), node(2, 9, 1, 1)}, nil},
 		"all differ":          {[]replication.NodeHealth{node(1, 9, 1, 1), node(2, 9, 1, 2), node(3, 9, 1, 3)}, nil},
 		"another index":       {[]replication.NodeHealth{node(1, 8, 1, 7), node(2, 9, 1, 1), node(3, 9, 1, 1)}, nil},
