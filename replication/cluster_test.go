@@ -29,6 +29,8 @@ import (
 
 // These tests run whole nodes with bolt files and TLS on 127.0.0.1.
 
+func init() { backup.UseTestCost() }
+
 // server is a node as cmd wires it.
 type server struct {
 	t       *testing.T
