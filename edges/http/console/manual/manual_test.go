@@ -117,6 +117,26 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestIncidentalMatchHidesNoBetterSection(t *testing.T) {
+	m := New(fstest.MapFS{"many.md": sample["many.md"], "page.md": {Data: []byte(`# Guide
+## Calls
+A stale route can replace the certificate.
+## Replace a certificate
+Upload the certificate.
+## Ports
+This one needs no certificate.
+`)}})
+
+	results, err := m.Search("replace stale certificate")
+	var anchors []string
+	for _, hit := range results.Hits {
+		anchors = append(anchors, hit.Section.Anchor)
+	}
+	if err != nil || results.Partial || !slices.Equal(anchors, []string{"replace-a-certificate", "calls"}) {
+		t.Errorf("%q, partial %v, %v", anchors, results.Partial, err)
+	}
+}
+
 func TestExcerptHasTheMostTerms(t *testing.T) {
 	filler := strings.Repeat("word ", 100)
 	got := excerpt("disk "+filler+"Full disk. "+filler, []string{"disk", "full"})

@@ -40,13 +40,17 @@ type Hit struct {
 	score float64
 }
 
+// rank favors the sections that have more of a query's words.
+func (h Hit) rank() float64 { return h.score * float64(h.terms) }
+
 // Word is a word of an excerpt.
 type Word struct {
 	Text  string
 	Match bool
 }
 
-// Search returns the sections that have all words of a query or, if there are none, some of them.
+// Search returns the sections that have all words of a query, and those with some of them that rank higher than one of
+// these. If no section has all words, it returns those that have some.
 // A word matches in any letter case, and as the beginning of a longer one.
 func (m *Manual) Search(query string) (Results, error) {
 	pages, err := m.Pages()
@@ -66,11 +70,15 @@ func (m *Manual) Search(query string) (Results, error) {
 	}
 
 	hits = slices.DeleteFunc(hits, func(h Hit) bool { return h.terms == 0 })
-	complete := slices.ContainsFunc(hits, func(h Hit) bool { return h.terms == len(terms) })
-	if complete {
-		hits = slices.DeleteFunc(hits, func(h Hit) bool { return h.terms < len(terms) })
+	slices.SortStableFunc(hits, func(a, b Hit) int { return cmp.Compare(b.rank(), a.rank()) })
+
+	complete := false
+	for i, hit := range slices.Backward(hits) {
+		if hit.terms == len(terms) {
+			hits, complete = hits[:i+1], true
+			break
+		}
 	}
-	slices.SortStableFunc(hits, func(a, b Hit) int { return cmp.Compare(b.score, a.score) })
 
 	results := Results{
 		Hits:    hits[:min(len(hits), maxHits)],
