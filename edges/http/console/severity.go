@@ -198,7 +198,9 @@ func follows(t, cause task, self string) bool {
 	switch t.Kind {
 	case monitor.AlarmIncomplete:
 		return slices.ContainsFunc(t.Nodes, cause.names)
-	case monitor.AlarmQuorumAtRisk, monitor.AlarmQuorumLost:
+	case monitor.AlarmQuorumLost: // without quorum no node is declared down, so the other alarms show only part of the cause
+		return false
+	case monitor.AlarmQuorumAtRisk:
 		return !running || cause.Kind == monitor.FaultLink && cause.names(raisedOn)
 	case monitor.AlarmWaiting:
 		return running && cause.names(raisedOn)

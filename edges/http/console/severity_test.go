@@ -85,6 +85,7 @@ func TestFaultsAreCauses(t *testing.T) {
 		{"link elsewhere", "node-down/b services-waiting link-down/b+c", true, "services-waiting nodes:; link-down/b+c nodes: node-down/b"},
 		{"behind", "node-down/b services-waiting@b node-behind/b", true, "node-behind/b nodes/b: node-down/b services-waiting@b"},
 		{"disk", "critical-service-down/b node-failed-over/b disk-slow/b", true, "disk-slow/b nodes/b: critical-service-down/b node-failed-over/b"},
+		{"lost quorum is no detail", "majority-lost node-down/b", false, "majority-lost nodes:; node-down/b nodes/b:"},
 		{"a stopped node is its own cause", "link-down/a+c node-down/b majority-at-risk", false, "link-down/a+c nodes:; node-down/b nodes/b: majority-at-risk"},
 	} {
 		p := seen(func(p *picture) { p.Status.Node, p.Nodes[1].Up = "a", false })
