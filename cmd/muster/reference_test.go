@@ -179,7 +179,12 @@ func settingsPage(_ *testing.T, p *page) {
 		if a := d.Advice(); a != nil && a.Value != d.Default {
 			def += "; [recommended](../operator/recommendations.md): " + code(shortDuration(a.Value))
 		}
-		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), prose(d.Doc))
+
+		description := prose(d.Doc)
+		if stored := config.StoredName(d.Name); stored != d.Name { // for a search by the name in an error message
+			description += " Stored as " + code(stored) + "."
+		}
+		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), description)
 	}
 }
 
@@ -262,7 +267,7 @@ func portsPage(t *testing.T, p *page) {
 		if fault.Is(config.ValidateSetting(r[2], ""), fault.NotFound) {
 			t.Errorf("there is no setting %s", r[2])
 		}
-		p.row(r[0], r[1], code(r[2]))
+		p.row(r[0], r[1], code(config.PreferredName(r[2])))
 	}
 	p.paragraph("External [file storage](../operator/files.md) and [backup destinations](../operator/backup.md) use the port in their URL.")
 }
@@ -272,10 +277,17 @@ func alarmsPage(t *testing.T, p *page) {
 	p.paragraph("`muster alarm list` and the console show the active alarms. An alarm that one node reports on behalf of another ends in `@NODE`.\n" +
 		"To receive them by webhook, email, syslog or SNMP, see [alarm notifications](../operator/alarms.md).")
 	p.table("Alarm", "Severity", "Cause and effect", "Remedy")
+	guide := guideLinks(t)
 	declared := map[string]bool{}
 	for _, a := range monitor.DeclaredAlarms() {
-		declared[monitor.AlarmKind(a.Name)] = true
-		p.row(code(a.Name), string(a.Severity), a.Cause, a.Remedy)
+		kind := monitor.AlarmKind(a.Name)
+		declared[kind] = true
+
+		remedy := a.Remedy
+		if links := guide[kind]; len(links) > 0 {
+			remedy += " See " + strings.Join(links, "; ") + "."
+		}
+		p.row(code(a.Name), string(a.Severity), a.Cause, remedy)
 	}
 	for name, file := range alarmLiterals(t) {
 		if !declared[monitor.AlarmKind(name)] {
