@@ -103,3 +103,30 @@ test('a refused message stays in view if the bookmark is removed before the room
   s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><destroy/></x></presence>`));
   assert.match(s.rooms.at(desk).problem, /deleted/);
 });
+
+test('a removal is explained if the bookmark goes first', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const s = inRoom(desk);
+
+  s.rooms.bookmarked([parse(`<retract id='${desk}'/>`)]);
+  t.mock.timers.tick(1000);
+  assert.deepEqual(s.stream.sent, []);
+
+  s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><status code='321'/></x></presence>`));
+  t.mock.timers.tick(5000);
+  assert.match(s.rooms.at(desk).problem, /removed/);
+});
+
+test('a room that was left on another device is left here, unless its bookmark returns', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const s = inRoom(desk);
+
+  s.rooms.bookmarked([parse(`<retract id='${desk}'/>`), bookmark(desk, true, '')]);
+  t.mock.timers.tick(5000);
+  assert.deepEqual([s.rooms.joined(desk), s.stream.sent], [true, []]);
+
+  s.rooms.bookmarked([parse(`<retract id='${desk}'/>`)]);
+  t.mock.timers.tick(5000);
+  assert.equal(s.rooms.at(desk), undefined);
+  assert.match(s.stream.sent.join(), /type='unavailable'/);
+});

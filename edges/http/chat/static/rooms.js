@@ -18,6 +18,7 @@ import { tr } from './texts.js';
 const search = 'urn:xmpp:channel-search:0:search';
 const affiliations = ['owner', 'admin', 'member'];
 const joinTimeout = 10_000; // ms without an answer after which a room is shown as unreachable
+const reasonTimeout = 3000; // ms by which a room's notice of a removal may follow the removal of its bookmark
 const pinning = 'urn:xmpp:bookmarks-pinning:0'; // XEP-0469
 
 /** Derives a localpart that stringprep and PRECIS clients normalize alike: "Größe & Co" becomes grosse-co. */
@@ -91,16 +92,29 @@ export class Rooms {
 
   /** A room that has removed the user stays in view with its reason, although the server removes the bookmark. */
   #retracted(room) {
-    if (room?.problem) room.saved = false;
-    else if (room?.saved && this.session.talks.refused(room.jid)) this.#leaveButList(room);
-    else if (room?.saved) this.leave(room.jid, true);
+    if (!room?.saved) return;
+    room.saved = false;
+
+    const { jid } = room, { talks } = this.session;
+    const exit = () => {
+      if (this.all.get(jid) !== room || room.saved || room.problem) return;
+      if (talks.refused(jid)) this.#leaveButList(room);
+      else this.leave(jid, true);
+    };
+
+    // The room's node can be behind the user's, and gives no reason once the user has left. A group chat does not
+    // wait: leaving it on another device ends the membership, which would look like a removal.
+    const awaitsReason = room.here && !this.isGroupChat(jid) && !talks.refused(jid);
+    if (awaitsReason) setTimeout(exit, reasonTimeout);
+    else exit();
   }
 
   /** Keeps a refused message in view. The room's own reason can follow the bookmark's removal. */
   #leaveButList(room) {
     this.session.stream.send(xml`<presence type='unavailable' to='${room.jid}/${room.nick}'/>`);
-    Object.assign(room, { saved: false, here: false, problem: tr`You are not in this room.` });
+    Object.assign(room, { here: false, problem: tr`You are not in this room.` });
     room.people.clear();
+    this.session.changed();
   }
 
   /**
