@@ -304,3 +304,31 @@ func TestLargeGroupDelaysNoOtherMember(t *testing.T) {
 		}
 	})
 }
+
+func TestBookmarkWaitsForTheRoomsNode(t *testing.T) {
+	for _, id := range []uint32{2, 3} { // at least one of them does not run the job
+		synctest.Test(t, func(t *testing.T) {
+			w := newCluster(t, 3)
+			defer w.close()
+			w.step("users bob carol dave")
+			room := roomAt(t, w, id)
+			w.step("do room.create room=" + room.String() + " owner=" + at("carol"))
+			wantIn(t, w.bookmarkOf("carol", room), autojoin)
+
+			catchUp := w.lagControlLog(id)
+			affiliate := func(people ...rooms.Person) { w.must(rooms.SetEntry(rooms.Change{Room: room, People: people})) }
+			affiliate(rooms.Person{JID: at("bob"), Affiliation: rooms.Member}, rooms.Person{JID: at("dave"), Affiliation: rooms.Member})
+			time.Sleep(time.Second)
+			if item, ok := pubsub.GetItem(w.machine, jid.MustParse(at("bob")), pubsub.BookmarksNode, room.String()); ok {
+				t.Errorf("node %d does not know the member who has %s", id, item.XML)
+			}
+
+			affiliate(rooms.Person{JID: at("dave"), Affiliation: rooms.None})
+			catchUp()
+			wantIn(t, w.bookmarkOf("bob", room), autojoin)
+			if got := w.bookmarkOf("dave", room); got != "" {
+				t.Errorf("a membership that ended during the wait gave %s", got)
+			}
+		})
+	}
+}

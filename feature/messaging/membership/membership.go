@@ -102,6 +102,7 @@ func (*Feature) UserData() []userdata.Kind {
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	f.watch(reg)
+	reg.OnCallNode(methodApplied, f.serveApplied)
 	f.mesh.Handle(methodUpdate, f.serveUpdate)
 	reg.Schedule(router.Job{Name: "room-bookmarks", Wake: f.wake, Tables: []*fsm.Table{cluster.InfoTable}, Begin: f.begin, Step: f.step})
 	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "room-bookmarks/peers", Wake: f.wakePeers}, f.peerJob))
@@ -126,7 +127,7 @@ func (f *Feature) step(ctx context.Context) (more bool, err error) {
 	}
 	batch, bulk := b.next(f.r.State())
 	var local []update
-	for _, u := range f.compare(batch) {
+	for _, u := range f.dueUpdates(ctx, batch) {
 		if u.peer == "" {
 			local = append(local, u)
 			continue
