@@ -49,28 +49,6 @@ type MessageStateful interface {
 // in the recipient's actor, where c.Own() is false.
 type IQHandler func(c *Ctx, iq *stanza.Packet)
 
-// Verdict is a filter's decision on an inbound stanza. The zero value is Pass.
-type Verdict struct {
-	drop bool
-	err  *stanza.Error
-}
-
-// Filter decisions for which the stanza's sender gets no error.
-var (
-	Pass = Verdict{}           // accept the stanza
-	Drop = Verdict{drop: true} // discard the stanza silently
-)
-
-// Bounce returns a filter decision that rejects a stanza and sends its sender the given error. A stanza that must not
-// be answered with an error is dropped silently.
-func Bounce(err *stanza.Error) Verdict { return Verdict{drop: true, err: err} }
-
-// Err returns the error for the sender, or nil for Pass and Drop.
-func (v Verdict) Err() *stanza.Error { return v.err }
-
-// Passes reports whether the stanza is accepted.
-func (v Verdict) Passes() bool { return !v.drop }
-
 type iqKey struct {
 	scope        Scope
 	space, local string

@@ -278,3 +278,17 @@ func testTicketOfWrongStatus(t *testing.T) {
 	r.buildWall()
 	restricted("ethical wall separates")
 }
+
+func TestTraceNamesTheFilterThatRefused(t *testing.T) {
+	nodetest.Run(t, testTraceNamesTheFilterThatRefused)
+}
+
+func testTraceNamesTheFilterThatRefused(t *testing.T) {
+	r := newTicketRig(t)
+	r.set("account.refuse_inactive", "false")
+	r.blocking(r.bind(bob), "block", alice)
+	r.shell().must("user", "disable", bob)
+
+	r.say(r.alice, bob, "blocked", "")
+	lacks(t, r.awaitPage(r.admin, "messages/trace?user=alice&with=bob", "recipient blocks the sender"), "account is disabled")
+}

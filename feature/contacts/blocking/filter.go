@@ -117,9 +117,11 @@ func (f *Feature) filterPersisted(r fsm.Reader, recipient jid.JID, p *stanza.Pac
 	case reach.None:
 		return router.Pass
 	case reach.Wall:
-		return router.Bounce(wallError())
+		return router.Bounce(wallError()).Because(router.FilteredWall)
+	case reach.Block:
+		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, "")).Because(router.FilteredBlock)
 	}
-	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
+	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, "")).Because(router.FilteredPrivacyList)
 }
 
 func (f *Feature) verdict(cause reach.Cause, p *stanza.Packet) router.Verdict {

@@ -34,5 +34,5 @@ func (f *Feature) refuseInactive(r fsm.Reader, to jid.JID, p *stanza.Packet) rou
 	if f.reg.Router().IsMeshUser(p.From.Bare()) { // others get the same answer as for an unknown user
 		reason = "the account " + name + " is " + status.String()
 	}
-	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, reason))
+	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, reason)).Because(router.FilteredInactive)
 }

@@ -92,7 +92,7 @@ func refuseReplies(r fsm.Reader, to jid.JID, p *stanza.Packet) router.Verdict {
 	case p.Kind != stanza.KindMessage || !strings.HasSuffix(to.Local, state.Suffix) || state.BotID(r, to.String()) == 0:
 		return router.Pass
 	case p.Has(stanza.NSClient, "body"):
-		return router.Bounce(stanza.NewError(stanza.NotAcceptable, "this bot does not receive messages"))
+		return router.Bounce(stanza.NewError(stanza.NotAcceptable, "this bot does not receive messages")).Because(router.FilteredBot)
 	}
-	return router.Drop
+	return router.Drop.Because(router.FilteredBot)
 }

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	blocking "muster/feature/contacts/blocking/state"
-	bots "muster/feature/identity/bots/state"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/user"
 	"muster/internal/model/tracing"
@@ -68,18 +66,19 @@ func isConversation(p *stanza.Packet) bool {
 
 // refusal says why the recipient's filters reject a message, and which step that is at the sender's home node.
 func (f *Feature) refusal(p *stanza.Packet) (what, reason string) {
-	control, to := f.r.State(), p.To.Bare()
-	switch u, _ := user.Get(control, to.String()); {
-	case !u.Live():
-		return tracing.Refused, reasonInactive.Text(u.Status().String())
-	case bots.BotID(control, to.String()) != 0:
+	to := p.To.Bare()
+	switch f.r.FilterPersisted(to, p).Reason() {
+	case router.FilteredInactive:
+		status, _ := user.StatusOf(f.r.State(), to.String())
+		return tracing.Refused, reasonInactive.Text(status.String())
+	case router.FilteredBot:
 		return tracing.Refused, reasonBot.Text()
-	case f.r.Separated(p.From, to):
+	case router.FilteredWall:
 		return tracing.Left, reasonOutbound.Text(router.WallText)
-	case blocking.Blocked(blocking.List(control, to), p.From):
+	case router.FilteredBlock:
 		return tracing.Left, reasonBlocked.Text()
 	}
-	return tracing.Left, reasonList.Text()
+	return tracing.Left, reasonList.Text() // also a session's active list, which only the recipient's actor may know
 }
 
 // ConcealPolicy makes the steps of ethical walls, blocks and privacy lists look alike, for a role that may not see them.
