@@ -37,6 +37,17 @@ func (s *StringSetting) Items(separator string) *StringSetting {
 	return s
 }
 
+// SplitItems returns the trimmed, non-empty items of a setting that is declared with Items(","). A line break separates
+// items too.
+func SplitItems(value string) (items []string) {
+	for item := range strings.FieldsFuncSeq(value, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
 // Join converts a list, such as a YAML sequence, to the text that an administrator would type. Pass the result to
 // Prepare, which also reports an unknown name.
 func Join(name string, items []string) (string, error) {

@@ -74,10 +74,7 @@ func parseRules(text string) (all []rule, _ error) {
 	if last := lastParsed.Load(); last != nil && last.text == text {
 		return last.rules, nil
 	}
-	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		if item = strings.TrimSpace(item); item == "" {
-			continue
-		}
+	for _, item := range config.SplitItems(text) {
 		m := ruleSyntax.FindStringSubmatch(item)
 		if m == nil || m[1]+m[2] == "" || len(m[2]) != len(m[7]) || strings.HasSuffix(item, "=") {
 			return nil, fmt.Errorf("%q is not a dial rule; write EXTENSION=NUMBER or EXTENSION/PARTITION=NUMBER with the same number of trailing X on both sides, and separate rules with commas", item)

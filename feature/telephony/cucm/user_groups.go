@@ -20,23 +20,13 @@ import (
 var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
 	"Names of the CUCM access control groups to synchronize as user groups, separated by commas. Empty: none.").Items(",")
 
-// userGroupNames splits the setting, whose names may contain spaces.
-func userGroupNames(text string) (names []string) {
-	for _, name := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		if name = strings.TrimSpace(name); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // syncUserGroups makes the stored groups of this CUCM cluster follow its access control groups, and returns what an
 // administrator should know.
 func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []string, err error) {
 	if !groupstate.Unified(f.r.State()) {
 		return nil, nil
 	}
-	names := userGroupNames(f.config.userGroups)
+	names := config.SplitItems(f.config.userGroups)
 	reported, err := f.readUserGroups(ctx, src, names, nil)
 	if fault.Is(err, fault.NotAcceptable) || fault.Is(err, fault.TooLarge) {
 		return []string{"access control groups cannot be read, so their last known members are kept: " + fault.Public(err)}, f.reportUserGroups(ctx, err)
@@ -134,7 +124,7 @@ func (f *follower) restrictNewcomers(ctx context.Context, src Source, newcomers 
 	f.config.due = time.Time{} // that reading settles the memberships, or reports why it cannot
 
 	var complete groups.Complete
-	if reported, err := f.readUserGroups(ctx, src, userGroupNames(setUserGroups.Get(f.r.State(), 0)), newcomers); err == nil {
+	if reported, err := f.readUserGroups(ctx, src, config.SplitItems(setUserGroups.Get(f.r.State(), 0)), newcomers); err == nil {
 		complete, err = f.userGroups.RestrictListed(ctx, source, reported)
 		if err != nil {
 			return err

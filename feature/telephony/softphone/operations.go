@@ -118,7 +118,7 @@ func (f *Feature) test(ctx context.Context, _ *struct{}) (*operation.TestReport,
 
 // testGroups returns a failed step for each name in the settings that is not exactly one group.
 func (f *Feature) testGroups(live *config.Live, node string) (steps []operation.Step) {
-	names := items(live.String(setGroups))
+	names := config.SplitItems(live.String(setGroups))
 	entries, _ := parseGroupNumbers(live.String(setGroupNumbers)) // validated when it was set
 	for _, e := range entries {
 		names = append(names, e.group)

@@ -10,6 +10,7 @@ import (
 	"muster/feature/identity/dialplan"
 	groups "muster/feature/identity/groups/state"
 	calls "muster/feature/telephony/calls/state"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
@@ -33,7 +34,7 @@ type permit struct {
 
 func (f *Feature) authorize(u jid.JID) (p permit, refusal *softphone.Reason) {
 	account, ok := user.Get(f.r.State(), u.String())
-	required := items(f.r.Live().String(setGroups))
+	required := config.SplitItems(f.r.Live().String(setGroups))
 	switch {
 	case !f.SoftphoneEnabled() || !f.callsEnabled():
 		return p, softphone.NotAllowed.With("The administrator has turned off the softphone.")

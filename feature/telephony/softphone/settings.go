@@ -78,7 +78,7 @@ type groupNumbers struct {
 }
 
 func parseGroupNumbers(text string) (all []groupNumbers, _ error) {
-	for _, item := range items(text) {
+	for _, item := range config.SplitItems(text) {
 		group, patterns, _ := strings.Cut(item, "=")
 		if group = strings.TrimSpace(group); group == "" || strings.TrimSpace(patterns) == "" {
 			return nil, errors.New(item + " is not of the form GROUP=PATTERN PATTERN")
@@ -90,15 +90,6 @@ func parseGroupNumbers(text string) (all []groupNumbers, _ error) {
 		all = append(all, groupNumbers{group, numbers})
 	}
 	return all, nil
-}
-
-func items(text string) (all []string) {
-	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		if item = strings.TrimSpace(item); item != "" {
-			all = append(all, item)
-		}
-	}
-	return all
 }
 
 // rules are the compiled number patterns.
