@@ -3,6 +3,7 @@ package cisco
 import (
 	"bufio"
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -40,10 +41,21 @@ func (u *users) absentAmong(names ...string) (absent []string) {
 	return absent
 }
 
+// userRequests divides JIDs into the requests that check them.
+func userRequests(jids map[string]bool) iter.Seq2[[]string, map[string]string] {
+	return func(yield func([]string, map[string]string) bool) {
+		for names := range slices.Chunk(slices.Sorted(maps.Keys(jids)), usersPerRequest) {
+			if !yield(names, map[string]string{"users": strings.Join(names, "\n")}) {
+				return
+			}
+		}
+	}
+}
+
 // checkUsers asks the cluster which of the new JIDs have an account.
 func (im *Import) checkUsers(ctx context.Context) error {
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(im.users.unchecked)), usersPerRequest) {
-		out, err := im.call(ctx, operation, map[string]string{"users": strings.Join(names, "\n")})
+	for names, request := range userRequests(im.users.unchecked) {
+		out, err := im.call(ctx, operation, request)
 		if err != nil {
 			return err
 		}
@@ -64,9 +76,9 @@ func (im *Import) checkUsers(ctx context.Context) error {
 func (im *Import) checkFormerUsers(ctx context.Context) error {
 	const named = 10 // JIDs in the error message
 	taken := maps.Clone(im.FormerUsers)
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(im.FormerUsers)), usersPerRequest) {
+	for _, request := range userRequests(im.FormerUsers) {
 		var out response
-		if err := im.Call.Retry(ctx, operation+"-check", map[string]string{"users": strings.Join(names, "\n")}, &out); err != nil {
+		if err := im.Call.Retry(ctx, operation+"-check", request, &out); err != nil {
 			return err
 		}
 		for _, f := range out.Findings {
