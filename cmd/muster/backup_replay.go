@@ -41,7 +41,7 @@ func describeLog(r *backup.Report) string {
 		return "  archived log: not read; it requires the directory " + backupstore.LogDir + " next to the backup, and --until to restore from a named file\n"
 	case r.Log == nil:
 		return ""
-	case r.Log.Segments == 0 && r.Log.UndoneUntil.After(r.Log.Until):
+	case r.Log.RevocationsOnly && r.Log.UndoneUntil.After(r.Log.Until):
 		return "  archived log: read only for later revocations; restoring it from a named file requires --until\n"
 	}
 	text := fmt.Sprintf("  archived log: %s, replayed until %s\n", plural.Count(r.Log.Segments, "segment", "segments"), clock(r.Log.Until))

@@ -29,6 +29,8 @@ type LogReport struct {
 	From     time.Time `json:"from"`  // earliest time that can be restored from this backup
 	Until    time.Time `json:"until"` // time up to which the archived log was applied
 	Segments int       `json:"segments"`
+	// RevocationsOnly is true if the log was not replayed, but only searched for later revocations.
+	RevocationsOnly bool `json:"-"`
 	// Estimated is true if no log indexes (restore point) were recorded for the requested second. The records to apply
 	// were then chosen by their entries' timestamps.
 	Estimated bool `json:"estimated,omitempty"`
@@ -153,6 +155,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 		target: target{until: in.Until.Truncate(time.Second), floor: backupstore.Point{Cut: base.Cut}}}
 	if last := b.chain.head.Point; in.Replay == replayRevocations {
 		r.target, r.reached = target{bounded: true}, true
+		r.report.RevocationsOnly = true
 	} else if in.Until.IsZero() {
 		r.target = target{until: last.Time(), floor: last, ceiling: last, bounded: true}
 		if err := r.allowForCopy(ctx, in); err != nil {
