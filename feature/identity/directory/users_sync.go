@@ -172,7 +172,14 @@ func (s *syncRun) rename(ctx context.Context, pl *userPlan, batch []usersync.Ren
 // create creates accounts and records their entry IDs. If the node fails in between, the next poll records them.
 func (s *syncRun) create(ctx context.Context, batch []user.User) error {
 	done, err := s.writeAudited(ctx, "directory.create-users", batch, user.CreateEntry)
-	if s.counts.Created += len(done); len(done) > 0 {
+	s.counts.Created += len(done)
+
+	// From cluster version 7, the creation stores the entry ID. Only the second write supplies a missing password time.
+	done = slices.DeleteFunc(done, func(u user.User) bool {
+		stored, _ := user.Get(s.router.State(), u.Name)
+		return stored.Directory == u.Directory && u.Directory.PasswordSet != 0
+	})
+	if len(done) > 0 {
 		_, err = s.write(ctx, done, func(u user.User) *log.Entry { return user.DirectoryEntry(u, u.Directory) })
 	}
 	return err
