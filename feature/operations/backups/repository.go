@@ -119,13 +119,6 @@ func (f *Feature) expect(location string) (e expectation) {
 	return e
 }
 
-// sharesRepository reports whether a node uses this node's repository. Nodes that created it at the same time have
-// recorded different IDs until their next check, but each stored its ID there before it recorded it.
-func (f *Feature) sharesRepository(node uint32) bool {
-	own, other, found := f.attachment(f.r.Node()).Repository, f.attachment(node).Repository, f.found.Load()
-	return own != "" && (other == own || found != nil && slices.Contains(*found, own) && slices.Contains(*found, other))
-}
-
 // identify returns the ID of the repository in a store, or "" if one may be created there. It does not change the store.
 func (f *Feature) identify(ctx context.Context, s backupstore.Store) (id string, err error) {
 	if !f.usesIDs() {

@@ -72,25 +72,6 @@ func (f *Feature) scheduled() bool {
 	return !me.Witness && !f.guarded()
 }
 
-// runsSchedule reports whether this node writes, verifies and expires the full backups of its repository. That is the
-// first node that is up and can open it. A stable choice matters, because nodes share no SSTables.
-func (f *Feature) runsSchedule() bool {
-	if !f.scheduled() {
-		return false
-	}
-	remote := f.destination() != ""
-	sharing := slices.DeleteFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool {
-		sameFolder := f.sharesRepository(n.ID) && state.Daily.Get(f.r.State(), n.ID) == f.r.Live().String(state.Daily)
-		return !remote && !sameFolder
-	})
-	if len(sharing) <= 1 {
-		return true
-	}
-	up := slices.DeleteFunc(sharing, func(n cluster.Node) bool { return !n.Up })
-	able := slices.IndexFunc(up, func(n cluster.Node) bool { return !f.attachment(n.ID).Failing })
-	return len(up) > 0 && up[max(able, 0)].ID == f.r.Node()
-}
-
 // writeScheduled writes a full backup if one is due.
 func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
 	now, runs := time.Now(), f.runsSchedule()
