@@ -98,7 +98,7 @@ func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection 
 		} else {
 			rejection = stanza.FromFault(err)
 		}
-		c.r.noteRejected(s.Message, rejection, RejectedAdmission)
+		c.r.noteRejected(s.Message, Bounce(rejection), RejectedAdmission)
 		done(c, nil, rejection)
 	})
 }

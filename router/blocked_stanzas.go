@@ -35,13 +35,13 @@ const (
 	RejectedNoAccount
 )
 
-// OnRejected registers fn to run whenever a message is rejected. why is a filter's error, if there is one.
-func (g *Registry) OnRejected(fn func(p *stanza.Packet, why *stanza.Error, cause Rejection)) {
+// OnRejected registers fn to run whenever a message is rejected. v is the filter's decision, or Drop.
+func (g *Registry) OnRejected(fn func(p *stanza.Packet, v Verdict, cause Rejection)) {
 	g.onRejected = fn
 }
 
-func (r *Router) noteRejected(p *stanza.Packet, why *stanza.Error, cause Rejection) {
+func (r *Router) noteRejected(p *stanza.Packet, v Verdict, cause Rejection) {
 	if fn := r.reg.onRejected; fn != nil && p.Kind == stanza.KindMessage {
-		fn(p, why, cause)
+		fn(p, v, cause)
 	}
 }

@@ -109,7 +109,7 @@ func (a *Actor) send(c *Ctx, p *stanza.Packet) {
 	for _, filter := range a.r.reg.outboundFilters {
 		if err := filter(c, p); err != nil {
 			a.r.count.filtered.Add(1)
-			a.r.noteRejected(p, err, RejectedOutbound)
+			a.r.noteRejected(p, Bounce(err), RejectedOutbound)
 			if p.Kind != stanza.KindPresence {
 				a.Reply(p.ErrorReply(err))
 			}

@@ -17,7 +17,7 @@ func (r *Router) toUnknownUser(p *stanza.Packet) {
 	if response := r.reg.unknownUserReply(p); response != nil {
 		r.route(response, 0)
 	} else if refuseUnknown(p.Kind, typ) {
-		r.noteRejected(p, nil, RejectedNoAccount)
+		r.noteRejected(p, Drop, RejectedNoAccount)
 		r.bounce(p, r.noAccount(p))
 	}
 }

@@ -254,7 +254,7 @@ func (c *Ctx) Accepts(p *stanza.Packet) bool {
 		}
 		a.r.count.filtered.Add(1)
 		if !a.bounced.has(p.Number) {
-			a.r.noteRejected(p, v.err, RejectedInbound)
+			a.r.noteRejected(p, v, RejectedInbound)
 		}
 		a.r.acknowledge(Acknowledged{User: a.user, Numbers: []uint64{p.Number}})
 		if v.err != nil && (p.Number == 0 || !a.bounced.has(p.Number)) { // another session may read it before its removal commits

@@ -17,7 +17,7 @@ func (a *Actor) receive(p *stanza.Packet) {
 		for _, filter := range a.r.reg.inboundFilters {
 			if v := filter(c, p); v.drop {
 				a.r.count.filtered.Add(1)
-				a.r.noteRejected(p, v.err, RejectedInbound)
+				a.r.noteRejected(p, v, RejectedInbound)
 				if v.err != nil {
 					a.r.bounce(p, v.err)
 				}
@@ -123,7 +123,7 @@ func (a *Actor) perform(c *Ctx, p *stanza.Packet, do action) {
 	case doEvery:
 		a.deliver(c, p, a.available())
 	case doStore, doRefuse:
-		a.r.noteRejected(p, nil, RejectedNoSession)
+		a.r.noteRejected(p, Drop, RejectedNoSession)
 		a.r.bounce(p, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 }

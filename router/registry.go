@@ -77,7 +77,7 @@ type Registry struct {
 	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls             []func(Walls)
 	onStopped           []func(*Ctx, *stanza.Packet, Stopper)
-	onRejected          func(p *stanza.Packet, why *stanza.Error, cause Rejection)
+	onRejected          func(p *stanza.Packet, v Verdict, cause Rejection)
 	presenceFilters     []Filter
 	inboundFilters      []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut         []func(*Ctx, *stanza.Packet) bool

@@ -25,8 +25,7 @@ func (v Verdict) Err() *stanza.Error { return v.err }
 // Passes reports whether the stanza is accepted.
 func (v Verdict) Passes() bool { return !v.drop }
 
-// FilterReason says why a filter of Registry.FilterPersisted rejects a message. It is for the message trace, and never
-// reaches the sender.
+// FilterReason says why a filter rejects a message. It is for the message trace, and never reaches the sender.
 type FilterReason uint8
 
 // The reasons. The zero value means that the filter gave none.

@@ -120,3 +120,25 @@ func TestPeerBounceReachesOfflineSender(t *testing.T) {
 		}
 	})
 }
+
+func TestTraceExplainsRefusalOfPeersMessage(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b := m.Add("a", 1), m.Add("b", 1)
+		a.CreateUsers("alice")
+		b.CreateUsers("bob")
+		m.Peer(a, b)
+		alice, bob := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil)
+		askIQ(bob, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='alice@sim.test'/></block>")
+
+		chatTo(alice, "bob", "blocked")
+		alice.Expect(`type="error"`, "service-unavailable")
+
+		var got tracing.Traces
+		query := tracing.TraceQuery{User: "bob@sim.test", Since: time.Now().Add(-time.Hour), Limit: 10}
+		b.MustDo("message.trace", adminapi.Body[tracing.TraceQuery]{Body: query}, &got)
+		if len(got.Messages) != 1 || len(got.Messages[0].Steps) != 1 {
+			t.Fatalf("want one message with one step: %+v", got)
+		}
+		mustContain(t, "reason", got.Messages[0].Steps[0].Reason, "the recipient blocks the sender")
+	})
+}

@@ -113,7 +113,12 @@ func (f *Feature) filterPersisted(r fsm.Reader, recipient jid.JID, p *stanza.Pac
 	if p.To.Bare() == recipient {
 		resource = p.To.Resource
 	}
-	switch rules.Inbound(f.r, resource, p.From, inbound(p)) {
+	return bounce(rules.Inbound(f.r, resource, p.From, inbound(p)))
+}
+
+// bounce returns the decision on a message or a request.
+func bounce(cause reach.Cause) router.Verdict {
+	switch cause {
 	case reach.None:
 		return router.Pass
 	case reach.Wall:
@@ -129,11 +134,11 @@ func (f *Feature) verdict(cause reach.Cause, p *stanza.Packet) router.Verdict {
 	case cause == reach.None, cause == reach.Wall && f.r.CrossesWalls(p):
 		return router.Pass
 	case cause == reach.Wall:
-		if f.walled.Add(1); p.Kind == stanza.KindMessage || p.IsRequest() {
-			return router.Bounce(wallError())
-		}
-	case p.Kind == stanza.KindMessage, p.IsRequest():
-		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
+		f.walled.Add(1)
+	}
+
+	if p.Kind == stanza.KindMessage || p.IsRequest() {
+		return bounce(cause)
 	}
 	return router.Drop
 }

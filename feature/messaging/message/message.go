@@ -133,11 +133,14 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 		f.unkept(p, tracing.Refused, reasonNoUser.Text())
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
 		f.unkept(p, tracing.Left, reasonNoResource.Text())
-	case !f.r.FilterPersisted(to, p).Passes():
-		what, reason := f.refusal(p)
-		f.unkept(p, what, reason)
 	default:
-		return true
+		v := f.r.FilterPersisted(to, p)
+		if v.Passes() {
+			return true
+		}
+
+		what, reason := f.refusal(p, v)
+		f.unkept(p, what, reason)
 	}
 	return false
 }

@@ -33,8 +33,11 @@ var (
 )
 
 // rejected records the rejection of a message that a user would miss.
-func (f *Feature) rejected(p *stanza.Packet, why *stanza.Error, cause router.Rejection) {
+func (f *Feature) rejected(p *stanza.Packet, v router.Verdict, cause router.Rejection) {
+	why := v.Err()
 	transient := lasting(p) == live
+	unrecorded := transient || f.r.IsRemote(p.From) // keepsFor records the refusals of the other messages
+
 	switch {
 	case p.To.Local == "" || transient && !isConversation(p):
 	case cause == router.RejectedAdmission: // a compliance server's text can quote the message
@@ -44,17 +47,16 @@ func (f *Feature) rejected(p *stanza.Packet, why *stanza.Error, cause router.Rej
 	case cause == router.RejectedInbound && why == nil: // withheld without a bounce, such as a call during do not disturb
 	case cause == router.RejectedInbound && p.Number != 0:
 		if slices.Contains(state.Queue(f.r.Messages(), p.To.Bare().String()), p.Number) { // else it was only replayed
-			_, reason := f.refusal(p)
+			_, reason := f.refusal(p, v)
 			f.Bounced(p, reason)
 		}
-	case !transient: // entryIfKept has recorded it
-	case cause == router.RejectedNoSession:
-		f.unkept(p, tracing.Refused, reasonNoStore.Text())
-	case cause == router.RejectedNoAccount:
-		f.unkept(p, tracing.Refused, reasonNoUser.Text())
-	default:
-		_, reason := f.refusal(p)
+	case cause == router.RejectedInbound && unrecorded:
+		_, reason := f.refusal(p, v)
 		f.unkept(p, tracing.Refused, reason)
+	case cause == router.RejectedNoSession && transient:
+		f.unkept(p, tracing.Refused, reasonNoStore.Text())
+	case cause == router.RejectedNoAccount && unrecorded:
+		f.unkept(p, tracing.Refused, reasonNoUser.Text())
 	}
 }
 
@@ -65,11 +67,10 @@ func isConversation(p *stanza.Packet) bool {
 }
 
 // refusal says why the recipient's filters reject a message, and which step that is at the sender's home node.
-func (f *Feature) refusal(p *stanza.Packet) (what, reason string) {
-	to := p.To.Bare()
-	switch f.r.FilterPersisted(to, p).Reason() {
+func (f *Feature) refusal(p *stanza.Packet, v router.Verdict) (what, reason string) {
+	switch v.Reason() {
 	case router.FilteredInactive:
-		status, _ := user.StatusOf(f.r.State(), to.String())
+		status, _ := user.StatusOf(f.r.State(), p.To.Bare().String())
 		return tracing.Refused, reasonInactive.Text(status.String())
 	case router.FilteredBot:
 		return tracing.Refused, reasonBot.Text()
@@ -77,8 +78,10 @@ func (f *Feature) refusal(p *stanza.Packet) (what, reason string) {
 		return tracing.Left, reasonOutbound.Text(router.WallText)
 	case router.FilteredBlock:
 		return tracing.Left, reasonBlocked.Text()
+	case router.FilteredPrivacyList:
+		return tracing.Left, reasonList.Text()
 	}
-	return tracing.Left, reasonList.Text() // also a session's active list, which only the recipient's actor may know
+	return tracing.Left, ""
 }
 
 // ConcealPolicy makes the steps of ethical walls, blocks and privacy lists look alike, for a role that may not see them.

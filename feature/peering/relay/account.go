@@ -7,7 +7,8 @@ import (
 
 // checkAccount defers a queued stanza that may be meant for the JID's previous holder, or that could overtake the
 // messages which the source of a move has yet to forward. It refuses a bot's message for a disabled user, as the
-// bot's cluster does for its own users.
+// bot's cluster does for its own users. Unlike the recipient's filter, that does not depend on
+// account.refuse_inactive.
 func (f *Feature) checkAccount(peerID string, p *stanza.Packet) verdict {
 	sender := p.From.Bare().String()
 	switch name := p.To.Bare().String(); {
