@@ -332,3 +332,30 @@ func TestBookmarkWaitsForTheRoomsNode(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledRoomNodeDelaysBookmarksOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 3)
+		defer w.close()
+		w.step("users bob carol dave")
+		const stalled = 3 // it does not run the job
+		room := roomAt(t, w, stalled)
+		w.step("do room.create room=" + room.String() + " owner=" + at("carol"))
+		wantIn(t, w.bookmarkOf("carol", room), autojoin)
+
+		defer w.lagControlLog(stalled)()
+		bookmarkedWithin := func(who string, wait time.Duration) bool {
+			w.must(rooms.SetEntry(rooms.Change{Room: room, People: []rooms.Person{{JID: at(who), Affiliation: rooms.Member}}}))
+			time.Sleep(wait)
+			_, ok := pubsub.GetItem(w.machine, jid.MustParse(at(who)), pubsub.BookmarksNode, room.String())
+			return ok
+		}
+
+		if !bookmarkedWithin("bob", 6*time.Second) {
+			t.Error("the job does not give up on the node")
+		}
+		if !bookmarkedWithin("dave", time.Second) {
+			t.Error("the job waits for the node again")
+		}
+	})
+}

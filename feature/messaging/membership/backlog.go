@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/membership/state"
@@ -70,10 +71,12 @@ type backlog struct {
 	rooms, users queue[string]
 	pairs        queue[pair]
 	peers        sync.Map // peer ID → *queue[pair]
+
+	stalled map[uint32]time.Time // when the wait for a node last failed; only the job's step uses it
 }
 
 func newBacklog() *backlog {
-	b := &backlog{}
+	b := &backlog{stalled: map[uint32]time.Time{}}
 	b.all.Store(true)
 	return b
 }

@@ -127,7 +127,7 @@ func (f *Feature) step(ctx context.Context) (more bool, err error) {
 	}
 	batch, bulk := b.next(f.r.State())
 	var local []update
-	for _, u := range f.dueUpdates(ctx, batch) {
+	for _, u := range f.dueUpdates(ctx, b, batch) {
 		if u.peer == "" {
 			local = append(local, u)
 			continue

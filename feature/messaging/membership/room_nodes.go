@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
 	"time"
 
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 )
@@ -17,7 +19,8 @@ import (
 const methodApplied = "membership.applied"
 
 const (
-	roomNodeTimeout = 5 * time.Second // per batch, so that a stalled node does not stop the bookmarks of all rooms
+	roomNodeTimeout = 5 * time.Second // so that a stalled node does not stop the bookmarks of all rooms
+	roomNodeRetry   = time.Minute     // how long the job then does not wait for that node
 	roomNodePoll    = 10 * time.Millisecond
 )
 
@@ -26,39 +29,60 @@ func (f *Feature) serveApplied([]byte) []byte {
 }
 
 // dueUpdates returns the updates of a batch, after waiting for the nodes of their rooms.
-func (f *Feature) dueUpdates(ctx context.Context, batch []pair) []update {
+func (f *Feature) dueUpdates(ctx context.Context, b *backlog, batch []pair) []update {
 	updates := f.compare(batch)
 	index := f.r.State().Index()
+	start := time.Now()
 
-	ctx, cancel := context.WithTimeout(ctx, roomNodeTimeout)
-	defer cancel()
 	for _, node := range f.roomNodes(updates) {
-		f.awaitNode(ctx, node, index)
+		if time.Since(b.stalled[node]) < roomNodeRetry {
+			continue
+		}
+
+		err := f.awaitNode(ctx, node, index)
+		if err != nil && ctx.Err() == nil {
+			b.stalled[node] = time.Now()
+			f.r.Logger().Warn("room_bookmarks_unconfirmed", "room_node", node, "error", err,
+				"consequence", "new members of that node's rooms may not join them until their next login")
+		}
 	}
 
-	if f.r.State().Index() != index {
-		return f.compare(batch) // a membership may have ended meanwhile
+	if time.Since(start) >= roomNodePoll {
+		return f.compare(batch) // a membership may have ended during the wait
 	}
 	return updates
 }
 
 func (f *Feature) roomNodes(updates []update) (nodes []uint32) {
+	seen := map[string]bool{}
 	for _, u := range updates {
-		home, ok := f.r.HomeOf(jid.MustParse(u.Room))
-		if ok && !slices.Contains(nodes, home.Node) {
-			nodes = append(nodes, home.Node)
+		if seen[u.Room] {
+			continue
+		}
+		seen[u.Room] = true
+
+		node, ok := f.r.ServiceHome(jid.MustParse(u.Room))
+		if ok && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
 		}
 	}
 	return nodes
 }
 
-// awaitNode waits until a node has applied an index. It gives up on a node that is down or has an earlier release.
-func (f *Feature) awaitNode(ctx context.Context, node uint32, index uint64) {
+// awaitNode waits until a node has applied an index. It does not wait for an earlier release, which cannot tell.
+func (f *Feature) awaitNode(ctx context.Context, node uint32, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, roomNodeTimeout)
+	defer cancel()
+
 	for {
 		reply, err := f.r.CallNode(ctx, node, methodApplied, nil)
-		behind := err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) < index
-		if !behind || pause.For(ctx, roomNodePoll) != nil {
-			return
+		applied := err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) >= index
+		if applied || fault.Is(err, fault.NotSupported) {
+			return nil
+		}
+
+		if expired := pause.For(ctx, roomNodePoll); expired != nil {
+			return cmp.Or(err, expired)
 		}
 	}
 }
