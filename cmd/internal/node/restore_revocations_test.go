@@ -60,6 +60,9 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	}
 	report, _, err := backup.Restore(t.Context(), options)
 	l.check(err)
+	if got := report.Log.RevocationsOnly; got != (mode == "full backup only") {
+		t.Errorf("the log was read only for revocations: %v", got)
+	}
 	l.restart(conf)
 
 	logsIn := func(name, password string) bool {
