@@ -114,6 +114,6 @@ var sentToken = regexp.MustCompile(`^<message [^>]*\bid="m-(\d+)"`)
 // wasImported reports whether an import may have stored a token again. An export names correspondents by JID alone.
 func (w *world) wasImported(t *token) bool {
 	return slices.ContainsFunc(w.accounts, func(a *account) bool {
-		return a.origin != nil && (a.is(t.from) || slices.Contains(a.origin.names, t.to))
+		return a.origin != nil && (a.is(t.from) || a.origin.hadName(t.to))
 	})
 }

@@ -18,7 +18,7 @@ func (d *device) chat(to, extra string) *token {
 	}
 	t := d.write("chat", userJID(to), extra)
 	t.to = to
-	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && (a == t.from || slices.Contains(a.names, to)) })
+	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && a.partyTo(t) })
 	return t
 }
 
@@ -45,7 +45,7 @@ func (w *world) retract(args []string) bool {
 // revise changes the latest chat message of any account that had a name. Only its author may succeed.
 func (w *world) revise(name, element string) *token {
 	for _, original := range slices.Backward(w.tokens) {
-		if original.to != "" && original.changes == nil && original.accepted() && slices.Contains(original.from.names, name) {
+		if original.to != "" && original.changes == nil && original.accepted() && original.from.hadName(name) {
 			t := w.online(name, "phone").chat(original.to, fmt.Sprintf(element, original.id()))
 			if t != nil {
 				t.changes = original

@@ -32,6 +32,12 @@ func (a *account) had(jid string) bool {
 	return slices.ContainsFunc(a.names, func(name string) bool { return userJID(name) == bare(jid) })
 }
 
+// hadName reports whether the account ever had a user name.
+func (a *account) hadName(name string) bool { return slices.Contains(a.names, name) }
+
+// partyTo reports whether the account sent a message, or ever had its recipient's name.
+func (a *account) partyTo(t *token) bool { return a == t.from || a.hadName(t.to) }
+
 // transferred reports whether the account's data was ever moved or imported.
 func (a *account) transferred() bool { return a.moved || a.origin != nil }
 

@@ -20,7 +20,7 @@ func (w *world) move(args []string) bool {
 	}
 	a.moved = true
 	for _, t := range w.tokens {
-		t.crossing = t.crossing || !t.audited && !t.delivered && (t.from == a || slices.Contains(a.names, t.to))
+		t.crossing = t.crossing || !t.audited && !t.delivered && a.partyTo(t)
 	}
 	return w.change(func() error { return w.moveUser(args[0], from, to) }, func(f facts) {
 		f.put(a.fact(atPeerFact), atPeer)
