@@ -11,6 +11,9 @@ const desk = 'desk@conference.example.test', group = `group-chat-${'a'.repeat(24
 
 const bookmark = (jid, autojoin, extensions = `<added xmlns='${ns.chat}'/>`) => parse(
   `<item id='${jid}'><conference xmlns='${ns.bookmarks}' autojoin='${autojoin}'><extensions>${extensions}</extensions></conference></item>`);
+const ownExit = (reason) => parse(
+  `<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/>${reason}</x></presence>`);
+const removed = "<status code='321'/>";
 const joins = (s) => s.stream.sent.filter((stanza) => stanza.startsWith('<presence to=')).length;
 
 /** A session in a room with these affiliations. */
@@ -25,7 +28,7 @@ function inRoom(jid, members = { [me]: 'owner', [ben]: 'member', [carla]: 'membe
 test('a removed member keeps the reason in view, and joins when added again', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const s = inRoom(desk);
-  s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><status code='321'/></x></presence>`));
+  s.rooms.presence(ownExit(removed));
   s.rooms.bookmarked([parse(`<retract id='${desk}'/>`)]);
   assert.match(s.rooms.at(desk).problem, /removed/);
   s.rooms.bookmarked([bookmark(desk, true)]);
@@ -100,7 +103,7 @@ test('a refused message stays in view if the bookmark is removed before the room
   assert(s.talks.all.has(desk));
   assert.match(s.stream.sent.join(), /type='unavailable'/);
 
-  s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><destroy/></x></presence>`));
+  s.rooms.presence(ownExit('<destroy/>'));
   assert.match(s.rooms.at(desk).problem, /deleted/);
 });
 
@@ -112,7 +115,7 @@ test('a removal is explained if the bookmark goes first', (t) => {
   t.mock.timers.tick(1000);
   assert.deepEqual(s.stream.sent, []);
 
-  s.rooms.presence(parse(`<presence xmlns='${ns.client}' type='unavailable' from='${desk}/Me'><x xmlns='${ns.mucUser}'><status code='110'/><status code='321'/></x></presence>`));
+  s.rooms.presence(ownExit(removed));
   t.mock.timers.tick(5000);
   assert.match(s.rooms.at(desk).problem, /removed/);
 });
