@@ -36,6 +36,7 @@ func newChatLab(t *testing.T, agent string) *chatLab {
 	l.commit(roster.ConnectEntry(labUser, jid.MustParse("bob@x.test"), false))
 	l.bob = l.sessionOf("bob", "desk")
 	l.bob.exchange("<presence/>", "<presence")
+	time.Sleep(time.Second) // else the new subscription can send lea his presence a second time
 
 	id := submatch(`<enabled [^>]* id='(.*?)'`, l.connect())
 	l.resume = "<resume xmlns='urn:xmpp:sm:3' h='2' previd='" + id + "'/>"
