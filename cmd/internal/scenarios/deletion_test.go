@@ -134,6 +134,7 @@ func bucketOutsideBubble(t *testing.T) *buckettest.Store {
 	store := buckettest.New(t)
 	server := httptest.NewUnstartedServer(store)
 	server.Config.SetKeepAlivesEnabled(false)
+	server.Config.ReadHeaderTimeout = 3 * time.Second // the HTTP client keeps a connection that it dialed but did not use
 	server.Start()
 	t.Cleanup(server.Close)
 	store.Address = server.URL + "/files"
