@@ -113,6 +113,8 @@ func TestCanonicalForm(t *testing.T) {
 		{"references", `<a>&#65;&#x42;&lt;&gt;&amp;&quot;&apos;&#13;&#x1F600;</a>`, `<a>AB&lt;&gt;&amp;"'&#13;😀</a>`},
 		{"references in a value", `<a b="&#10;&#9;&#13;&lt;&gt;&amp;&quot;&apos;é"/>`, `<a b="&#10;&#9;&#13;&lt;&gt;&amp;&quot;'é"/>`},
 		{"white space in a value", "<a b='1\n2\t3\r\n4\r5'/>", `<a b="1 2 3 4 5"/>`},
+		{"white space in a namespace", "<a xmlns='u\r1'><b xmlns:p='u\t2' p:x='' xmlns='u&#10;3'/></a>",
+			`<a xmlns="u 1"><b xmlns="u&#10;3" xmlns:p="u 2" p:x=""/></a>`},
 		{"line ends", "<a>1\r\n2\r3\n4</a>", "<a>1\n2\n3\n4</a>"},
 		{"greater-than", `<a>x > y ]] &gt;</a>`, `<a>x &gt; y ]] &gt;</a>`},
 		{"CDATA", `<a>1<![CDATA[<b>&amp;]]]]><![CDATA[>]]>2</a>`, `<a>1&lt;b&gt;&amp;amp;]]&gt;2</a>`},

@@ -20,6 +20,7 @@ func seeds(f *testing.F) {
 	for _, s := range []string{
 		chat, `<presence/>`, `<a xmlns:p='u:1' xmlns='u:0'><p:b p:x='1' y="2"><c xmlns=''/></p:b>t&amp;x<![CDATA[<]]>]]&gt;</a>`,
 		"<a b='1\n2&#10;3'>\r\n\r<é/>😀</a>", `<iq type='set' id='1'><query xmlns='jabber:iq:roster'><item jid='a@b'/></query></iq>`,
+		"<a xmlns='\r' xmlns:p='\t' p:x='1'/>",
 	} {
 		f.Add([]byte(s))
 	}
@@ -136,10 +137,10 @@ func standardTree(b []byte) (string, error) {
 		}
 		switch tok := tok.(type) {
 		case xml.StartElement:
-			fmt.Fprintf(tree, "<{%s}%s", tok.Name.Space, tok.Name.Local)
+			fmt.Fprintf(tree, "<{%s}%s", normalised(tok.Name.Space), tok.Name.Local)
 			for _, a := range tok.Attr {
 				if a.Name.Space != "xmlns" && (a.Name.Space != "" || a.Name.Local != "xmlns") {
-					fmt.Fprintf(tree, " {%s}%s=%q", a.Name.Space, a.Name.Local, normalised(a.Value))
+					fmt.Fprintf(tree, " {%s}%s=%q", normalised(a.Name.Space), a.Name.Local, normalised(a.Value))
 				}
 			}
 			tree.WriteString(">")
@@ -158,6 +159,7 @@ func quoted(s string) string {
 }
 
 // normalised undoes the one difference: encoding/xml does not normalise white space in attribute values.
+// XML 1.0 section 3.3.3 requires that for namespace declarations too.
 func normalised(s string) string {
 	return strings.NewReplacer("\n", " ", "\t", " ", "\r", " ").Replace(s)
 }
@@ -181,10 +183,9 @@ func readerTree(b []byte) (string, error) {
 		}
 		switch tok.Kind {
 		case StartTag:
-			fmt.Fprintf(tree, "<{%s}%s", tok.Space, tok.Local)
+			fmt.Fprintf(tree, "<{%s}%s", normalised(tok.Space), tok.Local)
 			for _, a := range tok.Attrs {
-				space := a.Space
-				fmt.Fprintf(tree, " {%s}%s=%q", space, a.Local, normalised(a.Value))
+				fmt.Fprintf(tree, " {%s}%s=%q", normalised(a.Space), a.Local, normalised(a.Value))
 			}
 			tree.WriteString(">")
 		case EndTag:
