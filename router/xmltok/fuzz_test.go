@@ -20,7 +20,7 @@ func seeds(f *testing.F) {
 	for _, s := range []string{
 		chat, `<presence/>`, `<a xmlns:p='u:1' xmlns='u:0'><p:b p:x='1' y="2"><c xmlns=''/></p:b>t&amp;x<![CDATA[<]]>]]&gt;</a>`,
 		"<a b='1\n2&#10;3'>\r\n\r<é/>😀</a>", `<iq type='set' id='1'><query xmlns='jabber:iq:roster'><item jid='a@b'/></query></iq>`,
-		"<a xmlns='\r' xmlns:p='\t' p:x='1'/>",
+		"<a xmlns='\r' xmlns:p='\t' p:x='1'/>", `<a xmlns:p='xmlns' p:x='1'/>`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -125,7 +125,9 @@ func standardTree(b []byte) (string, error) {
 	if bytes.HasPrefix(b, []byte("<?xml")) {
 		_, b, _ = bytes.Cut(b, []byte("?>"))
 	}
-	d := xml.NewDecoder(strings.NewReader(open + string(b) + end))
+	document := open + string(b) + end
+	d := xml.NewDecoder(strings.NewReader(document))
+	prefixed := xml.NewDecoder(strings.NewReader(document)) // Token confuses the prefix xmlns with a namespace of that name
 	tree := &strings.Builder{}
 	for {
 		tok, err := d.Token()
@@ -135,11 +137,17 @@ func standardTree(b []byte) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		raw, err := prefixed.RawToken()
+		if err != nil {
+			return "", err
+		}
+
 		switch tok := tok.(type) {
 		case xml.StartElement:
 			fmt.Fprintf(tree, "<{%s}%s", normalised(tok.Name.Space), tok.Name.Local)
-			for _, a := range tok.Attr {
-				if a.Name.Space != "xmlns" && (a.Name.Space != "" || a.Name.Local != "xmlns") {
+			for i, a := range tok.Attr {
+				name := raw.(xml.StartElement).Attr[i].Name
+				if name.Space != "xmlns" && name != (xml.Name{Local: "xmlns"}) {
 					fmt.Fprintf(tree, " {%s}%s=%q", normalised(a.Name.Space), a.Name.Local, normalised(a.Value))
 				}
 			}
