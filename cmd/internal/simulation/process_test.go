@@ -28,9 +28,6 @@ import (
 
 const unitFile = "../../../packaging/muster.service"
 
-// hangLimit ends a run whose virtual clock has stopped, with a stack dump. It allows for the lowest priority on a busy machine.
-const hangLimit = 20 * time.Minute
-
 var runs atomic.Int64
 
 // At its real cost, the key derivation of backups would take a quarter of a run's CPU time.
@@ -62,18 +59,24 @@ func play(t *testing.T, s Script) outcome {
 	self, err := os.Executable()
 	check(t, err)
 
-	ctx, cancel := context.WithTimeout(t.Context(), hangLimit)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	watch := newWatchdog(cancel)
+	defer watch.stop()
+
 	var stdout, stderr bytes.Buffer
 	child := exec.CommandContext(ctx, self, "-test.run=^TestChild$")
 	child.Dir, child.Env = dir, append([]string{"MUSTER_SIM_CHILD=1", "TMPDIR=.", "MUSTER_SIM_FAULT=" + os.Getenv("MUSTER_SIM_FAULT")}, overlay.Environment...)
-	child.Stdin, child.Stdout, child.Stderr = bytes.NewReader(request), &stdout, &stderr
-	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) }
+	child.Stdin, child.Stdout, child.Stderr = bytes.NewReader(request), &stdout, io.MultiWriter(&stderr, watch)
+	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) } // for a stack dump
 	check(t, child.Start())
 	err = child.Wait()
 	o := outcome{trace: stderr.Bytes(), cpu: child.ProcessState.UserTime() + child.ProcessState.SystemTime()}
 	if err != nil || json.Unmarshal(stdout.Bytes(), &o.Result) != nil {
 		_, cause, _ := strings.Cut(stderr.String(), "panic: ")
+		if ctx.Err() != nil {
+			cause = fmt.Sprintf("its virtual clock stood still for %v; the trace ends with a stack dump", hangLimit)
+		}
 		o.Played, o.Violations = s, []Violation{{"state.crash", fmt.Sprintf("the process failed: %v: %.2000s%s", err, cause, &stdout)}}
 	}
 	return o
