@@ -20,7 +20,7 @@ func seeds(f *testing.F) {
 	for _, s := range []string{
 		chat, `<presence/>`, `<a xmlns:p='u:1' xmlns='u:0'><p:b p:x='1' y="2"><c xmlns=''/></p:b>t&amp;x<![CDATA[<]]>]]&gt;</a>`,
 		"<a b='1\n2&#10;3'>\r\n\r<é/>😀</a>", `<iq type='set' id='1'><query xmlns='jabber:iq:roster'><item jid='a@b'/></query></iq>`,
-		"<a xmlns='\r' xmlns:p='\t' p:x='1'/>", `<a xmlns:p='xmlns' p:x='1'/>`,
+		"<a xmlns='\r' xmlns:p='\t' p:x='1'/>", `<a xmlns:p='xmlns' p:x='1'/>`, `<a xmlns='&#13;' xmlns:p='&#9;' p:x='&#10;'/>`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -38,15 +38,23 @@ func FuzzAgainstStandardLibrary(f *testing.F) {
 			return
 		}
 		canonical := item.AppendTo(nil, nsClient)
-		want, err := standardTree(in)
+
+		want, err := standardTree(in, normalised)
 		if err != nil {
 			t.Fatalf("encoding/xml refuses what we take: %v", err)
 		}
-		for name, tree := range map[string]func([]byte) (string, error){"standard": standardTree, "own": readerTree} {
-			got, err := tree(canonical)
-			if err != nil || got != want {
-				t.Fatalf("%s tree of %s: %v\n%s\nwant\n%s", name, canonical, err, got, want)
-			}
+		got, err := standardTree(canonical, normalised)
+		if err != nil || got != want {
+			t.Fatalf("standard tree of %s: %v\n%s\nwant\n%s", canonical, err, got, want)
+		}
+
+		want, err = standardTree(canonical, unchanged)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err = readerTree(canonical)
+		if err != nil || got != want {
+			t.Fatalf("own tree of %s: %v\n%s\nwant\n%s", canonical, err, got, want)
 		}
 	})
 }
@@ -119,7 +127,8 @@ func FuzzReader(f *testing.F) {
 }
 
 // standardTree renders what encoding/xml reads, where jabber:client is the default namespace in scope.
-func standardTree(b []byte) (string, error) {
+// It passes attribute values and namespaces through value.
+func standardTree(b []byte, value func(string) string) (string, error) {
 	const open, end = `<root xmlns="` + nsClient + `">`, `</root>`
 	b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\uFEFF")))
 	if bytes.HasPrefix(b, []byte("<?xml")) {
@@ -144,11 +153,11 @@ func standardTree(b []byte) (string, error) {
 
 		switch tok := tok.(type) {
 		case xml.StartElement:
-			fmt.Fprintf(tree, "<{%s}%s", normalised(tok.Name.Space), tok.Name.Local)
+			fmt.Fprintf(tree, "<{%s}%s", value(tok.Name.Space), tok.Name.Local)
 			for i, a := range tok.Attr {
 				name := raw.(xml.StartElement).Attr[i].Name
 				if name.Space != "xmlns" && name != (xml.Name{Local: "xmlns"}) {
-					fmt.Fprintf(tree, " {%s}%s=%q", normalised(a.Name.Space), a.Name.Local, normalised(a.Value))
+					fmt.Fprintf(tree, " {%s}%s=%q", value(a.Name.Space), a.Name.Local, value(a.Value))
 				}
 			}
 			tree.WriteString(">")
@@ -172,6 +181,8 @@ func normalised(s string) string {
 	return strings.NewReplacer("\n", " ", "\t", " ", "\r", " ").Replace(s)
 }
 
+func unchanged(s string) string { return s }
+
 func inRoot(tree string) string {
 	tree = strings.TrimSuffix(strings.TrimPrefix(tree, "<{"+nsClient+"}root>"), "</>")
 	return strings.TrimSpace(tree)
@@ -191,9 +202,9 @@ func readerTree(b []byte) (string, error) {
 		}
 		switch tok.Kind {
 		case StartTag:
-			fmt.Fprintf(tree, "<{%s}%s", normalised(tok.Space), tok.Local)
+			fmt.Fprintf(tree, "<{%s}%s", tok.Space, tok.Local)
 			for _, a := range tok.Attrs {
-				fmt.Fprintf(tree, " {%s}%s=%q", normalised(a.Space), a.Local, normalised(a.Value))
+				fmt.Fprintf(tree, " {%s}%s=%q", a.Space, a.Local, a.Value)
 			}
 			tree.WriteString(">")
 		case EndTag:
