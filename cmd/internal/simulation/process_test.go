@@ -11,10 +11,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/cryptotest"
@@ -27,8 +25,6 @@ import (
 )
 
 const unitFile = "../../../packaging/muster.service"
-
-var runs atomic.Int64
 
 // At its real cost, the key derivation of backups would take a quarter of a run's CPU time.
 func init() { backupfile.UseTestCost() }
@@ -50,10 +46,9 @@ func play(t *testing.T, s Script) outcome {
 	}
 	unit, err := os.ReadFile(unitFile)
 	check(t, err)
-	sweep.Do(removeAbandoned)
-	dir := fmt.Sprintf("%s/muster-sim-%019d-%06d", scratch(), time.Now().UnixNano(), runs.Add(1)) // os.MkdirTemp needs random numbers
-	check(t, os.Mkdir(dir, 0o700))
-	defer os.RemoveAll(dir)
+	sweep.Do(func() { removeAbandoned(scratch()) })
+	dir, remove := newRunDir(t, scratch())
+	defer remove()
 	request, err := json.Marshal(job{s.String(), string(unit)})
 	check(t, err)
 	self, err := os.Executable()
@@ -83,16 +78,6 @@ func play(t *testing.T, s Script) outcome {
 }
 
 var sweep sync.Once
-
-// removeAbandoned deletes the directories of runs that were interrupted.
-func removeAbandoned() {
-	dirs, _ := filepath.Glob(scratch() + "/muster-sim-*")
-	for _, dir := range dirs {
-		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > 2*hangLimit {
-			_ = os.RemoveAll(dir) // it may be another user's
-		}
-	}
-}
 
 // scratch prefers a directory in memory. Containers often have too small a one.
 func scratch() string {
