@@ -294,6 +294,8 @@ func (a *app) printResult(v reflect.Value) error {
 		case f.Name == "Failed" && value.Kind() == reflect.Bool: // the text says so, and the exit status
 		case !value.IsZero() || value.Kind() == reflect.Bool:
 			t.row(label(f), cell(value))
+		case v.IsZero() && isCount(f): // "online 0" is the whole answer
+			t.row(label(f), cell(value))
 		}
 	}
 	if err := t.flush(); err != nil {
@@ -311,6 +313,11 @@ func (a *app) printResult(v reflect.Value) error {
 		fmt.Fprintln(a.out, "The list is incomplete. To see more, narrow the query or raise its limit (see --help).")
 	}
 	return nil
+}
+
+// isCount reports whether a field is a number that the JSON has even when it is zero.
+func isCount(f reflect.StructField) bool {
+	return f.Type == reflect.TypeFor[int]() && !strings.Contains(f.Tag.Get("json"), ",omit")
 }
 
 func (a *app) printList(list reflect.Value) error {

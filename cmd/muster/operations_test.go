@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/feature/messaging/announcements"
 )
 
 // TestCells: what an operation answers is read by people, however deep it is.
@@ -59,5 +61,23 @@ func TestTrialThatFails(t *testing.T) {
 	a := &app{out: &out}
 	if err := a.printResult(reflect.ValueOf(report{"The LDAP test failed.", true})); err != nil || strings.TrimSpace(out.String()) != "The LDAP test failed." {
 		t.Errorf("%q %v", out.String(), err)
+	}
+}
+
+func TestZeroCountIsPrintedWhenItIsTheWholeResult(t *testing.T) {
+	for _, tt := range []struct {
+		result announcements.Sent
+		want   string
+	}{
+		{announcements.Sent{}, "online  0"},
+		{announcements.Sent{Online: 3}, "online  3"},
+		{announcements.Sent{ID: 1}, "id  1"},
+	} {
+		var out bytes.Buffer
+		err := (&app{out: &out}).printResult(reflect.ValueOf(tt.result))
+
+		if got := strings.TrimSpace(out.String()); err != nil || got != tt.want {
+			t.Errorf("%+v: %q, %v; want %q", tt.result, got, err, tt.want)
+		}
 	}
 }
