@@ -24,6 +24,10 @@ import (
 const (
 	maxIdle      = 4        // connections to one server that are kept for reuse
 	maxChallenge = 64 << 10 // bytes of a 401 page that are read to keep its connection open
+
+	// maxHandshakes bounds the NTLM handshakes of one request. A load balancer can close any connection, and net/http
+	// discards one if its own writer is delayed for 50 ms.
+	maxHandshakes = 3
 )
 
 // authenticator sends requests to one Exchange server, with Basic authentication if the server offers it and NTLM otherwise.
@@ -92,10 +96,22 @@ func (a *authenticator) authenticate(c *conversation) (*http.Response, error) {
 	return res, nil
 }
 
+// ntlm starts again if a handshake loses its connection. That is no failed login for the account's lockout threshold:
+// without its challenge, the server cannot check the password.
 func (a *authenticator) ntlm(c *conversation, scheme string) (*http.Response, error) {
 	if err := fips.Refuse("NTLM authentication", "MD4 and MD5", "enable Basic authentication for EWS, and write calendar.user as user@domain"); err != nil {
 		return nil, errors.New(fault.Public(err))
 	}
+
+	for range maxHandshakes {
+		if res, err := a.handshake(c, scheme); !errors.Is(err, errHandshake) {
+			return res, err
+		}
+	}
+	return nil, errHandshake
+}
+
+func (a *authenticator) handshake(c *conversation, scheme string) (*http.Response, error) {
 	message, err := ntlmssp.NewNegotiateMessage("", "")
 	if err != nil {
 		return nil, err
