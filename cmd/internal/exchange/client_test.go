@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/exchange"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/calendar"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -63,10 +64,8 @@ func (w *world) ask(mailboxes ...string) ([]freebusy.Answer, error) {
 
 // TestKinds: each kind of server tells the same of the same calendars, and nobody harms another.
 func TestKinds(t *testing.T) {
-	t.Parallel()
 	for _, kind := range []string{"exchange", "microsoft365", "icalendar"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+		nodetest.Subtest(t, kind, func(t *testing.T) {
 			w := newWorld(t, kind)
 			at := func(hour float64) time.Time { return day.Add(time.Duration(hour * float64(time.Hour))) }
 			for _, m := range []exchange.Meeting{{at(9), at(10), "Busy", "Secret"}, {at(11), at(12.5), "Tentative", "Secret"}, {at(13), at(80), "OOF", "Secret"}, {at(-30), at(-29), "Busy", "Yesterday"}} {
@@ -98,8 +97,9 @@ func TestKinds(t *testing.T) {
 }
 
 // TestLogins: whichever way the server takes passwords, a right one is taken and a wrong one is told.
-func TestLogins(t *testing.T) {
-	t.Parallel()
+func TestLogins(t *testing.T) { nodetest.Run(t, testLogins) }
+
+func testLogins(t *testing.T) {
 	w := newWorld(t, "exchange")
 	for _, ntlm := range []bool{false, true} {
 		w.s.Set("ntlm", ntlm)
@@ -122,8 +122,9 @@ func TestLogins(t *testing.T) {
 }
 
 // TestLimits: what the server does not take is a fault of the question, and of nothing else.
-func TestLimits(t *testing.T) {
-	t.Parallel()
+func TestLimits(t *testing.T) { nodetest.Run(t, testLimits) }
+
+func testLimits(t *testing.T) {
 	for kind, most := range map[string]int{"exchange": 100, "microsoft365": 20} {
 		w := newWorld(t, kind)
 		if w.Limits().Batch != most {
@@ -140,8 +141,9 @@ func TestLimits(t *testing.T) {
 }
 
 // TestExamine: the first step that fails is named, with what to do.
-func TestExamine(t *testing.T) {
-	t.Parallel()
+func TestExamine(t *testing.T) { nodetest.Run(t, testExamine) }
+
+func testExamine(t *testing.T) {
 	for _, tt := range []struct {
 		kind, fault, setting, value, mailbox string
 		steps, result                        string
@@ -182,8 +184,9 @@ func TestExamine(t *testing.T) {
 }
 
 // TestServersTakeOver: while one server is gone the next one is asked.
-func TestServersTakeOver(t *testing.T) {
-	t.Parallel()
+func TestServersTakeOver(t *testing.T) { nodetest.Run(t, testServersTakeOver) }
+
+func testServersTakeOver(t *testing.T) {
 	w, dead := newWorld(t, "exchange"), newWorld(t, "exchange").s
 	dead.Close()
 	w.set("servers", dead.Address+", "+w.s.Address)
@@ -199,8 +202,9 @@ func TestServersTakeOver(t *testing.T) {
 }
 
 // TestTells: the server says at once whose calendar has changed, also after it has forgotten who wants to know.
-func TestTells(t *testing.T) {
-	t.Parallel()
+func TestTells(t *testing.T) { nodetest.Run(t, testTells) }
+
+func testTells(t *testing.T) {
 	w := newWorld(t, "exchange")
 	people := []string{"nobody@example.test", "ada@example.test", "o'brien@example.test"}
 	heard, ended := make(chan string, 10), make(chan error, 1)
@@ -252,5 +256,33 @@ func TestTells(t *testing.T) {
 	}
 	if w.Told() != 200 || newWorld(t, "microsoft365").Told() != 0 {
 		t.Error("another number of people than the server takes")
+	}
+}
+
+// TestNewStreamTakesOver: a stream whose client has gone unnoticed must not receive the events of its successor.
+func TestNewStreamTakesOver(t *testing.T) { nodetest.Run(t, testNewStreamTakesOver) }
+
+func testNewStreamTakesOver(t *testing.T) {
+	w := newWorld(t, "exchange")
+	listen := func() (heard chan []string, ended chan error) {
+		heard, ended = make(chan []string, 10), make(chan error, 1)
+		go func() {
+			ended <- w.Tell(t.Context(), []string{"ada@example.test"}, func(mailboxes []string) { heard <- mailboxes })
+		}()
+		<-heard // the stream is open
+		return heard, ended
+	}
+
+	_, firstEnded := listen()
+	heard, _ := listen()
+	if err := <-firstEnded; err == nil || !strings.Contains(err.Error(), "ErrorNewEventStreamConnectionOpened") {
+		t.Errorf("the first stream ended with %v", err)
+	}
+
+	w.s.Clear("ada@example.test")
+	select {
+	case <-heard:
+	case <-time.After(time.Minute):
+		t.Error("the second stream received no event")
 	}
 }

@@ -18,7 +18,8 @@ const mostSubscriptions = 200 // on one connection
 
 type subscription struct {
 	mailbox string
-	events  int // that were not told yet
+	events  int           // that were not told yet
+	stream  *http.Request // the latest GetStreamingEvents for it, which alone receives its events
 }
 
 // happened notes a change of a calendar. It is called with mu held.
@@ -28,6 +29,11 @@ func (s *Simulation) happened(mailbox string) {
 			sub.events++
 		}
 	}
+	s.wakeStreams()
+}
+
+// wakeStreams is called with mu held.
+func (s *Simulation) wakeStreams() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
@@ -91,11 +97,13 @@ func (s *Simulation) stream(w http.ResponseWriter, r *http.Request, q *element) 
 	}
 	over := time.NewTimer(time.Duration(minutes) * time.Minute)
 	defer over.Stop()
+
+	s.attach(r, ids)
 	for begun := false; ; begun = true {
-		unknown, news, next := s.take(ids)
+		lost, news, next := s.take(r, ids)
 		switch {
-		case unknown != "":
-			say("Error", "ErrorSubscriptionNotFound", `<m:ErrorSubscriptionIds><m:SubscriptionId>`+xmltree.Escape(unknown)+`</m:SubscriptionId></m:ErrorSubscriptionIds>`)
+		case lost != nil:
+			say("Error", lost.code, `<m:ErrorSubscriptionIds><m:SubscriptionId>`+xmltree.Escape(lost.id)+`</m:SubscriptionId></m:ErrorSubscriptionIds>`)
 			return nil
 		case !begun:
 			say("Success", "NoError", `<m:ConnectionStatus>OK</m:ConnectionStatus>`)
@@ -114,22 +122,44 @@ func (s *Simulation) stream(w http.ResponseWriter, r *http.Request, q *element) 
 	}
 }
 
-// take returns what is to be told of subscriptions, and what is closed when there is more.
-func (s *Simulation) take(ids []*element) (unknown, news string, next <-chan struct{}) {
+// attach moves subscriptions to a stream. As in Exchange, that ends the stream which had them.
+func (s *Simulation) attach(stream *http.Request, ids []*element) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, id := range ids {
-		sub := s.subscriptions[id.text]
-		if sub == nil {
-			return id.text, "", nil
+		if sub := s.subscriptions[id.text]; sub != nil {
+			sub.stream = stream
 		}
-		if sub.events > 0 {
+	}
+	s.wakeStreams()
+}
+
+// lostSubscription is the reason why a stream ends.
+type lostSubscription struct{ id, code string }
+
+// take returns a stream's pending notifications, and a channel that is closed when there may be more.
+func (s *Simulation) take(stream *http.Request, ids []*element) (lost *lostSubscription, news string, next <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, id := range ids {
+		switch sub := s.subscriptions[id.text]; {
+		case sub == nil:
+			return &lostSubscription{id.text, "ErrorSubscriptionNotFound"}, "", nil
+		case sub.stream != stream:
+			return &lostSubscription{id.text, "ErrorNewEventStreamConnectionOpened"}, "", nil
+		}
+	}
+
+	for _, id := range ids {
+		if sub := s.subscriptions[id.text]; sub.events > 0 {
 			sub.events = 0
 			news += fmt.Sprintf(`<m:Notification><t:SubscriptionId>%s</t:SubscriptionId><t:FreeBusyChangedEvent><t:TimeStamp>%s</t:TimeStamp><t:FolderId Id="AAA=" ChangeKey="AQ=="/><t:ParentFolderId Id="AAB=" ChangeKey="AQ=="/></t:FreeBusyChangedEvent></m:Notification>`,
 				xmltree.Escape(id.text), time.Now().UTC().Format(time.RFC3339))
 		}
 	}
-	return "", news, s.changed
+	return nil, news, s.changed
 }
 
 // Forget has the server lose all subscriptions, as one that starts anew.
@@ -137,6 +167,5 @@ func (s *Simulation) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.subscriptions)
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.wakeStreams()
 }

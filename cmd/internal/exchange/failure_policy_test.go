@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/outside"
 	"muster/internal/outside/proxytest"
 )
 
 func TestFailureClasses(t *testing.T) {
-	t.Parallel()
 	for _, kind := range []string{"exchange", "microsoft365", "icalendar"} {
-		t.Run(kind, func(t *testing.T) {
+		nodetest.Subtest(t, kind, func(t *testing.T) {
 			w := newWorld(t, kind)
 			got, err := w.ask("nobody@example.test", "ada@example.test")
 			if err != nil || got[0].Err == nil || got[1].Err != nil {
@@ -52,8 +52,9 @@ func TestFailureClasses(t *testing.T) {
 }
 
 // TestLockout: a domain account's wrong password is tried once, whatever the number of schemes and servers.
-func TestLockout(t *testing.T) {
-	t.Parallel()
+func TestLockout(t *testing.T) { nodetest.Run(t, testLockout) }
+
+func testLockout(t *testing.T) {
 	w := newWorld(t, "exchange")
 	w.set("user", `EXAMPLE\muster`)
 	w.set("servers", w.s.Address+", "+w.s.Address)
