@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"muster/fsm"
 	"muster/store"
@@ -25,6 +26,23 @@ func filesWith(t *testing.T, dir, text string) (found []string) {
 		t.Fatal(err)
 	}
 	return found
+}
+
+// awaitDeletions waits until Pebble has deleted the tables that it has replaced. Its background jobs can still hold one,
+// which is then not queued for deletion yet.
+func awaitDeletions(t *testing.T, db *store.DB) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
+		tables := db.Pebble().Metrics().Table
+		if tables.ZombieCount == 0 && tables.ObsoleteCount == 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%d replaced tables are in use, and %d are not deleted", tables.ZombieCount, tables.ObsoleteCount)
+		}
+	}
+
+	db.Pebble().TestOnlyWaitForCleaning() // also WAL files
 }
 
 // TestScrub searches the files for a value that was removed in each of the states that retain it.
@@ -90,7 +108,7 @@ func testScrub(t *testing.T, history string) {
 		t.Error("the scrub changed rows")
 	}
 
-	db.Pebble().TestOnlyWaitForCleaning()
+	awaitDeletions(t, db)
 	if found := filesWith(t, dir, secret[50:100]); len(found) > 0 {
 		t.Errorf("the value is still in %v", found)
 	}
@@ -122,7 +140,7 @@ func TestScrubUnderWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	db.Pebble().TestOnlyWaitForCleaning()
+	awaitDeletions(t, db)
 	for i, want := range values {
 		if i%1000 == 0 {
 			if found := filesWith(t, dir, string(want[50:100])); len(found) > 0 {
