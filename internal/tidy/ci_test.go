@@ -3,7 +3,6 @@ package tidy
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -16,7 +15,7 @@ type scratch struct {
 
 func newScratch(t *testing.T) scratch {
 	s := scratch{t, t.TempDir()}
-	for _, name := range []string{".ci/rerun", ".ci/changed", ".ci/long-steps"} {
+	for _, name := range []string{".ci/changed", ".ci/long-steps"} {
 		script, err := os.ReadFile("../../" + name)
 		if err != nil {
 			t.Fatal(err)
@@ -39,48 +38,6 @@ func (s scratch) run(script string, args ...string) (output string, ok bool) {
 	cmd.Dir = s.dir
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err == nil
-}
-
-func TestRerun(t *testing.T) {
-	s := newScratch(t)
-	s.write("go.mod", "module sample\n")
-	s.write("broken/a_test.go", "package broken\nvar _ = undefined\n")
-	s.write("a_test.go", `package sample
-		import ("os"; "testing")
-		var polluted bool
-		func TestEarlier(t *testing.T) { polluted = true }
-		// Each run takes one letter from the file.
-		func TestSample(t *testing.T) {
-			plan, _ := os.ReadFile("plan")
-			os.WriteFile("plan", plan[1:], 0o600)
-			t.Run("part", func(t *testing.T) {
-				switch plan[0] {
-				case 'F': t.Error("first cause")
-				case 'D': if polluted { t.Error("first cause") }
-				case 'P': panic("first cause")
-				}
-			})
-		}`)
-	for _, c := range []struct {
-		name, plan, packages string
-		ok, flaky            bool
-		runs                 int
-	}{
-		{"passes", "...........", ".", true, false, 1},
-		{"fails once", "F..........", ".", true, true, 11},
-		{"fails in the last rerun", "F.........F", ".", false, false, 11},
-		{"fails after another test", "DDDDDDDDDDD", ".", false, false, 11},
-		{"panics", "P..........", ".", false, false, 1},
-		{"another package does not build", "F..........", "./...", false, false, 1},
-	} {
-		s.write("plan", c.plan)
-		out, ok := s.run(".ci/rerun go test -vet=off -count=1 " + c.packages)
-		left, _ := os.ReadFile(filepath.Join(s.dir, "plan"))
-		if runs := len(c.plan) - len(left); ok != c.ok || runs != c.runs ||
-			strings.Contains(out, "FLAKY sample TestSample") != c.flaky || strings.Contains(out, "first cause") != (c.plan[0] != '.') {
-			t.Errorf("%s: passed %t after %d runs:\n%s", c.name, ok, runs, out)
-		}
-	}
 }
 
 func TestLongSteps(t *testing.T) {
