@@ -59,7 +59,7 @@ var (
 	UserMoves           = gate(5, "Users can be moved to a peer cluster (muster user move).")
 	PeerDeduplication   = gate(5, "The message log discards repeated messages from peer clusters.")
 	UserRenames         = gate(5, "Users can be renamed. A CUCM user whose user ID changes keeps the account.")
-	CUCMDefaults        = gate(5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups).")
+	CUCMDefaults        = gate(5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (cucm.use_ldap_hosts, cucm.use_groups).")
 	PrivacyLists        = gate(5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve).")
 	SitesAndWitnesses   = gate(5, "Nodes can have a site, and a witness can join the cluster.")
 	SingleSignOn        = gate(5, "Single sign-on can be configured. Disabling or renaming a user, or changing the password, also revokes its sessions and tokens.")
@@ -72,14 +72,14 @@ var (
 	AtomicSettings      = gate(5, "Settings and secrets that are saved together in the console are applied together or not at all.")
 	FreshOccupantIDs    = gate(5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms.")
 	DeletionCleanup     = gate(5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once.")
-	LDAPRevocation      = gate(5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval).")
+	LDAPRevocation      = gate(5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (ldap.accounts_interval).")
 )
 
 // The changes of cluster version 6.
 var (
 	Journaling             = gate(6, "Compliance records can be mailed to an archiving service (journal.server), and then stay on the nodes until they are sent.")
 	RetentionGrace         = gate(6, "Changed retention rules wait for retention.grace before they delete existing data, and removed rules apply until then.")
-	LongCertificates       = gate(6, "callmanager.certificate and calendar.certificate may be 64 KiB long; the limit was 4 KiB.")
+	LongCertificates       = gate(6, "cucm.certificate and calendar.certificate may be 64 KiB long; the limit was 4 KiB.")
 	SecondFactor           = gate(6, "Users with a role can enroll a TOTP second factor for the web console.")
 	HoldsInPostgreSQL      = gate(6, "Legal holds are also stored in PostgreSQL, and a restored cluster adopts them and the newer history there.")
 	RetainedFiles          = gate(6, "Uploaded files are retained while a compliance record links to them, also after their owner is deleted.")

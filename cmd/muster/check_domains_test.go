@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"muster/fsm/config"
 )
 
 func TestSettingBeforeItsDomain(t *testing.T) {
@@ -13,7 +15,7 @@ func TestSettingBeforeItsDomain(t *testing.T) {
 			if _, errs, status := s.run("settings", "set", name, "Later.test"); status != 0 || strings.Contains(errs, "warning: later.test is not an IM domain") != unknown {
 				t.Errorf("%s, unknown domain %t: status %d: %s", name, unknown, status, errs)
 			}
-			if out, _, _ := s.run("check"); strings.Contains(out, name+" names an unknown IM domain") != unknown {
+			if out, _, _ := s.run("check"); strings.Contains(out, config.PreferredName(name)+" names an unknown IM domain") != unknown {
 				t.Errorf("%s, unknown domain %t: %s", name, unknown, out)
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 
 	"muster/cmd/internal/configfile"
-	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 )
@@ -101,8 +100,8 @@ func (c configFlags) send(a *app, route string, acceptDeletion bool) (plan confi
 	}
 	t := newTable(a.out)
 	name := func(change configfile.Change) string {
-		if change.Section == "settings" && a.showsOnTerminal() {
-			change.Name = config.PreferredName(change.Name)
+		if a.showsOnTerminal() {
+			return oneLine(change.PreferredName())
 		}
 		return oneLine(change.Name)
 	}

@@ -12,7 +12,7 @@ func TestUsersOfADirectory(t *testing.T) { nodetest.Run(t, testUsersOfADirectory
 
 func testUsersOfADirectory(t *testing.T) {
 	s := newShell(t)
-	s.fails(fault.NotAcceptable, "set directory.servers first", "user", "create", "dora", "--directory")
+	s.fails(fault.NotAcceptable, "set ldap.servers first", "user", "create", "dora", "--directory")
 	s.w.Directory = true
 	contains(t, s.must("user", "create", "dora", "--directory"), "dora@example.test created\n")
 	contains(t, s.must("user", "show", "dora"), "log-in    possible", "password  LDAP")
@@ -31,7 +31,7 @@ func testUsersOfADirectory(t *testing.T) {
 	}
 	s.w.Directory = false
 	contains(t, s.must("user", "show", "dora"), "the account has no password")
-	s.fails(fault.NotAcceptable, "set directory.servers first", "user", "passwd", "dora", "--directory")
+	s.fails(fault.NotAcceptable, "set ldap.servers first", "user", "passwd", "dora", "--directory")
 }
 
 // TestSecretsAreNoArguments holds that an operation's secrets come by the input: others can read arguments.

@@ -181,7 +181,7 @@ func settingsPage(_ *testing.T, p *page) {
 		}
 
 		description := prose(d.Doc)
-		if stored := config.StoredName(d.Name); stored != d.Name { // for a search by the name in an error message
+		if stored := config.StoredName(d.Name); stored != d.Name { // for a search by the name in an export or the audit log
 			description += " Stored as " + code(stored) + "."
 		}
 		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), description)

@@ -34,6 +34,14 @@ func (a *app) showsOnTerminal() bool {
 	return ok && isTerminal(f)
 }
 
+// settingName returns a setting's preferred name on a terminal, and its stored name in output that a script may read.
+func (a *app) settingName(stored string) string {
+	if a.showsOnTerminal() {
+		return config.PreferredName(stored)
+	}
+	return stored
+}
+
 // Run lists settings. Scripts get all of them, under their stored names and in fixed columns.
 func (c *settingsListCmd) Run(a *app) error {
 	list, err := c.read(a)

@@ -137,7 +137,7 @@ func asFault(err error) error {
 	case ok:
 		return &fault.Error{Code: fault.Unauthorized, Op: "callmanager.connect", Text: suspended.Error(), Err: err}
 	case errors.Is(err, outside.ErrOff):
-		return fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set callmanager.servers")
+		return fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set cucm.servers")
 	}
 	return err
 }
@@ -258,7 +258,7 @@ func (c *Client) explain(operation string, err error) error {
 	case errors.As(err, &s):
 		switch s {
 		case http.StatusUnauthorized:
-			code, text = fault.Unauthorized, "CUCM "+c.Server+" rejected the user name or the password: check callmanager.user, and set the password with muster secret set cucm"+c.manager.hint
+			code, text = fault.Unauthorized, "CUCM "+c.Server+" rejected the user name or the password: check cucm.user, and set the password with muster secret set cucm"+c.manager.hint
 		case http.StatusForbidden:
 			code, text = fault.Forbidden, "the user "+c.user+" has no AXL access on CUCM "+c.Server+": add it to a group with the role Standard AXL API Access"
 		case http.StatusNotFound:

@@ -97,7 +97,7 @@ func (m *Manager) Settings() string {
 // login returns who reads.
 func (m *Manager) login() (user, password string, err error) {
 	if user = m.account().User; user == "" {
-		return "", "", errors.New("no AXL user is configured: set callmanager.user")
+		return "", "", errors.New("no AXL user is configured: set cucm.user")
 	}
 	if password, err = m.secret(); err == nil && password == "" {
 		err = errors.New("the CUCM application user " + user + " has no password: set it with muster secret set cucm" + m.hint)
@@ -110,7 +110,7 @@ func (m *Manager) Connect(ctx context.Context, busy func(why string)) (*Client, 
 	a := m.account()
 	servers, err := parseServers(a.Servers)
 	if err != nil || len(servers) == 0 {
-		return nil, fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set callmanager.servers")
+		return nil, fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set cucm.servers")
 	}
 	user, password, err := m.login()
 	if err != nil {

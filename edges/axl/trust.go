@@ -13,5 +13,5 @@ func trust(server, certificates string) (tlspolicy.Link, error) {
 	if err != nil {
 		return tlspolicy.Link{}, err
 	}
-	return tlspolicy.Link{Host: host, CAs: certificates, PinSetting: "callmanager.certificate"}, nil
+	return tlspolicy.Link{Host: host, CAs: certificates, PinSetting: "cucm.certificate"}, nil
 }

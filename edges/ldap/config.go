@@ -59,7 +59,7 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 	maps.Copy(p.fields, own)
 	roots := live.Pool(setAuthorities)
 	if roots != nil && roots.Equal(x509.NewCertPool()) {
-		p.untrusting = fault.New(fault.Unavailable, "directory.trust", "", "directory.authorities contains no readable certificate; set it to CA certificates in PEM format")
+		p.untrusting = fault.New(fault.Unavailable, "directory.trust", "", "ldap.authorities contains no readable certificate; set it to CA certificates in PEM format")
 	}
 	addresses, _ := parseServers(live.String(setServers)) // checked when it was set; none else
 	for _, a := range addresses {

@@ -175,7 +175,7 @@ func readEntry(l *link, dn, filter string, attributes []string) (*ldap.Entry, er
 // unreadable explains why a member is unknown.
 func unreadable(dn string, err error) string {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultReferral) {
-		return dn + " is in another domain; use a global catalog (port 3269) in directory.servers, with universal groups, and replicate accountExpires and pwdLastSet to it"
+		return dn + " is in another domain; use a global catalog (port 3269) in ldap.servers, with universal groups, and replicate accountExpires and pwdLastSet to it"
 	}
-	return dn + " does not exist or is not readable; remove it from the group, or let directory.bind_dn read it"
+	return dn + " does not exist or is not readable; remove it from the group, or let ldap.bind_dn read it"
 }

@@ -21,7 +21,7 @@ const (
 	primaryBatch = 100       // groups in one search for primary members
 )
 
-var errCrowd = outside.Refused.Mark(errors.New("the LDAP directory has more than a million users under directory.base"))
+var errCrowd = outside.Refused.Mark(errors.New("the LDAP directory has more than a million users under ldap.base"))
 
 // memberEntry is a member that is not a group.
 type memberEntry struct {
@@ -157,7 +157,7 @@ func (r *groupReading) readPrimaryMembers() error {
 			return err
 		}
 		for i := 0; err != nil && i < len(batch); i++ {
-			r.problems[batch[i]] = "the LDAP size limit for directory.bind_dn hides users who have it as their primary group; raise the limit"
+			r.problems[batch[i]] = "the LDAP size limit for ldap.bind_dn hides users who have it as their primary group; raise the limit"
 		}
 	}
 	return nil

@@ -64,9 +64,9 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	p := d.plan()
 	switch {
 	case len(p.servers) == 0:
-		return nil, fault.New(fault.Unavailable, "directory.groups", "", "LDAP is not configured: set directory.servers")
+		return nil, fault.New(fault.Unavailable, "directory.groups", "", "LDAP is not configured: set ldap.servers")
 	case len(p.groupBases) == 0:
-		return nil, fault.New(fault.Unavailable, "directory.groups", "", "both directory.base and directory.groups_base are empty; set one of them to the DN under which LDAP groups are searched")
+		return nil, fault.New(fault.Unavailable, "directory.groups", "", "both ldap.base and ldap.groups_base are empty; set one of them to the DN under which LDAP groups are searched")
 	case p.untrusting != nil:
 		return nil, p.untrusting
 	}
@@ -106,7 +106,7 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 }
 
 var (
-	errLimit    = outside.Refused.Mark(errors.New("the LDAP size limit for directory.bind_dn was exceeded: raise it, or narrow directory.groups (OpenLDAP: limits dn.exact=\"…\" size=unlimited)"))
+	errLimit    = outside.Refused.Mark(errors.New("the LDAP size limit for ldap.bind_dn was exceeded: raise it, or narrow ldap.groups (OpenLDAP: limits dn.exact=\"…\" size=unlimited)"))
 	errOutdated = outside.Refused.Mark(errors.New("a group changed while it was being read"))
 )
 

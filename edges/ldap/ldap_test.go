@@ -221,7 +221,7 @@ func TestExaminationReadsTheSearchBases(t *testing.T) {
 		} {
 			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
 			steps := w.Examine(t.Context(), jid.JID{}, "")
-			if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.setting) {
+			if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, config.PreferredName(tt.setting)) {
 				t.Errorf("%s: %+v", tt.setting, steps)
 			}
 		}

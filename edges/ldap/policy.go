@@ -77,9 +77,9 @@ func (d *Directory) bind(p *plan, l *link) error {
 	case err == nil:
 		return nil
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultConstraintViolation): // the latter: locked out at 389 Directory Server
-		return outside.Rejected.Mark(fmt.Errorf("the LDAP server rejected directory.bind_dn or its password: set the password with muster secret set ldap (%v)", err))
+		return outside.Rejected.Mark(fmt.Errorf("the LDAP server rejected ldap.bind_dn or its password: set the password with muster secret set ldap (%v)", err))
 	}
-	return fmt.Errorf("binding as directory.bind_dn: %v", withoutCode(err)) // not wrapped: the result code is not about an item
+	return fmt.Errorf("binding as ldap.bind_dn: %v", withoutCode(err)) // not wrapped: the result code is not about an item
 }
 
 // boundRecently is how long after a successful bind of the search account further binds run concurrently.
@@ -132,7 +132,7 @@ func (p *plan) exchange(limit time.Duration, login func(context.Context, *link) 
 		i := slices.IndexFunc(p.servers, func(s *server) bool { return s.String() == name })
 		switch {
 		case i < 0:
-			return errors.New("directory.servers changed during the request")
+			return errors.New("ldap.servers changed during the request")
 		case p.untrusting != nil:
 			return p.untrusting
 		case limit == 0:
@@ -177,7 +177,7 @@ func (d *Directory) search(ctx context.Context, p *plan, fn func(*link) error) e
 		begun := time.Now()
 		err := exchange(ctx, server)
 		if timedOut := ctx.Err() != nil || isTimeout(err); hung == nil && timedOut && !answered(err) {
-			hung = fmt.Errorf("%s timed out after %s (directory.timeout allows %s for each response)",
+			hung = fmt.Errorf("%s timed out after %s (ldap.timeout allows %s for each response)",
 				server, time.Since(begun).Round(time.Second), p.timeout)
 		}
 		return err

@@ -29,7 +29,7 @@ func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) [
 			if err != nil {
 				result = plainly(err).Error()
 				if strings.Contains(result, "unknown authority") { // the LDAP library does not wrap the x509 error
-					result += "; add the certificate of its CA to tls.trusted_cas, or to directory.authorities if that is set"
+					result += "; add the certificate of its CA to tls.trusted_cas, or to ldap.authorities if that is set"
 				}
 			}
 			all = append(all, operation.Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Milliseconds: took.Milliseconds()})
@@ -75,7 +75,7 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 	}
 	if p.groups+p.policyGroups != "" || !slices.Equal(p.groupBases, p.bases) {
 		err := tell.step("group search base", func() (string, error) {
-			_, err := p.probeAll(l, setGroupsBase.Name(), p.groupBases, cmp.Or(p.groups, p.policyGroups, anyEntry))
+			_, err := p.probeAll(l, "ldap.groups_base", p.groupBases, cmp.Or(p.groups, p.policyGroups, anyEntry))
 			return strings.Join(p.groupBases, "; "), err
 		})
 		if err != nil {
@@ -100,9 +100,9 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 // checkUserBase fails unless the user filter matches at least one entry under the search base.
 func (p *plan) checkUserBase(l *link) (string, error) {
 	bases := strings.Join(p.bases, "; ")
-	found, err := p.probeAll(l, setBase.Name(), p.bases, p.allUsers())
+	found, err := p.probeAll(l, "ldap.base", p.bases, p.allUsers())
 	if err == nil && !found {
-		err = fmt.Errorf("no entry under %q matches %s: check directory.base and directory.filter", bases, p.filter)
+		err = fmt.Errorf("no entry under %q matches %s: check ldap.base and ldap.filter", bases, p.filter)
 	}
 	return bases, err
 }
@@ -112,7 +112,7 @@ func (p *plan) probeAll(l *link, setting string, bases []string, filter string) 
 	if len(bases) == 0 {
 		return p.probe(l, setting, "", filter)
 	} else if len(bases) > 1 {
-		setting += " or " + setExtraBases.Name()
+		setting += " or ldap.extra_bases"
 	}
 	for _, base := range bases {
 		found, err := p.probe(l, setting, base, filter)
@@ -133,7 +133,7 @@ func (p *plan) probe(l *link, setting, base, filter string) (found bool, err err
 	case isWrongBase(err):
 		return false, fmt.Errorf("the search base %q does not exist, or the search account cannot read it: correct %s", base, setting)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "":
-		return false, errors.New("the LDAP server does not allow anonymous searches: set directory.bind_dn and its password")
+		return false, errors.New("the LDAP server does not allow anonymous searches: set ldap.bind_dn and its password")
 	case err != nil:
 		return false, err
 	}
@@ -142,7 +142,7 @@ func (p *plan) probe(l *link, setting, base, filter string) (found bool, err err
 
 func orAnonymous(account string) string {
 	if account == "" {
-		return "anonymous, since directory.bind_dn is empty"
+		return "anonymous, since ldap.bind_dn is empty"
 	}
 	return account
 }
@@ -158,7 +158,7 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 	}
 	found, err := p.searchUsers(l, p.search(who))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
-		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster secret set ldap ("+err.Error()+")")
+		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set ldap.bind_dn, and set its password with muster secret set ldap ("+err.Error()+")")
 	}
 	name, _, err := p.choose(who, found, visibility{}, err)
 	return name, err

@@ -142,7 +142,7 @@ func (p *plan) listGroups(l *link, filter string, attributes []string) (all []*l
 // and other servers do not confirm that the attribute is absent.
 func (p *plan) checkEmptyGroup(l *link, e *ldap.Entry) error {
 	if has(e, "objectGUID") {
-		named, err := p.probeAll(l, setBase.Name(), p.bases, "(memberOf="+ldap.EscapeFilter(e.DN)+")")
+		named, err := p.probeAll(l, "ldap.base", p.bases, "(memberOf="+ldap.EscapeFilter(e.DN)+")")
 		if named {
 			return errors.New(withheld("member", e.DN))
 		}

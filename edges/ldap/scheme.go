@@ -61,7 +61,7 @@ func (d *Directory) Readdress(ctx context.Context, users []jid.JID, scheme, doma
 		return nil, now.untrusting
 	case !now.searchable() || next.whose.attribute == "":
 		return nil, fault.New(fault.NotAcceptable, "directory.readdress", scheme,
-			"the new JIDs cannot be looked up in LDAP: set directory.base and directory.bind_dn, and a directory.filter that compares one attribute with {user} or {address}")
+			"the new JIDs cannot be looked up in LDAP: set ldap.base and ldap.bind_dn, and a ldap.filter that compares one attribute with {user} or {address}")
 	}
 	found := make(map[jid.JID]jid.JID, len(users))
 	for batch := range slices.Chunk(users, accountBatch) {

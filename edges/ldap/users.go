@@ -14,14 +14,14 @@ import (
 	"muster/internal/outside"
 )
 
-var errUserLimit = outside.Refused.Mark(errors.New(`the LDAP server returned only part of the users: raise the size and time limits of directory.bind_dn (OpenLDAP: limits dn.exact="…" size=unlimited)`))
+var errUserLimit = outside.Refused.Mark(errors.New(`the LDAP server returned only part of the users: raise the size and time limits of ldap.bind_dn (OpenLDAP: limits dn.exact="…" size=unlimited)`))
 
 // ReadUsers returns every entry that matches the user filter, with its JIDs in the given IM domains. It uses a paged
 // search (RFC 2696) and never returns a partial result. Faults: NotAcceptable, Unavailable.
 func (d *Directory) ReadUsers(ctx context.Context, domains []string) ([]person.Entry, error) {
 	p := d.plan()
 	if p.whose.attribute == "" {
-		return nil, fault.New(fault.NotAcceptable, "directory.users", "", "users cannot be listed: directory.filter must compare an attribute with {user} or {address}")
+		return nil, fault.New(fault.NotAcceptable, "directory.users", "", "users cannot be listed: ldap.filter must compare an attribute with {user} or {address}")
 	}
 	d.Reconnect()
 

@@ -134,5 +134,5 @@ func (p *plan) unreadPrimary(e *ldap.Entry) string {
 
 // withheld explains that an attribute of an entry cannot be read.
 func withheld(attribute, dn string) string {
-	return "directory.bind_dn cannot read " + attribute + " of " + dn + "; grant it read access"
+	return "ldap.bind_dn cannot read " + attribute + " of " + dn + "; grant it read access"
 }

@@ -36,7 +36,7 @@ func plainCertificates(name, value string) (string, error) {
 	if strings.TrimSpace(value) == "" {
 		return "", nil
 	}
-	text, err := certs.ReadTrust(name, []byte(value))
+	text, err := certs.ReadTrust(PreferredName(name), []byte(value))
 	if err != nil {
 		return value, fault.New(fault.NotAcceptable, "setting.set", name, fault.Public(err))
 	}

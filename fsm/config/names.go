@@ -3,7 +3,7 @@ package config
 import "strings"
 
 // aliases lists the prefixes that have two spellings. The log, the audit log and all output for scripts use the stored
-// one. Administrators may type either, and are shown the preferred one.
+// one. Administrators may type either, and are shown the preferred one, also in a sentence inside JSON.
 var aliases = []struct{ stored, preferred string }{
 	{"directory.", "ldap."},
 	{"callmanager.", "cucm."},
@@ -20,7 +20,7 @@ func StoredName(typed string) string {
 	return typed
 }
 
-// PreferredName is the inverse of StoredName.
+// PreferredName is the inverse of StoredName. A text for administrators passes every name in a variable through it.
 func PreferredName(stored string) string {
 	for _, a := range aliases {
 		if rest, ok := strings.CutPrefix(stored, a.stored); ok {

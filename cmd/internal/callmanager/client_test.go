@@ -258,7 +258,7 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 			w.set("callmanager.servers", strings.Replace(s.Address, "127.0.0.1", "localhost", 1))
 		}},
 		{"nobody listens", "secret", "TCP", "refused", func(_ *callmanager.Server, w *world) { w.set("callmanager.servers", refusing(t)) }},
-		{"unknown certificate", "secret", "TLS", "not trusted", func(_ *callmanager.Server, w *world) { w.set("callmanager.certificate", "") }},
+		{"unknown certificate", "secret", "TLS", "to trust it, add it to the setting cucm.certificate", func(_ *callmanager.Server, w *world) { w.set("callmanager.certificate", "") }},
 		{"no password", "", "credentials", "muster secret set cucm", nil},
 		{"wrong password", "wrong", "credentials", "rejected the user name or the password", nil},
 		{"no role", "secret", "role", "Standard AXL API Access", func(s *callmanager.Server, _ *world) { s.Set("role", true) }},

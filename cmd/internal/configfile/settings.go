@@ -61,6 +61,14 @@ var settings = section[settingValue]{
 	},
 }
 
+// PreferredName is the name under which administrators are shown the changed item.
+func (c Change) PreferredName() string {
+	if c.Section == settings.name {
+		return config.PreferredName(c.Name)
+	}
+	return c.Name
+}
+
 // settingValue is a value as muster settings set takes it.
 type settingValue string
 

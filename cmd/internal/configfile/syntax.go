@@ -35,7 +35,9 @@ func (p *problems) add(line int, subject string, err error) {
 	*p = append(*p, text)
 }
 
-func (c Change) problem(err error) string { return problem(c.line, c.Section+" "+c.Name, err) }
+func (c Change) problem(err error) string {
+	return problem(c.line, c.Section+" "+c.PreferredName(), err)
+}
 
 func problem(line int, subject string, err error) string {
 	text := err.Error()

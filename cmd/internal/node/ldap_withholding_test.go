@@ -197,7 +197,7 @@ func testRestrictedLDAPAccount(t *testing.T) {
 	nodetest.Step(t, "a hung poll names the server and the timeout", func() {
 		b.hangs.Store(true)
 		text := fault.Public(b.call("directory.poll", nil))
-		if !strings.Contains(text, "ldaps://") || !strings.Contains(text, "directory.timeout") {
+		if !strings.Contains(text, "ldaps://") || !strings.Contains(text, "ldap.timeout") {
 			t.Error(text)
 		}
 	})

@@ -27,7 +27,8 @@ func adoptBackup(control fsm.Reader, r *backup.Report) []*log.Entry {
 		source.Nodes = append(source.Nodes, n.ID)
 		for _, name := range nodeSettings(control, n.ID) {
 			value, _, _ := config.Effective(control, name, n.ID)
-			r.NotRestored = append(r.NotRestored, fmt.Sprintf("setting %s=%q of node %s: set it again with muster settings set --node", name, value, n.Name))
+			r.NotRestored = append(r.NotRestored, fmt.Sprintf("setting %s=%q of node %s: set it again with muster settings set --node",
+				config.PreferredName(name), value, n.Name))
 		}
 	}
 	subject := fmt.Sprintf("cluster %s (%s), backup of %s", r.ClusterName, r.ClusterID, r.Moment().Format(time.RFC3339))

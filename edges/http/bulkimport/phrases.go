@@ -14,7 +14,7 @@ var (
 	_ = phrase.New("import.no-user", "no user %s@%s")
 	_ = phrase.New("import.no-member", "there is no user %s@%s")
 	_ = phrase.New("import.foreign-domain", "the domain is not an IM domain of this cluster; add it first with muster domain add")
-	_ = phrase.New("import.no-ldap", "LDAP is not configured for this domain: set directory.servers first")
+	_ = phrase.New("import.no-ldap", "LDAP is not configured for this domain: set ldap.servers first")
 	_ = phrase.New("import.own-contact", "users cannot be their own contact")
 	_ = phrase.New("import.short-password", "the password is too short: use at least %d characters")
 	_ = phrase.New("import.long-name", "the display name or the e-mail address is too long")

@@ -2,8 +2,10 @@ package console
 
 import (
 	"strconv"
+	"strings"
 
 	"muster/fsm/audit"
+	"muster/fsm/config"
 )
 
 const notesPerPage = 100
@@ -23,7 +25,7 @@ func (q *request) auditEntries(operation string) auditPage {
 	before, _ := strconv.ParseUint(q.FormValue("before"), 10, 64) // 0: from the latest
 	wanted := q.search()
 	audit.ScanAll(q.c.o.State, before, func(n audit.Event) bool {
-		if operation != "" && n.Operation != operation || wanted != "" && !hasWords(wanted, n.Actor, n.Operation, n.Subject, n.Text, n.From) {
+		if operation != "" && n.Operation != operation || wanted != "" && !entryHasWords(n, wanted) {
 			return true
 		}
 		if len(page.Notes) >= notesPerPage && n.Number != 0 {
@@ -34,4 +36,13 @@ func (q *request) auditEntries(operation string) auditPage {
 		return true
 	})
 	return page
+}
+
+// entryHasWords reports whether an audit entry matches a search. The change of a setting matches either of its names.
+func entryHasWords(n audit.Event, search string) bool {
+	texts := []string{n.Actor, n.Operation, n.Subject, n.Text, n.From}
+	if strings.HasPrefix(n.Operation, "settings.") {
+		texts = append(texts, config.PreferredName(n.Subject))
+	}
+	return hasWords(search, texts...)
 }

@@ -321,7 +321,7 @@ type PollRequest struct {
 func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {
 	if !f.recordsAccounts() || !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) {
 		return nil, fault.New(fault.NotAcceptable, "directory.poll", "",
-			"polling requires cluster version 5, directory.servers and directory.base; with directory.user_dn it also requires directory.bind_dn")
+			"polling requires cluster version 5, ldap.servers and ldap.base; with ldap.user_dn it also requires ldap.bind_dn")
 	}
 	if f.connections != nil {
 		f.connections.Reconnect()

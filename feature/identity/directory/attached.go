@@ -51,5 +51,5 @@ func (f *Feature) CheckNewJID(u user.User, to string) error {
 
 	return fault.New(fault.NotAllowed, "directory.account", u.Name,
 		u.Name+" is an LDAP user with a password from help desk, and LDAP does not cover "+domainOf(to)+
-			"; add that domain to directory.domains, or set a local password under the old JID as an administrator")
+			"; add that domain to ldap.domains, or set a local password under the old JID as an administrator")
 }

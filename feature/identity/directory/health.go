@@ -15,12 +15,12 @@ var connectionCheck = health.DeclareConnection(health.Connection{Name: "ldap", T
 var ruleRevocation = health.Declare(health.Rule{Name: "ldap-revocation", Group: health.Integrations, Severity: health.Warning,
 	Failed:  "LDAP directory: disabled accounts cannot be detected",
 	Problem: "Users who are disabled or deleted in LDAP keep their sessions, push registrations, API tokens and SIP passwords.",
-	Fix:     "Set directory.base and a search account (directory.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
+	Fix:     "Set ldap.base and a search account (ldap.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
 
 var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: health.Integrations, Severity: health.Warning, Page: "users",
 	Failed:  "LDAP directory: some LDAP users are outside its domains",
 	Problem: "Users with a password from help desk whose LDAP entry is no longer checked: %d.",
-	Fix:     "Add their domain to directory.domains. To make them local users instead, set their passwords as an administrator."})
+	Fix:     "Add their domain to ldap.domains. To make them local users instead, set their passwords as an administrator."})
 
 // checkUncovered finds the attached accounts that no poll reads, for example after a change of directory.domains.
 func (f *Feature) checkUncovered(ctx context.Context) ([]health.Result, error) {

@@ -88,7 +88,7 @@ type Order struct {
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	if f.client == nil || f.client.GroupsWanted() == "" {
-		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: set directory.groups or directory.policy_groups to a filter such as (cn=team-*). To synchronize users, run muster ldap sync-users")
+		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: set ldap.groups or ldap.policy_groups to a filter such as (cn=team-*). To synchronize users, run muster ldap sync-users")
 	}
 	if f.reader(ctx, &order{in.Agree}) == nil {
 		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node is synchronizing LDAP groups: try again in a moment")

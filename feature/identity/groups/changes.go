@@ -182,7 +182,7 @@ func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
 	}
 	switch {
 	case u.Rostered != nil && g.Source() != state.Local:
-		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "this option applies only to local groups; rosters show the LDAP groups that match directory.groups")
+		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "this option applies only to local groups; rosters show the LDAP groups that match ldap.groups")
 	case in.Rosters == "true" && !g.Rostered && g.Members > state.MaxRosterMembers:
 		return nil, fault.New(fault.TooLarge, "usergroup", g.Name, fmt.Sprintf("rosters show only groups of up to %d members", state.MaxRosterMembers))
 	}

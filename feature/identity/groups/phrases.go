@@ -5,7 +5,7 @@ import "muster/internal/phrase"
 // Alarm reasons and messages. The console translates them by key.
 var (
 	textIncomplete = phrase.New("alarm.usergroup-incomplete", "user groups that are in use may have the wrong members: %s")
-	textEmptied    = phrase.New("usergroup.emptied", "%s has become empty, which may be an access problem, so its last known members are retained as unconfirmed. For LDAP, first check that directory.bind_dn can read member, uniqueMember or memberUid. If they have left, confirm their removal with muster usergroup remove, or for all LDAP groups with muster ldap sync-groups --agree")
+	textEmptied    = phrase.New("usergroup.emptied", "%s has become empty, which may be an access problem, so its last known members are retained as unconfirmed. For LDAP, first check that ldap.bind_dn can read member, uniqueMember or memberUid. If they have left, confirm their removal with muster usergroup remove, or for all LDAP groups with muster ldap sync-groups --agree")
 	textNotBack    = phrase.New("usergroup.not-back", "%s was empty or unreadable, and some of its members have not returned, so they are retained as unconfirmed; confirm their removal with muster usergroup remove, or for all LDAP groups with muster ldap sync-groups --agree")
 	textUnread     = phrase.New("usergroup.unread", "the members of a group cannot be read; find the cause with muster usergroup list")
 	textNoUser     = phrase.New("usergroup.no-user", "the entry of %s is still listed, but is not found as a user; check the user filter and the access rights, or confirm with muster usergroup remove")
@@ -18,7 +18,7 @@ var (
 	textNotLocal   = phrase.New("usergroup.not-local", "the user group %s comes from %s: change it there")
 	textVersion    = phrase.New("usergroup.version", "this requires cluster version 7: run muster cluster version raise")
 
-	textUnidentified = phrase.New("usergroup.unidentified", "LDAP does not return objectGUID or entryUUID of %s, so the group is matched by name and grants new members nothing; let directory.bind_dn read that attribute")
+	textUnidentified = phrase.New("usergroup.unidentified", "LDAP does not return objectGUID or entryUUID of %s, so the group is matched by name and grants new members nothing; let ldap.bind_dn read that attribute")
 
 	textRosterDeleted  = phrase.New("roster.group-deleted", "The shared roster group %s is deleted.")
 	textRosterInRule   = phrase.New("roster.group-in-rule", "the shared roster group %s has a retention rule, so it cannot be deleted or emptied: first run muster compliance retain group NAME default")

@@ -121,7 +121,7 @@ func (f *Feature) newJIDs(ctx context.Context, scheme, domain string, local bool
 		}
 		if u, _ := user.Get(r, line.User); lines[i].To != "" && u.FollowsDirectory() && f.directory.Serves(who.Domain) {
 			if to := jid.MustParse(lines[i].To).Domain; !f.directory.Serves(to) {
-				lines[i].Problem = "LDAP does not authenticate " + to + "; add it to directory.domains"
+				lines[i].Problem = "LDAP does not authenticate " + to + "; add it to ldap.domains"
 			}
 		}
 	}

@@ -192,11 +192,11 @@ func whyNotLDAP(r fsm.Reader, stored, now *state.LDAP) string {
 	case len(state.LDAPServers(now)) == 0:
 		return "LDAP authentication is off in CUCM"
 	case !setUseLDAP.Get(r, 0):
-		return "callmanager.use_ldap_hosts is off"
+		return "cucm.use_ldap_hosts is off"
 	case len(inForce) > 0 && !slices.Equal(inForce, state.LDAPServers(stored)):
-		return ldapSetting + " is configured locally"
+		return "ldap.servers is configured locally"
 	case setting(r, "directory.base") == "" && setting(r, "directory.user_dn") == "":
-		return "set directory.base first"
+		return "set ldap.base first"
 	}
 	return ""
 }

@@ -35,7 +35,7 @@ func replaceable(g cluster.Group, ofCUCM []*state.Group) bool {
 func localGroup(r fsm.Reader, g *state.Group, ofCUCM []*state.Group) (want cluster.Group, whyNot string) {
 	switch {
 	case !setUseGroups.Get(r, 0):
-		return want, "callmanager.use_groups is off"
+		return want, "cucm.use_groups is off"
 	case len(g.Servers) == 0:
 		return want, "it has no servers"
 	}

@@ -288,10 +288,10 @@ func (f *Feature) checkDomain(name string) (string, error) {
 	case name != "" && config.IsDomain(f.r.State(), name):
 		return name, nil
 	case name != "":
-		return "", fault.New(fault.NotFound, "sync.domain", name, "callmanager.domain is "+name+", which is not an IM domain of the cluster: add it with muster domain add")
+		return "", fault.New(fault.NotFound, "sync.domain", name, "cucm.domain is "+name+", which is not an IM domain of the cluster: add it with muster domain add")
 	case len(all) > 1 && user.Scheme.Get(f.r.State(), 0) == user.SchemeDirectoryURI: // only temporary JIDs need it
 	case len(all) != 1:
-		return "", fault.New(fault.NotAcceptable, "sync.domain", "", fmt.Sprintf("the cluster has %d IM domains: set callmanager.domain to the one for CUCM users", len(all)))
+		return "", fault.New(fault.NotAcceptable, "sync.domain", "", fmt.Sprintf("the cluster has %d IM domains: set cucm.domain to the one for CUCM users", len(all)))
 	}
 	return all[0], nil
 }

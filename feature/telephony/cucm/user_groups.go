@@ -39,7 +39,7 @@ func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []s
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(reported, func(g person.Group) bool { return strings.EqualFold(g.Name, name) }) {
-			problems = append(problems, "CUCM has no access control group "+name+" (callmanager.user_groups)")
+			problems = append(problems, "CUCM has no access control group "+name+" (cucm.user_groups)")
 		}
 	}
 	return problems, nil

@@ -36,7 +36,7 @@ func (o *Operator) getSetting(ctx context.Context, in *adminapi.SettingOnNode) (
 	}
 	i := slices.IndexFunc(all, func(s adminapi.Setting) bool { return s.Name == in.Name })
 	if i < 0 {
-		return adminapi.Setting{}, fault.New(fault.NotFound, "admin.setting", in.Name, "there is no setting "+in.Name)
+		return adminapi.Setting{}, fault.New(fault.NotFound, "admin.setting", in.Name, "there is no setting "+config.PreferredName(in.Name))
 	}
 	return all[i], nil
 }

@@ -83,7 +83,7 @@ func (o *Operator) needDirectory(name string) error {
 	if o.inDirectory(name) {
 		return nil
 	}
-	return fault.New(fault.NotAcceptable, "admin.user", name, "LDAP is not configured for this domain: set directory.servers first")
+	return fault.New(fault.NotAcceptable, "admin.user", name, "LDAP is not configured for this domain: set ldap.servers first")
 }
 
 // bare reads a user's address.
