@@ -45,7 +45,10 @@ func (m *mucRig) wantBookmark(who string, want bool) {
 	}
 }
 
+// unbookmark deletes the bookmark that the job gives a member.
 func (m *mucRig) unbookmark(who string) {
+	m.t.Helper()
+	m.wantBookmark(who, true)
 	m.must(pubsub.RetractEntry(jid.MustParse(at(who)), pubsub.BookmarksNode, true, m.room.String()))
 }
 
