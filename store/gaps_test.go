@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -115,6 +116,7 @@ func TestGapsWhileWriting(t *testing.T) {
 					t.Errorf("the table always has one row, but a scan found %q", got)
 					return
 				}
+				runtime.Gosched() // or the writer waits for a time slice of each reader
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -167,6 +168,7 @@ func readWhileWriting(t *testing.T, buffer int) {
 					check("get", v)
 				}
 				_ = db.Scan(key, []byte("counterz"), func(_, v []byte) bool { check("scan", v); return true })
+				runtime.Gosched() // or the writer waits for a time slice of each reader
 			}
 		}()
 	}
