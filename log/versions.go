@@ -8,7 +8,7 @@ type ClusterVersion uint32
 // The cluster versions that this binary can run.
 const (
 	OldestVersion ClusterVersion = 1
-	NewestVersion ClusterVersion = 8
+	NewestVersion ClusterVersion = 9
 )
 
 // Change describes behavior that differs from a given cluster version on. New entry kinds and new settings are not
@@ -115,7 +115,7 @@ var (
 	DeletedUserAliases = gate(7, "When a deleted user's JID is reused, that user's messages in other users' archives move to an alias such as aberg#deleted-7f3a09c1@example.com.")
 )
 
-// The changes of cluster version 8, which is unreleased. Add new gates here.
+// The changes of cluster version 8.
 var (
 	SessionHandover = gate(8, "If no node knows which contacts a client shows, as after a crash of all nodes, the client must log in again instead of resuming its session.")
 
@@ -143,6 +143,8 @@ var (
 
 	AmendmentIndex = gate(8, "A query for an old page of an archive skips the later messages that were stored from this version on, instead of reading them all.")
 )
+
+// Cluster version 9 is unreleased. Add its gates here.
 
 // LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its
 // heartbeats. It is no gate, because it applies whatever the cluster version is.

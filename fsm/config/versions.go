@@ -94,6 +94,9 @@ var seventhSettings = strings.Fields(`
 	softphone.trunks softphone.voicemail_pilot sso.bind_subjects tls.crl_issuers tls.crl_refresh tls.crls tls.profile
 	tls.trusted_cas`)
 
+var eighthSettings = strings.Fields(`
+	calls.meeting_token_lifetime jabber.cucm_tokens softphone.call_waiting softphone.call_with_prefix`)
+
 // since returns the lowest cluster version that supports a setting. Names that start with "test." are reserved for
 // tests.
 func since(name string) log.ClusterVersion {
@@ -112,6 +115,8 @@ func since(name string) log.ClusterVersion {
 		return 6
 	case slices.Contains(seventhSettings, name):
 		return 7
+	case slices.Contains(eighthSettings, name):
+		return 8
 	}
-	return 8
+	return 9
 }
