@@ -44,7 +44,7 @@ const release = "../../testdata/release"
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
 	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat, "format6": checkSixthFormat,
-		"format7": checkSeventhFormat} {
+		"format7": checkSeventhFormat, "format8": checkEighthFormat} {
 		folder := filepath.Join(release, format)
 		nodetest.Subtest(t, format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
 		nodetest.Subtest(t, format+"/backup", func(t *testing.T) {
@@ -262,4 +262,68 @@ func checkSeventhFormat(t *testing.T, r *rig) {
 		}
 	}
 	checkSixthFormat(t, r)
+}
+
+// checkEighthFormat also checks the data of cluster version 8.
+func checkEighthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s, kim, lena := r.nodes[0].State(), jid.MustParse("kim@"+domain), jid.MustParse("lena@"+domain)
+	if got, _, _ := config.Effective(s, "calls.meeting_token_lifetime", 0); got != "45m" {
+		t.Errorf("calls.meeting_token_lifetime is %s", got)
+	}
+	if ids, known := directory.OfDeleted(s, "jon@"+domain); !known || !slices.Equal(ids, []string{directory.LocalID("Research")}) {
+		t.Errorf("the erased user had the groups %v; known: %v", ids, known)
+	}
+	if deleted := user.DeletedWith(s, "mia@sold.test"); len(deleted) != 1 || config.IsDomain(s, "sold.test") {
+		t.Errorf("the restorable users of the removed domain are %+v", deleted)
+	}
+	if nils, _ := user.Get(s, "nils@"+domain); !nils.HasPassword() || !nils.FollowsDirectory() {
+		t.Errorf("the LDAP user with a password from help desk is %+v", nils)
+	}
+
+	if item, _ := roster.Get(s, lena, kim); !item.PendingIn || len(roster.AllUnsent(s)) != 0 {
+		t.Errorf("kim's subscription request is %+v; unsent: %+v", item, roster.AllUnsent(s))
+	}
+	lists := blocking.PrivacyOf(s, kim)
+	if l := lists.ByID(lists.Default); l == nil || len(l.Items) != 1 || l.Items[0].Value != "frank@"+domain || !l.Items[0].Deny {
+		t.Errorf("kim's default privacy list is %+v", l)
+	}
+	if all := files.Of(s, kim); len(all) != 1 || !all[0].Retracted {
+		t.Errorf("kim's files are %+v", all)
+	}
+	if chat, _ := rooms.Get(s, jid.MustParse(fmt.Sprintf("group-chat-%024d@conference.%s", 7, domain))); len(chat.Awaited) != 1 {
+		t.Errorf("the group chat awaits %v", chat.Awaited)
+	}
+
+	var removal audit.Event
+	audit.ScanBack(s, 0, func(e audit.Event) bool {
+		removal = e
+		return e.Operation != "domain.remove"
+	})
+	if removal.Operation != "domain.remove" || removal.ID == "" || !removal.Applied {
+		t.Errorf("the audit entry of the domain's removal is %+v", removal)
+	}
+
+	checkEighthMessages(t, r.nodes[0].MessageState())
+	checkSeventhFormat(t, r)
+}
+
+// checkEighthMessages checks the marks of plain messages, and the index of transfers from peer clusters.
+func checkEighthMessages(t *testing.T, s fsm.Reader) {
+	t.Helper()
+	kim, lena := "kim@"+domain, "lena@"+domain
+	for amendments, want := range map[bool]int{false: 3, true: 1} {
+		read := 0
+		messagestate.Walk(s, messagestate.Range{Owner: kim, With: lena, Amendments: amendments}, func(*messagestate.Message) bool {
+			read++
+			return true
+		})
+		if read != want {
+			t.Errorf("a walk through kim's archive reads %d messages, want %d; only amendments: %v", read, want, amendments)
+		}
+	}
+
+	if transfers := messagestate.TransfersTo(s, kim); len(transfers) != 1 {
+		t.Errorf("the transfers to kim are %+v", transfers)
+	}
 }

@@ -2,9 +2,10 @@
 
 Needs Python's standard library and openssl. A node of its own on 127.0.0.1 gets four users with contacts, messages that
 were read and messages that wait, and what else that release can keep: rooms, published items, files, roles; then it is backed up, stopped, and its data folder packed."""
-import base64, json, os, re, shutil, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
+import base64, json, os, shutil, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
 import xml.etree.ElementTree as ET
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 BIN, TARGET = os.path.abspath(os.environ.get('BIN', 'bin')), os.path.abspath(sys.argv[1])
 PASSPHRASE = 'open sesame'
@@ -16,13 +17,26 @@ def free_port():
         return s.getsockname()[1]
 
 
+def unverified_tls() -> ssl.SSLContext:
+    tls = ssl.create_default_context()
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    return tls
+
+
+def wait_for(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 300
+    while not condition():
+        if time.monotonic() > deadline:
+            raise TimeoutError('the node has not reached the expected state')
+        time.sleep(.2)
+
+
 class Client:
     """A client on direct TLS that logs in, sends, and reads until something comes."""
 
-    def __init__(self, port, user):
-        tls = ssl.create_default_context()
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-        self.sock = tls.wrap_socket(socket.create_connection(('127.0.0.1', port), 10))
+    def __init__(self, port, user, domain='example.test'):
+        self.domain = domain
+        self.sock = unverified_tls().wrap_socket(socket.create_connection(('127.0.0.1', port), 10))
         self.open()
         said = base64.b64encode(f'\0{user}\0pw-{user}'.encode()).decode()
         self.ask(f"<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{said}</auth>", 'success')
@@ -31,7 +45,7 @@ class Client:
 
     def open(self):
         self.parser, self.depth = ET.XMLPullParser(['start', 'end']), 0
-        self.ask("<stream:stream to='example.test' version='1.0' xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>", 'features')
+        self.ask(f"<stream:stream to='{self.domain}' version='1.0' xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>", 'features')
 
     def ask(self, text, wanted):
         """Sends text and returns the next element of that name."""
@@ -42,6 +56,20 @@ class Client:
                 if kind == 'end' and self.depth == 1 and e.tag.endswith('}' + wanted):
                     return e
             self.parser.feed(self.sock.recv(65536))
+
+    def upload(self, name: str, content: bytes) -> str:
+        """Uploads a file and returns its download URL."""
+        request = f"<request xmlns='urn:xmpp:http:upload:0' filename='{name}' size='{len(content)}'/>"
+        slot = self.ask(f"<iq type='get' id='u' to='upload.example.test'>{request}</iq>", 'iq')
+        put, get = (slot.find(f'.//{{*}}{method}').get('url') for method in ('put', 'get'))
+
+        upload = urllib.request.Request(put.replace('//example.test', '//127.0.0.1'), content, method='PUT')
+        urllib.request.urlopen(upload, context=unverified_tls()).close()
+        return get
+
+    def send(self, stanzas: str) -> None:
+        """Returns when the server has read the stanzas."""
+        self.ask(stanzas + "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>", 'iq')
 
     def leave(self):
         self.sock.sendall(b'</stream:stream>')
@@ -86,11 +114,7 @@ def fill_second(port, muster):
     alice.ask("<iq type='set' id='p'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'><item id='lobby@conference.example.test'>"
               "<conference xmlns='urn:xmpp:bookmarks:1' name='The lobby' autojoin='true'/></item></publish></pubsub></iq>", 'iq')
     alice.ask("<iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='push.example.org' node='alices-phone'/></iq>", 'iq')
-    slot = ET.tostring(alice.ask("<iq type='get' id='u' to='upload.example.test'><request xmlns='urn:xmpp:http:upload:0' filename='plan.txt' size='7'/></iq>", 'iq')).decode()
-    tls = ssl.create_default_context()
-    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    put = urllib.request.Request(re.search(r'put url="([^"]+)"', slot)[1].replace('//example.test', '//127.0.0.1'), b'a plan\n', method='PUT')
-    urllib.request.urlopen(put, context=tls).close()
+    alice.upload('plan.txt', b'a plan\n')
     alice.leave()
 
 
@@ -180,27 +204,127 @@ def fill_seventh(port: int, muster: Callable[..., str]) -> None:
     muster('user', 'create', 'hugo', '--stdin', stdin='pw-hugo\n')
 
 
-def main():
-    home = tempfile.mkdtemp(prefix='release-')
-    os.chdir(home)
-    port = free_port()
-    subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '9', '-subj', '/CN=example.test',
-                    '-addext', 'subjectAltName=DNS:example.test', '-keyout', 'key.pem', '-out', 'cert.pem'], check=True, capture_output=True)
-    with open('musterd.yaml', 'w') as f:
-        f.write(f'data: data\nname: n1\ncluster: {{listen: "127.0.0.1:{free_port()}"}}\nclient: {{listen: off, tls_listen: "127.0.0.1:{port}"}}\n'
-                f'https: {{listen: "127.0.0.1:{free_port()}"}}\n'
+def fill_eighth(port: int, https_port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 8. Each command also leaves an audit entry with the ID of its action."""
+    muster('settings', 'set', 'calls.meeting_token_lifetime', '45m')
+    for user in 'jon', 'kim', 'lena':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+
+    # An erased user's groups.
+    muster('usergroup', 'add', 'Research', 'jon', 'kim')
+    muster('user', 'delete', 'jon', '--purge', '--yes')
+
+    # A restorable user of a removed IM domain.
+    muster('domain', 'add', 'sold.test')
+    muster('user', 'create', 'mia@sold.test', '--generate')
+    muster('user', 'delete', 'mia@sold.test', '--yes')
+    muster('domain', 'remove', 'sold.test')
+
+    # An LDAP user with a password from help desk.
+    with open('attached.xml', 'w') as f:
+        f.write("<server-data xmlns='urn:xmpp:pie:0'><host jid='example.test'><user name='nils' password='pw-nils'>"
+                "<account xmlns='urn:muster:migration:0' ldap-id='entry-8' ldap-attached='true'/></user></host></server-data>")
+    muster('user', 'import', '-q', '--format', 'xep0227', 'attached.xml')
+
+    request_and_retract(port, muster)
+    invite_to_group_chat(port, muster)
+    block_politely(https_port, muster)
+    receive_from_peer(muster)
+
+
+def request_and_retract(port: int, muster: Callable[..., str]) -> None:
+    """kim asks for lena's presence, sends her a file and a text, and retracts the file. A legal hold keeps it stored."""
+    muster('compliance', 'hold', 'case-8', 'kim@example.test', '--reason', 'Release test')
+    kim = Client(port, 'kim')
+    url = kim.upload('draft.txt', b'a draft\n')
+    kim.send("<presence type='subscribe' to='lena@example.test'/>")
+    for name, content in {'file': f"<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>", 'text': '<body>wrong file</body>',
+                          'retraction': "<retract xmlns='urn:xmpp:message-retract:1' id='file'/><body>retracted</body>"}.items():
+        kim.send(f"<message type='chat' to='lena@example.test' id='{name}'>{content}</message>")
+
+    wait_for(lambda: 'held' in json.loads(muster('file', 'show', url, '--json')))
+    kim.leave()
+
+
+def invite_to_group_chat(port: int, muster: Callable[..., str]) -> None:
+    """The group chat of fill_seventh invites an absent member, and awaits her."""
+    gina, chat = Client(port, 'gina'), f'group-chat-{7:024}@conference.example.test'
+    muster('room', 'affiliation', chat, 'lena@example.test', 'member')
+    lena = Client(port, 'lena')
+    lena.send('<presence/>')
+
+    gina.ask(f"<presence to='{chat}/Gina'><x xmlns='http://jabber.org/protocol/muc'/></presence>", 'message')
+    gina.send(f"<message type='groupchat' to='{chat}' id='m'><body>welcome</body></message>")
+    while lena.ask('', 'message').get('from') != chat:
+        pass
+
+    gina.leave()
+    lena.leave()
+
+
+def block_politely(https_port: int, muster: Callable[..., str]) -> None:
+    """kim edits her default privacy list through EPAS."""
+    def call(key: str, operation: str, content: str) -> ET.Element:
+        space = "xmlns='urn:cisco:epas:soap'"
+        envelope = (f"<e:Envelope xmlns:e='http://www.w3.org/2003/05/soap-envelope'><e:Header><session-key {space}>{key}</session-key></e:Header>"
+                    f"<e:Body><{operation} {space}>{content}</{operation}></e:Body></e:Envelope>")
+        request = urllib.request.Request(f'https://127.0.0.1:{https_port}/EPASSoap/service', envelope.encode(), {'Content-Type': 'application/soap+xml'})
+        with urllib.request.urlopen(request, context=unverified_tls()) as response:
+            return ET.parse(response).getroot()
+
+    muster('settings', 'set', 'jabber.enabled', 'true')
+    key = call('', 'login', '<username>kim</username><password>pw-kim</password>').findtext('.//{*}session-key', '')
+    call(key, 'add-acl', "<rule name='politeblocking'><watcher>frank@example.test</watcher></rule>")
+    muster('settings', 'reset', 'jabber.enabled')
+
+
+def receive_from_peer(muster: Callable[..., str]) -> None:
+    """kim gets a message from a peer cluster, which is then removed."""
+    with cluster('branch', 'Branch', 'branch.test') as (branch, ports):
+        branch('user', 'create', 'olga', '--stdin', stdin='pw-olga\n')
+        token = json.loads(branch('peer', 'invite', '--local-name', 'branch', '--json'))['token']
+        muster('peer', 'add', f"127.0.0.1:{ports['cluster']}", '--local-name', 'release', stdin=token)
+        wait_for(lambda: all(json.loads(cli('peer', 'status', '--json'))['peers'][0]['users'] for cli in (muster, branch)))
+
+        olga = Client(ports['client'], 'olga', 'branch.test')
+        olga.send("<message type='chat' to='kim@example.test' id='from-the-branch'><body>from the branch</body></message>")
+        wait_for(lambda: 'olga@branch.test' in muster('message', 'trace', 'kim@example.test', '--json'))
+        olga.leave()
+        muster('peer', 'remove', 'branch')
+
+
+@contextmanager
+def cluster(folder: str, name: str, domain: str) -> Iterator[tuple[Callable[..., str], dict[str, int]]]:
+    """Runs a new cluster of one node, and yields its CLI and its ports."""
+    os.makedirs(folder, exist_ok=True)
+    ports, config = {listener: free_port() for listener in ('cluster', 'client', 'https')}, folder + '/musterd.yaml'
+    subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '9', '-subj', '/CN=' + domain,
+                    '-addext', 'subjectAltName=DNS:' + domain, '-keyout', 'key.pem', '-out', 'cert.pem'], cwd=folder, check=True, capture_output=True)
+    with open(config, 'w') as f:
+        f.write(f'data: data\nname: n1\ncluster: {{listen: "127.0.0.1:{ports["cluster"]}"}}\n'
+                f'client: {{listen: off, tls_listen: "127.0.0.1:{ports["client"]}"}}\nhttps: {{listen: "127.0.0.1:{ports["https"]}"}}\n'
                 'certificates: {cert: cert.pem, key: key.pem}\n')
 
     def muster(*args, stdin=''):
-        return subprocess.run([BIN + '/muster', '--config', 'musterd.yaml', *args], input=stdin, text=True, check=True, stdout=subprocess.PIPE,
+        return subprocess.run([BIN + '/muster', '--config', config, *args], input=stdin, text=True, check=True, stdout=subprocess.PIPE,
                               env={**os.environ, 'MUSTER_PASSPHRASE': PASSPHRASE}).stdout
 
-    muster('cluster', 'init', '--name', 'Release', '--domain', 'example.test')
-    server = subprocess.Popen([BIN + '/musterd', '--config', 'musterd.yaml'], stderr=subprocess.DEVNULL)
+    muster('cluster', 'init', '--name', name, '--domain', domain)
+    server = subprocess.Popen([BIN + '/musterd', '--config', config], stderr=subprocess.DEVNULL)
     try:
-        while subprocess.run([BIN + '/muster', '--config', 'musterd.yaml', 'domain'], capture_output=True).returncode or \
-                any(s['state'] != 'STARTED' for s in json.loads(muster('services', 'list', '--json'))['services']):
-            time.sleep(.2)
+        wait_for(lambda: subprocess.run([BIN + '/muster', '--config', config, 'domain'], capture_output=True).returncode == 0)
+        wait_for(lambda: all(s['state'] == 'STARTED' for s in json.loads(muster('services', 'list', '--json'))['services']))
+        yield muster, ports
+    finally:
+        server.terminate()
+        server.wait()
+
+
+def main():
+    home = tempfile.mkdtemp(prefix='release-')
+    os.chdir(home)
+    with cluster('.', 'Release', 'example.test') as (muster, ports):
+        port = ports['client']
         fill(port, muster)
         if subprocess.run([BIN + '/muster', 'room', '--help'], capture_output=True).returncode == 0:  # the first release has none
             fill_second(port, muster)
@@ -214,12 +338,11 @@ def main():
             fill_sixth(port, muster)
         if 'tls.profile' in muster('settings', 'list', '--json'):
             fill_seventh(port, muster)
+        if 'jabber.cucm_tokens' in muster('settings', 'list', '--json'):
+            fill_eighth(port, ports['https'], muster)
         os.makedirs(TARGET, exist_ok=True)
         muster('backup', '-q', 'backup.mbk')
         shutil.move('backup.mbk', TARGET + '/backup.mbk')
-    finally:
-        server.terminate()
-        server.wait()
 
     def anonymous(info):
         info.uid = info.gid = 0

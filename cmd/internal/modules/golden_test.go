@@ -124,6 +124,8 @@ func script() []goldentest.Step {
 		goldentest.Record(audit.BatchEntry(&auditpb.Batch{Node: 2, Id: "1", Lost: 1, Events: []*auditpb.Queued{
 			{Class: auditpb.Queued_FAILED_LOGIN, Time: 1, User: bob.String(), From: "192.0.2.1", Reason: "wrong password", Client: "c", Mechanism: "PLAIN"}}})),
 		goldentest.Record(audit.RemoveEntry(1)),
+		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 8)),
+		goldentest.Setup(cluster.VersionEntry(8)),
 	}
 }
 
