@@ -105,6 +105,13 @@ soap() {
 		<e:Header><session-key $space>$1</session-key></e:Header><e:Body><$3 $space>$4</$3></e:Body></e:Envelope>"
 }
 
+# epas OPERATION [CONTENT [ATTRIBUTES]]: calls Jabber's SOAP service with the session key $SESSION.
+epas() {
+	local space="xmlns='urn:cisco:epas:soap'"
+	curl -H 'Content-Type: application/soap+xml' "$NODE/EPASSoap/service${VERSION:+/$VERSION}" -d "<e:Envelope xmlns:e='http://www.w3.org/2003/05/soap-envelope'>
+		<e:Header><session-key $space>${SESSION:-}</session-key></e:Header><e:Body><$1 $space ${3:-}>${2:-}</$1></e:Body></e:Envelope>"
+}
+
 # mock PATH [NAME=VALUE...]: controls the mocks of cmd/musterd/compattest.
 mock() {
 	local value form=()
@@ -161,4 +168,22 @@ saml_login() {
 	command curl -fsSL -c cookies "$1" | sed 's/&#43;/+/g' >form.html || return
 	for name in SAMLResponse RelayState; do form+=(--data-urlencode "$name=$(grep -oP "name=\"$name\" value=\"\K[^\"]*" form.html)"); done
 	curl -L --fail-with-body -b cookies "${form[@]}" "$(grep -oP 'action="\K[^"]+' form.html)"
+}
+
+# totp_code KEY: prints the current code (RFC 6238) of a Base32 key.
+totp_code() {
+	local key mac
+	key=$(base32 -d <<<"$1" | basenc --base16 -w0)
+	mac=$(printf %016X $(($(date +%s) / 30)) | basenc --base16 -d | openssl mac -digest SHA1 -macopt "hexkey:$key" HMAC)
+	printf %06d $(((16#${mac:2*16#${mac: -1}:8} & 0x7fffffff) % 1000000))
+}
+
+# enroll_totp USER: enrolls a second factor in the web console.
+enroll_totp() {
+	local browser=(curl -fsSL -b cookies -c cookies --data-urlencode "password=$PASSWORD") key nonce
+	command "${browser[@]}" -d "name=$1" -d next=/console/totp "$NODE/console/login" >totp.html || return
+
+	key=$(grep -oP 'id="key"[^>]*>\K[^<]+' totp.html | tr -d ' ')
+	nonce=$(grep -oP 'name="nonce" value="\K[^"]+' totp.html)
+	command "${browser[@]}" -d "nonce=$nonce" -d "code=$(totp_code "$key")" "$NODE/console/totp" >/dev/null
 }
