@@ -14,7 +14,7 @@ var (
 	timestamps = regexp.MustCompile(`\b\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?)?`)
 	generated  = regexp.MustCompile(`\b([0-9a-f]{32}|0x[0-9a-f]{20,}|\d{8}-\d{6}(-[0-9a-f]+)?)\b`) // cluster and SNMP engine IDs, file names
 	// embedded matches the volatile parts of longer strings, after the text that precedes them.
-	embedded = regexp.MustCompile(`(\blocal:|PostgreSQL |answered in |"version )\d[\w.µ]*|(urn:muster:sp:|ticket=|occupant-id:0\\" id=\\")[\w.-]+`)
+	embedded = regexp.MustCompile(`(\blocal:|PostgreSQL |answered in |"version )\d[\w.µ]*|(urn:muster:sp:|muster-files-|ticket=|occupant-id:0\\" id=\\")[\w.-]+`)
 )
 
 // alwaysVolatile names the JSON fields with measurements, log positions, keys and the release number.
