@@ -29,8 +29,10 @@ type Options struct {
 	Address        string // HOST:PORT
 	DirectTLS      bool   // XEP-0368 instead of STARTTLS
 	TLS            *tls.Config
-	User, Password string           // User is a bare JID; the server chooses the resource
+	User, Password string           // User is a bare JID
+	Resource       string           // "": the server chooses one
 	Mechanisms     []sasl.Mechanism // in order of preference; nil: SCRAM, then PLAIN
+	IQReplies      bool             // Receive also returns IQ results and errors
 }
 
 // mechanisms returns the SASL mechanisms for a TLS version. Before TLS 1.3 the library's only channel binding is
@@ -72,9 +74,9 @@ func (e *StepError) Error() string { return e.Step + ": " + e.Err.Error() }
 // Unwrap returns the cause.
 func (e *StepError) Unwrap() error { return e.Err }
 
-// Stanza is a message or a presence.
+// Stanza is a message, a presence or the reply to an IQ.
 type Stanza struct {
-	Kind   string       `xml:"-"` // "message" or "presence"
+	Kind   string       `xml:"-"` // "message", "presence" or "iq"
 	ID     string       `xml:"id,attr,omitempty"`
 	From   string       `xml:"from,attr,omitempty"`
 	To     string       `xml:"to,attr,omitempty"`
@@ -84,6 +86,8 @@ type Stanza struct {
 	Status string       `xml:"status,omitempty"`
 	Error  stanza.Error `xml:"-"`         // of a received stanza of type error
 	Extra  string       `xml:",innerxml"` // further children to send, as XML
+
+	Children Elements `xml:",any"` // further children of a received stanza
 }
 
 // backlog is the number of received stanzas that wait for Receive. Beyond it, the client stops reading.
@@ -93,6 +97,7 @@ const backlog = 256
 type Client struct {
 	session  *xmpp.Session
 	conn     net.Conn
+	replies  bool // Options.IQReplies
 	closed   context.Context
 	close    context.CancelFunc
 	received chan Stanza // closed when the stream has ended
@@ -117,7 +122,7 @@ func Login(ctx context.Context, o Options) (*Client, error) {
 		conn.Close()
 		return nil, &StepError{step, err}
 	}
-	c := &Client{session: session, conn: conn, received: make(chan Stanza, backlog)}
+	c := &Client{session: session, conn: conn, replies: o.IQReplies, received: make(chan Stanza, backlog)}
 	c.closed, c.close = context.WithCancel(context.Background())
 	go func() {
 		defer close(c.received)
@@ -178,12 +183,12 @@ func negotiate(ctx context.Context, conn net.Conn, o Options, step *string) (*xm
 		return state, rw, err
 	}
 	// Login closes the connection when ctx ends. The library's own cancellation could hit the finished session.
-	return xmpp.NewClientSession(context.WithoutCancel(ctx), user, conn, startTLS, auth, xmpp.BindResource())
+	return xmpp.NewClientSession(context.WithoutCancel(ctx), user, conn, startTLS, auth, bindResource(o.Resource))
 }
 
-// handle queues messages and presences. The library answers IQ requests with an error.
+// handle queues stanzas for Receive. The library answers IQ requests with an error.
 func (c *Client) handle(r xmlstream.TokenReadEncoder, start *xml.StartElement) error {
-	if start.Name.Local == "iq" {
+	if start.Name.Local == "iq" && !c.replies {
 		return nil
 	}
 	var in struct {
@@ -194,6 +199,10 @@ func (c *Client) handle(r xmlstream.TokenReadEncoder, start *xml.StartElement) e
 		return err
 	}
 	in.Kind, in.Stanza.Error = start.Name.Local, in.Error
+	if in.Kind == "iq" && in.Type != "result" && in.Type != "error" {
+		return nil
+	}
+
 	select {
 	case c.received <- in.Stanza:
 	case <-c.closed.Done():
@@ -219,7 +228,7 @@ func (c *Client) SendXML(ctx context.Context, text string) error {
 	return c.session.Send(context.WithoutCancel(ctx), xml.NewDecoder(strings.NewReader(text)))
 }
 
-// Receive returns the next message or presence, or why the stream has ended.
+// Receive returns the next stanza, or why the stream has ended.
 func (c *Client) Receive(ctx context.Context) (Stanza, error) {
 	select {
 	case s, ok := <-c.received:
