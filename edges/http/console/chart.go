@@ -86,17 +86,18 @@ type column struct {
 	Class string // "": this node did not watch
 }
 
-// day draws the last day, a column for each half hour: the worst that was seen in it.
+// day draws the last day, a column for each half hour: the worst that was seen in it. A sample stands for the time
+// since the previous one, so the first, which a node takes while it is starting, does not count.
 func day(samples []sample, now time.Time) (columns []column, interrupted time.Duration) {
 	worst := [halfHours]level{}
 	seen := [halfHours]bool{}
 	for i, s := range samples {
 		at := halfHours - 1 - int(now.Sub(s.At)/(30*time.Minute))
-		if at < 0 || at >= halfHours {
+		if i == 0 || at < 0 || at >= halfHours {
 			continue
 		}
 		seen[at], worst[at] = true, max(worst[at], s.Level)
-		if i > 0 && s.Level == serious {
+		if s.Level == serious {
 			interrupted += min(s.At.Sub(samples[i-1].At), time.Minute)
 		}
 	}

@@ -124,6 +124,14 @@ func TestChart(t *testing.T) {
 	}
 }
 
+func TestDayIgnoresTheStart(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	columns, broken := day([]sample{{At: now.Add(-sampleEvery), Level: serious}, {At: now}}, now)
+	if last := columns[halfHours-1]; last.Class != "ok" || broken != 0 {
+		t.Errorf("%+v, %s", last, broken)
+	}
+}
+
 func TestRound(t *testing.T) {
 	for v, want := range map[float64]float64{1: 1, 9: 10, 11: 20, 60: 80, 81: 100, 230: 250, .3: .5} {
 		if got := round(v); got < want*.999 || got > want*1.001 {
