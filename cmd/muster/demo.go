@@ -28,7 +28,7 @@ type demoRunCmd struct {
 	Domain string `default:"example.test" help:"IM domain."`
 	Users  int    `default:"0" help:"Number of users to create, named user1, user2 and so on. 0: create alice, bob and carol."`
 	Ports  int    `default:"0" help:"Offset added to every port."`
-	People bool   `help:"Create simulated users with rosters and conversations, instead of --users."`
+	People bool   `help:"Create simulated colleagues who answer the user alice, with rosters, rooms and a chat history, instead of --users."`
 	Clean  bool   `help:"Delete the existing demo cluster first."`
 }
 

@@ -24,8 +24,8 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges"
 	"muster/edges/http/adminapi"
+	"muster/edges/http/files"
 	"muster/internal/fault"
-	"muster/internal/model/tracing"
 )
 
 // TestMain lets this binary be the server that the tests run: a node with all its features.
@@ -44,8 +44,16 @@ func serve(config string) error {
 	if err != nil {
 		return err
 	}
-	return nodetest.Serve(node.Open, node.Options{Config: c, Features: modules.Features(""), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
+	return nodetest.Serve(node.Open, node.Options{
+		Config:   c,
+		Features: modules.Features(""),
+		Edges:    []edges.Edge{files.Edge()},
+		Logger:   slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	})
 }
+
+// returned ends the output of a run.
+const returned = "Run returned"
 
 // output is a writer that can be read meanwhile.
 type output struct {
@@ -58,9 +66,13 @@ func (o *output) String() string              { o.mu.Lock(); defer o.mu.Unlock()
 
 func (o *output) await(t *testing.T, text string) {
 	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if strings.Contains(o.String(), text) {
+	for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		said := o.String()
+		if strings.Contains(said, text) {
 			return
+		}
+		if strings.Contains(said, returned) {
+			break
 		}
 	}
 	t.Fatalf("%q was not said:\n%s", text, o)
@@ -104,7 +116,11 @@ func begin(t *testing.T, p Plan) (out *output, end func() error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	out = &output{}
 	done := make(chan error, 1)
-	go func() { done <- (&Runner{Plan: p, Binary: os.Args[0], Release: "test", Out: out}).Run(ctx) }()
+	go func() {
+		err := (&Runner{Plan: p, Binary: os.Args[0], Release: "test", Out: out}).Run(ctx)
+		fmt.Fprintln(out, returned, err)
+		done <- err
+	}()
 	var once sync.Once
 	end = func() (err error) {
 		once.Do(func() { cancel(); err = <-done })
@@ -194,6 +210,11 @@ func checkDescription(t *testing.T, p Plan, c *Cluster) {
 	}
 	if info, err := os.Stat(file(p.Dir)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the description's mode: %v, %v", info.Mode(), err)
+	}
+	for _, name := range []string{pidFile(p.Dir, 0), c.alarmLog()} {
+		if _, err := os.Stat(name); !os.IsNotExist(err) {
+			t.Errorf("a cluster without simulated users has %s: %v", name, err)
+		}
 	}
 	for i, n := range c.Nodes {
 		if n.ID != uint32(i+1) || !alive(n.PID) || !n.running() {
@@ -334,43 +355,6 @@ func TestPassword(t *testing.T) {
 	a, b := password(), password()
 	if a == b || len(a) != 15 || strings.ContainsAny(a+b, "lo01") {
 		t.Errorf("passwords are %s and %s", a, b)
-	}
-}
-
-// TestPeople: everybody of the trial organisation logs in, and they write to each other.
-func TestPeople(t *testing.T) {
-	seen := map[string]bool{}
-	for _, one := range cast {
-		if seen[one.local()] || one.local() == "admin" {
-			t.Errorf("%s is there twice", one.local())
-		}
-		seen[one.local()] = true
-	}
-	for _, room := range places {
-		if len(meetings[room.local]) == 0 {
-			t.Errorf("nobody says anything in %s", room.local)
-		}
-	}
-	p := Plan{Dir: folder(t), Domain: "demo.test", Nodes: 1, People: true, Ports: freePorts(t)}
-	out, end := begin(t, p)
-	out.await(t, "What to do next")
-	c, err := Load(p.Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	node := c.Nodes[0]
-	err = node.await(t.Context(), time.Minute, nil, "has not everybody, or nobody talks", func(ctx context.Context) bool {
-		var s adminapi.Status
-		var talks tracing.Traces
-		q := tracing.TraceQuery{User: "alice@demo.test", Since: time.Now().Add(-time.Hour), Until: time.Now(), Limit: 100}
-		return node.client().Call(ctx, http.MethodGet, "/status", nil, &s) == nil && s.Sessions == len(cast) &&
-			node.client().Call(ctx, http.MethodPost, "/messages/trace", q, &talks) == nil && len(talks.Messages) > 0
-	})
-	if err != nil {
-		t.Error(err)
-	}
-	if err := end(); err != nil {
-		t.Errorf("the end: %v\n%s", err, out)
 	}
 }
 

@@ -1,9 +1,11 @@
 // Package demo runs a cluster of real processes on the local machine. It creates the certificates, configuration files,
-// cluster, administrator and users, starts the nodes, and describes the result in cluster.json.
+// cluster, administrator and users, starts the nodes, and describes the result in cluster.json. On request, it also
+// finishes the installation and simulates a company, whose users are XMPP clients that answer a visitor.
 //
 // Callers: `muster demo`, which `make run` and `make run-node` call, and test suites through them. Invariants:
 // cluster.json has each node's location and latest process ID; a directory that this package did not create is never
-// deleted; passwords are random and stored only in cluster.json, which only its owner can read.
+// deleted; passwords are random and stored only in cluster.json, which only its owner can read; the demo never
+// logs in as the visitor.
 package demo
 
 import (
@@ -38,7 +40,11 @@ type Cluster struct {
 	Admin  User   `json:"admin"`
 	Users  []User `json:"users"`
 	Nodes  []Node `json:"nodes"`
-	People bool   `json:"people,omitempty"` // they log in and talk while the cluster runs
+	People bool   `json:"people,omitempty"` // the users are a simulated company, whose members answer the first user
+
+	// These are set only with People.
+	Unfinished       bool   `json:"unfinished,omitempty"` // the setup has not ended; the next start continues it
+	BackupPassphrase string `json:"backup_passphrase,omitempty"`
 
 	dir string
 }
@@ -99,7 +105,7 @@ type Plan struct {
 	Users  int // user1..userN; 0: alice, bob and carol
 	Ports  int // added to every port
 
-	People bool // an organisation that looks alive, instead of Users
+	People bool // a simulated company on a fully installed cluster, instead of Users
 }
 
 // file is where the description stands.
@@ -203,6 +209,9 @@ func (p Plan) lay() (*Cluster, error) {
 	names := []string{p.Domain}
 	for i := range p.Nodes {
 		names = append(names, nodeName(i))
+	}
+	if p.People {
+		names = append(names, "*."+p.Domain) // the services and nodes, which the installation checklist requires
 	}
 	cert, key, err := ca.Issue(time.Now(), names...)
 	if err != nil {

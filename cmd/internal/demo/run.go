@@ -60,13 +60,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		err = r.found(ctx)
 	}
 	if err == nil {
-		r.describe()
-		var busy sync.WaitGroup
-		if r.cluster.People {
-			busy.Go(func() { r.live(ctx) })
-		}
-		r.watch(ctx)
-		busy.Wait()
+		err = r.serve(ctx)
 	}
 	if stopErr := r.stop(); err == nil {
 		err = stopErr
@@ -75,6 +69,26 @@ func (r *Runner) Run(ctx context.Context) error {
 		return nil // interrupted while coming up
 	}
 	return err
+}
+
+// serve runs the simulated company, if there is one, and watches the nodes until ctx ends.
+func (r *Runner) serve(ctx context.Context) error {
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	if r.cluster.People {
+		if err := r.openCompany(ctx, &busy); err != nil {
+			return err
+		}
+	} else if r.Plan.People {
+		r.say("%s contains a cluster without simulated users; for a new one with them, add --clean (make run DEMO=1 CLEAN=1)", r.Plan.Dir)
+	}
+
+	r.describe()
+	r.watch(ctx)
+	return nil
 }
 
 // command is a command line of muster that works from where this one was called.
@@ -130,12 +144,7 @@ func (r *Runner) found(ctx context.Context) (err error) {
 		return err
 	}
 	if r.Plan.People {
-		if err := r.befriend(ctx); err != nil {
-			return err
-		}
-		if err := r.stumble(ctx); err != nil {
-			return err
-		}
+		r.cluster.Unfinished, r.cluster.BackupPassphrase = true, password()
 	}
 	return r.cluster.save()
 }
@@ -214,6 +223,10 @@ func (r *Runner) launch(ctx context.Context, i int) error {
 		return err
 	}
 	n.PID = pid
+	if err := r.cluster.writePIDFile(i, pid); err != nil {
+		return err
+	}
+
 	seen := make(chan error, 1)
 	go func() {
 		err := <-exited
@@ -366,6 +379,11 @@ func (r *Runner) describe() {
 		r.say("  %s  %s", u.JID, u.Password)
 	}
 	r.say("\nWhat to do next:")
+	if c.People {
+		r.invite()
+		return
+	}
+
 	r.say("  open %s in a browser, accept the trial certificate, and log in as admin", c.Nodes[0].console())
 	r.say("  open %schat/ in another window, and log in as %s to try the web chat", c.Nodes[0].console(), localOf(c.Users[0].JID))
 	r.say("  log in with any XMPP client: address as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
@@ -375,7 +393,30 @@ func (r *Runner) describe() {
 	if last := len(c.Nodes); last > 1 {
 		r.say("  kill -9 %d and watch; %s starts %s again", c.Nodes[last-1].PID, r.again(last), c.Nodes[last-1].Name)
 	}
-	r.say("Everything is described in %s. Ctrl-C stops the cluster; the same command starts it again, with --clean a new one (make run CLEAN=1).", file(c.dir))
+	r.sayHowToStop()
+}
+
+func (r *Runner) sayHowToStop() {
+	r.say("Everything is described in %s. Ctrl-C stops the cluster; the same command starts it again, with --clean a new one (make run CLEAN=1).", file(r.cluster.dir))
+}
+
+// invite ends the output with the visitor's way through the demo. She chats on the last node and kills that one, so her
+// session fails over while the console stays open on the first.
+func (r *Runner) invite() {
+	c := r.cluster
+	last := len(c.Nodes) - 1
+	r.say("  open the console at %s, accept the demo's certificate, and log in as admin", c.Nodes[0].console())
+	r.say("  log in with any XMPP client: JID as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
+	r.say("  %s", r.command("--data", c.Nodes[0].Data, "status"))
+	r.sayHowToStop()
+
+	r.say("\nWrite to a colleague in the web chat:")
+	r.say("  %schat/", c.Nodes[last].console())
+	r.say("  user %s, password %s", localOf(c.Users[0].JID), c.Users[0].Password)
+	if c.survivesFailure() {
+		r.say("Then kill the node that serves your chat, and keep writing:")
+		r.say("  kill -9 $(cat %s)", shellWord(pidFile(r.Plan.Dir, last)))
+	}
 }
 
 // localOf returns the part of an address by which somebody logs in where there is one domain.
@@ -397,6 +438,7 @@ func (r *Runner) watch(ctx context.Context) {
 			r.say("%s (process %d) has ended: %s. Its messages are in %s; %s starts it again", n.Name, e.pid, exitText(e.err), n.Log, r.again(e.node+1))
 		case <-tick.C:
 			r.reread()
+			r.cluster.removeStalePIDFiles()
 		}
 	}
 }
@@ -428,6 +470,7 @@ func (r *Runner) stop() error {
 		wg.Go(func() { errs[i] = n.stop() })
 	}
 	wg.Wait()
+	r.cluster.removeStalePIDFiles()
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -456,6 +499,9 @@ func RunNode(ctx context.Context, dir, binary string, number int, out io.Writer)
 		return err
 	}
 	if err := setPID(dir, number-1, pid); err != nil {
+		return err
+	}
+	if err := c.writePIDFile(number-1, pid); err != nil {
 		return err
 	}
 	if err := n.await(ctx, answerTime, exited, "did not answer", n.answers); err != nil {
