@@ -8,7 +8,9 @@
 #   RESTORE=only testdata/browser/run.sh  tests only a legal hold across a restore, with PostgreSQL
 #   SOFTPHONE=only testdata/browser/run.sh  tests the softphone instead, with Kamailio and baresip
 #   CISCO=only testdata/browser/run.sh  tests only the migration from Cisco IM and Presence; DEB=FILE installs that package for it
-#   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
+#   ONLY=demo testdata/browser/run.sh   tests only the demo of make run DEMO=1; SHOTS=DIR saves screenshots of its steps
+#   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, those of the chat into DIR/../chat,
+#                                       and those of the README into DIR/../../pictures
 #   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
 #
 # API_EXAMPLES is the number of random requests for each REST API operation (default 20).
@@ -78,17 +80,31 @@ if [ $# = 0 ] && [ -z "${OTHERS:-}${SSO:-}${RESTORE:-}${ONLY:-}" ]; then
 	rm -rf "${WORK:?}"/*
 	chmod 700 "$WORK"
 fi
-"$BIN/muster" demo run --binary "$BIN/musterd" --dir "$WORK/run" --nodes "${DEMO_NODES:-3}" --domain example.test --ports "$PORTS" >"$WORK/log" 2>&1 &
-DEMO=$!
-tries=0
-until grep -q 'What to do next' "$WORK/log"; do
-	kill -0 $DEMO 2>/dev/null || fail "the cluster did not come up"
-	tries=$((tries + 1))
-	[ $tries -lt 2400 ] || fail "the cluster did not come up within four minutes"
-	sleep 0.1
-done
-
+start_cluster() {
+	"$BIN/muster" demo run --binary "$BIN/musterd" --dir "$WORK/run" --domain example.test --ports "$PORTS" --clean "$@" >"$WORK/log" 2>&1 &
+	DEMO=$!
+	local tries=0
+	until grep -qs 'What to do next' "$WORK/log"; do
+		kill -0 $DEMO 2>/dev/null || fail "the cluster did not come up"
+		tries=$((tries + 1))
+		[ $tries -lt 2400 ] || fail "the cluster did not come up within four minutes"
+		sleep 0.1
+	done
+}
 export BIN NODE_EXTRA_CA_CERTS=$WORK/run/ca.pem CLUSTER=$WORK/run/cluster.json
+
+# The simulated company has a cluster of its own.
+if [ "${ONLY:-}" = demo ] || [ -z "${OTHERS:-}${SSO:-}${RESTORE:-}${ONLY:-}" ]; then
+	[ $# = 0 ] || packages fonts-wqy-microhei fonts-noto-color-emoji
+	start_cluster --people
+	node "$HERE/demo.mjs" "$WORK/log" ${1:+"$1/../../pictures"}
+	[ "${ONLY:-}" != demo ] || exit 0
+	kill -INT $DEMO
+	wait $DEMO
+	rm "$WORK/log"
+fi
+
+start_cluster --nodes "${DEMO_NODES:-3}"
 if [ $# != 0 ]; then
 	packages fonts-wqy-microhei # for the label of the language switch
 	node "$HERE/pictures.mjs" "$1"
