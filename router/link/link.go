@@ -76,7 +76,6 @@ type Link struct {
 	peer uint32
 
 	calls sync.Mutex // serializes calls to the Handler with each other and with channel resets
-	serve sync.Mutex // held while a connection is served, so that only one is active at a time
 
 	mu         sync.Mutex
 	drained    *sync.Cond // signaled when the queue shrinks or the channel is reset or closed; uses l.mu
@@ -91,7 +90,7 @@ type Link struct {
 	theirs     uint64 // random ID that the peer chose for the channel; 0 until the first handshake
 	overflow   bool
 	conn       net.Conn // the current connection, or nil
-	newest     net.Conn // the latest connection, which may still wait for serve
+	newest     *turn    // the latest connection, which may still wait for its predecessor; nil before the first
 	connected  bool     // the handshake succeeded
 	since      time.Time
 	rtt        time.Duration
@@ -202,7 +201,7 @@ func (l *Link) dialLoop() {
 		cancel()
 		if err == nil {
 			started := time.Now()
-			err = l.use(conn)
+			err = l.use(l.enqueue(conn))
 			if time.Since(started) > maxBackoff || fault.Is(err, fault.Stale) {
 				backoff = firstBackoff
 			}
@@ -230,18 +229,35 @@ func (l *Link) ended() bool {
 	}
 }
 
-// use exchanges frames with the peer over a new connection until that connection breaks. It first closes the previous
-// connection, which the peer has abandoned.
-func (l *Link) use(conn net.Conn) error {
+// turn is a connection's place in the order in which a link serves them, one at a time.
+type turn struct {
+	conn  net.Conn
+	ended chan struct{}
+}
+
+// enqueue makes conn the latest connection. It is called in the order in which connections arrive, and its results are
+// passed to use. previous is nil for the first connection.
+func (l *Link) enqueue(conn net.Conn) (previous, next *turn) {
 	l.mu.Lock()
-	if l.newest != nil {
-		_ = l.newest.Close()
-	}
-	l.newest = conn
-	l.mu.Unlock()
-	l.serve.Lock()
-	defer l.serve.Unlock()
+	defer l.mu.Unlock()
+
+	previous = l.newest
+	l.newest = &turn{conn, make(chan struct{})}
+	return previous, l.newest
+}
+
+// use exchanges frames with the peer over a new connection until that connection breaks. It first ends the previous
+// connection, which the peer has abandoned.
+func (l *Link) use(previous, next *turn) error {
+	conn := next.conn
+	defer close(next.ended)
 	defer conn.Close()
+
+	if previous != nil {
+		_ = previous.conn.Close()
+		<-previous.ended
+	}
+
 	l.mu.Lock()
 	l.conn = conn
 	overflow := l.overflow

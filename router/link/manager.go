@@ -142,8 +142,9 @@ func (m *Manager) acceptLoop() {
 			_ = conn.Close() // the peer is not known yet, or is not the side that dials; it will retry
 			continue
 		}
+		previous, next := l.enqueue(conn)
 		go func() {
-			m.logger.Debug("link_down", "peer", peer, "error", l.use(conn))
+			m.logger.Debug("link_down", "peer", peer, "error", l.use(previous, next))
 		}()
 	}
 }

@@ -1,34 +1,61 @@
 package link
 
 import (
+	"errors"
 	"io"
+	"log/slog"
 	"net"
-	"sync"
+	"os"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"muster/internal/testutil/simnet"
 )
 
-// TestWaitingConnectionIsSuperseded: if both stayed open, the abandoned one could block the other until its timeout.
-func TestWaitingConnectionIsSuperseded(t *testing.T) {
-	a := newSide(t, simnet.New(7), 1, 10)
-	a.m.SetPeers([]uint32{2})
-	l := a.m.links[2]
-	a.stop()
-	var running sync.WaitGroup
-	closed := make(chan struct{}, 2)
-	l.serve.Lock()
-	for range 2 {
+// backlog is a mesh that has several connections of node 1 waiting to be accepted.
+type backlog struct {
+	Mesh
+	waiting []net.Conn
+}
+
+func (b *backlog) Accept() (net.Conn, uint32, error) {
+	if len(b.waiting) == 0 {
+		return nil, 0, net.ErrClosed
+	}
+
+	conn := b.waiting[0]
+	b.waiting = b.waiting[1:]
+	return conn, 1, nil
+}
+
+// TestLatestConnectionIsServed: a peer abandons a connection before it dials again. Serving an earlier one would delay
+// the link until its timeout, and closing the latest would cost another dial.
+func TestLatestConnectionIsServed(t *testing.T) {
+	for range 50 { // the order of the goroutines varies
+		synctest.Test(t, testLatestConnectionIsServed)
+	}
+}
+
+func testLatestConnectionIsServed(t *testing.T) {
+	mesh := &backlog{}
+	var remotes []net.Conn
+	for range 4 {
 		local, remote := net.Pipe()
-		running.Go(func() { _ = l.use(local) })
-		running.Go(func() { _, _ = io.Copy(io.Discard, remote); closed <- struct{}{} })
+		mesh.waiting = append(mesh.waiting, local)
+		remotes = append(remotes, remote)
 	}
-	select {
-	case <-closed:
-	case <-time.After(time.Minute):
-		t.Error("both waiting connections are still open")
+
+	m := New(2, mesh, &side{id: 2}, slog.New(slog.DiscardHandler))
+	m.SetPeers([]uint32{1, 2})
+	m.Start()
+	defer m.Stop()
+	synctest.Wait()
+
+	for i, remote := range remotes {
+		_ = remote.SetReadDeadline(time.Now().Add(time.Millisecond))
+		hello, err := io.ReadAll(remote)
+		served := len(hello) > 0 && errors.Is(err, os.ErrDeadlineExceeded)
+		if latest := i == len(remotes)-1; served != latest {
+			t.Errorf("connection %d received %d bytes, and then %v", i, len(hello), err)
+		}
 	}
-	l.serve.Unlock()
-	running.Wait()
 }
