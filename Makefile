@@ -37,7 +37,7 @@ help: ## List the targets
 BUILD = $(GOGC_TOOLS) $(addprefix GOFIPS140=,$(FIPS_MODULE)) .ci/progress building $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/
 
 run: build-server ## Run a three-node demo cluster until Ctrl-C; DEMO=1 adds colleagues who answer in the web chat
-	@bin/muster demo run --dir $(DIR) --nodes $(NODES) --domain $(DOMAIN) --users $(USERS) --ports $(PORTS) $(if $(DEMO),--people) $(if $(CLEAN),--clean)
+	@bin/muster demo run --dir $(DIR) --nodes $(NODES) --domain $(DOMAIN) --users $(USERS) --ports $(PORTS) $(if $(filter-out 0,$(DEMO)),--people) $(if $(filter-out 0,$(CLEAN)),--clean)
 
 run-node: build-server ## Restart a node of the demo cluster: NODE=2
 	@bin/muster demo node --dir $(DIR) $(NODE)

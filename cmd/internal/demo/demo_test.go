@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -32,6 +34,10 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv("DEMO_SERVER") == "" {
 		os.Exit(m.Run())
+	}
+	if announce := os.Getenv("DEMO_SILENT"); announce != "" {
+		_ = os.WriteFile(announce, []byte(strconv.Itoa(os.Getpid())), 0o600)
+		time.Sleep(10 * time.Minute)
 	}
 	if err := serve(os.Args[len(os.Args)-1]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -141,6 +147,10 @@ func TestRunKillRestartClean(t *testing.T) {
 	checkDescription(t, p, c)
 	if err := Clean(p.Dir); !fault.Is(err, fault.Conflict) {
 		t.Errorf("cleaning below running nodes gives %v", err)
+	}
+	second := &Runner{Plan: p, Binary: os.Args[0], Out: io.Discard}
+	if err := second.Run(t.Context()); !fault.Is(err, fault.Conflict) || !c.Nodes[0].running() || !c.Nodes[1].running() {
+		t.Fatalf("a second run must leave the cluster alone, and gives %v", err)
 	}
 
 	if err := syscall.Kill(c.Nodes[1].PID, syscall.SIGKILL); err != nil {
@@ -348,6 +358,48 @@ func TestAServerThatCannotStart(t *testing.T) {
 	r.Binary = "/bin/false"
 	if err := r.Run(t.Context()); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "its messages are in") {
 		t.Errorf("a server that ends at once gives %v", err)
+	}
+}
+
+// TestInterruptedFirstStart ends the run while its node's process does not answer yet.
+func TestInterruptedFirstStart(t *testing.T) {
+	p := Plan{Dir: folder(t), Domain: "demo.test", Nodes: 1, Ports: freePorts(t)}
+	announced := filepath.Join(t.TempDir(), "pid")
+	if err := syscall.Mkfifo(announced, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("DEMO_SILENT", announced)
+
+	_, end := begin(t, p)
+	text, err := os.ReadFile(announced)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := end(); err != nil {
+		t.Errorf("the end: %v", err)
+	}
+
+	if pid, _ := strconv.Atoi(string(text)); pid == 0 || alive(pid) {
+		t.Errorf("process %q is left", text)
+	}
+	if _, err := p.lay(); err != nil {
+		t.Errorf("the next start: %v", err)
+	}
+}
+
+func TestRefusedDomainLeavesOtherFilesAndNoCluster(t *testing.T) {
+	p := Plan{Dir: folder(t), Domain: "a_b@c", Nodes: 1, Ports: freePorts(t)}
+	precious := filepath.Join(p.Dir, "thesis")
+	if err := os.MkdirAll(precious, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	r := &Runner{Plan: p, Binary: "/bin/false", Out: io.Discard}
+	if err := r.Run(t.Context()); err == nil || !strings.Contains(err.Error(), p.Domain) {
+		t.Errorf("got %v", err)
+	}
+	if left, _ := filepath.Glob(filepath.Join(p.Dir, "*")); !slices.Equal(left, []string{precious}) {
+		t.Errorf("the directory has %q", left)
 	}
 }
 

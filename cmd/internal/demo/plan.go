@@ -159,13 +159,25 @@ func Clean(dir string) error {
 		return fault.New(fault.Forbidden, "demo.clean", dir, dir+" was not created by muster demo and is left unchanged; remove it or choose another directory")
 	}
 	if c, err := Load(dir); err == nil {
-		for _, n := range c.Nodes {
-			if n.running() {
-				return fault.New(fault.Conflict, "demo.clean", dir, fmt.Sprintf("%s is still running (process %d); stop it first", n.Name, n.PID))
-			}
+		if err := c.requireStopped(); err != nil {
+			return err
 		}
 	}
 	return fault.Wrap(os.RemoveAll(dir), fault.Forbidden, "demo.clean", dir)
+}
+
+// discard removes what lay has written, so that the next run creates a cluster again. If that fails, the marker stays,
+// and the next run asks for --clean.
+func (c *Cluster) discard() {
+	for _, n := range c.Nodes {
+		if os.RemoveAll(filepath.Dir(n.Config)) != nil {
+			return
+		}
+	}
+
+	for _, name := range []string{c.CA, filepath.Join(c.dir, marker), c.dir} {
+		_ = os.Remove(name) // a directory with other files stays
+	}
 }
 
 // marker shows that demo made a folder.
@@ -191,7 +203,7 @@ func (p Plan) lay() (*Cluster, error) {
 		return nil, fault.Wrap(err, fault.BadRequest, "demo.run", p.Dir)
 	}
 	if _, err := os.Stat(filepath.Join(dir, marker)); err == nil {
-		return nil, fault.New(fault.Conflict, "demo.run", dir, dir+" contains an incomplete cluster; re-create it with muster demo run --clean")
+		return nil, fault.New(fault.Conflict, "demo.run", dir, dir+" contains an incomplete cluster; re-create it with muster demo run --clean (with make run, add CLEAN=1)")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(err, fault.Forbidden, "demo.run", dir)

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -105,9 +107,25 @@ func (n Node) serves(ctx context.Context) bool {
 	return len(list.Services) > 0
 }
 
-// stop ends the node's process if it runs: politely, and after stopTime by force.
+// requireStopped fails if a node runs.
+func (c *Cluster) requireStopped() error {
+	var pids []string
+	for _, n := range c.Nodes {
+		if n.running() {
+			pids = append(pids, strconv.Itoa(n.PID))
+		}
+	}
+	if len(pids) == 0 {
+		return nil
+	}
+
+	text := fmt.Sprintf("the cluster in %s is already running; stop it first with Ctrl-C in its terminal, or with: kill %s", c.dir, strings.Join(pids, " "))
+	return fault.New(fault.Conflict, "demo.run", c.dir, text)
+}
+
+// stop ends the node's process: politely, and after stopTime by force.
 func (n Node) stop() error {
-	if n.PID == 0 || !n.running() {
+	if n.PID == 0 {
 		return nil
 	}
 	if err := syscall.Kill(n.PID, syscall.SIGTERM); err != nil {

@@ -32,8 +32,9 @@ type Runner struct {
 	Release string    // as the nodes introduce themselves
 	Out     io.Writer // what happens, for people
 
-	cluster *Cluster
-	exits   chan exit
+	cluster  *Cluster // nil while this run has none to stop
+	exits    chan exit
+	children sync.Map // IDs of the processes that this run has started and that have not ended
 }
 
 // exit is the end of a node's process.
@@ -52,18 +53,25 @@ func (r *Runner) Run(ctx context.Context) error {
 		return fault.Wrap(err, fault.BadRequest, "demo.run", r.Binary)
 	}
 	r.Binary = binary
-	r.cluster, err = Load(r.Plan.Dir)
+
+	existing, err := Load(r.Plan.Dir)
+	unfounded := false
 	switch {
 	case err == nil:
-		err = r.restart(ctx)
+		err = r.restart(ctx, existing)
 	case fault.Is(err, fault.NotFound):
 		err = r.found(ctx)
+		unfounded = err != nil && r.cluster != nil
 	}
 	if err == nil {
 		err = r.serve(ctx)
 	}
+
 	if stopErr := r.stop(); err == nil {
 		err = stopErr
+	}
+	if unfounded && (ctx.Err() != nil || r.cluster.Nodes[0].PID == 0) { // otherwise the nodes' logs explain the failure
+		r.cluster.discard()
 	}
 	if ctx.Err() != nil && fault.Is(err, fault.Timeout) {
 		return nil // interrupted while coming up
@@ -82,11 +90,12 @@ func (r *Runner) serve(ctx context.Context) error {
 		if err := r.openCompany(ctx, &busy); err != nil {
 			return err
 		}
-	} else if r.Plan.People {
-		r.say("%s contains a cluster without simulated users; for a new one with them, add --clean (make run DEMO=1 CLEAN=1)", r.Plan.Dir)
 	}
 
 	r.describe()
+	if r.Plan.People && !r.cluster.People {
+		r.say("\n%s contains a cluster without simulated users; for a new one with them, add --clean (make run DEMO=1 CLEAN=1)", r.Plan.Dir)
+	}
 	r.watch(ctx)
 	return nil
 }
@@ -223,16 +232,19 @@ func (r *Runner) launch(ctx context.Context, i int) error {
 		return err
 	}
 	n.PID = pid
-	if err := r.cluster.writePIDFile(i, pid); err != nil {
-		return err
-	}
+	r.children.Store(pid, true)
 
 	seen := make(chan error, 1)
 	go func() {
 		err := <-exited
+		r.children.Delete(pid)
 		seen <- err
 		r.exits <- exit{i, pid, err}
 	}()
+
+	if err := r.cluster.writePIDFile(i, pid); err != nil {
+		return err
+	}
 	return n.await(ctx, answerTime, seen, "did not answer", n.answers)
 }
 
@@ -245,15 +257,17 @@ func (r *Runner) ready(ctx context.Context, i int) error {
 	return nil
 }
 
-// restart starts all nodes of the cluster that is there; those that run already are left alone.
-func (r *Runner) restart(ctx context.Context) error {
+// restart starts all nodes of an existing cluster. If one runs already, the cluster is left alone.
+func (r *Runner) restart(ctx context.Context, existing *Cluster) error {
+	if err := existing.requireStopped(); err != nil {
+		return err
+	}
+
+	r.cluster = existing
 	if len(r.cluster.Nodes) != r.Plan.Nodes || r.cluster.Domain != r.Plan.Domain {
 		r.say("%s contains a cluster of %s for %s: starting it; use --clean for a new one", r.Plan.Dir, plural.Count(len(r.cluster.Nodes), "node", "nodes"), r.cluster.Domain)
 	}
-	for i, n := range r.cluster.Nodes {
-		if n.running() {
-			return fault.New(fault.Conflict, "demo.run", n.Name, fmt.Sprintf("%s is already running (process %d): stop that cluster first", n.Name, n.PID))
-		}
+	for i := range r.cluster.Nodes {
 		launched := r.launch(ctx, i)
 		if err := r.cluster.save(); err != nil { // also if it failed: whoever stops the cluster finds its processes there
 			return err
@@ -362,63 +376,6 @@ func password() string {
 	return string(b[:])
 }
 
-// describe says what there is and what to do next.
-func (r *Runner) describe() {
-	c := r.cluster
-	r.say("\nCluster for %s with %s:", c.Domain, plural.Count(len(c.Nodes), "node", "nodes"))
-	for _, n := range c.Nodes {
-		r.say("  %s  STARTTLS %s  direct TLS %s  https://%s/health/ready  process %d", n.Name, n.Addresses.Client, n.Addresses.ClientTLS, n.Addresses.HTTPS, n.PID)
-	}
-	r.say("\nUsers:\n  %s  %s  (administrator)", c.Admin.JID, c.Admin.Password)
-	const shown = 5
-	for i, u := range c.Users {
-		if i == shown {
-			r.say("  … and %d more in %s", len(c.Users)-shown, file(c.dir))
-			break
-		}
-		r.say("  %s  %s", u.JID, u.Password)
-	}
-	r.say("\nWhat to do next:")
-	if c.People {
-		r.invite()
-		return
-	}
-
-	r.say("  open %s in a browser, accept the trial certificate, and log in as admin", c.Nodes[0].console())
-	r.say("  open %schat/ in another window, and log in as %s to try the web chat", c.Nodes[0].console(), localOf(c.Users[0].JID))
-	r.say("  log in with any XMPP client: address as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
-	r.say("  %s", r.command("--data", c.Nodes[0].Data, "status"))
-	r.say("  %s", r.command("--data", c.Nodes[0].Data, "replication", "runtimestate"))
-	r.say("  %s", r.command("demo", "phone", "--dir", r.Plan.Dir, localOf(c.Users[0].JID), "--off-hook"))
-	if last := len(c.Nodes); last > 1 {
-		r.say("  kill -9 %d and watch; %s starts %s again", c.Nodes[last-1].PID, r.again(last), c.Nodes[last-1].Name)
-	}
-	r.sayHowToStop()
-}
-
-func (r *Runner) sayHowToStop() {
-	r.say("Everything is described in %s. Ctrl-C stops the cluster; the same command starts it again, with --clean a new one (make run CLEAN=1).", file(r.cluster.dir))
-}
-
-// invite ends the output with the visitor's way through the demo. She chats on the last node and kills that one, so her
-// session fails over while the console stays open on the first.
-func (r *Runner) invite() {
-	c := r.cluster
-	last := len(c.Nodes) - 1
-	r.say("  open the console at %s, accept the demo's certificate, and log in as admin", c.Nodes[0].console())
-	r.say("  log in with any XMPP client: JID as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
-	r.say("  %s", r.command("--data", c.Nodes[0].Data, "status"))
-	r.sayHowToStop()
-
-	r.say("\nWrite to a colleague in the web chat:")
-	r.say("  %schat/", c.Nodes[last].console())
-	r.say("  user %s, password %s", localOf(c.Users[0].JID), c.Users[0].Password)
-	if c.survivesFailure() {
-		r.say("Then kill the node that serves your chat, and keep writing:")
-		r.say("  kill -9 $(cat %s)", shellWord(pidFile(r.Plan.Dir, last)))
-	}
-}
-
 // localOf returns the part of an address by which somebody logs in where there is one domain.
 func localOf(address string) string {
 	local, _, _ := strings.Cut(address, "@")
@@ -467,7 +424,10 @@ func (r *Runner) stop() error {
 	errs := make([]error, len(r.cluster.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range r.cluster.Nodes {
-		wg.Go(func() { errs[i] = n.stop() })
+		// A process that is starting does not answer yet. Any other ID may have passed to another program.
+		if _, child := r.children.Load(n.PID); child || n.running() {
+			wg.Go(func() { errs[i] = n.stop() })
+		}
 	}
 	wg.Wait()
 	r.cluster.removeStalePIDFiles()
