@@ -1,8 +1,8 @@
 package demo
 
 import (
-	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -18,35 +18,19 @@ func anyOf(alternatives string) *regexp.Regexp {
 	return regexp.MustCompile(`(?i)\b(` + alternatives + `)\b`)
 }
 
-// decision is how a colleague takes the visitor's answer to a question of the history.
-type decision struct {
-	who, where string // localparts; where is a room's, or "" for the chat with her
-	topic
-}
-
-var (
-	no  = regexp.MustCompile(`(?i)^\W*(@\pL+( \pL+)?\W+)?(no|nope)($|[,.!])|\b(not (yet|on|this|thursday)|don'?t (ship|tell|promise)|(let's|please) wait|postpone|next week)\b`)
-	yes = regexp.MustCompile(`(?i)\b(yes|yep|yeah|sure|ok|okay|go ahead|ship it|agreed|sounds good|thursday (is fine|works))\b[^?]*$|👍`)
-)
-
-// decisions lists the cases of each question in the order in which they are tried. Only one of them is ever answered.
-var decisions = []decision{
-	{"bob", "release", topic{no, []string{"Understood, we'll hold the release until you give the word."}}},
-	{"bob", "release", topic{yes, []string{"Great, Thursday it is. I'll tag the release and let support know 🚀"}}},
-	{"carol", "", topic{no, []string{"All right, I won't promise them a date yet."}}},
-	{"carol", "", topic{yes, []string{"I've told them, and they're delighted. Thank you!"}}},
-	{"emma", "", topic{anyOf(`both`), []string{"Both it is. I'll find a headline with room for two."}}},
-	{"emma", "", topic{anyOf(`import|faster|first|former`), []string{"The import it is. “From 4 minutes to 9 seconds” makes a good headline."}}},
-	{"emma", "", topic{anyOf(`german|translation|second|latter`), []string{"German first, then. Our customers in Hamburg will love that."}}},
-}
-
 // topics are tried in this order, until one matches and has an unused answer.
 var topics = []topic{
-	{anyOf(`still (there|here|with me|online)|are you there|anyone there|you there|get this|hear me`), []string{
+	{anyOf(`still (there|here|with me|online)|are you there|anyone there|you there|get this|hear me|(did|does) (that|this|it) work`), []string{
 		"Yes, still here. Your message came through fine.", "Right here, and I haven't missed anything.",
 		"Loud and clear!", "I'm here. Go ahead.",
 	}},
-	{anyOf(`kill(ed)?|crash(ed)?|nodes?\d?|failover|outage|cluster|servers?`), []string{
+	{regexp.MustCompile(`(?i)^\W*help\W*$|\bwhat (can|do) (you|i) (do|try|ask)\b`), []string{
+		"Ask me about release 4.2, the VPN tickets or lunch, or send me a file. Then kill a node, and write again.",
+	}},
+	{anyOf(`staging|patch(ed|es)?|(which|what) servers?`), []string{
+		"The two staging servers, the ones for customer demos. They're patched and running again.",
+	}},
+	{anyOf(`kill(ed)?|crash(ed)?|nodes?\d?|failover|outage|cluster`), []string{
 		"The chat works fine on my side. The console's overview shows how the nodes are doing.",
 		"Your messages are reaching me, so whatever happened, we're still in business.",
 		"With three nodes, any one of them can fail. Just don't try two at once 😉",
@@ -65,9 +49,9 @@ var topics = []topic{
 		"It's lasagne or chickpea curry today. I'd take the curry.", "Count me in for lunch. Save me a seat?",
 		"I hear the line in the canteen is short for once.",
 	}},
-	{anyOf(`coffee|tea|cake|break`), []string{
-		"Good idea ☕ Give me five minutes.", "There may be some lemon cake left on the second floor.", "I never say no to a break.",
-	}},
+	{anyOf(`cake`), []string{"There may be a slice left in the kitchen on the second floor. Be quick!"}},
+	{anyOf(`coffee|tea|break`), []string{"Good idea ☕ Give me five minutes.", "I never say no to a break."}},
+	{undecided, []string{"No hurry, take your time.", "Sure, I'll wait.", "That's fine. Tell me when you know."}},
 	{anyOf(`vpn|tickets?|laptops?`), []string{
 		"The VPN tickets came down to wrong clocks on the new laptops. The fix is in the knowledge base.",
 		"The help desk has nothing else open that's urgent.",
@@ -101,32 +85,44 @@ var acknowledgments = []string{
 	"All right, leave it with me.", "Noted. I'll tell you if anything comes up.",
 }
 
+// declinedCall follows a colleague's rejection of a call.
+const declinedCall = "Sorry, I can't take calls: I'm a simulated colleague, and have no voice. Write to me instead."
+
 // excuses precede the first answer of a colleague who is engaged.
 var excuses = map[string]string{inMeeting: "I'm in the meeting, so just briefly.", onPhone: "I'm still on the phone, so just briefly."}
 
-// script chooses the colleagues' answers, and none of them twice. It is safe for concurrent use.
+// lastResort ends a conversation in which a colleague has used up the acknowledgments.
+const lastResort = "That arrived, but I'm a simulated colleague and have run out of lines. The others have more to say."
+
+// script chooses the colleagues' answers. It prefers those that no colleague has given, and only lastResort comes twice
+// from the same one. It is safe for concurrent use.
 type script struct {
-	mu   sync.Mutex
-	used map[string]bool // sentences
+	mu     sync.Mutex
+	used   map[string]bool // sentences
+	usedBy map[saying]bool
+}
+
+// saying is a sentence of a colleague.
+type saying struct {
+	who  person
+	text string
 }
 
 // remember marks what a colleague has written, such as in an earlier run.
-func (s *script) remember(text string) {
+func (s *script) remember(who person, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, part := range strings.Split(text, "\n") {
-		s.take(part)
-	}
+	s.mark(who, text)
 }
 
-// take marks a sentence as used, and reports whether it was new.
-func (s *script) take(text string) bool {
+func (s *script) mark(who person, text string) {
 	if s.used == nil {
-		s.used = map[string]bool{}
+		s.used, s.usedBy = map[string]bool{}, map[saying]bool{}
 	}
-	fresh := !s.used[text]
-	s.used[text] = true
-	return fresh
+	for sentence := range strings.SplitSeq(text, "\n") {
+		s.used[sentence] = true
+		s.usedBy[saying{who, sentence}] = true
+	}
 }
 
 // answer returns a colleague's answer to the visitor. where is a room's localpart, or "" for their chat.
@@ -135,45 +131,49 @@ func (s *script) answer(who person, where, text string) string {
 	defer s.mu.Unlock()
 
 	answer := s.choose(who, where, strings.ReplaceAll(strings.TrimSpace(text), "’", "'"))
-	if excuse := excuses[who.engaged]; excuse != "" && s.take(excuse) {
-		return excuse + "\n" + answer
+	if excuse := excuses[who.engaged]; excuse != "" && !s.used[excuse] {
+		answer = excuse + "\n" + answer
 	}
+
+	s.mark(who, answer)
 	return answer
 }
 
 func (s *script) choose(who person, where, text string) string {
-	candidates := s.decide(who, where, text)
+	for _, d := range decisions {
+		if d.who != who.local() || d.where != where {
+			continue
+		}
+		if answer, found := d.reaction(text, s.used); found {
+			return answer
+		}
+	}
+
 	for _, t := range topics {
-		if t.words.MatchString(text) {
-			candidates = append(candidates, t.answers...)
+		if !t.words.MatchString(text) {
+			continue
 		}
-	}
-
-	for _, answer := range append(candidates, acknowledgments...) {
-		if s.take(answer) {
+		if answer, found := s.unused(who, t.answers); found {
 			return answer
 		}
 	}
 
-	for n := 1; ; n++ {
-		if answer := fmt.Sprintf("That's number %d on the list of things that we'll get back to you about.", n); s.take(answer) {
-			return answer
-		}
+	if answer, found := s.unused(who, acknowledgments); found {
+		return answer
 	}
+	return lastResort
 }
 
-// decide returns the answers to a decision, unless the visitor has made that decision before.
-func (s *script) decide(who person, where, text string) (answers []string) {
-	for _, d := range decisions {
-		switch {
-		case d.who != who.local() || d.where != where:
-		case s.used[d.answers[0]]:
-			return nil
-		case answers == nil && d.words.MatchString(text):
-			answers = []string{d.answers[0]}
-		}
+// unused returns an answer that no colleague has given, or else one that this colleague has not.
+func (s *script) unused(who person, answers []string) (answer string, found bool) {
+	i := slices.IndexFunc(answers, func(a string) bool { return !s.used[a] })
+	if i < 0 {
+		i = slices.IndexFunc(answers, func(a string) bool { return !s.usedBy[saying{who, a}] })
 	}
-	return answers
+	if i < 0 {
+		return "", false
+	}
+	return answers[i], true
 }
 
 // answersInRoom reports whether a colleague answers the visitor's message in a room. Those whom she names do; otherwise

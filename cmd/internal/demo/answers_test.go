@@ -45,6 +45,11 @@ func TestAnswersFitTheMessage(t *testing.T) {
 		{"a question is no approval", "bob", "release", "Is the build ok?", "build is green"},
 		{"a decision has its place", "bob", "", "Yes", "Got it"},
 		{"choice", "emma", "", "The German version", "German first"},
+		{"doubt is no approval", "bob", "release", "I'm not sure", "take your time"},
+		{"a pause is no choice", "emma", "", "one second", "take your time"},
+		{"a question is no choice", "emma", "", "Is the import fixed?", "import is fixed"},
+		{"the history's subject", "hugo", "", "Thanks, which servers?", "staging servers"},
+		{"help", "daniel", "", "What can you do?", "Ask me about"},
 		{"on the phone", "carol", "", "Sure", "still on the phone, so just briefly.\nI've told them"},
 		{"in a meeting", "olga", "", "Hello Olga", "in the meeting"},
 		{"greeting", "hugo", "", "Good morning, Hugo!", "Hi Alice"},
@@ -62,22 +67,28 @@ func TestAnswersFitTheMessage(t *testing.T) {
 	}
 }
 
-func TestADecisionIsMadeOnce(t *testing.T) {
+func TestOnlyItsSubjectChangesADecision(t *testing.T) {
 	var s script
-	s.answer(named(t, "bob"), "release", "Yes")
-	if got := s.answer(named(t, "bob"), "release", "No, the other one"); strings.Contains(got, "hold the release") {
-		t.Errorf("got %q", got)
+	for _, step := range [][2]string{
+		{"Yes", "Thursday it is"},
+		{"No, the other one", "Got it"},
+		{"Yes, ship it", "in good shape"},
+		{"No, not Thursday. Friday?", "hold the release"},
+	} {
+		if got := s.answer(named(t, "bob"), "release", step[0]); !strings.Contains(got, step[1]) {
+			t.Errorf("%q is answered with %q, want %q in it", step[0], got, step[1])
+		}
 	}
 }
 
-func TestNoAnswerIsRepeated(t *testing.T) {
-	s, said := &script{}, map[string]bool{}
+func TestNoColleagueRepeatsAnAnswer(t *testing.T) {
+	s, said := &script{}, map[saying]bool{}
 	for range 2 { // runs of the demo
 		for _, p := range colleagues {
 			for _, text := range []string{"Hi", "Yes", "Lunch?", "Why?", "Thanks", "Hm"} {
-				answer := s.answer(p, "", text)
-				if said[answer] || answer == "" {
-					t.Fatalf("%s answers %q with %q", p.name, text, answer)
+				answer := saying{p, s.answer(p, "", text)}
+				if said[answer] || answer.text == "" || answer.text == lastResort {
+					t.Fatalf("%s answers %q with %q", p.name, text, answer.text)
 				}
 				said[answer] = true
 			}
@@ -85,7 +96,16 @@ func TestNoAnswerIsRepeated(t *testing.T) {
 
 		s = &script{}
 		for answer := range said {
-			s.remember(answer)
+			s.remember(answer.who, answer.text)
+		}
+	}
+}
+
+func TestColleaguesUseUpNewAnswersFirst(t *testing.T) {
+	var s script
+	for i, want := range acknowledgments {
+		if got := s.answer(named(t, []string{"hugo", "liam"}[i%2]), "", "Hm"); got != want {
+			t.Errorf("answer %d is %q, want %q", i, got, want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ var cast = []person{
 	{name: "Emma Fischer", team: "product", status: "Writing the release notes"},
 	{name: "Farid Haddad", team: "development"},
 	{name: "Grace Kim", team: "support"},
-	{name: "Hugo Lindqvist", team: "operations", status: "On call"},
+	{name: "Hugo Lindqvist", team: "operations", status: "Checking the monitoring"},
 	{name: "Ines Carvalho", team: "product", show: "away", status: "Visiting a customer"},
 	{name: "Jonas Weber", team: "operations"},
 	{name: "Keiko Tanaka", team: "development", status: "Working from home"},

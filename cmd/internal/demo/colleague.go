@@ -144,18 +144,21 @@ func (c *colleague) checkStillIn(in xmppclient.Stanza) error {
 	return nil
 }
 
-// note takes in a message, however often it arrives. A new one from the visitor is queued and gets its receipt.
+// note takes in a message, however often it arrives. A new one from the visitor is queued and gets its receipt,
+// and her call (XEP-0353) is rejected.
 func (c *colleague) note(ctx context.Context, s *session, m message) error {
 	if local, found := strings.CutSuffix(m.invitesTo(), room{}.jid(c.cluster.Domain)); found && m.Type != "error" {
 		c.rooms.invite(local, c.person)
 		return nil
 	}
-	if m.Body == "" || m.Type == "error" {
+	call := m.Children.Find(nsCalls, "propose")
+	empty := m.Body == "" && !call.Exists()
+	if empty || m.Type == "error" {
 		return nil
 	}
 	if m.bareFrom() == s.user || resourceOf(m.From) == c.name {
 		c.sent[m.ID] = true
-		c.script.remember(m.Body)
+		c.script.remember(c.person, m.Body)
 		return nil
 	}
 
@@ -166,6 +169,10 @@ func (c *colleague) note(ctx context.Context, s *session, m message) error {
 	c.seen[q.answerID] = true
 	c.unanswered = append(c.unanswered, q)
 
+	if call.Exists() {
+		q.answer = declinedCall
+		return q.signal(ctx, s, markup("<reject xmlns='%s' id='%s'/><store xmlns='urn:xmpp:hints'/>", nsCalls, call.Attr("id")))
+	}
 	if q.room != "" || !m.has(nsReceipts, "request") {
 		return nil
 	}

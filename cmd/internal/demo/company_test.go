@@ -59,6 +59,7 @@ func TestCompany(t *testing.T) {
 	v := visit{t, c}
 	v.checkHistory()
 	v.checkSignals()
+	v.checkCall()
 	v.checkInvitation()
 	v.checkFailover(out)
 	if err := end(); err != nil {
@@ -230,6 +231,25 @@ func (v visit) checkSignals() {
 		}
 		return err
 	})
+}
+
+// checkCall requires that a colleague rejects a call, and says why.
+func (v visit) checkCall() {
+	attempt := 0
+	v.do("a call", func(ctx context.Context, s *session) error {
+		attempt++
+		id := fmt.Sprint("call-", attempt)
+		propose := markup("<propose xmlns='%s' id='%s'/>", nsCalls, id)
+		for _, out := range []xmppclient.Stanza{{Kind: "presence"}, {Kind: "message", ID: id, Type: "chat", To: "liam@" + v.c.Domain, Extra: propose}} {
+			if err := s.client.Send(ctx, out); err != nil {
+				return err
+			}
+		}
+
+		_, err := s.await(ctx, time.Minute, func(in xmppclient.Stanza) bool { return in.Children.Find(nsCalls, "reject").Attr("id") == id })
+		return err
+	})
+	v.read("alice", declinedCall)
 }
 
 // checkInvitation requires an answer in a room of the visitor's own.

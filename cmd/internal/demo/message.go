@@ -12,6 +12,7 @@ import (
 
 // The namespaces that the colleagues' clients use.
 const (
+	nsCalls        = "urn:xmpp:jingle-message:0"
 	nsClient       = "jabber:client"
 	nsCorrection   = "urn:xmpp:message-correct:0"
 	nsDelay        = "urn:xmpp:delay"
