@@ -50,6 +50,7 @@ async function pick(...users) {
   }
 }
 async function say(words) {
+  await page.waitForSelector("#text", { visible: true }); // it is hidden until a room is joined
   await page.focus("#text");
   await page.keyboard.sendCharacter(words);
   await page.keyboard.press("Enter");
