@@ -70,8 +70,9 @@ SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 test: ## Run all Go tests
 	$(GOGC_TOOLS) .ci/progress testing $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_TESTS) ./...
 
+# The scenarios wait for about half of their time, so two processes share them.
 test-quick: ## Run the scenarios, which test all features together, in about 90 seconds
-	$(GOGC_TOOLS) .ci/progress testing $(GO) test -vet=off -timeout 30m ./cmd/internal/scenarios
+	printf '%s\n' -run -skip | $(GOGC_TOOLS) xargs -P 2 -I FLAG .ci/progress testing $(GO) test -vet=off -timeout 30m FLAG '^Test[A-P]' ./cmd/internal/scenarios
 
 lint: ## gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
 	.ci/run lint staticcheck scripts
