@@ -72,7 +72,7 @@ func (o *output) String() string              { o.mu.Lock(); defer o.mu.Unlock()
 
 func (o *output) await(t *testing.T, text string) {
 	t.Helper()
-	for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		said := o.String()
 		if strings.Contains(said, text) {
 			return
