@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"muster/internal/format/xmltree"
 	"muster/internal/network/xmppclient"
 )
 
@@ -37,7 +38,7 @@ const (
 func markup(format string, values ...string) string {
 	escaped := make([]any, len(values))
 	for i, v := range values {
-		escaped[i] = xmppclient.Escape(v)
+		escaped[i] = xmltree.Escape(v)
 	}
 	return fmt.Sprintf(format, escaped...)
 }

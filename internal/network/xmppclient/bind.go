@@ -9,6 +9,8 @@ import (
 	"mellium.im/xmpp"
 	"mellium.im/xmpp/jid"
 	"mellium.im/xmpp/stanza"
+
+	"muster/internal/format/xmltree"
 )
 
 // bindResource asks for a resource (RFC 6120 section 7.7), which the library's own feature cannot do.
@@ -20,7 +22,7 @@ func bindResource(resource string) xmpp.StreamFeature {
 
 	feature.Negotiate = func(_ context.Context, s *xmpp.Session, _ any) (xmpp.SessionState, io.ReadWriter, error) {
 		if _, err := io.WriteString(s.Conn(), "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>"+
-			Escape(resource)+"</resource></bind></iq>"); err != nil {
+			xmltree.Escape(resource)+"</resource></bind></iq>"); err != nil {
 			return 0, nil, err
 		}
 

@@ -1,16 +1,6 @@
 package xmppclient
 
-import (
-	"encoding/xml"
-	"strings"
-)
-
-// Escape returns a text as XML character data or an attribute's value.
-func Escape(text string) string {
-	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(text)) // a Builder never fails
-	return b.String()
-}
+import "encoding/xml"
 
 // Element is a received XML element. The zero value stands for a missing one.
 type Element struct {
