@@ -217,10 +217,7 @@ func other(m *state.Move, p *stanza.Packet, sent bool) string {
 }
 
 func offlinePut(m *state.Move, p *stanza.Packet, stored storedMessage) message.Put {
-	domain := jid.MustParse(m.User).Domain
-	if !slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Space == stanza.NSDelay && p.Element(ch).Attr("from") == domain }) {
-		p = p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", domain, "stamp", stored.Time.UTC().Format("2006-01-02T15:04:05.000Z")).Bytes())
-	}
+	p = p.Delayed(jid.MustParse(m.User).Domain, stored.Time)
 	return message.Put{From: other(m, p, false), To: m.User, XML: p.AppendTo(nil), KeepReceived: stored.Archived,
 		Origin: origin(m, stored), Limit: maxOffline, SenderID: m.Id, RecipientID: rand.Uint64()}
 }

@@ -99,7 +99,7 @@ func release(c *router.Ctx, caller jid.JID, id string, retract bool) {
 	if !ok || !c.Router().FilterPersisted(c.User(), w.p).Passes() {
 		return
 	}
-	late := w.p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", c.User().Domain, "stamp", w.sent.UTC().Format("2006-01-02T15:04:05.000Z")).Bytes())
+	late := w.p.Delayed(c.User().Domain, w.sent).Clone()
 	late.Number = 0 // it has left the offline queue
 	for _, at := range c.Sessions() {
 		if !at.Eligible() || late.To.Resource != "" && late.To != at.JID {
