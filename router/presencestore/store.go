@@ -32,9 +32,10 @@ type Store struct {
 	gate     sync.RWMutex         // read-locked during each database access, so that Close can wait for those in progress
 	closed   bool                 // Close was called; guarded by the gate mutex
 
-	waiting   func() bool // while it returns true, a failed node's resumable sessions stay online; see LingerWhile
-	retiring  sync.Map    // deletions scheduled by Retire, by session ID; removing or replacing an entry cancels its deletion
-	graceOver sync.Map    // for each failed node, the latest run (incarnation) whose sessions have run out of time to resume; see DropNode
+	waiting    func() bool                           // while it returns true, a failed node's resumable sessions stay online; see LingerWhile
+	retiring   sync.Map                              // deletions scheduled by Retire, by session ID; removing or replacing an entry cancels its deletion
+	graceEnded func(node uint32, after, upTo uint64) // see OnGraceEnd
+	graceOver  sync.Map                              // for each failed node, the latest run (incarnation) whose sessions have run out of time to resume; see DropNode
 }
 
 // Options say how to open a store.
@@ -115,13 +116,14 @@ func (s *Store) Begin(incarnation uint64) {
 	}
 	s.own.mu.Lock()
 	defer s.own.mu.Unlock()
+	previous := s.own.inc
 	s.own.restart(incarnation)
 	s.eachShard(func(sh *shard) {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		for _, rows := range sh.users {
 			for i, sl := range rows {
-				if sl.Node == s.self {
+				if sl.Node == s.self && sl.Incarnation == previous {
 					renewed := *sl
 					s.own.seq++
 					renewed.Incarnation, renewed.Version = incarnation, s.own.seq

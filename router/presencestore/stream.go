@@ -134,7 +134,7 @@ func (s *Store) sendChunk(peer uint32, sub *subscription, incarnation uint64, ke
 	empty := len(frame)
 	for _, k := range keys {
 		sl := s.shard(k.User).find(k.User, k.Resource, s.self)
-		if sl == nil {
+		if sl == nil || sl.Incarnation != incarnation { // see Restore
 			continue
 		}
 		if r, ok := s.fill(sl); ok {
@@ -185,10 +185,11 @@ func (o *origins) drop(node uint32, incarnation uint64) (saved bool) {
 	or.mu.Lock()
 	defer or.mu.Unlock()
 	or.floor = max(or.floor, incarnation)
+	saved = or.saved
 	if or.pos.Incarnation <= incarnation {
-		or.pos, or.seen = Position{}, nil
+		or.pos, or.seen, or.saved = Position{}, nil, false
 	}
-	return or.saved
+	return saved
 }
 
 func (o *origins) incarnations() map[uint32]uint64 {
@@ -326,14 +327,18 @@ func (s *Store) same(have *slot, r *Row) bool {
 	return ok && bytes.Equal(full.Presence, r.Presence)
 }
 
-// complete finishes receiving a node's snapshot, and removes that node's rows that the snapshot did not include.
+// complete finishes receiving a node's snapshot, and removes that node's rows that the snapshot did not include. The
+// resumable sessions of its earlier incarnations keep their grace period (DropNode).
 func (s *Store) complete(node uint32, o *origin, pos Position) {
-	seen := o.seen
+	seen, saved := o.seen, o.saved
 	o.pos, o.seen, o.saved = pos, nil, false
 	s.eachShard(func(sh *shard) {
 		s.removeIf(sh, node, func(sl *slot) bool {
+			if sl.Incarnation < pos.Incarnation {
+				return !sl.Lingers || saved
+			}
 			_, arrived := seen[rowID{sl.User, sl.Resource}]
-			return !arrived || sl.Incarnation < pos.Incarnation
+			return !arrived
 		})
 	})
 	b := s.batch()

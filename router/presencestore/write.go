@@ -121,76 +121,6 @@ func (s *Store) deleteIf(wanted func(present bool) bool, user jid.JID, resource 
 	return at
 }
 
-// DropNode removes a failed node's presence rows, and rejects its writes that arrive late. It affects the given
-// incarnation (run of that node) and all earlier ones.
-//
-// Rows of resumable sessions (Row.Lingers) stay for the grace period given as the last argument. Their clients can thus
-// resume at other nodes without appearing offline. If there are more than maxInlineExpiry rows, the removal continues
-// after DropNode returns.
-func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) {
-	if saved := s.origins.drop(node, incarnation); saved {
-		linger = 0
-	}
-	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && (!sl.Lingers || linger == 0) })
-	if linger > 0 {
-		limit := time.Now().Add(max(linger, maxLinger))
-		time.AfterFunc(linger, func() { s.endLinger(node, incarnation, limit) })
-	}
-}
-
-// maxLinger limits how long the LingerWhile callback can keep a failed node's sessions online. The callback extends
-// their grace period while logins are queued. Without a limit, a flood of logins would extend it forever.
-const maxLinger = 5 * time.Minute
-
-// LingerWhile sets a callback that extends DropNode's grace period: while it returns true, the failed node's resumable
-// sessions stay online. Call LingerWhile before the first write.
-func (s *Store) LingerWhile(waiting func() bool) { s.waiting = waiting }
-
-func (s *Store) endLinger(node uint32, incarnation uint64, limit time.Time) {
-	if s.waiting != nil && s.waiting() && time.Now().Before(limit) {
-		time.AfterFunc(time.Second, func() { s.endLinger(node, incarnation, limit) })
-		return
-	}
-	for { // Keep the highest run number (incarnation). If a node fails twice, the second grace period may end before the first.
-		old, loaded := s.graceOver.LoadOrStore(node, incarnation)
-		if !loaded || old.(uint64) >= incarnation || s.graceOver.CompareAndSwap(node, old, incarnation) {
-			break
-		}
-	}
-	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
-}
-
-// maxInlineExpiry is the approximate number of a failed node's rows that are removed synchronously; the rest are
-// removed in the background. Announcing all the removals takes seconds, and the failover of the node's users must not
-// wait for that.
-const maxInlineExpiry = 256
-
-// DeferWith sets the function that runs background tasks. The store uses it when a failed node has many presence rows
-// to remove. Without it, all rows are removed synchronously. Call DeferWith before the first write.
-func (s *Store) DeferWith(schedule func(task func())) { s.schedule = schedule }
-
-// expire removes the presence rows that the given node wrote and that the callback selects.
-func (s *Store) expire(node uint32, cond func(*slot) bool) {
-	inspected := 0
-	s.eachShard(func(sh *shard) {
-		if inspected >= maxInlineExpiry && s.schedule != nil {
-			s.schedule(func() { s.removeIf(sh, node, cond) })
-			return
-		}
-		s.removeIf(sh, node, func(sl *slot) bool { inspected++; return cond(sl) })
-	})
-}
-
-// Retain removes the stored presence of other nodes that are no longer running. The callback says whether a node is
-// still running. Call Retain at startup, before new presence arrives from other nodes.
-func (s *Store) Retain(alive func(node uint32, incarnation uint64) bool) {
-	for node, inc := range s.origins.incarnations() {
-		if node != s.self && !alive(node, inc) {
-			s.DropNode(node, inc, 0)
-		}
-	}
-}
-
 // removeIf removes from one shard the presence rows that the given node wrote and that the callback selects. Their
 // sessions appear to have just ended.
 func (s *Store) removeIf(sh *shard, node uint32, cond func(*slot) bool) {
@@ -236,8 +166,7 @@ func (s *Store) supersede(sh *shard, b batch, r *Row) (before *slot, known bool)
 // Other nodes may already have told contacts that the resource is offline. If the client resumes now, its presence must
 // be announced again, even if unchanged.
 func (s *Store) overdue(sl *slot) bool {
-	incarnation, ok := s.graceOver.Load(sl.Node)
-	return ok && sl.Incarnation <= incarnation.(uint64)
+	return s.GraceOver(sl.Node, sl.Incarnation)
 }
 
 // outdated reports whether a later claim of r's session has a row. The nodes' streams are not ordered with each other.
