@@ -145,6 +145,9 @@ var (
 )
 
 // Cluster version 9 is unreleased. Add its gates here.
+var (
+	RoomRepeats = gate(9, "A MUC room recognizes a message that a client sends again after logging in with another resource.")
+)
 
 // LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its
 // heartbeats. It is no gate, because it applies whatever the cluster version is.

@@ -24,6 +24,8 @@ type Actor struct {
 	scope   Scope          // selects the IQ handlers and service discovery information of a service actor
 	busy    atomic.Int32   // number of sessions, unfinished operations and deferred events; the actor is not evicted while this is nonzero
 
+	sole atomic.Pointer[Attached] // the session, if there is exactly one
+
 	urgentParked atomic.Bool // true if an urgent event is among the parked ones
 	urgent       atomic.Bool // true if an urgent event is waiting to be handled; changed only under mu
 
@@ -52,6 +54,7 @@ type Actor struct {
 	bound           uint64      // counter that numbers the user's sessions in order; holds the latest value given to Attached.number
 	recent          recentDeliveries
 	delivered       numberRing // numbers of the persisted messages recently delivered to any of the user's sessions
+	routed          numberRing // messageKey of the sessions' latest transient messages; see RoutedAsTransient
 	bounced         numberRing // persisted messages that a filter has bounced
 	pendingReplies  []pendingReply
 	waitingMessages []waitingMessage // persisted messages delayed until their sender's earlier stanzas arrive

@@ -155,7 +155,8 @@ func (a *Actor) add(req *attachRequest, resource string) *Attached {
 	a.bound++
 	at.number = a.bound
 	at.ctx = Ctx{Actor: a, Session: at}
-	a.sessions = append(a.sessions, at)
+	at.followed = a.firstFollowed(at)
+	a.setSessions(append(a.sessions, at))
 	a.busy.Add(1)
 	a.r.attached.add(at)
 	if at.session == nil && a.r.isDown(at.Node, at.incarnation) { // the client's node failed a moment ago; Router.nodeDown could not see this session yet, so end it here
@@ -169,9 +170,10 @@ func (a *Actor) add(req *attachRequest, resource string) *Attached {
 //
 // Stanzas that are already on their way are not sent again. The session still accepts them after reattaching.
 func (a *Actor) continueDelivery(at, old *Attached) {
-	at.offered, at.deliveredEarly, at.deliveredDirect = max(at.offered, old.offered), old.deliveredEarly, old.deliveredDirect
+	at.offered, at.followed = max(at.offered, old.offered), old.followed
+	at.deliveredEarly, at.given = old.deliveredEarly, old.given
 	if old.resendFrom != 0 {
-		at.offered = min(at.offered, old.resendFrom-1)
+		at.rewind(old.resendFrom)
 	}
 	if old.eligible() {
 		at.number = old.number

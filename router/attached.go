@@ -66,15 +66,15 @@ type inputProgress struct {
 
 // deliveryProgress is what the actor has sent a client, and still owes it.
 type deliveryProgress struct {
-	missed          []*stanza.Packet // stanzas that the client did not receive; rerouted when the session ends
-	withheld        []*stanza.Packet // stanzas not sent because the session is ending or the link is congested
-	offered         uint64           // number of the last persisted message that was sent to this session or skipped as not meant for it
-	resendFrom      uint64           // number of the first persisted message to resend because the link to the client's node was full; 0 if none
-	deliveredEarly  map[uint64]bool  // numbers of the persisted messages delivered while the session was unavailable or had negative priority
-	deliveredDirect numberRing       // recently delivered persisted messages that were addressed to a full JID
-	bounces         session.Bounces  // message errors that the client has not acknowledged
-	copies          *Copies          // the carbon copies that the client had received when the session attached; nil if unknown
-	copiesReplayed  bool
+	missed         []*stanza.Packet // stanzas that the client did not receive; rerouted when the session ends
+	withheld       []*stanza.Packet // stanzas not sent because the session is ending or the link is congested
+	offered        uint64           // number of the last persisted message that was sent to this session or skipped as not meant for it
+	resendFrom     uint64           // number of the first persisted message to resend because the link to the client's node was full; 0 if none
+	deliveredEarly map[uint64]bool  // numbers of the persisted messages delivered while the session was unavailable or had negative priority
+	followed       uint64           // like offered, for carbon copies; it also rises while the session is unavailable
+	given          numberRing       // the latest persisted messages that were sent as carbon copies, or were addressed to a full JID
+	bounces        session.Bounces  // message errors that the client has not acknowledged
+	copies         *session.Copies  // the carbon copies that the client had received when the session attached; nil if unknown
 }
 
 // attachState is the step that an attachment has reached. It only advances, and any goroutine may read it.
@@ -215,11 +215,20 @@ func (a *Actor) releasePublishHold(at *Attached) {
 
 // Deliver sends a stanza to one attached session. A session that cannot accept it is ended.
 func (a *Actor) Deliver(at *Attached, p *stanza.Packet) {
+	if a.accepts(at, p) {
+		a.DeliverUnfiltered(at, p)
+	} else if p.Number != 0 {
+		a.BeginCopies(at)
+	}
+}
+
+// accepts applies a session's privacy list to a stanza for it.
+func (a *Actor) accepts(at *Attached, p *stanza.Packet) bool {
 	if at.Attr(TagAttr) != "" && a.r.reg.sessionFilter != nil && !a.r.reg.sessionFilter(&a.self, at, p) {
 		a.r.count.filtered.Add(1)
-		return
+		return false
 	}
-	a.DeliverUnfiltered(at, p)
+	return true
 }
 
 // DeliverUnfiltered is like Deliver, but ignores the session's privacy list. It is for stanzas that the server generates.
@@ -237,7 +246,7 @@ func (a *Actor) DeliverUnfiltered(at *Attached, p *stanza.Packet) {
 		at.bounces.Add(p)
 	}
 	if p.Number != 0 && p.To.Resource != "" {
-		at.deliveredDirect.add(p.Number)
+		at.given.add(p.Number)
 	}
 	switch {
 	case at == a.sender && at.bouncedBy(p):
@@ -325,9 +334,18 @@ func (a *Actor) ReplyFault(p *stanza.Packet, err error) {
 func (a *Actor) remove(at *Attached) {
 	for i, have := range a.sessions {
 		if have == at {
-			a.sessions = append(a.sessions[:i:i], a.sessions[i+1:]...)
+			a.setSessions(append(a.sessions[:i:i], a.sessions[i+1:]...))
 			a.busy.Add(-1)
 			return
 		}
+	}
+}
+
+func (a *Actor) setSessions(all []*Attached) {
+	a.sessions = all
+	if len(all) == 1 {
+		a.sole.Store(all[0])
+	} else {
+		a.sole.Store(nil)
 	}
 }

@@ -33,6 +33,22 @@ func (at *Attached) Offered() uint64 { return at.offered }
 // it.
 func (at *Attached) SetOffered(number uint64) { at.offered = max(at.offered, number) }
 
+// Followed is Offered for carbon copies.
+func (at *Attached) Followed() uint64 { return at.followed }
+
+// SetFollowed is SetOffered for carbon copies.
+func (at *Attached) SetFollowed(number uint64) { at.followed = max(at.followed, number) }
+
+// follow moves the session's position for carbon copies to a new message. It returns false if the session has passed
+// that message, or is still catching up on older ones.
+func (at *Attached) follow(number uint64) bool {
+	if at.followed >= number || at.resendFrom != 0 || at.eligible() && at.Attr(BacklogAttr) != "" {
+		return false
+	}
+	at.followed = number
+	return true
+}
+
 // DeliveredEarly reports whether the session received the given persisted message while it was still unavailable or had
 // negative priority.
 func (at *Attached) DeliveredEarly(number uint64) bool { return at.deliveredEarly[number] }
@@ -40,6 +56,7 @@ func (at *Attached) DeliveredEarly(number uint64) bool { return at.deliveredEarl
 // ready sends the offline messages to a session that has just become available with non-negative priority.
 func (a *Actor) ready(at *Attached) {
 	if a.r.reg.messageStore != nil {
+		a.BeginCopies(at)
 		a.r.reg.messageStore.Ready(&at.ctx)
 	}
 }
@@ -76,8 +93,6 @@ func (a *Actor) recordEarlyDelivery(at *Attached, p *stanza.Packet) []*Attached 
 }
 
 // numberRing is a ring buffer that remembers recently delivered persisted messages by their number in the message log.
-// Each session has one for the messages addressed to a full JID. Each actor has one for the messages delivered to any
-// of its sessions.
 type numberRing struct {
 	ring []uint64
 	next int
@@ -108,34 +123,32 @@ func (g *numberRing) has(number uint64) bool { return slices.Contains(g.ring, nu
 // reroutePersisted handles a persisted message that was sent to a session but never acknowledged by the client. The
 // message is still in the user's offline queue.
 //   - A message to the bare JID needs no action. Its first delivery already covered the other sessions.
-//   - A message to the session's full JID goes to the user's other sessions, as if that resource did not exist.
-//
-// A session that has already read the message from the offline queue is skipped. This happens if the client reconnected before
-// its old session reported the message as undelivered.
+//   - A message to the session's full JID goes to the user's other sessions that lack it, unless the client may resume.
 func (a *Actor) reroutePersisted(p *stanza.Packet) {
 	a.delivered.remove(p.Number)
-	if p.To.Resource == "" || a.resumes(p) {
-		return
-	}
-	var to []*Attached
-	for _, at := range a.sessions {
-		if at.eligible() && !at.deliveredEarly[p.Number] && !at.deliveredDirect.has(p.Number) {
-			to = append(to, at)
-		}
-	}
-	if len(to) > 0 {
-		a.deliver(&a.self, p, to)
+	if p.To.Resource != "" && !a.resumes(p) {
+		a.reroute(p.To.Resource, p.Number)
 	}
 }
 
-// resumes reports whether the addressed client will get a persisted message by resuming its stream. This is true in two
-// cases:
-//   - The client has already resumed and was sent the message.
-//   - The client's node has failed, and the client is still shown as online to give it time to resume.
-//
-// The caller must then not send the message to the user's other sessions. They may already have a carbon copy.
+// rerouteAll is reroutePersisted for a resource whose node could not report the unacknowledged messages.
+// A later session of that resource has them.
+func (a *Actor) rerouteAll(resource string) {
+	if a.SessionByResource(resource) == nil {
+		a.reroute(resource, 0)
+	}
+}
+
+func (a *Actor) reroute(resource string, number uint64) {
+	if a.r.reg.messageStore != nil && a.presence() == stateReady {
+		a.r.reg.messageStore.Reroute(&a.self, resource, number)
+	}
+}
+
+// resumes reports whether the addressed client gets a persisted message by resuming its stream: it has resumed and was
+// sent the message, or its session is lost and has not lapsed.
 func (a *Actor) resumes(p *stanza.Packet) bool {
-	if at := a.SessionByResource(p.To.Resource); at != nil && at.claims > 0 && at.state() != ending && at.deliveredDirect.has(p.Number) {
+	if at := a.SessionByResource(p.To.Resource); at != nil && at.claims > 0 && at.state() != ending && at.given.has(p.Number) {
 		return true
 	}
 	return slices.ContainsFunc(a.r.presenceStore.Heads(a.user), func(row presencestore.Row) bool {

@@ -1,26 +1,33 @@
 package router
 
 import (
-	"muster/router/session"
+	"strconv"
+	"time"
+
+	"muster/router/frame"
 	"muster/router/stanza"
 )
 
-// Copies records which carbon copies (XEP-0280) a client was sent.
-type Copies = session.Copies
+// A session gets each persisted message of its account as the original or as a carbon copy (XEP-0280), in log order. The
+// copies therefore come from the log too: from its change feed, or from the archive while the session catches up.
 
-// Copier makes carbon copies (XEP-0280) of messages that a session has missed.
+// Copier makes carbon copies.
 type Copier interface {
 	// Wants reports whether a session has enabled carbon copies.
 	Wants(at *Attached) bool
-	// Copy gives c's session a copy of a message that another resource sent or received, if the message is eligible.
-	Copy(c *Ctx, p *stanza.Packet, sent bool)
+	// Copies reports whether a message that the user has sent, or else received, is eligible for copies.
+	Copies(p *stanza.Packet, sent bool) bool
+	// Wrap returns the copy of an eligible message for a session.
+	Wrap(at *Attached, p *stanza.Packet, sent bool) *stanza.Packet
+
+	// Begin notes in a session that wants copies that it is available, and misses no message after that number.
+	Begin(c *Ctx, at *Attached, number uint64)
+	// Since returns that number; false if it is unknown.
+	Since(at *Attached) (number uint64, known bool)
 }
 
 // SetCopier registers the feature that makes carbon copies.
 func (g *Registry) SetCopier(c Copier) { g.copier = c }
-
-// Copier returns the feature that makes carbon copies, or nil if none is registered.
-func (g *Registry) Copier() Copier { return g.copier }
 
 // NumberCopies registers a function that tells which message a carbon copy (XEP-0280) was made from. fn is called for
 // stanzas that come from the user's own bare JID. It runs on the client's node and must not block.
@@ -31,31 +38,88 @@ func (g *Registry) NumberCopies(fn func(p *stanza.Packet) (n uint64, sent bool))
 	g.router.sessions.CopyNumber = fn
 }
 
-// Copies returns a record of the carbon copies (XEP-0280) that the client had already received when the session
-// attached to this actor. The result is nil if the session is new or the record is unknown.
-func (at *Attached) Copies() *Copies { return at.copies }
-
-// BeginCopyReplay reports whether the caller should resend the carbon copies that the session missed. Only the first
-// call after the session attaches returns true.
-func (at *Attached) BeginCopyReplay() bool {
-	first := !at.copiesReplayed
-	at.copiesReplayed = true
-	return first
+// WantsCopies reports whether a session has enabled carbon copies.
+func (a *Actor) WantsCopies(at *Attached) bool {
+	return a.r.reg.copier != nil && a.r.reg.copier.Wants(at)
 }
 
-// copyOffered sends carbon copies of a new message to the user's other sessions. It is needed when the addressed
-// session has already read the message from the log while attaching. The normal delivery, which would make the copies,
-// is then skipped.
-//
-// A session that moved here from another home node may already have its carbon copy. Such a session is sent one only if
-// the client's node can recognize and drop duplicates.
-func (a *Actor) copyOffered(addressee *Attached, p *stanza.Packet) {
-	if a.r.reg.copier == nil {
+// BeginCopies says that a session may lack the copies of the messages that are stored so far.
+func (a *Actor) BeginCopies(at *Attached) {
+	if a.WantsCopies(at) && a.r.messages != nil {
+		a.r.reg.copier.Begin(&a.self, at, a.r.lastStored())
+	}
+}
+
+// Copy gives a session the carbon copy of a persisted message, if it wants one and lacks the message. stored is the
+// message's time, or zero if it has just been stored.
+func (a *Actor) Copy(at *Attached, p *stanza.Packet, sent bool, stored time.Time) {
+	if !a.WantsCopies(at) || at.JID == p.From || !a.r.reg.copier.Copies(p, sent) || at.wasGiven(p.Number) {
 		return
 	}
-	for _, at := range a.Sessions() {
-		if at != addressee && at.JID != p.From && (!at.reattached || at.copies != nil && p.Number > at.copies.Received) {
-			a.r.reg.copier.Copy(&at.ctx, p, false)
-		}
+	if sent && at.copies != nil && p.Number <= at.copies.Sent {
+		return
 	}
+
+	wrapped := a.r.reg.copier.Wrap(at, p, sent)
+	if !a.accepts(at, wrapped) {
+		a.BeginCopies(at)
+		return
+	}
+	if !stored.IsZero() {
+		wrapped = wrapped.IfLate(a.user.Domain, stored)
+	}
+
+	at.given.add(p.Number)
+	a.DeliverUnfiltered(at, wrapped)
+}
+
+// Has reports whether a session was sent a persisted message to its user, as the original or as a copy.
+func (a *Actor) Has(at *Attached, p *stanza.Packet) bool {
+	return at.wasGiven(p.Number) || at.deliveredEarly[p.Number] || a.copiedInOrder(at, p)
+}
+
+func (at *Attached) wasGiven(number uint64) bool {
+	return at.given.has(number) || at.copies != nil && at.copies.Has(number)
+}
+
+// copiedInOrder reports whether a session was sent a message to another resource before any later one. That holds for
+// those that it has passed since it has had copies.
+func (a *Actor) copiedInOrder(at *Attached, p *stanza.Packet) bool {
+	toOther := p.To.Resource != "" && p.To.Resource != at.JID.Resource && p.From != at.JID
+	if !toOther || p.Number > at.followed || !a.WantsCopies(at) || !a.r.reg.copier.Copies(p, false) {
+		return false
+	}
+
+	since, known := a.r.reg.copier.Since(at)
+	return known && p.Number > since
+}
+
+// ConfirmByCopy lets a session's copy of a message stand for the original: the message leaves the offline queue once the
+// client has acknowledged the copy or a later message. It does nothing for a message that was sent out of order.
+func (a *Actor) ConfirmByCopy(at *Attached, p *stanza.Packet) {
+	if a.copiedInOrder(at, p) {
+		a.update(at, frame.Item{Op: frame.OpCopied, N: p.Number})
+	}
+}
+
+// firstFollowed returns the number after which an attaching session may lack messages in either form. Its client got
+// them in log order, so the latest one that it has covers the earlier ones.
+func (a *Actor) firstFollowed(at *Attached) uint64 {
+	switch {
+	case a.r.messages == nil:
+		return 0
+	case !at.reattached || !at.eligible():
+		return a.r.lastStored()
+	}
+
+	followed, _ := strconv.ParseUint(at.Attr(BaselineAttr), 16, 64)
+	followed = max(followed, at.offered)
+	if a.WantsCopies(at) {
+		since, _ := a.r.reg.copier.Since(at)
+		followed = max(followed, since)
+	}
+	if has := at.copies; has != nil {
+		followed = max(followed, has.Floor, has.Received) // the copy of a sent message that is not archived can overtake others
+	}
+	return followed
 }

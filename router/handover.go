@@ -119,5 +119,8 @@ func (at *Attached) QueueClaim() uint64 {
 // HandedOver reports, in an OnBind handler, that the session has just moved between nodes and has missed no stanza.
 func (at *Attached) HandedOver() bool { return at.snapshot != nil && at.snapshot.handedOver }
 
+// Reconciled reports, in an OnBind handler, that the session has just been resumed and may have lost stanzas.
+func (at *Attached) Reconciled() bool { return at.snapshot != nil && at.snapshot.reconciled }
+
 // SetAdopter registers the protocol adapter that takes over the sessions of a stopping node.
 func (r *Router) SetAdopter(fn Adopter) { r.sessions.SetAdopter(fn) }

@@ -154,6 +154,9 @@ func (a *Actor) nodeDown(at *Attached, incarnation uint64) {
 	for _, p := range slices.Concat(at.missed, at.withheld) {
 		a.undelivered(p)
 	}
+	if !a.mayResume(at) {
+		a.rerouteAll(at.JID.Resource)
+	}
 	a.r.attached.remove(at)
 }
 

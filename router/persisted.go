@@ -19,7 +19,7 @@ import (
 // docs/ARCHITECTURE.md shows where each step runs. backlog.go tracks which messages each session has been sent.
 
 // MessageStore is the router's interface to the feature that writes and reads the message log. The methods are listed
-// in the order in which they are called for a message. All except Arrived, Acknowledged and Pending run in an actor.
+// in the order in which they are called for a message. All except Arrived, Acknowledged, StoredAt and Pending run in an actor.
 type MessageStore interface {
 	// Entry returns the log entry that stores a message, or nil if the message is not to be stored. It is first called
 	// at the sender's home node, where c.Own() is true. If that node does not store the message, Entry is called again
@@ -49,17 +49,24 @@ type MessageStore interface {
 	//   - A Raft snapshot has replaced the message log's state.
 	//   - The client has acknowledged one batch of a long backlog and needs the next (see BacklogAttr).
 	Missed(c *Ctx)
+	// Reroute gives the available sessions the queued messages to a resource that they lack. A nonzero number selects one.
+	Reroute(c *Ctx, resource string, number uint64)
+	// StoredAt returns the time of a message that the log still has.
+	StoredAt(number uint64) (time.Time, bool)
 	// Pending reports whether the user's offline queue holds a message numbered higher than the given number.
 	Pending(user jid.JID, after uint64) bool
 }
 
 // SetMessageStore registers the feature that persists messages. Without one, all messages are transient.
-func (g *Registry) SetMessageStore(k MessageStore) { g.messageStore = k }
+func (g *Registry) SetMessageStore(k MessageStore) {
+	g.messageStore = k
+	g.router.sessions.StoredAt = k.StoredAt
+}
 
 // Written describes a message that is committed to the log.
 type Written struct {
 	Number uint64
-	Sent   *stanza.Packet // the message to show to the sender's other clients; nil if the write was a duplicate, because they have already seen it
+	Sent   *stanza.Packet // the message to show to the sender's other clients; nil if the write was a duplicate, because they have already seen it. It has a number if Arrival.Sent returns it too.
 }
 
 // persist proposes a message to the message log. It returns false if the message is transient.
@@ -152,13 +159,17 @@ type Arrival struct {
 	// Packet returns the message as the recipient's clients receive it, or nil if it stays queued offline. It runs in
 	// the recipient's actor.
 	Packet func(c *Ctx) *stanza.Packet
+
+	From jid.JID // the sender; the resource may be missing
+	// Sent returns the message as the sender's other clients get it in a carbon copy, or nil. It runs in the sender's actor.
+	Sent func(c *Ctx) *stanza.Packet
 }
 
-// enqueuePersisted queues a newly committed message for the recipient's actor. If that actor is not on this node, there
-// is no session to deliver to and nothing happens.
+// enqueuePersisted queues a newly committed message for the actors of its recipient and its sender. If an actor is not on
+// this node, it has no session to deliver to.
 //
-// The slice collects the actors that the caller must start. enqueuePersisted appends the recipient's actor if it was
-// idle, and returns the slice.
+// The slice collects the actors that the caller must start. enqueuePersisted appends those that were idle, and returns
+// the slice.
 func (r *Router) enqueuePersisted(ch fsm.Change, woken []*Actor) []*Actor {
 	if r.reg.messageStore == nil {
 		return woken
@@ -167,19 +178,36 @@ func (r *Router) enqueuePersisted(ch fsm.Change, woken []*Actor) []*Actor {
 	if m == nil {
 		return woken
 	}
-	a := r.actors.get(m.To.Bare())
-	if a == nil {
-		return woken
+
+	if a := r.actors.get(m.To.Bare()); a != nil {
+		woken = a.enqueueUrgent(woken, func(c *Ctx) {
+			if p := m.Packet(c); p != nil {
+				c.receiveInOrder(p, m.Follows)
+			}
+		})
 	}
-	receive := func(c *Ctx) {
-		if p := m.Packet(c); p != nil {
-			c.receiveInOrder(p, m.Follows)
-		}
-	}
-	if _, start := a.enqueue(event{urgent: true, call: func(a *Actor) { a.serve(receive) }}); start {
-		woken = append(woken, a)
+
+	if a := r.actors.get(m.From.Bare()); a != nil && a.service == nil && !sameUser(m.From, m.To) && !a.hasOnly(m.From) {
+		woken = a.enqueueUrgent(woken, func(c *Ctx) {
+			if p := m.Sent(c); p != nil {
+				c.receiveInOrder(p, Token{})
+			}
+		})
 	}
 	return woken
+}
+
+func (a *Actor) enqueueUrgent(woken []*Actor, fn func(c *Ctx)) []*Actor {
+	if _, start := a.enqueue(event{urgent: true, call: func(a *Actor) { a.serve(fn) }}); start {
+		return append(woken, a)
+	}
+	return woken
+}
+
+// hasOnly reports whether a full JID is the actor's only session. Any goroutine may call it.
+func (a *Actor) hasOnly(client jid.JID) bool {
+	sole := a.sole.Load()
+	return sole != nil && sole.JID == client
 }
 
 // receiveInOrder delivers a persisted message after its sender's earlier stanzas. It waits for the ordering token, a
@@ -202,39 +230,57 @@ func (c *Ctx) receiveInOrder(p *stanza.Packet, follows Token) {
 	}
 }
 
-// receivePersisted delivers a persisted message to the sessions that RFC 6121 section 8.5 selects. If there are none,
-// it stays in the offline queue.
+// receivePersisted delivers a persisted message to the sessions that RFC 6121 section 8.5 selects, and copies of it to
+// the others. If there are none, it stays in the offline queue.
 func (a *Actor) receivePersisted(p *stanza.Packet) {
+	if sameUser(p.From, a.user) && !sameUser(p.To, a.user) {
+		a.copySent(p)
+		return
+	}
+
 	c := &a.self
 	a.from = p.From
 	if !c.Accepts(p) {
 		return
 	}
+
+	do := decide(p.Kind, p.MessageType(), a.target(p), a.presence())
 	var to []*Attached
-	switch decide(p.Kind, p.MessageType(), a.target(p), a.presence()) {
-	case doDeliver:
-		if at := a.SessionByResource(p.To.Resource); !at.eligible() {
-			to = a.recordEarlyDelivery(at, p)
-		} else if at.due(p.Number) {
-			to = []*Attached{at}
-		} else if at.deliveredDirect.has(p.Number) {
-			a.copyOffered(at, p)
-		}
-	case doAll:
-		for _, at := range a.sessions {
-			if at.due(p.Number) {
-				to = append(to, at)
-			}
-		}
-	}
 	for _, at := range a.sessions {
+		switch {
+		case !at.selected(do, p):
+		case !at.eligible():
+			to = a.recordEarlyDelivery(at, p)
+		case at.due(p.Number):
+			to = append(to, at)
+		}
 		if at.due(p.Number) {
 			at.offered = p.Number
 		}
 	}
 	if len(to) > 0 {
 		a.delivered.add(p.Number)
-		a.deliver(&a.self, p, to)
+		a.deliver(c, p, to)
+	}
+
+	for _, at := range a.sessions {
+		if at.follow(p.Number) && !at.selected(do, p) && do != doStore {
+			a.Copy(at, p, false, time.Time{})
+		}
+	}
+}
+
+// selected reports whether the session gets the original of a message.
+func (at *Attached) selected(do action, p *stanza.Packet) bool {
+	return do == doAll && at.eligible() || do == doDeliver && at.JID.Resource == p.To.Resource
+}
+
+// copySent gives the user's other sessions a message that one has sent.
+func (a *Actor) copySent(p *stanza.Packet) {
+	for _, at := range a.sessions {
+		if at.follow(p.Number) {
+			a.Copy(at, p, true, time.Time{})
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ const redeliverAfter = 250 * time.Millisecond
 // redeliverLater records that the persisted message p did not reach the session's node.
 func (a *Actor) redeliverLater(at *Attached, p *stanza.Packet) {
 	delete(at.deliveredEarly, p.Number)
-	at.deliveredDirect.remove(p.Number)
+	at.given.remove(p.Number)
 	if at.resendFrom != 0 {
 		at.resendFrom = min(at.resendFrom, p.Number)
 		return
@@ -29,8 +29,14 @@ func (a *Actor) redeliverLater(at *Attached, p *stanza.Packet) {
 }
 
 func (a *Actor) resumeDelivery(at *Attached) {
-	at.offered, at.resendFrom = min(at.offered, at.resendFrom-1), 0
+	at.rewind(at.resendFrom)
+	at.resendFrom = 0
 	if a.r.ctx.Err() == nil && !a.moved && !at.Gone() && at.eligible() {
 		a.catchUp(at)
 	}
+}
+
+// rewind makes a session's positions precede a message.
+func (at *Attached) rewind(number uint64) {
+	at.offered, at.followed = min(at.offered, number-1), min(at.followed, number-1)
 }

@@ -70,6 +70,8 @@ type Registry struct {
 	revise              map[Scope][]func([]string) []string
 	bound               []func(user jid.JID) []byte
 	onBind              []func(*Ctx)
+	onLapse             []func(*Ctx, *Recorded)
+	onGraceEnd          []func()
 	onUnbind            []func(*Ctx, bool)
 	outboundFilters     []func(*Ctx, *stanza.Packet) *stanza.Error
 	rewrite             []func(*Ctx, *stanza.Packet) *stanza.Packet

@@ -23,6 +23,8 @@ type Recorder interface {
 	// user's actor, as does the done callback, which receives the session's saved state. The error is NotFound if no
 	// session has that ID and key, and Gone if a later request has overtaken this one.
 	Claim(c *Ctx, q Claim, done func(s Recorded, err error))
+	// Of returns the records of a node's incarnations, from after the first number up to the second.
+	Of(node uint32, after, upTo uint64) []Recorded
 	// Retain records that the client resumes at the node that has the session under that claim number, so that its earlier
 	// requests at other nodes lose. It returns once this node has applied that.
 	Retain(ctx context.Context, user jid.JID, q Claim, claims uint64) error
@@ -140,6 +142,8 @@ func (a *Actor) attachClaimed(req *attachRequest, move session.Move, got *Record
 		a.advance(at, ending)
 		a.attachedOrGone(at.ID)
 		return nil
+	default:
+		at.snapshot.reconciled = true
 	}
 
 	a.resynchronize(at)

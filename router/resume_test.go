@@ -26,6 +26,8 @@ func (s fakeRecorder) Setup(g *Registry) error { g.SetRecorder(s); return nil }
 func (s fakeRecorder) Record(Recorded)         {}
 
 func (s fakeRecorder) Flush(context.Context) error { return nil }
+
+func (s fakeRecorder) Of(uint32, uint64, uint64) []Recorded { return nil }
 func (s fakeRecorder) Lookup(id uint64) (Recorded, bool) {
 	return Recorded{Record: Record{Key: []byte("key")}, ID: id, Node: 2, User: addr("alice"), Claims: s.claims.Load()}, true
 }

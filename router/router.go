@@ -63,12 +63,13 @@ type Options struct {
 	Mesh          Mesh // nil for a standalone node
 	PresenceStore *presencestore.Store
 	Features      []Feature
-	Env           Env           // node services that are passed on to the features; may be the zero value
-	Messages      fsm.Reader    // state of the message log; nil: no messages are persisted
-	MessageLog    Proposer      // writes to the message log; required if Messages is set
-	Incarnation   func() uint64 // returns the number that the control log gave this node's current start or rejoin; 0 until this node has applied that entry
-	OnFenced      func()        // called when the cluster declares this node down although it is running; the node must then rejoin; may be nil
-	Logger        *slog.Logger  // if nil, slog.Default() is used
+	Env           Env                         // node services that are passed on to the features; may be the zero value
+	Messages      fsm.Reader                  // state of the message log; nil: no messages are persisted
+	MessageLog    Proposer                    // writes to the message log; required if Messages is set
+	Incarnation   func() uint64               // returns the number that the control log gave this node's current start or rejoin; 0 until this node has applied that entry
+	Previous      func() (cluster.Node, bool) // returns this node's row from before that entry; may be nil
+	OnFenced      func()                      // called when the cluster declares this node down although it is running; the node must then rejoin; may be nil
+	Logger        *slog.Logger                // if nil, slog.Default() is used
 }
 
 // Router is one node's router.
@@ -91,6 +92,7 @@ type Router struct {
 	auditSpool    AuditSpool // nil if no feature is one
 	onFenced      func()
 	startInc      func() uint64
+	previous      func() (cluster.Node, bool)
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -159,7 +161,7 @@ func New(o Options) (*Router, error) {
 	}
 	r := &Router{
 		node: o.NodeID, env: o.Env, state: o.State, live: o.Live, proposer: o.Proposer, messages: o.Messages, messageLog: o.MessageLog, presenceStore: o.PresenceStore, logger: o.Logger,
-		onFenced: o.OnFenced, startInc: o.Incarnation, homes: homes.New(o.State), actors: newActors(),
+		onFenced: o.OnFenced, startInc: o.Incarnation, previous: o.Previous, homes: homes.New(o.State), actors: newActors(),
 		attached: attachments{m: map[uint64]*Attached{}}, feed: newFeed(), messageFeed: newFeed(), parked: parkedActors{m: map[*Actor]struct{}{}},
 	}
 	var err error
@@ -226,6 +228,7 @@ func (r *Router) Start() error {
 		return ok && n.Up && n.Incarnation == incarnation
 	})
 	r.withSavedSessions(r.loadSessions)
+	r.restoreGrace()
 	r.links.Start()
 	for range workersPerCPU * runtime.GOMAXPROCS(0) {
 		r.wg.Go(r.work)

@@ -25,7 +25,7 @@ var (
 	settingMaxSessions = config.Int("session.max_per_user", 10, 1, 1000, config.Cluster,
 		"Maximum concurrent sessions per user.")
 	settingLinger = config.Duration("session.resume_grace", 30*time.Second, 0, 10*time.Minute, config.Cluster,
-		"Grace period during which the users of a failed node still appear online while their clients reconnect to another node. While logins are queued, the period is extended to at most 5 minutes. 0: the users appear offline immediately.")
+		"Grace period during which the users of a failed node still appear online, also in MUC rooms, while their clients reconnect to another node. While logins are queued, the period is extended to at most 5 minutes. 0: the users appear offline immediately.")
 	settingGrace = config.Duration("session.isolation_grace", 30*time.Second, time.Second, time.Hour, config.Cluster,
 		"Time after which a node that has lost contact with the cluster closes its client sessions, so that they reconnect to other nodes.")
 	settingBounce = config.Bool("session.bounce_without_quorum", true, config.Cluster,

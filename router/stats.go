@@ -41,6 +41,7 @@ type Stats struct {
 	SessionsHandedOver uint64 // sessions that came from another node with all their stanzas
 	SessionsReconciled uint64 // sessions that were brought up to date after a loss of stanzas
 	SessionsRefused    uint64 // sessions that were ended instead
+	Unanswered         uint64 // IQ requests that got an error because their answers were lost
 	Sessions           int    // sessions connected to this node
 	Attached           int    // sessions attached to this node's actors
 	Actors             int
@@ -61,7 +62,7 @@ func (r *Router) Stats() Stats {
 		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Filtered: c.filtered.Load(), Overloaded: c.overloaded.Load() + r.sessions.Overflows(),
 		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesReceived: taken, RowChanges: c.rowChanges.Load(),
-		SessionsHandedOver: moved.HandedOver.Load(), SessionsReconciled: moved.Reconciled.Load(), SessionsRefused: moved.Refused.Load(),
+		SessionsHandedOver: moved.HandedOver.Load(), SessionsReconciled: moved.Reconciled.Load(), SessionsRefused: moved.Refused.Load(), Unanswered: r.sessions.Unanswered(),
 		BackgroundTasks: r.background.len(), Lag: r.starts.Lag(), UrgentLag: r.urgentStarts.Lag(), Calls: c.calls.Load(),
 		Sessions: r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.presenceStore.Count(), RowBytes: r.presenceStore.ResidentBytes(),
 	}

@@ -19,6 +19,10 @@ func (g *Registry) RecordTransient(entry func(c *Ctx, p *stanza.Packet) *log.Ent
 
 // sendTransient routes a message that is not stored.
 func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
+	if len(a.sessions) > 1 {
+		a.routed.add(messageKey(p))
+	}
+
 	var e *log.Entry
 	if a.r.reg.recordTransient != nil {
 		e = a.r.reg.recordTransient(c, p)
@@ -43,6 +47,15 @@ func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
 		route(p)
 		a.sent(c, p)
 	}, e)
+}
+
+// RoutedAsTransient reports, once, that a session's message was routed without being stored. The user's other sessions
+// then have their copies, although the recipient's home node may store the message.
+func (a *Actor) RoutedAsTransient(p *stanza.Packet) bool {
+	key := messageKey(p)
+	routed := a.routed.has(key)
+	a.routed.remove(key)
+	return routed
 }
 
 // Sent tells the features (OnMessageOut) that a client's message was sent. An OnMessageSend handler that sends the

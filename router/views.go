@@ -10,7 +10,7 @@ import (
 )
 
 // refreshViews keeps the copies of this node's sessions' views current: periodically, and when a node has started
-// or gone down.
+// or gone down. At the same times it looks for unanswered requests.
 func (r *Router) refreshViews() {
 	tick := time.NewTicker(session.CopyEvery)
 	defer tick.Stop()
@@ -22,6 +22,7 @@ func (r *Router) refreshViews() {
 			return
 		}
 		r.sessions.RefreshViews()
+		r.sessions.ExpireRequests()
 	}
 }
 
@@ -33,6 +34,7 @@ type snapshot struct {
 	view       *frame.Digest // the presence that the client had when the session attached; nil if unknown
 	kept       frame.Buckets // the part of it that the snapshot omits
 	handedOver bool
+	reconciled bool
 	partial    bool // see ViewUnknown
 }
 

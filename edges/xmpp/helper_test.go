@@ -193,6 +193,8 @@ func (s *fakeSession) Confirm(uint64) {}
 
 func (s *fakeSession) RepeatPresence() {}
 
+func (s *fakeSession) Dated(queue []*stanza.Packet, _ []time.Time) []*stanza.Packet { return queue }
+
 func (s *fakeSession) SetGrant(routersession.Grant) {}
 
 func (s *fakeSession) Offered() bool { return false }

@@ -131,6 +131,9 @@ func (s *session) take(p *stanza.Packet) error {
 		return fault.New(fault.Overloaded, "xmpp.deliver", s.full.String(), "the session's outbound queue overflowed because the client is not reading")
 	}
 	s.iqWatch.Load().delivered(p)
+	if s.resumable() {
+		s.sm.arrivals.add(p)
+	}
 	if s.holds(p) {
 		s.hold(p)
 		return nil

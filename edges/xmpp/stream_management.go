@@ -23,19 +23,20 @@ const (
 
 // management is a session's stream management, guarded by the session's mu.
 type management struct {
-	id      string           // for resumption; "" without
-	claims  uint64           // the claim under which this node has the session
-	base    uint64           // inputs before counting began
-	owed    []uint64         // acknowledgements that the client asked for: up to which input
-	since   time.Time        // when it began to wait for the first of them; zero: it was told what is certain
-	asking  uint64           // up to which input was asked to be made sure
-	acked   uint32           // stanzas acknowledged by the client, modulo 2^32
-	unacked []*stanza.Packet // sent after those, or to be sent
-	unseen  bool             // it came from another node without its queue, and the client has acknowledged nothing here: it may not know that, and be at a third one
-	asked   bool             // an acknowledgement is due
-	moved   time.Time        // when a handover last took its connection, or brought it here without one
-	until   time.Time        // while the connection is lost: when the session ends
-	silent  bool             // the client fell silent before it lost its connection, so until is never extended
+	id       string           // for resumption; "" without
+	claims   uint64           // the claim under which this node has the session
+	base     uint64           // inputs before counting began
+	owed     []uint64         // acknowledgements that the client asked for: up to which input
+	since    time.Time        // when it began to wait for the first of them; zero: it was told what is certain
+	asking   uint64           // up to which input was asked to be made sure
+	acked    uint32           // stanzas acknowledged by the client, modulo 2^32
+	unacked  []*stanza.Packet // sent after those, or to be sent
+	arrivals arrivals         // of the messages in unacked and in the held queue
+	unseen   bool             // it came from another node without its queue, and the client has acknowledged nothing here: it may not know that, and be at a third one
+	asked    bool             // an acknowledgement is due
+	moved    time.Time        // when a handover last took its connection, or brought it here without one
+	until    time.Time        // while the connection is lost: when the session ends
+	silent   bool             // the client fell silent before it lost its connection, so until is never extended
 }
 
 // ack returns the acknowledgement of what is done with of what the client sent.
@@ -189,6 +190,7 @@ func (s *session) acknowledge(h uint32) (taken []*stanza.Packet, ok bool) {
 	taken = s.allProven() // it answers what came behind that
 	for _, p := range m.unacked[:n] {
 		s.bytes -= p.Size()
+		m.arrivals.acknowledged(p)
 		if counts(p) {
 			taken = append(taken, p)
 		}
@@ -293,6 +295,7 @@ func (s *session) manageFrom(m *management) {
 	for _, i := range s.pending {
 		if i.p != nil {
 			m.unacked = append(m.unacked, i.p)
+			m.arrivals.add(i.p)
 			s.bytes += i.p.Size()
 		}
 	}
@@ -478,7 +481,7 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 // welcome queues what a client gets first when its session goes on: say's answer, and what it has not acknowledged. s.mu is held.
 func (s *session) welcome(st *stream, say func(*session, []byte) []byte) {
 	s.pending = append(make([]item, 0, 2+len(s.sm.unacked)), item{raw: say(s, s.resumedElement())})
-	for _, p := range s.sm.unacked {
+	for _, p := range s.bound.Dated(s.sm.unacked, s.sm.arrivals.times(s.sm.unacked)) {
 		s.pending = append(s.pending, item{p: p})
 	}
 	if s.sm.unseen {

@@ -76,7 +76,8 @@ func (s *session) Queue() *router.Queue {
 	}
 
 	state, _ := json.Marshal(s.adoption()) // numbers and text
-	return &router.Queue{Acked: s.sm.acked, Stanzas: slices.Concat(s.sm.unacked, s.held.all()), Ambiguous: s.sm.unseen, Adapter: state}
+	all := slices.Concat(s.sm.unacked, s.held.all())
+	return &router.Queue{Acked: s.sm.acked, Stanzas: all, Times: s.sm.arrivals.times(all), Ambiguous: s.sm.unseen, Adapter: state}
 }
 
 // Suspend implements router.Suspender. It ends the detached session in this edge without telling the router or the client.

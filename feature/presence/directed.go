@@ -2,9 +2,14 @@ package presence
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
+	"muster/feature/contacts/blocking/reach"
+	"muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -72,21 +77,40 @@ func directed(at *router.Attached) *int {
 // partDirected sends unavailable to whom the session sent directed presence,
 // except where the row's end says it already. p is the client's own stanza, or nil.
 func (f *Feature) partDirected(c *router.Ctx, p *stanza.Packet) {
-	var all []string
-	c.Session.Attrs(directedAttr, func(key, _ string) { all = append(all, key) })
 	c.Session.SetData(directedKey{}, nil)
-	for _, key := range all {
+	c.Session.Attrs(directedAttr, func(key, _ string) {
 		_ = c.SetAttr(c.Session, key, "") // removing a mark cannot fail
-		to, err := jid.Parse(key[len(directedAttr):])
-		if err != nil || c.Session.Available() && f.watches(c, to) {
+		if to, err := jid.Parse(key[len(directedAttr):]); err == nil && !(c.Session.Available() && f.watches(c, to)) {
+			c.Route(farewell(p, c.Session.JID, to))
+		}
+	})
+}
+
+func farewell(p *stanza.Packet, from, to jid.JID) *stanza.Packet {
+	if p == nil {
+		return unavailable(from, to)
+	}
+
+	p = p.Clone()
+	p.From, p.To = from, to
+	return p
+}
+
+// lapsed is partDirected for a lost session. It spares the recipients that know a later session of the same resource.
+func (f *Feature) lapsed(c *router.Ctx, s *router.Recorded) {
+	successor := c.SessionByResource(s.Resource)
+	if row, ok := c.Router().PresenceStore().Row(s.User, s.Resource); ok && row.Session != s.ID && successor == nil {
+		return // that session is still attaching
+	}
+	available := s.Presence != nil || successor != nil && successor.Available()
+
+	for _, key := range slices.Sorted(maps.Keys(s.Attrs)) {
+		name, directed := strings.CutPrefix(key, directedAttr)
+		to, err := jid.Parse(name)
+		if !directed || err != nil || available && f.watches(c, to) || successor != nil && directedTo(successor, to) != "" {
 			continue
 		}
-		parting := &stanza.Packet{Kind: stanza.KindPresence, Type: stanza.TypeUnavailable}
-		if p != nil {
-			parting = p.Clone()
-		}
-		parting.From, parting.To = c.Session.JID, to
-		c.Route(parting)
+		c.Route(unavailable(s.User.WithResource(s.Resource), to))
 	}
 }
 
@@ -114,12 +138,33 @@ func directedTo(at *router.Attached, j jid.JID) string {
 // the status that subscribers see, and does not overwrite that for a subscriber.
 func (f *Feature) repeatDirected(c *router.Ctx, probe *stanza.Packet) {
 	at := c.SessionByResource(probe.To.Resource)
-	if at == nil || directedTo(at, probe.From) == "" || at.Available() && f.watches(c, probe.From) {
+	if at != nil && directedTo(at, probe.From) != "" {
+		f.repeatTo(c, at, probe.From)
+	}
+}
+
+func (f *Feature) repeatTo(c *router.Ctx, at *router.Attached, to jid.JID) {
+	if at.Available() && f.watches(c, to) {
 		return
 	}
 
-	_, content, _ := strings.Cut(directedTo(at, probe.From), "=")
-	c.Route(stanza.WithInner(stanza.KindPresence, "", "", at.JID, probe.From, []byte(content)))
+	_, content, _ := strings.Cut(directedTo(at, to), "=")
+	c.Route(stanza.WithInner(stanza.KindPresence, "", "", at.JID, to, []byte(content)))
+}
+
+// restoreDirected repeats a session's directed presence to local users after a crash. They have dropped it if the session
+// has lapsed, or if they resumed first. It omits a JID that may have passed to another account.
+func (f *Feature) restoreDirected(c *router.Ctx) {
+	at, r := c.Session, c.Router()
+	at.Attrs(directedAttr, func(key, _ string) {
+		to, err := jid.Parse(key[len(directedAttr):])
+		if err != nil || !r.IsUser(to.Bare()) || user.ReleaseOf(c.State(), to.Bare().String()).Index != 0 {
+			return
+		}
+		if reach.Of(c).Check(r, reach.TagOf(at).Active, to, state.PresenceOut) == reach.None {
+			f.repeatTo(c, at, to)
+		}
+	})
 }
 
 // forgetDirected follows the end of a local watcher's subscription, whose unavailable presence also ends directed presence.

@@ -67,6 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnPresenceIn(f.in)
 	reg.OnBind(f.bound)
 	reg.OnUnbind(f.unbound)
+	reg.OnLapse(f.lapsed)
 	reg.TrackPresence(f)
 	reg.OnReload(f.audience.forgetAll)
 	reg.OnCall(callAnswerProbe, f.answerRemoteProbe)

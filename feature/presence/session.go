@@ -151,8 +151,10 @@ func (f *Feature) leave(c *router.Ctx, p *stanza.Packet) {
 	c.Publish(c.Session, p)
 }
 
-// unbound parts from whom the session sent directed presence; its row is the router's to remove.
+// unbound parts from whom the session sent directed presence, unless it may resume; its row is the router's to remove.
 func (f *Feature) unbound(c *router.Ctx, _ bool) {
 	cancelExpiry(c.Session)
-	f.partDirected(c, nil)
+	if !c.MayResume() {
+		f.partDirected(c, nil)
+	}
 }

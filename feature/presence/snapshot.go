@@ -29,6 +29,9 @@ func (f *Feature) bound(c *router.Ctx) {
 		}
 		f.greet(c, roster)
 	}
+	if c.Session.Reconciled() {
+		f.restoreDirected(c)
+	}
 	scheduleExpiry(c)
 	f.takeHeld(c)
 }

@@ -30,7 +30,7 @@ type Copies struct {
 	Sent     uint64    // up to this message number, the client has a copy of everything that the user sent from other clients
 	Received uint64    // up to this message number, the client has everything addressed to the user's other clients, as a copy or the original
 	Recent   []uint64  // numbers of the copied messages most recently delivered to the client
-	Since    time.Time // the home node looks for lost carbon copies from this time on, or from an older message if the Missing field names one
+	Since    time.Time // a home node of release 1.8.0 or earlier looks for lost carbon copies from this time on, or from Missing
 	Missing  uint64    // lowest number of a message whose copy did not reach the client; resending starts there; 0 if none
 }
 
@@ -155,6 +155,10 @@ func (s *Session) recordCopy(n uint64, sent bool) {
 }
 
 func (s *Session) hasCopy(n uint64) bool {
+	if n == 0 {
+		return false
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.copies.Has(n)
@@ -162,14 +166,49 @@ func (s *Session) hasCopy(n uint64) bool {
 
 // confirmCopies notes the carbon copies among acknowledged stanzas. After a crash, the home node rebuilds the later ones.
 func (s *Session) confirmCopies(ps []*stanza.Packet) {
+	var latest uint64
 	for _, p := range ps {
-		if n, sent := s.copyOf(p); n != 0 {
+		n, sent := s.copyOf(p)
+		if !sent { // the copy of a sent message that is not archived can overtake others
+			latest = max(latest, n, p.Number)
+		}
+		if n != 0 {
 			s.mu.Lock()
 			position := s.copiesAcked.position(sent)
 			*position = max(*position, n)
 			s.copiesUnreported = true
 			s.mu.Unlock()
 		}
+	}
+	s.confirmStandIns(latest)
+}
+
+// standIn applies frame.OpCopied.
+func (s *Session) standIn(n uint64) {
+	s.mu.Lock()
+	if len(s.standIns) < maxMissed { // otherwise the message stays in the offline queue
+		s.standIns = append(s.standIns, n)
+	}
+	acknowledged := s.copiesAcked.Received
+	s.mu.Unlock()
+
+	s.confirmStandIns(acknowledged)
+}
+
+// confirmStandIns is called when the client has acknowledged a message or a copy, and so the earlier ones.
+func (s *Session) confirmStandIns(upTo uint64) {
+	var confirmed []uint64
+	s.mu.Lock()
+	s.standIns = slices.DeleteFunc(s.standIns, func(n uint64) bool {
+		if n <= upTo {
+			confirmed = append(confirmed, n)
+		}
+		return n <= upTo
+	})
+	s.mu.Unlock()
+
+	if len(confirmed) > 0 {
+		s.t.node.Acknowledged(Acknowledged{User: s.user, Numbers: confirmed})
 	}
 }
 

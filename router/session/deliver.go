@@ -1,6 +1,8 @@
 package session
 
 import (
+	"cmp"
+
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -39,7 +41,7 @@ func (s *Session) Deliver(p *stanza.Packet, batch Batch) {
 // must hold the s.out mutex.
 func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 	copied, sent := s.copyOf(p)
-	if copied != 0 && p.Number == 0 && s.hasCopy(copied) || !s.closed && s.repeats(p) {
+	if s.hasCopy(cmp.Or(copied, p.Number)) || !s.closed && (s.repeats(p) || s.repeatsAnswer(p)) {
 		return true
 	}
 	if p.IsBounce() && s.lingers() { // Remember the error reply, even if the session is moving to another node. The client may never resend the failed message, so it must get the error.
@@ -128,8 +130,8 @@ func (s *Session) AcknowledgedPaced(ps []*stanza.Packet) bool {
 		s.recordRoomAcks(ps)
 		s.confirmPresence(ps)
 		s.confirmWithdrawals(ps)
-		s.confirmCopies(ps)
 	}
+	s.confirmCopies(ps)
 	bounces := false
 	for _, p := range ps {
 		if p.Number != 0 {

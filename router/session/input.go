@@ -22,6 +22,7 @@ type numbered struct {
 // responsible for the stanza. It returns a Gone fault if the session has ended.
 func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 	s.noteJoin(p)
+	asks := p.IsRequest() && s.t.answersHere(p.To)
 
 	s.mu.Lock()
 	for len(s.inflight) >= InputWindow && s.ending == nil {
@@ -43,6 +44,9 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 	}
 	s.seq++
 	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p})
+	if asks {
+		s.noteRequest(p.ID, p.To)
+	}
 	home := s.home
 	idle := s.forward()
 	if s.state == attaching {

@@ -61,24 +61,38 @@ func (s *Session) hasRow() bool {
 }
 
 func (s *Session) putRow(p *stanza.Packet) (at presencestore.Position) {
-	if tag := s.Attr(TagAttr); tag != "" {
-		p = p.With(presencestore.Tag(tag).XML())
-	}
 	var claims uint64
 	if s.claims > 0 && s.t.node.ClusterVersion() >= log.ClaimFence {
 		claims = s.claims
 	}
+	row := presenceRow(s.full, s.id, p, s.Attr(TagAttr))
+	row.Claims, row.Lingers = claims, s.lingers()
+
 	s.rowLock.Lock()
 	defer s.rowLock.Unlock()
 	if s.rowClosed {
 		return at
 	}
-	at, err := s.t.presenceStore.Put(presencestore.Row{User: s.user, Resource: s.full.Resource, Session: s.id, Claims: claims, Priority: Priority(p),
-		Since: time.Now(), Lingers: s.lingers(), Presence: p.AppendWithTo(make([]byte, 0, p.Size()), jid.JID{})})
+	at, err := s.t.presenceStore.Put(row)
 	if err != nil {
 		s.t.logger.Error("presence_refused", "session", s.full, "error", err)
 	}
 	return at
+}
+
+func presenceRow(client jid.JID, session uint64, p *stanza.Packet, tag string) presencestore.Row {
+	if tag != "" {
+		p = p.With(presencestore.Tag(tag).XML())
+	}
+	return presencestore.Row{User: client.Bare(), Resource: client.Resource, Session: session, Priority: Priority(p),
+		Since: time.Now(), Presence: p.AppendWithTo(make([]byte, 0, p.Size()), jid.JID{})}
+}
+
+// LostRow returns the row that the node of an available session's record had written.
+func LostRow(rec *Recorded) presencestore.Row {
+	row := presenceRow(rec.User.WithResource(rec.Resource), rec.ID, rec.Presence, rec.Attrs[TagAttr])
+	row.Node, row.Incarnation, row.Claims, row.Lingers = rec.Node, rec.Incarnation, rec.Claims, true
+	return row
 }
 
 // dropRow removes the session's presence from the presence store. Pass the client's unavailable presence, or nil if it

@@ -69,6 +69,7 @@ type inbound struct {
 	settled    uint64     // sequence number of the last client stanza that the home node processed
 	durable    uint64     // the client's stanzas up to this sequence number are processed, and that fact is replicated to other nodes
 	forwarding forwarding
+	requests   map[string]request // by IQ ID
 	windowOpen chan struct{}
 	doubt      uint64    // sequence number of the last client stanza whose outcome was unknown; see InDoubtSince
 	doubtSince time.Time // when the server became unsure whether that client stanza took effect; see InDoubtSince
@@ -96,6 +97,7 @@ type receipts struct {
 	copiesUnreported   bool   // the keeper lacks the latest copiesAcked
 	copies             Copies // as queued
 	copiesAcked        Copies
+	standIns           []uint64 // messages whose copies confirm them once they are acknowledged; see frame.OpCopied
 	overlap            overlap
 	remoteMessages     []uint64 // hashes of the latest ones from remote rooms; see repeatsRemote
 }

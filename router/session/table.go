@@ -83,6 +83,7 @@ type Table struct {
 	OnServiceAck []func(service jid.JID, last map[jid.JID]uint64)
 
 	CopyNumber  func(p *stanza.Packet) (n uint64, sent bool) // if p is a carbon copy, returns the original's number in the message log; otherwise 0
+	StoredAt    func(number uint64) (time.Time, bool)        // returns the time of a message in the message log
 	OnNotMember func(service jid.JID, m Member)
 	OnRemoval   func(service, client jid.JID)
 
@@ -100,6 +101,7 @@ type Table struct {
 	resumptions    atomic.Int32 // in progress
 	overflows      atomic.Uint64
 	stale          atomic.Uint64
+	unanswered     atomic.Uint64
 
 	mu     sync.RWMutex
 	byID   map[uint64]*Session
@@ -110,6 +112,7 @@ type Table struct {
 	ledgerWaits sync.Map // see requestLedger
 	checkpoints checkpoints
 	suspended   sync.Map // IDs of the sessions that this node suspended so that they can resume at other nodes
+	asking      sync.Map // the sessions that remember requests
 	copiers     copiers
 	kept        keptViews
 	deposits    deposits

@@ -201,7 +201,7 @@ func (s *Session) loadQueue(k *takeover) {
 		}
 		s.restoreWithdrawal(p)
 	}
-	for _, p := range k.queued {
+	for _, p := range s.Dated(tr.Queue.Stanzas, tr.Queue.Times)[len(k.received):] {
 		s.writeNow(p, nil)
 	}
 }

@@ -35,13 +35,15 @@ type Transfer struct {
 	Pause     uint64            `json:"pause,omitempty"` // the home node holds all later stanzas under this number; 0: it does not
 	Final     bool              `json:"final,omitempty"` // the old node never serves the client again
 
-	RemoteMessages []uint64 `json:"remote_messages,omitempty"` // see repeatsRemote; each is in the queue or was acknowledged
+	Requests       []openRequest `json:"requests,omitempty"`
+	RemoteMessages []uint64      `json:"remote_messages,omitempty"` // see repeatsRemote; each is in the queue or was acknowledged
 }
 
 // Queue is a session's outbound queue (XEP-0198 section 4).
 type Queue struct {
 	Acked     uint32          `json:"acked"`               // number of stanzas that the client has acknowledged, modulo 2^32
 	Stanzas   Stanzas         `json:"stanzas,omitempty"`   // the following ones, in order, whether written or not
+	Times     []time.Time     `json:"times,omitempty"`     // when each was queued; zero or missing if it needs no delay stamp
 	Ambiguous bool            `json:"ambiguous,omitempty"` // the client's count may include stanzas from another node
 	Adapter   json.RawMessage `json:"adapter,omitempty"`   // what the protocol adapter needs to adopt the session
 }

@@ -89,6 +89,25 @@ func (n *Node) incarnation() uint64 {
 	return me.Incarnation
 }
 
+// noteStart keeps this node's row from before its latest start.
+func (n *Node) noteStart(changes []fsm.Change) {
+	for _, c := range changes {
+		_, before, after, ok := cluster.DecodeNode(c)
+		if ok && before != nil && after != nil && after.ID == n.identity.NodeID && after.Incarnation != before.Incarnation {
+			n.lastStart.Store(&[2]cluster.Node{*before, *after})
+		}
+	}
+}
+
+// previousRun returns that row; false if a snapshot has brought the start.
+func (n *Node) previousRun() (cluster.Node, bool) {
+	rows := n.lastStart.Load()
+	if rows == nil || rows[1].Incarnation != n.incarnation() {
+		return cluster.Node{}, false
+	}
+	return rows[0], true
+}
+
 // proposeStart writes this node's start to the log: from then on it is a home again, with a new incarnation.
 func (n *Node) proposeStart(ctx context.Context) error {
 	e := cluster.StartEntry(n.identity.NodeID, n.o.Release, log.NewestVersion)

@@ -95,6 +95,7 @@ func (n *Node) routerSamples() []metric.Sample {
 		metric.Counter("muster_sessions_handed_over_total", "Sessions that moved to this node with their complete outbound queue.", float64(s.SessionsHandedOver)),
 		metric.Counter("muster_sessions_reconciled_total", "Sessions that resumed on this node after a crash or restart, and were brought up to date.", float64(s.SessionsReconciled)),
 		metric.Counter("muster_sessions_refused_total", "Resumptions that this node refused because it could not bring the client up to date.", float64(s.SessionsRefused)),
+		metric.Counter("muster_requests_unanswered_total", "IQ requests of this node's clients that got an error because their answers were lost.", float64(s.Unanswered)),
 		metric.Counter("muster_link_resets_total", "Resets of inter-node links.", float64(s.LinkResets)),
 		metric.Counter("muster_presence_changes_total", "Presence changes dispatched to features.", float64(s.RowChanges)),
 		metric.Gauge("muster_sessions", "Client sessions on this node.", float64(s.Sessions)),

@@ -111,14 +111,15 @@ type Node struct {
 
 	health    healthCache
 	services  services
-	fenced    chan struct{} // a word that this node was declared down
-	moved     chan struct{} // a word that a member came, went or has another address
-	given     chan struct{} // a word that a certificate was given to this node, or taken away
-	opened    atomic.Bool   // both logs are open
-	fresh     atomic.Bool   // this process's own start stands in the log
-	routing   atomic.Bool   // the router takes changes
-	removed   atomic.Bool   // this node is no member any more
-	stopping  atomic.Bool   // Stop was called
+	fenced    chan struct{}                   // a word that this node was declared down
+	moved     chan struct{}                   // a word that a member came, went or has another address
+	given     chan struct{}                   // a word that a certificate was given to this node, or taken away
+	opened    atomic.Bool                     // both logs are open
+	lastStart atomic.Pointer[[2]cluster.Node] // this node's row before and after its latest start
+	fresh     atomic.Bool                     // this process's own start stands in the log
+	routing   atomic.Bool                     // the router takes changes
+	removed   atomic.Bool                     // this node is no member any more
+	stopping  atomic.Bool                     // Stop was called
 	readiness monitor.Readiness
 	chain     parsedChain
 
@@ -214,6 +215,7 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 		n.setLogLevels()
 		n.rememberTLS()
 	}
+	n.noteStart(changes)
 	if slices.ContainsFunc(changes, movesMember) {
 		select {
 		case n.moved <- struct{}{}:
@@ -244,7 +246,7 @@ func (n *Node) openRouter() (err error) {
 	n.router, err = router.New(router.Options{
 		NodeID: n.identity.NodeID, State: n.machine, Live: n.live, Proposer: proposer{n}, Mesh: links{n}, PresenceStore: n.hot,
 		Messages: n.messageMachine, MessageLog: keeper{n},
-		Features: n.o.Features, Env: env, Incarnation: n.incarnation, OnFenced: n.onFenced, Logger: n.logger,
+		Features: n.o.Features, Env: env, Incarnation: n.incarnation, Previous: n.previousRun, OnFenced: n.onFenced, Logger: n.logger,
 	})
 	return err
 }

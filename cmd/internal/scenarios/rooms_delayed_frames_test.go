@@ -21,9 +21,10 @@ func roomView(room jid.JID, nick string, got []*stanza.Packet) (occupants, bodie
 	for _, p := range got {
 		x, _ := p.Child(stanza.NSMUCUser, "x")
 		body, isMessage := p.Child(stanza.NSClient, "body")
+		delayedBy, _ := p.DelayedBy()
 		switch {
 		case p.From.Bare() != room || p.IsError():
-		case isMessage && !p.Has(stanza.NSDelay, "delay"):
+		case isMessage && delayedBy != room.String(): // not history (XEP-0045 section 7.2.13)
 			bodies = append(bodies, p.Element(body).Text())
 		case p.Kind != stanza.KindPresence:
 		case p.Type == "":

@@ -9,6 +9,7 @@ package carbons
 
 import (
 	"slices"
+	"strconv"
 
 	"muster/router"
 	"muster/router/stanza"
@@ -41,7 +42,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// mark is set on a session whose client wants copies; it moves with the session.
+// mark is set on a session whose client wants copies; it moves with the session. Its value is "on", or the
+// number of router.Copier.Begin in hexadecimal.
 const mark = "carbons"
 
 // turn handles enable and disable; both may be repeated (XEP-0280 sections 4 and 5).
@@ -56,63 +58,72 @@ func turn(on bool) func(*router.Ctx, *stanza.Packet) {
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 		case iq.Type != stanza.TypeSet:
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "enabling or disabling carbons requires an IQ of type set")))
+		case on == wants(c.Session):
+			c.Reply(iq.Result(nil))
 		default:
 			if err := c.SetAttr(c.Session, mark, value); err != nil {
 				c.Reply(iq.ErrorReply(stanza.FromFault(err)))
 				return
+			}
+			if c.Session.Eligible() {
+				c.BeginCopies(c.Session)
 			}
 			c.Reply(iq.Result(nil))
 		}
 	}
 }
 
-// sent copies what one of the user's clients sent to the others. A message to
-// the user's own account comes back in, where received looks after it.
+// sent copies a message that one of the user's clients has sent to the others, unless the router copies it from the log.
+// A message to the user's own account comes back in, and is copied then.
 func sent(c *router.Ctx, p *stanza.Packet) {
 	if p.To.Bare() == c.User() || !eligible(p, false) {
 		return
 	}
+
 	copiedBy(c).note(p)
-	copyTo(c, "sent", p, func(at *router.Attached) bool { return at != c.Session })
+	if p.Number == 0 {
+		copyTo(c, true, p, func(at *router.Attached) bool { return at != c.Session })
+	}
 }
 
-// received copies what came for one client, or for some, to those that did not get it.
+// received copies a transient message for some clients to the others.
 func received(c *router.Ctx, p *stanza.Packet, delivered []*router.Attached) {
-	if len(delivered) == 0 || !eligible(p, true) && !(p.IsBounce() && copiedBy(c).has(p)) {
+	if p.Number != 0 || len(delivered) == 0 || !eligible(p, true) && !(p.IsBounce() && copiedBy(c).has(p)) {
 		return
 	}
-	// Every available session gets the original of such a message, though perhaps from the log, as it attaches.
-	forAll := p.Number != 0 && c.Addressee(p.To) == nil
-	copyTo(c, "received", p, func(at *router.Attached) bool {
-		return at.JID != p.From && !slices.Contains(delivered, at) && !(forAll && at.Eligible())
-	})
+	copyTo(c, false, p, func(at *router.Attached) bool { return at.JID != p.From && !slices.Contains(delivered, at) })
+}
+
+func wants(at *router.Attached) bool { return at.Attr(mark) != "" }
+
+func copyTo(c *router.Ctx, sent bool, p *stanza.Packet, wanted func(*router.Attached) bool) {
+	for _, at := range c.Sessions() {
+		if wants(at) && wanted(at) {
+			c.Deliver(at, wrap(p, sent, at.JID))
+		}
+	}
 }
 
 // Wants implements router.Copier.
-func (*Feature) Wants(at *router.Attached) bool { return at.Attr(mark) != "" }
+func (*Feature) Wants(at *router.Attached) bool { return wants(at) }
 
-// Copy implements router.Copier.
-func (*Feature) Copy(c *router.Ctx, p *stanza.Packet, sent bool) {
-	direction := "received"
-	if sent {
-		direction = "sent"
-	}
-	if eligible(p, !sent) {
-		copyTo(c, direction, p, func(at *router.Attached) bool { return at == c.Session })
+// Copies implements router.Copier.
+func (*Feature) Copies(p *stanza.Packet, sent bool) bool { return eligible(p, !sent) }
+
+// Wrap implements router.Copier.
+func (*Feature) Wrap(at *router.Attached, p *stanza.Packet, sent bool) *stanza.Packet {
+	return wrap(p, sent, at.JID)
+}
+
+// Begin implements router.Copier.
+func (*Feature) Begin(c *router.Ctx, at *router.Attached, number uint64) {
+	if c.SetAttr(at, mark, strconv.FormatUint(number, 16)) != nil {
+		_ = c.SetAttr(at, mark, "on") // no longer than its old value
 	}
 }
 
-func copyTo(c *router.Ctx, direction string, p *stanza.Packet, wanted func(*router.Attached) bool) {
-	var wrapped *stanza.Packet // made once, for all
-	for _, at := range c.Sessions() {
-		if at.Attr(mark) == "" || !wanted(at) {
-			continue
-		}
-		if wrapped == nil {
-			wrapped = wrap(direction, p, c.User())
-		}
-		one := wrapped.Clone()
-		one.To = at.JID
-		c.Deliver(at, one)
-	}
+// Since implements router.Copier.
+func (*Feature) Since(at *router.Attached) (number uint64, known bool) {
+	number, err := strconv.ParseUint(at.Attr(mark), 16, 64)
+	return number, err == nil
 }

@@ -51,8 +51,8 @@ func TestWrap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := wrap("sent", p, jid.MustParse("a@x"))
-	want := `<message from="a@x" type="chat"><sent xmlns="urn:xmpp:carbons:2"><forwarded xmlns="urn:xmpp:forward:0">` +
+	w := wrap(p, true, jid.MustParse("a@x/s"))
+	want := `<message from="a@x" to="a@x/s" type="chat"><sent xmlns="urn:xmpp:carbons:2"><forwarded xmlns="urn:xmpp:forward:0">` +
 		`<message xmlns="jabber:client" from="a@x/r" to="b@y" type="chat" id="1"><body>hi</body><x xmlns="urn:x"/></message></forwarded></sent></message>`
 	if got := string(w.AppendTo(nil)); got != want {
 		t.Errorf("got %s\nwant %s", got, want)

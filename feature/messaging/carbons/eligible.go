@@ -57,9 +57,14 @@ func fromRoom(p *stanza.Packet) bool {
 	return el.Find(stanza.NSMUCUser, "invite") == nil && el.Find(stanza.NSMUCUser, "decline") == nil
 }
 
-// wrap makes the copy of p without an addressee: from the bare address, of the
+// wrap makes the copy of p for a client: from the bare address, of the
 // original's type, the original forwarded inside (XEP-0280 section 7, XEP-0297).
-func wrap(direction string, p *stanza.Packet, owner jid.JID) *stanza.Packet {
+func wrap(p *stanza.Packet, sent bool, client jid.JID) *stanza.Packet {
+	direction := "received"
+	if sent {
+		direction = "sent"
+	}
+
 	b := stanza.NewBuilder("").Open(direction, stanza.NSCarbons).Open("forwarded", stanza.NSForward).Embed(p)
-	return stanza.WithInner(stanza.KindMessage, p.Type, "", owner, jid.JID{}, b.Bytes())
+	return stanza.WithInner(stanza.KindMessage, p.Type, "", client.Bare(), client, b.Bytes())
 }

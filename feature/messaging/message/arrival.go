@@ -64,7 +64,7 @@ func (f *Feature) ReleaseEntries(to jid.JID) (store []*log.Entry, remove *log.En
 		// The outbound queue may have sent it to the source under this ID, and missed the acknowledgement.
 		put.TransferTime, put.TransferID = m.Time.UnixNano(), m.SenderID()
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
-			put.XML = delayed(p, &m, to.Domain).AppendTo(nil)
+			put.XML = p.Delayed(to.Domain, m.Time).AppendTo(nil)
 			put.KeepReceived = lasting(p) == archived && f.archive(f.r.Live(), f.r.State(), to, p.From)
 		}
 		store, numbers = append(store, state.PutEntry(put)), append(numbers, n)

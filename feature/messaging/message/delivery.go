@@ -2,7 +2,9 @@ package message
 
 import (
 	"iter"
+	"slices"
 	"strconv"
+	"time"
 
 	"muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
@@ -10,6 +12,9 @@ import (
 	"muster/router"
 	"muster/router/stanza"
 )
+
+// This file gives a session the stored messages that it lacks: after a login, after a resumption or a change of its home
+// node, and when another session has ended without them. One function, give, decides on each.
 
 const (
 	backlog        = router.BacklogAttr // its values:
@@ -44,8 +49,61 @@ func (f *Feature) Missed(c *router.Ctx) {
 	if mode == "" {
 		mode = backlogAll
 	}
-	f.replayCopies(c)
+	skipOldCopies(c)
 	f.offer(c, mode)
+}
+
+// maxReplayed is among how many of the newest archived messages a session gets its missing copies.
+const maxReplayed = 1000
+
+func skipOldCopies(c *router.Ctx) {
+	at, count := c.Session, 0
+	if !c.WantsCopies(at) {
+		return
+	}
+
+	state.EachNewest(c.Messages(), c.User().String(), at.Followed(), func(n uint64, _ state.Direction) bool {
+		if count++; count > maxReplayed {
+			at.SetFollowed(n)
+			c.BeginCopies(at)
+		}
+		return count <= maxReplayed
+	})
+}
+
+// Reroute implements router.MessageStore.
+func (f *Feature) Reroute(c *router.Ctx, resource string, number uint64) {
+	r := c.Messages()
+	queue := state.OwnQueue(c.State(), r, c.User().String())
+	for _, n := range queue {
+		if number != 0 && n != number {
+			continue
+		}
+		m, ok := state.ByNumber(r, n)
+		if !ok {
+			continue
+		}
+		p := packet(&m, c.User())
+		if p == nil || p.To.Resource != resource {
+			continue
+		}
+
+		for _, at := range c.Sessions() {
+			switch {
+			case !at.Eligible() || n > at.Offered(): // it gets the message in its turn
+			case c.Has(at, p):
+				c.ConfirmByCopy(at, p)
+			default:
+				f.give(c, at, p.IfLate(c.User().Domain, m.Time))
+			}
+		}
+	}
+}
+
+// StoredAt implements router.MessageStore.
+func (f *Feature) StoredAt(number uint64) (time.Time, bool) {
+	m, ok := state.ByNumber(f.r.Messages(), number)
+	return m.Time, ok
 }
 
 // Pending implements router.MessageStore.
@@ -54,7 +112,8 @@ func (f *Feature) Pending(user jid.JID, after uint64) bool {
 	return len(queued) > 0 && queued[len(queued)-1] > after
 }
 
-// A portion of a backlog: the next one follows when the client has confirmed some of it.
+// A portion of a backlog: the next one follows when the client has confirmed some of it. Copies do not count, because a
+// client need not confirm them.
 const (
 	portion      = 200       // messages
 	portionBytes = 512 << 10 // of their stanzas
@@ -67,40 +126,39 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 	var reads []uint64
 	var revised *revision.View
 	given, size, more := 0, 0, false
-	for n := range due(c, mode) {
-		if n > last {
-			break
-		}
-		if n <= at.Offered() || at.DeliveredEarly(n) {
+	for n, sent := range due(c, mode, last) {
+		original := !sent && n > at.Offered() && !at.DeliveredEarly(n)
+		copied := n > at.Followed() && c.WantsCopies(at)
+		if !original && !copied {
 			continue
 		}
-		if n <= read && state.Archived(r, owner, n) { // XEP-0386 section 3.2
+		if original && n <= read && state.Archived(r, owner, n) { // XEP-0386 section 3.2
 			reads = append(reads, n)
 			continue
 		}
 		if more = given >= portion || size >= portionBytes; more {
 			break
 		}
+
 		at.SetOffered(n)
-		if m, ok := state.ByNumber(r, n); ok && !m.ForOtherAccount(c.State()) {
-			if mode == backlogQueue {
+		m, ok := state.ByNumber(r, n)
+		if ok && !m.ForOtherAccount(c.State()) {
+			if mode == backlogQueue && !sent {
 				if revised == nil {
 					revised = queueRevisions(c).Queue(r, owner)
 				}
 				revised.Apply(&m)
 			}
-			if p := packet(&m, c.User()); p != nil && forSession(c, p) && !hasCopy(c, p) && c.Accepts(p) {
-				if mode == backlogQueue {
-					p = delayed(p, &m, c.User().Domain)
-				}
-				c.Deliver(at, p)
-				f.Delivered(p, []*router.Attached{at})
-				given, size = given+1, size+p.Size()
+			if bytes := f.offerOne(c, &m, original, copied, mode); bytes > 0 {
+				given, size = given+1, size+bytes
 			}
 		}
+		at.SetFollowed(n)
 	}
+
 	if !more {
 		at.SetOffered(last)
+		at.SetFollowed(last)
 		mode = ""
 		if revised != nil {
 			*queueRevisions(c) = revision.Index{}
@@ -112,6 +170,47 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 	_ = c.SetAttr(at, backlog, mode) // a few bytes: there is room
 }
 
+// offerOne gives c's session a message in one of the forms that it may lack. It returns the size of an original.
+func (f *Feature) offerOne(c *router.Ctx, m *state.Message, original, copied bool, mode string) (size int) {
+	at, domain := c.Session, c.User().Domain
+	p := packet(m, c.User())
+	switch {
+	case p == nil:
+	case m.To != c.User().String():
+		if f.copiesSent(m, p) {
+			c.Copy(at, p, true, m.Time)
+		}
+	case !forSession(c, p):
+		if copied && f.r.FilterPersisted(c.User(), p).Passes() {
+			c.Copy(at, p, false, m.Time)
+		}
+	case !original, passedBy(c, p):
+	case mode == backlogQueue:
+		return f.give(c, at, p.Delayed(domain, m.Time))
+	default:
+		return f.give(c, at, p.IfLate(domain, m.Time))
+	}
+	return 0
+}
+
+// passedBy reports whether a message to another resource precedes what c's session has, and a client has confirmed it.
+func passedBy(c *router.Ctx, p *stanza.Packet) bool {
+	at := c.Session
+	toOther := p.To.Resource != "" && p.To.Resource != at.JID.Resource
+	return toOther && p.Number <= at.Followed() && !slices.Contains(state.Queue(c.Messages(), c.User().String()), p.Number)
+}
+
+// give sends a session an original unless it has the message in any form. It returns the size, or else 0.
+func (f *Feature) give(c *router.Ctx, at *router.Attached, p *stanza.Packet) (size int) {
+	if c.Has(at, p) || !c.Accepts(p) {
+		return 0
+	}
+
+	c.Deliver(at, p)
+	f.Delivered(p, []*router.Attached{at})
+	return p.Size()
+}
+
 type queueRevisionsKey struct{}
 
 // queueRevisions returns the index that the portions of a backlog share.
@@ -119,21 +218,29 @@ func queueRevisions(c *router.Ctx) *revision.Index {
 	return router.Value(c.Actor, queueRevisionsKey{}, func() *revision.Index { return &revision.Index{} })
 }
 
-// due yields the messages that a session may not have been offered yet, in order. It reads the archive page by page,
-// because the caller may skip any number of them.
-func due(c *router.Ctx, mode string) iter.Seq[uint64] {
+// due yields the messages up to last that a session may lack, in order, and whether its user sent them: first the older
+// ones that are still in the offline queue, and then all. It reads the archive page by page, because the caller may skip
+// any number of them.
+func due(c *router.Ctx, mode string, last uint64) iter.Seq2[uint64, bool] {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
-	return func(yield func(uint64) bool) {
-		after := max(numberMark(at, router.BaselineAttr), at.Offered())
-		for _, n := range state.OwnQueue(c.State(), r, owner) {
-			if (mode == backlogQueue || n <= after) && !yield(n) {
+	after := max(numberMark(at, router.BaselineAttr), at.Offered())
+	if mode == backlogQueue {
+		after = max(after, at.Followed())
+	}
+
+	return func(yield func(uint64, bool) bool) {
+		queue := state.OwnQueue(c.State(), r, owner)
+		older, _ := slices.BinarySearch(queue, min(after, last)+1)
+		for _, n := range queue[:older] {
+			if !yield(n, false) {
 				return
 			}
 		}
-		for more := mode != backlogQueue; more; {
-			page := state.ReceivedSince(r, owner, after, portion)
-			for _, after = range page {
-				if !yield(after) {
+
+		for more := after < last; more; {
+			page := state.Since(r, owner, after, portion, c.WantsCopies(at))
+			for _, e := range page {
+				if after = e.Number; after > last || !yield(after, e.Sent) {
 					return
 				}
 			}
@@ -148,7 +255,7 @@ func numberMark(at *router.Attached, key string) uint64 {
 	return n
 }
 
-// forSession reports whether a message is for the account, for this session, or for one that is not there.
+// forSession reports whether a message is for the account, for c's session, or for one that is not there.
 func forSession(c *router.Ctx, p *stanza.Packet) bool {
 	return p.To.Resource == "" || p.To.Resource == c.Session.JID.Resource || c.Addressee(p.To) == nil
 }

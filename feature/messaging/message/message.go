@@ -19,6 +19,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/messaging/message/origin"
 	"muster/feature/messaging/message/state"
 	"muster/feature/records/capture"
 	"muster/fsm"
@@ -81,6 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCall(askUndeliverable, f.onUndeliverable)
 	reg.OnRejected(f.rejected)
 	reg.OnUnbind(f.ended)
+	reg.Watch(state.Sessions, f.recordChanged)
 	reg.OnStop(f.taken.stop)
 	f.setupRetention(reg)
 	reg.AdvertiseWhile(func() bool { return f.r.Live().Bool(offlineEnabled) }, router.Domain, stanza.NSOffline)
@@ -162,7 +164,7 @@ func (f *Feature) put(c *router.Ctx, p *stanza.Packet, archive, enters bool) sta
 	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
 		put.TransferTime, put.TransferID = id.Time, id.ID
 	} else {
-		put.Origin = origin(c, p)
+		put.Origin = origin.Of(c, p, p.From.Resource)
 	}
 	if archive {
 		put.KeepSent, put.KeepReceived = f.archives(c, from, p.To), f.archives(c, to, p.From)
@@ -235,6 +237,9 @@ func (f *Feature) Written(c *router.Ctx, p *stanza.Packet, res fsm.Result) (rout
 	case c.Own() && len(c.Sessions()) > 1:
 		if m, ok := state.ByNumber(c.Messages(), number); ok {
 			w.Sent = withID(p, c.User(), m.ID(c.User().String()))
+			if f.copiesSent(&m, p) {
+				w.Sent.Number = number
+			}
 		}
 	}
 	return w, nil
@@ -255,7 +260,7 @@ func writtenBefore(c *router.Ctx, p *stanza.Packet) (number uint64, ok bool) {
 			return last - later, true
 		}
 	}
-	if o := origin(c, p); o.ID != "" {
+	if o := origin.Of(c, p, p.From.Resource); o.ID != "" {
 		return state.ByOrigin(c.Messages(), p.From.Bare().String(), o)
 	}
 	return 0, false
@@ -278,16 +283,38 @@ func (f *Feature) Arrived(ch fsm.Change) *router.Arrival {
 	if err != nil {
 		return nil
 	}
-	p := f.passing.pop(m.SenderID())
-	return &router.Arrival{To: to, Follows: router.Token{Session: m.Session, Input: m.Input}, Packet: func(c *router.Ctx) *stanza.Packet {
-		if p == nil {
-			p, _ = stanza.ParsePacket(m.XML) // it was valid when it was taken
+	from, _ := jid.Parse(m.From) // an alias is no JID, and has no actor
+
+	passing := f.passing.pop(m.SenderID())
+	if passing != nil {
+		from = passing.From
+	}
+	parse := func() *stanza.Packet {
+		if passing != nil {
+			return passing
 		}
+		p, _ := stanza.ParsePacket(m.XML) // it was valid when it was taken
+		return p
+	}
+
+	received := func(c *router.Ctx) *stanza.Packet {
+		p := parse()
 		if p == nil || m.ForOtherAccount(c.State()) || outOfTurn(c, m, p.To) {
 			return nil
 		}
 		return ofArchive(p, m, c.User())
-	}}
+	}
+	sent := func(c *router.Ctx) *stanza.Packet {
+		if !slices.ContainsFunc(c.Sessions(), c.WantsCopies) {
+			return nil
+		}
+		p := parse()
+		if p == nil || p.From.Bare() != c.User() || !f.copiesSent(m, p) || c.RoutedAsTransient(p) {
+			return nil
+		}
+		return ofArchive(p, m, c.User())
+	}
+	return &router.Arrival{To: to, Follows: router.Token{Session: m.Session, Input: m.Input}, Packet: received, From: from, Sent: sent}
 }
 
 // outOfTurn reports whether a message is addressed to a client that is not available yet, while earlier ones of the same
@@ -330,19 +357,6 @@ func withID(p *stanza.Packet, by jid.JID, id string) *stanza.Packet {
 func idElement(by jid.JID, id string) []byte {
 	return stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes()
 }
-
-// delayed adds when the server got the message (XEP-0203). An imported message has that stamp already; senders cannot forge it.
-func delayed(p *stanza.Packet, m *state.Message, domain string) *stanza.Packet {
-	for _, ch := range p.Children {
-		if ch.Space == stanza.NSDelay && p.Element(ch).Attr("from") == domain {
-			return p
-		}
-	}
-	return p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", domain, "stamp", m.Time.Format(stampFormat)).Bytes())
-}
-
-// stampFormat is XEP-0082's, with milliseconds.
-const stampFormat = "2006-01-02T15:04:05.000Z"
 
 // flushTime is for the log to take a last batch when the node stops.
 const flushTime = 2 * time.Second

@@ -73,6 +73,31 @@ func (r recorder) Lookup(session uint64) (router.Recorded, bool) {
 	return got, ok && err == nil
 }
 
+// Of implements router.Recorder.
+func (r recorder) Of(node uint32, after, upTo uint64) (all []router.Recorded) {
+	r.messages.Scan(state.Sessions, nil, nil, func(_, value []byte) bool {
+		row := state.DecodeSession(value)
+		if row.Node != node || row.Incarnation <= after || row.Incarnation > upTo {
+			return true
+		}
+		if got, err := recorded(row, state.Progress{}); err == nil {
+			all = append(all, got)
+		}
+		return true
+	})
+	return all
+}
+
+// recordChanged tells the router of a deleted session record.
+func (f *Feature) recordChanged(c fsm.Change) {
+	if c.After != nil || c.Before == nil {
+		return
+	}
+	if rec, err := recorded(state.DecodeSession(c.Before), state.Progress{}); err == nil {
+		f.r.RecordDeleted(&rec)
+	}
+}
+
 // Claims implements router.Recorder.
 func (r recorder) Claims(session uint64) uint64 { return state.Claims(r.messages, session) }
 

@@ -218,7 +218,9 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 		return
 	}
 	all := f.servicesOf(c)
-	if len(all) == 0 || !readable(p) || p.Has(stanza.NSDelay, "delay") || f.r.Live().String(forRooms) == "none" {
+	by, delayed := p.DelayedBy()
+	history := delayed && (by != p.From.Domain || f.r.Resolve(p.From).Class != router.ServiceJID) // this cluster's MUC service stamps late messages
+	if len(all) == 0 || !readable(p) || history || f.r.Live().String(forRooms) == "none" {
 		return
 	}
 	room := p.From.Bare()

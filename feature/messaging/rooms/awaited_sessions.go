@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"hash/crc32"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,9 +15,9 @@ import (
 	"muster/router/session"
 )
 
-// A room keeps the seat of a session whose node is gone, as long as the message log has it and its client may return.
-// After a failover, tens of thousands of seats can wait for minutes. So each room has one timer, and the rooms of a node
-// read a session's record once.
+// A room shows a lost session until it lapses (router.Router.Lapsed). It then remembers the session, and goes on existing
+// for it, as long as its client may resume. After a failover, tens of thousands of sessions can wait for minutes. So each
+// room has one timer, and the rooms of a node read a session's record once.
 
 const (
 	lookAgain  = 10 * time.Second // at most, between two checks of a room's waiting seats
@@ -25,10 +26,11 @@ const (
 
 // awaitedSession is what the logs say about a session that rooms wait for.
 type awaitedSession struct {
-	resumable bool
-	node      uint32
-	claims    uint64
-	attrs     map[string]string
+	resumable   bool
+	node        uint32
+	incarnation uint64
+	claims      uint64
+	attrs       map[string]string
 }
 
 // readAwaited does not count a revoked session as resumable, or one of a node that a recovery has given up: the
@@ -44,7 +46,7 @@ func readAwaited(r *router.Router, id uint64) awaitedSession {
 
 	account, exists := user.Get(r.State(), s.User)
 	resumable := exists && account.Active() && !session.GrantOf(account).Revokes(s.Resource, s.Marks)
-	return awaitedSession{resumable, s.Node, s.Claims, s.Marks}
+	return awaitedSession{resumable, s.Node, s.Incarnation, s.Claims, s.Marks}
 }
 
 // awaitedSessions caches readAwaited. An entry exists before it is read, so a change during the read removes it too.
@@ -89,9 +91,10 @@ func (r *room) scheduleAwayCheck(c *router.Ctx) {
 
 func (r *room) checkAway(c *router.Ctx) {
 	r.expecting = false
-	away := slices.DeleteFunc(r.everybody(), func(s *seat) bool { return !s.away })
+	r.dropLapsed(c)
+	r.forgetExpired(c)
 
-	for _, s := range away {
+	for _, s := range r.awaySeats() {
 		switch {
 		case r.seats[s.jid] != s:
 		case time.Now().Before(s.firstCheck), r.awaits(s, r.f.awaited.get(r.f.r, s.session)):
@@ -100,6 +103,63 @@ func (r *room) checkAway(c *router.Ctx) {
 			r.giveUp(c, s)
 		}
 	}
+}
+
+func (r *room) awaySeats() []*seat {
+	return slices.DeleteFunc(r.everybody(), func(s *seat) bool { return !s.away })
+}
+
+// hasLapsed reports whether a session is lost for longer than its grace period, but can still resume.
+func (f *Feature) hasLapsed(session uint64) bool {
+	record := f.awaited.get(f.r, session)
+	return record.resumable && f.r.Lapsed(record.node, record.incarnation)
+}
+
+// dropLapsed stops showing the sessions that have lapsed.
+func (r *room) dropLapsed(c *router.Ctx) {
+	for _, s := range r.awaySeats() {
+		if r.seats[s.jid] == s && r.f.hasLapsed(s.session) {
+			r.keepFor(c, s.session)
+			r.drop(c, s)
+		}
+	}
+}
+
+// keepFor keeps the room, even an empty temporary one, for a lapsed session.
+func (r *room) keepFor(c *router.Ctx, session uint64) {
+	if r.lapsed == nil {
+		r.lapsed = map[uint64]bool{}
+	}
+
+	r.lapsed[session] = true
+	r.scheduleAwayCheck(c)
+}
+
+// lapsedAmong returns the nicknames of the lapsed sessions, by full JID.
+func (r *room) lapsedAmong(found []guest) map[string]string {
+	nicks := map[string]string{}
+	for _, g := range found {
+		if m, ok := parseSessionAttr(g.Mark); ok && r.lapsed[g.Session] {
+			nicks[g.JID] = m.nick
+		}
+	}
+	return nicks
+}
+
+// forgetExpired ends keepFor for the sessions that can no longer resume, or have resumed without this room.
+func (r *room) forgetExpired(c *router.Ctx) {
+	if len(r.lapsed) == 0 {
+		return
+	}
+
+	maps.DeleteFunc(r.lapsed, func(session uint64, _ bool) bool {
+		record := r.f.awaited.get(r.f.r, session)
+		return !record.resumable || record.attrs[attrKey(r.jid)] == ""
+	})
+	if len(r.lapsed) > 0 {
+		r.scheduleAwayCheck(c)
+	}
+	r.emptied(c)
 }
 
 func (r *room) awaits(s *seat, record awaitedSession) bool {

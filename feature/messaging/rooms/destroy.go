@@ -18,9 +18,9 @@ import (
 // A room's row and its messages are in different logs, so they cannot be deleted atomically. The row goes first.
 // Every path that creates a room deletes leftover messages beforehand, which also covers a crash between the two steps.
 
-// emptied destroys a temporary room that has no occupants.
+// emptied destroys a temporary room that has no occupants, and none that may resume.
 func (r *room) emptied(c *router.Ctx) {
-	if len(r.occupants) > 0 || r.writing > 0 || r.ending || !r.row && r.founder.IsZero() || r.row && r.config.Persistent {
+	if len(r.occupants) > 0 || len(r.lapsed) > 0 || r.writing > 0 || r.ending || !r.row && r.founder.IsZero() || r.row && r.config.Persistent {
 		return
 	}
 	r.destroyRow(c, func(c *router.Ctx, err error) {
@@ -62,6 +62,7 @@ func (r *room) written(c *router.Ctx) {
 // forget resets the actor of a destroyed room and starts deleting the messages.
 func (r *room) forget(c *router.Ctx) {
 	r.config, r.founder, r.subject, r.locked = nil, jid.JID{}, state.Subject{}, false
+	r.lapsed = nil
 	r.invitations, r.relayed, r.dropped, r.listed, r.moved = nil, nil, nil, "", time.Time{}
 	r.attendance.waiting, r.lastHistory = nil, historyCache{}
 	r.departed, r.uncopied, r.kicks, r.reserved = nil, nil, nil, nil

@@ -21,11 +21,15 @@ type droppedSession struct {
 
 // drop removes a session whose node may be down and remembers it for readmit.
 func (r *room) drop(c *router.Ctx, s *seat) {
+	r.remember(s.session, droppedSession{s.who.user, s.who.is, s.who.role, s.version, s.status, s.welcomed})
+	r.leave(c, s, event{})
+}
+
+func (r *room) remember(session uint64, was droppedSession) {
 	if r.dropped == nil || len(r.dropped) >= maxRelayed {
 		r.dropped = map[uint64]droppedSession{}
 	}
-	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version, s.status, s.welcomed}
-	r.leave(c, s, event{})
+	r.dropped[session] = was
 }
 
 // revokeDropped extends a kick or a role change to the user's dropped sessions.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -124,6 +125,9 @@ func (f *Feature) begin(c *router.Ctx) {
 		r.seat(c, found, heard, changed, copies)
 		r.resumePresence(c, unsure)
 		r.repeatPresence(c, changed, handedOver)
+		if len(holders) == 0 { // nobody knows whether their departures were announced
+			maps.Copy(nicks, r.lapsedAmong(found))
+		}
 		r.missing(c, nicks, copies)
 		r.release(c)
 		r.emptied(c)
@@ -191,12 +195,19 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, chang
 		if m.owner && r.row {
 			is = state.Owner // as last announced; reviewed below
 		}
+		status := r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
+		if g.Away && r.f.hasLapsed(g.Session) {
+			r.keepFor(c, g.Session)
+			r.remember(g.Session, droppedSession{user: who.Bare(), affiliation: is, role: m.role, version: v, status: status})
+			continue
+		}
+
 		o := r.add(c, s, m.nick, is, m.role)
 		o.id = cmp.Or(g.occupantID, o.id)
 		if at := changed[g.JID]; at.After(o.changed.Time) { // for clients that were away then
 			o.changed.Time = at
 		}
-		r.setStatus(s, r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner)
+		r.setStatus(s, status)
 		r.restorePresence(s, m, copies[g.JID])
 		if s.away {
 			r.expect(c, s)
@@ -255,7 +266,7 @@ func (r *room) lastMessage(c *router.Ctx) *stanza.Packet {
 		}
 		return nil
 	}
-	p := asSaid(r.jid, &m)
+	p := saidAgain(r.jid, &m)
 	if p != nil && r.f.versioned() {
 		previous, _ := r.spokenBefore(c, m.Number)
 		p.Stamp = &stanza.Stamp{Previous: previous.Number}

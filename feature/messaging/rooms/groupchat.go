@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"muster/feature/messaging/mention"
+	"muster/feature/messaging/message/origin"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms/state"
@@ -91,7 +92,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 		r.recordThen(c, q, out, jid.JID{}, func(c *router.Ctx) { r.spread(c, r.everybody(), r.attributed(out)) }, done)
 		return
 	}
-	r.record(c, out, p.From.Bare(), origin(r.jid, q), r.attachment(out, p.From, q.key), done)
+	r.record(c, out, p.From.Bare(), originOf(r.jid, q), r.attachment(out, p.From, q.key), done)
 }
 
 func (r *room) maySay(o *occupant, p *stanza.Packet) *stanza.Error {
@@ -114,10 +115,14 @@ func (r *room) said(o *occupant, p *stanza.Packet) *stanza.Packet {
 	return out
 }
 
-// origin is what makes a message the one that the client sent before: one that
+// originOf is what makes a message the one that the client sent before: one that
 // resumed its session sends again what it was not told of. The content belongs to
 // it, since after a resumption the same number may be that of another stanza.
-func origin(room jid.JID, q *question) message.Origin {
+func originOf(room jid.JID, q *question) message.Origin {
+	if q.client != nil {
+		return origin.Named(q.packet, *q.client)
+	}
+
 	o := message.Origin{Client: q.packet.From.Resource, To: room.String(), Content: q.packet.Inner}
 	if ch, ok := q.packet.Child(stanza.NSStanzaID, "origin-id"); ok {
 		o.ID = q.packet.Element(ch).Attr("id")
@@ -140,8 +145,8 @@ func archiveIDs() (sender, recipient uint64) {
 }
 
 // record has a message written to the log. stored hands it out.
-func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin message.Origin, attachment []byte, done func(error)) {
-	r.commit(c, p, message.Put{From: from.String(), Origin: origin, Record: attachment}, done)
+func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, o message.Origin, attachment []byte, done func(error)) {
+	r.commit(c, p, message.Put{From: from.String(), Origin: o, Record: attachment}, done)
 }
 
 // commit completes put with the message and the room, and proposes it.

@@ -162,8 +162,17 @@ func (g *gaps) note(room jid.JID, latest gap) {
 	g.m[room] = latest
 }
 
-// saidAfter returns the messages of a room after one number and before another, as occupants get them.
+// saidAfter returns the messages of a room after one number and before another, as local occupants get them.
 func (f *Feature) saidAfter(room jid.JID, after, before uint64) (all []*stanza.Packet) {
+	for _, m := range f.spokenAfter(room, after, before) {
+		if p := saidAgain(room, &m); p != nil {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func (f *Feature) spokenAfter(room jid.JID, after, before uint64) []message.Message {
 	log := f.r.Messages()
 	var list []message.Message
 	for _, n := range message.ReceivedSince(log, room.String(), after, maxMissed) {
@@ -174,12 +183,16 @@ func (f *Feature) saidAfter(room jid.JID, after, before uint64) (all []*stanza.P
 			list = append(list, m)
 		}
 	}
-	for _, m := range revision.RoomHistory(log, room.String(), list) {
-		if p := asSaid(room, &m); p != nil {
-			all = append(all, p)
-		}
+	return revision.RoomHistory(log, room.String(), list)
+}
+
+// saidAgain is asSaid for a local occupant that has missed the message. A stamp of the room's own JID would mean history.
+func saidAgain(room jid.JID, m *message.Message) *stanza.Packet {
+	p := asSaid(room, m)
+	if p == nil {
+		return nil
 	}
-	return all
+	return p.IfLate(room.Domain, m.Time)
 }
 
 // asSaid is a message of the log as the room's occupants got it; nil if it cannot be read.
@@ -193,8 +206,8 @@ func asSaid(room jid.JID, m *message.Message) *stanza.Packet {
 
 // isHistory reports whether a room repeats a message for somebody who enters.
 func isHistory(p *stanza.Packet, room jid.JID) bool {
-	ch, ok := p.Child(stanza.NSDelay, "delay")
-	return ok && p.Element(ch).Attr("from") == room.String()
+	by, delayed := p.DelayedBy()
+	return delayed && by == room.String()
 }
 
 func addressed(p *stanza.Packet, to jid.JID) *stanza.Packet {

@@ -81,7 +81,7 @@ func (r *room) archiveSent(c *router.Ctx, p *stanza.Packet) {
 	if !lasts(p) || !r.f.versioned() || !r.f.r.IsUser(from) || !archive.Keeps(r.f.r.Live(), c.State(), from, p.To) {
 		return
 	}
-	put := message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin(p.To, &question{packet: p}), KeepSent: true}
+	put := message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: originOf(p.To, &question{packet: p}), KeepSent: true}
 	put.SenderID, put.RecipientID = archiveIDs()
 	put.Check = message.CheckAccounts(c.State(), put.From)
 	c.ProposeMessage(func(_ *router.Ctx, res fsm.Result) {

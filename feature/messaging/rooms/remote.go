@@ -62,8 +62,10 @@ func (r *room) catchUp(c *router.Ctx) {
 		if !s.isRemote() || s.heard >= r.delivered {
 			continue
 		}
-		for _, p := range r.f.saidAfter(r.jid, s.heard, r.delivered+1) {
-			r.send(c, s, p)
+		for _, m := range r.f.spokenAfter(r.jid, s.heard, r.delivered+1) {
+			if p := asSaid(r.jid, &m); p != nil { // without a delay stamp, so that a repetition is equal
+				r.send(c, s, p)
+			}
 		}
 	}
 }

@@ -60,6 +60,7 @@ type room struct {
 	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
 
 	dropped   map[uint64]droppedSession // by session ID; until the configuration changes
+	lapsed    map[uint64]bool           // see keepFor
 	expecting bool                      // checkAway is scheduled
 
 	epoch      uint64                // control log index at which the actor started
@@ -259,6 +260,7 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 	o.seats = append(o.seats, s)
 	r.seats[s.jid] = s
 	delete(r.parted, s.jid)
+	delete(r.lapsed, s.session)
 	delete(r.tombstones, s.session)
 	r.note(c, s.jid, nick)
 	r.keep(c)

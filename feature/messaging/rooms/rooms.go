@@ -169,6 +169,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnMessageSend(f.messageOut)
 	reg.OnBind(f.bound)
 	reg.OnUnbind(f.unbound)
+	reg.OnGraceEnd(func() { f.eachOpen(func(c *router.Ctx, r *room) { r.dropLapsed(c) }) })
 	reg.OnCall(askPresence, f.asked(f.queuePresence))
 	reg.OnCall(askSay, f.asked(f.takeMessage))
 	reg.OnCall(askPrivate, f.asked(f.takePrivate))

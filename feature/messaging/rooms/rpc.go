@@ -3,7 +3,10 @@ package rooms
 import (
 	"encoding/binary"
 
+	"muster/feature/messaging/message/origin"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -13,12 +16,13 @@ import (
 type question struct {
 	session, input uint64
 	node           uint32
-	claims         uint64 // how often the session was resumed at another node
-	mark           string // of the session for this room; "": it is not in
-	ended          bool   // the session has ended
-	repeated       bool   // an earlier home of its user may have put it, and got the answer
-	key            string // of its admission, for the compliance record
-	position       uint64 // the client has the presence changes up to this number; 0: unknown
+	claims         uint64  // how often the session was resumed at another node
+	mark           string  // of the session for this room; "": it is not in
+	ended          bool    // the session has ended
+	repeated       bool    // an earlier home of its user may have put it, and got the answer
+	key            string  // of its admission, for the compliance record
+	position       uint64  // the client has the presence changes up to this number; 0: unknown
+	client         *string // of a message with an origin-id: what its client is called at each login; nil before log.RoomRepeats
 	packet         *stanza.Packet
 }
 
@@ -28,8 +32,9 @@ const (
 	endedQuestion
 	repeatedQuestion
 
-	keyedQuestion      = 4 // added to one of those if a key precedes the stanza; from cluster version 5
-	positionedQuestion = 8 // added if a position follows the key; from stepsSince
+	keyedQuestion      = 4  // added to one of those if a key precedes the stanza; from cluster version 5
+	positionedQuestion = 8  // added if a position follows the key; from stepsSince
+	namedQuestion      = 16 // added if the client's name follows the position
 )
 
 func (q *question) encode() []byte {
@@ -49,6 +54,9 @@ func (q *question) encode() []byte {
 	if q.position != 0 {
 		kind |= positionedQuestion
 	}
+	if q.client != nil {
+		kind |= namedQuestion
+	}
 	b = binary.AppendUvarint(b, kind)
 	b = binary.AppendUvarint(b, q.claims)
 	b = append(binary.AppendUvarint(b, uint64(len(q.mark))), q.mark...)
@@ -57,6 +65,9 @@ func (q *question) encode() []byte {
 	}
 	if q.position != 0 {
 		b = binary.AppendUvarint(b, q.position)
+	}
+	if q.client != nil {
+		b = wire.AppendText(b, *q.client)
 	}
 	return stanza.AppendBinary(b, q.packet)
 }
@@ -82,6 +93,9 @@ func decodeQuestion(b []byte) (*question, error) {
 	if n[3]&positionedQuestion != 0 {
 		q.position, n[3] = rest.Uvarint(), n[3]&^positionedQuestion
 	}
+	if n[3]&namedQuestion != 0 {
+		q.client, n[3] = new(string(rest.Bytes())), n[3]&^namedQuestion
+	}
 	q.ended, q.repeated = n[3] == endedQuestion, n[3] == repeatedQuestion
 	var err error
 	q.packet, err = stanza.DecodeBinary(rest.B)
@@ -98,6 +112,20 @@ func questionOf(c *router.Ctx, p *stanza.Packet) *question {
 func (f *Feature) keyed(c *router.Ctx, q *question) *question {
 	if q.packet.Kind == stanza.KindMessage && f.recorder.Active() {
 		q.key = c.AdmissionKey(q.packet)
+	}
+	return q
+}
+
+// named adds the client's name to a question about a groupchat message, so that the room recognizes it after a new login.
+func named(c *router.Ctx, q *question) *question {
+	p := q.packet
+	if p.Type != stanza.TypeGroupchat || !p.Has(stanza.NSStanzaID, "origin-id") || !cluster.AtLeast(c.State(), log.RoomRepeats) {
+		return q
+	}
+
+	m, _ := parseSessionAttr(q.mark)
+	if o := origin.Of(c, p, m.nick); o.ID != "" {
+		q.client = &o.Client
 	}
 	return q
 }

@@ -327,7 +327,7 @@ func aside(c *router.Ctx) *router.Ctx { return &router.Ctx{Actor: c.Actor} }
 
 // unbound has a session that ended leave its rooms. One whose node is gone may go on at another: the room waits for it.
 func (f *Feature) unbound(c *router.Ctx, _ bool) {
-	if !c.Session.NodeDown() || !message.Recorded(c.Messages(), c.Session.ID) {
+	if !c.MayResume() {
 		f.leaveAll(c, 0, nil)
 	}
 }
@@ -487,7 +487,7 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 	if (p.MessageType() != stanza.TypeGroupchat || !f.isRoom(p.To)) && !f.recordsPrivate(p) {
 		return false
 	}
-	f.say(c, p, f.keyed(c, questionOf(c, p)))
+	f.say(c, p, f.keyed(c, named(c, questionOf(c, p))))
 	if p.MessageType() != stanza.TypeGroupchat {
 		c.Sent(p) // for carbons, as if it were routed
 	}
@@ -524,6 +524,6 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question) {
 // committed reports whether this node's message log has a client's message to a room.
 func (f *Feature) committed(q *question) bool {
 	p := q.packet
-	_, ok := message.ByOrigin(f.r.Messages(), p.From.Bare().String(), origin(p.To.Bare(), q))
+	_, ok := message.ByOrigin(f.r.Messages(), p.From.Bare().String(), originOf(p.To.Bare(), q))
 	return ok
 }

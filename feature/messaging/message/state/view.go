@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"slices"
@@ -242,24 +243,39 @@ func next(r fsm.Reader, from uint64) (n uint64, at time.Time, ok bool) {
 	return n, at, ok
 }
 
-// ReceivedSince returns, in order, the numbers of at most limit messages after
-// a number that are to an owner: in the archive, or waiting.
-func ReceivedSince(r fsm.Reader, owner string, after uint64, limit int) []uint64 {
-	var out []uint64
+// Listed is a message of an owner's archive or offline queue.
+type Listed struct {
+	Number uint64
+	Sent   bool
+}
+
+// Since returns, in order, at most limit messages after a number that are to an owner, in the archive or waiting.
+// withSent adds the archived ones from that owner.
+func Since(r fsm.Reader, owner string, after uint64, limit int, withSent bool) []Listed {
+	var out []Listed
 	r.Scan(archives, fsm.Prefix(owner), archiveKey(owner, after+1), func(k, v []byte) bool {
-		if len(v) > 0 && Direction(v[0]) == Received {
-			out = append(out, numberOf(k))
+		if len(v) > 0 && (withSent || Direction(v[0]) == Received) {
+			out = append(out, Listed{numberOf(k), Direction(v[0]) != Received})
 		}
 		return len(out) < limit
 	})
 	for _, n := range Queue(r, owner) {
 		if n > after {
-			out = append(out, n)
+			out = append(out, Listed{Number: n})
 		}
 	}
-	slices.Sort(out)
+
+	slices.SortFunc(out, func(a, b Listed) int { return cmp.Compare(a.Number, b.Number) })
 	out = slices.Compact(out)
 	return out[:min(len(out), limit)]
+}
+
+// ReceivedSince returns the numbers of Since without the sent messages.
+func ReceivedSince(r fsm.Reader, owner string, after uint64, limit int) (numbers []uint64) {
+	for _, m := range Since(r, owner, after, limit, false) {
+		numbers = append(numbers, m.Number)
+	}
+	return numbers
 }
 
 // EachNewest calls fn for the messages of an owner's archive on the nodes that follow a number, newest first, until fn returns false.

@@ -1,4 +1,6 @@
-package message
+// Package origin recognizes a message that its client sends again, after a login or from its own memory (XEP-0359
+// section 3.2). Chats and MUC rooms store the result with the message, and the message log then drops the repetition.
+package origin
 
 import (
 	"slices"
@@ -23,27 +25,35 @@ var renewed = map[string]bool{
 	"jabber:x:encrypted":             true, // XEP-0027
 }
 
-// origin says by what a message is known if its client sends it again, after a
-// login or from its own memory; without an ID it has no origin-id (XEP-0359 section 3.2).
-func origin(c *router.Ctx, p *stanza.Packet) state.Origin {
+// Of returns by what a message is known; without an ID it has no origin-id. author is the resource from which the
+// stored message will come: the client's own, or its nickname in a MUC room.
+func Of(c *router.Ctx, p *stanza.Packet, author string) state.Origin {
+	o := Named(p, p.From.Resource)
+	if o.ID == "" {
+		return o
+	}
+
+	if name, known := clientName(c, p.From); !known {
+		if o.Client = name; wroteBefore(c, p, o, author) {
+			if o.Client = p.From.Resource; name == o.Client {
+				o.Client += "/" // the other one has the name
+			}
+		}
+	}
+	return o
+}
+
+// Named is Of for a client whose name is known.
+func Named(p *stanza.Packet, client string) state.Origin {
 	el, ok := p.Child(stanza.NSStanzaID, "origin-id")
 	if !ok {
 		return state.Origin{}
 	}
-	o := state.Origin{ID: p.Element(el).Attr("id"), To: p.To.String(), Client: p.From.Resource}
-	if o.ID == "" {
-		return o
-	}
+
+	o := state.Origin{ID: p.Element(el).Attr("id"), To: p.To.String(), Client: client}
 	for _, child := range p.Children {
-		if !renewed[child.Space] {
+		if o.ID != "" && !renewed[child.Space] {
 			o.Content = append(o.Content, p.ChildBytes(child)...)
-		}
-	}
-	if name, known := clientName(c, p.From); !known {
-		if o.Client = name; wroteBefore(c, p, o) {
-			if o.Client = p.From.Resource; name == o.Client {
-				o.Client += "/" // the other one has the name
-			}
 		}
 	}
 	return o
@@ -66,7 +76,7 @@ func clientName(c *router.Ctx, from jid.JID) (name string, known bool) {
 // wroteBefore reports whether the message that is known by o came from another
 // client. Of two that have no name of their own it is so if this one was there
 // already when the other one wrote: it has not come back since.
-func wroteBefore(c *router.Ctx, p *stanza.Packet, o state.Origin) bool {
+func wroteBefore(c *router.Ctx, p *stanza.Packet, o state.Origin, author string) bool {
 	n, ok := state.ByOrigin(c.Messages(), p.From.Bare().String(), o)
 	if !ok {
 		return false
@@ -76,5 +86,5 @@ func wroteBefore(c *router.Ctx, p *stanza.Packet, o state.Origin) bool {
 		return false
 	}
 	earlier, err := stanza.ParsePacket(m.XML)
-	return err == nil && earlier.From.Resource != p.From.Resource && c.Session.Began().Before(m.Time)
+	return err == nil && earlier.From.Resource != author && c.Session.Began().Before(m.Time)
 }
