@@ -58,6 +58,7 @@ func (w *world) checkArchive(report reporter, d *device) {
 	found := w.readArchive(report, d, "", func(t *token) bool {
 		return t.recipient != nil && (t.from == d.account || t.recipient == d.account) || slices.Contains(d.account.imported, t)
 	})
+	w.checkSessionDeliveries(report, d.account, found)
 	for _, t := range found {
 		if w.clusterOf(d.account) == w.main && !d.account.transferred() && w.overdue(t) {
 			report("time.expiry", "%v still finds %v, despite archive.max_age", d, t)

@@ -7,9 +7,13 @@ import (
 
 // arrivals is what a session remembers of the sequence in which it received stanzas.
 type arrivals struct {
-	chats   []*token
-	bounces []bounce
-	stays   []*stay
+	sequence  []*token  // all messages and copies, each at its first arrival
+	transient []*token  // the copies of messages that were not stored when they were sent
+	copies    bool      // the server has enabled carbons
+	listening time.Time // since when it must get each message of its account; zero: not yet
+	chats     []*token
+	bounces   []bounce
+	stays     []*stay
 }
 
 type bounce struct {
@@ -60,10 +64,10 @@ func (d *device) checkBounce(t *token) {
 }
 
 // checkChatOrder checks that the messages of one session arrive in the order in which it sent them (RFC 6120 section 10.1).
-// That does not cover messages to different JIDs of a renamed account.
+// That does not cover messages to different JIDs, such as the resources of one account.
 func (d *device) checkChatOrder(t *token) {
 	for _, earlier := range d.session.chats {
-		if earlier.session == t.session && earlier.number > t.number && (earlier.to == t.to || d.account == t.from) {
+		if earlier.session == t.session && earlier.number > t.number && earlier.address == t.address {
 			d.w.violate("loss.live-order", "%v received %v before %v", d, earlier, t)
 		}
 	}

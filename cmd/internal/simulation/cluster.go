@@ -25,6 +25,7 @@ type cluster struct {
 	committed [2]uint64           // the highest commit indexes seen
 	counted   [2]uint64           // the last records in Result.Kinds
 	history   int                 // the first version since the last recovery or restore
+	removal   int                 // the version in which a node was last removed, which rotates the peering CA
 	quorate   time.Time           // when it last had a quorum
 	commands  map[string]*command // by caller
 	homes     map[string]*machine
@@ -40,6 +41,7 @@ type machine struct {
 	absences periods   // when it was not ready, as during a restart
 	stops    periods   // when a graceful shutdown ended
 	outages  periods   // when it crashed, was unreachable or could not commit
+	crash    time.Time // the latest
 	reason   string
 	leader   bool
 	applied  [2]uint64
@@ -157,7 +159,7 @@ func (w *world) install(s Script) {
 		errs = append(errs, w.joinNode(true))
 	}
 	if w.settle(); s.Peer {
-		errs = append(errs, w.pair())
+		errs = append(errs, w.pair(), w.preparePeer())
 	}
 	if err := errors.Join(errs...); err != nil {
 		w.violate("health.install", "%v", err)
@@ -169,8 +171,11 @@ func (w *world) pair() error {
 	if err := w.do(w.main, "peer.invite", input{"local_name": w.main.name}, &invitation); err != nil {
 		return err
 	}
+	return w.do(w.peer, "peer.add", input{"address": invitation.Address, "token": invitation.Token, "local_name": w.peer.name}, nil)
+}
+
+func (w *world) preparePeer() error {
 	return errors.Join(
-		w.do(w.peer, "peer.add", input{"address": invitation.Address, "token": invitation.Token, "local_name": w.peer.name}, nil),
 		w.do(w.main, "settings.set", setting("peering.accept_moves_from", w.peer.name), nil),
 		w.do(w.peer, "settings.set", setting("peering.accept_moves_from", w.main.name), nil),
 		w.do(w.peer, "room.create", input{"room": peerRoom + roomDomain, "owner": userJID(w.peer.monitorName())}, nil))

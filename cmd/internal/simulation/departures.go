@@ -8,25 +8,26 @@ import (
 const (
 	defaultResumeTimeout = 5 * time.Minute  // c2s.resume_timeout
 	resumeGrace          = 30 * time.Second // session.resume_grace
-	expiryDelay          = 80 * time.Second // a job looks for expired sessions every minute, and a room every 10 seconds
+	expiryDelay          = 10 * time.Second // in which a node notices that a timeout has passed
 	transitTime          = time.Second      // in which a stanza has all its effects, unless there is a fault
 )
 
 // departure is the state of a session whose client has lost its connection.
 type departure struct {
-	lost     time.Time // when that last happened
-	deadline time.Time // from which nobody may see it; zero while it is connected
+	lost        time.Time // when that last happened
+	longAbsence time.Time // when it last resumed after the grace period
+	deadline    time.Time // from which nobody may see it; zero while it is connected
 }
 
 func (w *world) resumeTimeout() time.Duration {
 	return cmp.Or(w.result.Played.ResumeTimeout, defaultResumeTimeout)
 }
 
-// linger sets the time for which a disconnected client may look online: while it can resume (XEP-0198 section 5), or
-// else for the grace period of a failed node's users (availability.md).
+// linger sets the time for which a disconnected client may look online: while its node keeps the session
+// (XEP-0198 section 5), or else for the grace period of a failed node's users (availability.md).
 func (s *session) linger() {
 	limit := resumeGrace
-	if s.device.managed() {
+	if s.device.managed() && !s.crashed() {
 		limit = max(limit, s.device.w.resumeTimeout())
 	}
 	s.deadline = time.Now().Add(limit + expiryDelay)
@@ -62,7 +63,7 @@ func (d *device) detach() {
 
 func (d *device) disconnect() {
 	if !d.managed() && d.session != nil {
-		d.loseSession(false)
+		d.loseSession()
 		return
 	}
 	d.stream.close()

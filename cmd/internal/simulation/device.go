@@ -53,6 +53,11 @@ type session struct {
 	requests map[string]*roomRequest
 	received map[*token]*delivery
 	outdated map[string]time.Time // since when each status in presence has been outdated
+	asked    []*request
+
+	withdrawn   map[string]withdrawal // by full JID
+	calm        time.Time             // see noteCalm
+	calmVersion int
 
 	arrivals
 	departure
@@ -178,7 +183,8 @@ func (d *device) bind(s *stream, first int) error {
 	d.stream = s
 	d.session = &session{device: d, id: enabled.Attr("id"), jid: bound.Value("bind", "jid"), cluster: s.cluster, first: first,
 		replies: map[string]*element{}, results: map[string][]*element{}, presence: map[string]string{},
-		rooms: map[string]*occupancy{}, requests: map[string]*roomRequest{}, received: map[*token]*delivery{}}
+		rooms: map[string]*occupancy{}, requests: map[string]*roomRequest{}, received: map[*token]*delivery{},
+		withdrawn: map[string]withdrawal{}, calm: time.Now(), calmVersion: first}
 
 	if d.account != nil {
 		d.w.sessions = append(d.w.sessions, d.session)
@@ -246,12 +252,15 @@ func (d *device) receive(e *element) {
 		d.roster.update(e)
 		if kind := e.Attr("type"); kind == "get" || kind == "set" {
 			d.send(string((&element{Name: "iq"}).Set("type", "result").Set("id", e.Attr("id")).Set("to", e.Attr("from")).AppendXML(nil)), nil)
+		} else {
+			d.session.noteAnswer(e)
 		}
 	case "presence":
 		d.receivePresence(e)
 	case "message":
 		d.receiveMessage(e)
 	}
+	d.session.noteListening()
 }
 
 // send queues a stanza until it is acknowledged. Without a session it does nothing.
@@ -260,6 +269,8 @@ func (d *device) send(xml string, t *token) {
 	if s == nil {
 		return
 	}
+
+	s.noteRequest(xml)
 	if !d.managed() {
 		d.stream.write(xml)
 		return

@@ -125,7 +125,7 @@ func (w *world) peerChangedSince(version int) bool {
 // rollBack continues from a restore point, and joins new nodes in place of the lost ones.
 func (w *world) rollBack(point restorePoint, survivors []*machine, finish func() error) {
 	w.count("rollbacks")
-	size := len(w.main.machines)
+	size, rotated := len(w.main.machines), w.main.removal > point.version
 	for _, t := range w.tokens {
 		if t.index == 0 || t.index > point.messages || t.acked.IsZero() || t.end > point.version+1 {
 			t.rolledBack = true
@@ -146,6 +146,9 @@ func (w *world) rollBack(point restorePoint, survivors []*machine, finish func()
 		return
 	}
 	err := finish()
+	if err == nil && rotated && w.peer != nil { // peering.md
+		err = w.pair()
+	}
 	for len(w.main.machines) < size && err == nil {
 		err = w.joinNode(false)
 	}

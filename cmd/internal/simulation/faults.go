@@ -122,6 +122,7 @@ func (w *world) powerOff(args []string) bool {
 func (w *world) unplug(m *machine, keep int) {
 	w.disturb()
 	m.outages.note()
+	m.crash = time.Now()
 	m.PowerOff(keep)
 }
 

@@ -50,8 +50,15 @@ func Generate(seed uint64) Script {
 		g.addRound(round == faultRound)
 	}
 
-	if g.script.ResumeTimeout != 0 && g.IntN(4) == 0 {
-		g.cast()(expiryScene)
+	switch add := g.cast(); g.IntN(4) {
+	case 0:
+		add(crashScene)
+	case 1:
+		add(restartScenes[g.IntN(len(restartScenes))])
+	case 2:
+		if g.script.ResumeTimeout != 0 {
+			add(expiryScene)
+		}
 	}
 	return g.script
 }

@@ -96,6 +96,7 @@ func (w *world) remove(args []string) bool {
 	m.leaving = true
 	if w.change(func() error { return w.removeNode(m) }, func(facts) {}) {
 		w.main.machines = filter(members, func(other *machine) bool { return other != m })
+		w.main.removal = len(w.versions) - 1
 		w.unplug(m, 100)
 	}
 	m.leaving = false

@@ -11,13 +11,25 @@ func (w *world) chat(args []string) bool {
 	return args[0] != args[2] && w.online(args[0], args[1]).chat(args[2], "") != nil
 }
 
+// reply writes to the full JID of a device's latest session (RFC 6121 section 5.1), which may have ended.
+func (w *world) reply(args []string) bool {
+	to := w.device(args[2], args[3])
+	sessions := filter(w.sessions, func(s *session) bool { return s.device == to })
+	return len(sessions) > 0 && args[0] != args[2] && w.online(args[0], args[1]).reply(sessions[len(sessions)-1]) != nil
+}
+
+// reply is chat to a session's full JID.
+func (d *device) reply(to *session) *token { return d.chatTo(to.device.name, to.jid, "") }
+
 // chat sends a new token to a name, with further child elements. d may be nil.
-func (d *device) chat(to, extra string) *token {
+func (d *device) chat(to, extra string) *token { return d.chatTo(to, userJID(to), extra) }
+
+func (d *device) chatTo(to, address, extra string) *token {
 	if d == nil || d.name == to {
 		return nil
 	}
-	t := d.write("chat", userJID(to), extra)
-	t.to = to
+	t := d.write("chat", address, extra)
+	t.to, t.address = to, address
 	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && a.partyTo(t) })
 	return t
 }
@@ -56,54 +68,30 @@ func (w *world) revise(name, element string) *token {
 	return nil
 }
 
-// delivery is a token's latest arrival in a session.
-type delivery struct {
-	at, confirmed time.Time // confirmed is zero until the client acknowledges it
-	stanzaID      string
-}
-
-func (s *session) confirmDeliveries() {
-	for _, one := range s.received {
-		one.confirmed = cmp.Or(one.confirmed, time.Now())
-	}
-}
-
 func (d *device) receiveMessage(e *element) {
 	if result := e.Child("result"); result != nil {
 		id := result.Attr("queryid")
 		d.session.results[id] = append(d.session.results[id], result)
 		return
 	}
-	t := d.w.tokenOf(e)
+
+	message := cmp.Or(copyIn(e), e)
+	t := d.w.tokenOf(message)
 	switch {
 	case t == nil:
+	case message != e && message.Child("stanza-id") == nil: // its sender's node has not stored it
+		d.session.transient = append(d.session.transient, t)
+	case e.Child("sent") != nil:
+		d.checkDelivery(t, message)
 	case e.Attr("type") == "error":
 		if d.account == t.from && !t.bounced {
 			t.bounced, t.bouncedAt = true, time.Now()
 		}
 	default:
-		d.w.checkAuthor(d.w.violate, d, t, e)
+		d.w.checkAuthor(d.w.violate, d, t, message)
 		t.delivered, t.arrived = true, cmp.Or(t.arrived, len(d.w.versions))
-		d.checkDelivery(t, e.Child("stanza-id").Attr("id"))
+		d.checkDelivery(t, message)
 	}
-}
-
-// checkDelivery checks that a session receives a token once. It is repeated, with the same ID, only if the session's node
-// fails before it has committed the client's acknowledgement (XEP-0198 section 4, xmpp.md).
-func (d *device) checkDelivery(t *token, stanzaID string) {
-	s := d.session
-	last := s.received[t]
-	s.received[t] = &delivery{at: time.Now(), stanzaID: stanzaID}
-	if last == nil {
-		return
-	}
-
-	committed := cmp.Or(last.confirmed, time.Now()).Add(commitWindow)
-	if last.stanzaID == stanzaID && s.outageBetween(last.at, committed) {
-		d.w.count("excused: repeated after a failure of the session's node")
-		return
-	}
-	d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(last.at), last.stanzaID, stanzaID)
 }
 
 // checkAuthor checks that a chat message is not attributed to a JID that only other accounts had.
@@ -147,13 +135,19 @@ func (w *world) checkDelivered(report reporter) {
 		if to == nil || t.rolledBack || w.versions[t.first:].any(func(f facts) bool { return f.walled(to, t.from) || f.blocks(to, t.from) }) {
 			continue // a new wall or block also stops offline messages
 		}
-		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) {
+		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) && !w.awaitsResumption(t) {
 			report("loss.delivery", "%v was acknowledged at %s, but neither delivered nor bounced", t, clock(t.acked))
 		}
 		if t.bounced && t.delivered {
 			w.checkBounced(report, t, "delivered")
 		}
 	}
+}
+
+// awaitsResumption reports whether a message is addressed to a session that may still resume. Devices that log in
+// meanwhile find it only in the archive (RFC 6121 section 8.5.3.1).
+func (w *world) awaitsResumption(t *token) bool {
+	return slices.ContainsFunc(w.sessions, func(s *session) bool { return s.jid == t.address && s.mayAppear() })
 }
 
 // checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be

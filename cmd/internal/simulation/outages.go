@@ -69,6 +69,9 @@ func (w *world) logged(event, node string) {
 	case "process_exited", "log_begins_anew", "isolated", "node_fenced":
 		for _, m := range filter(w.machines(), func(m *machine) bool { return m.Name == node }) {
 			m.outages.note()
+			if event == "process_exited" {
+				m.crash = time.Now()
+			}
 		}
 	}
 }
@@ -110,6 +113,11 @@ func (s *session) outageBetween(from, until time.Time) bool {
 		}
 		return !first.After(last) && h.outages.between(first.Add(-watchInterval), last)
 	})
+}
+
+// crashed reports whether every node that may have had the session last has crashed since.
+func (s *session) crashed() bool {
+	return !slices.ContainsFunc(s.hosts, func(h *host) bool { return h.until.IsZero() && !h.crash.After(h.from) })
 }
 
 func (s *session) outageSince(from time.Time) bool { return s.outageBetween(from, time.Now()) }

@@ -63,10 +63,12 @@ func (d *device) receivePresence(e *element) {
 	case "subscribe":
 		d.send("<presence type='subscribed' to='"+from+"'/>", nil)
 	case "":
+		d.checkReturn(from, e.Value("status"))
 		s.presence[from] = e.Value("status")
 	case "unavailable":
-		for known := range s.presence {
+		for known, status := range s.presence {
 			if known == from || bare(known) == from {
+				s.noteWithdrawal(known, status)
 				delete(s.presence, known)
 			}
 		}

@@ -14,6 +14,9 @@ const commitWindow = 6 * time.Second
 // requestResumption returns <resume/>, which the caller sends to a node.
 func (s *session) requestResumption(m *machine) string {
 	s.mayMoveTo(m)
+	if !s.connected() { // the request can succeed although the client never learns that
+		s.linger()
+	}
 	return fmt.Sprintf("<resume%s previd='%s' h='%d'/>", smNamespace, s.id, s.handled)
 }
 
@@ -29,6 +32,9 @@ func (d *device) resume(s *stream, m *machine) error {
 
 	d.w.count("resumptions")
 	d.stream, session.deadline = s, time.Time{}
+	if time.Since(session.lost) >= resumeGrace-transitTime {
+		session.longAbsence = time.Now()
+	}
 	session.confirmDeliveries()
 	d.acknowledged(reply)
 
@@ -40,6 +46,7 @@ func (d *device) resume(s *stream, m *machine) error {
 
 	for _, o := range session.unacked {
 		s.write(o.xml)
+		session.noteRequest(o.xml)
 		if o.token != nil {
 			o.token.resent = true
 		}
@@ -75,27 +82,41 @@ func (d *device) refused(failed *element) {
 		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although only one node has failed", d, clock(s.lost))
 	}
 
-	counted := failed.Attr("h") != ""
-	if counted {
+	if failed.Attr("h") != "" {
 		d.acknowledged(failed)
 	}
-	d.loseSession(counted)
+	d.loseSession()
 }
 
 // mayLackCopy reports whether the outage of a session's node may have left no node with its view (availability.md): there
 // is no second node, that one was lost too, or the session had only just arrived.
 func (s *session) mayLackCopy() bool {
 	from := s.lost.Add(-clientTimeout - commitWindow)
-	nodes := filter(s.cluster.machines, func(m *machine) bool { return !m.Witness })
-	lost := filter(nodes, func(m *machine) bool { return m.outages.since(from) || m.absences.since(from) })
 	justArrived := slices.ContainsFunc(s.hosts, func(h *host) bool {
 		return h.outages.since(from) && h.outages.between(h.from.Add(-watchInterval), h.from.Add(commitWindow))
 	})
-	return len(nodes) == 1 || len(lost) > 1 || justArrived
+	return s.cluster.alone() || s.cluster.lostSeveral(from) || justArrived
 }
 
-// reset handles the stream error by which a node says that it cannot bring the client up to date (xmpp.md): a failure
-// has erased a room's numbering, or a roster group has changed while the session or its home was moving.
+func (c *cluster) nodes() []*machine {
+	return filter(c.machines, func(m *machine) bool { return !m.Witness })
+}
+
+// alone reports whether no second node can keep a copy of what is in a node's memory.
+func (c *cluster) alone() bool { return len(c.nodes()) == 1 }
+
+// lostSeveral reports whether a node has had an outage, and a second one an outage or an absence.
+func (c *cluster) lostSeveral(from time.Time) bool {
+	lost := filter(c.nodes(), func(m *machine) bool { return m.outages.since(from) || m.absences.since(from) })
+	return len(lost) > 1 && c.hadOutage(from)
+}
+
+func (c *cluster) hadOutage(from time.Time) bool {
+	return slices.ContainsFunc(c.machines, func(m *machine) bool { return m.outages.since(from) })
+}
+
+// reset handles the stream error by which a node says that it cannot bring the client up to date (xmpp.md): failures
+// have erased a room's numbering or a peer room's stanzas, or a roster group has changed while the session or its home was moving.
 func (d *device) reset() {
 	w, s := d.w, d.session
 	w.observe()
@@ -105,14 +126,19 @@ func (d *device) reset() {
 	}
 	from = from.Add(-recoveryTime)
 
-	failed := slices.ContainsFunc(s.cluster.machines, func(m *machine) bool { return m.outages.since(from) })
-	usedRooms := len(s.requests) > 0
-	if failed && usedRooms || s.outageSince(from) || w.rosterGroupChangedSince(d.account, from) {
-		w.count("sessions reset")
-	} else {
-		w.violate("loss.session", "the session of %v was reset, although no node has failed", d)
+	switch c := s.cluster; {
+	case len(s.requests) > 0 && (c.alone() && c.hadOutage(from) || c.lostSeveral(from)):
+		w.count("sessions reset: no copy of a room")
+	case c == w.main && s.requests[peerRoom] != nil && s.outageSince(from):
+		w.count("sessions reset: in a peer's room")
+	case s.outageSince(time.Now().Add(-transitTime)):
+		w.count("sessions reset: the node is behind the client")
+	case w.rosterGroupChangedSince(d.account, from):
+		w.count("sessions reset: a roster group changed")
+	default:
+		w.violate("loss.session", "the session of %v was reset, although at most one node has failed", d)
 	}
-	d.loseSession(false)
+	d.loseSession()
 }
 
 // rosterGroupChangedSince reports whether one of an account's roster groups has changed.
@@ -145,25 +171,13 @@ type unfinished struct {
 	messages []outgoing
 }
 
-// loseSession makes the client log in again. Without the server's count it resends only the messages that the server
-// can recognize (xmpp.md): others could arrive twice (XEP-0198 section 4). After an outage of the session's node, the
-// count can omit room messages, which the server recognizes only from the same resource.
-func (d *device) loseSession(counted bool) {
+// loseSession makes the client log in again, and resend its unacknowledged messages. The server recognizes those that
+// it has stored (xmpp.md).
+func (d *device) loseSession() {
 	s := d.session
 	d.forgetSession()
 
-	messages := filter(s.unacked, func(o outgoing) bool {
-		switch {
-		case o.token == nil || o.token.bounced:
-			return false
-		case !counted:
-			return o.token.room == "" && !d.generatesResource()
-		case o.token.room != "" && d.generatesResource() && s.outageSince(o.token.sent):
-			d.w.count("excused: room message not sent again from another resource")
-			return false
-		}
-		return true
-	})
+	messages := filter(s.unacked, func(o outgoing) bool { return o.token != nil && !o.token.bounced })
 	d.unfinished = &unfinished{s.cluster, s.wantedRooms(), messages}
 }
 

@@ -20,10 +20,10 @@ const peerRoom, peerRoomDomain = "p1", "@conference-peer." + datacenter.Domain
 
 // roomRequest is the last presence that a session has sent to a room.
 type roomRequest struct {
-	xml, status     string
-	sent            time.Time
-	leaves, refused bool
-	answered        bool // by the client's own presence
+	xml, status            string
+	sent                   time.Time
+	joins, leaves, refused bool
+	answered               bool // by the client's own presence
 }
 
 // occupancy is a session's view of a room.
@@ -110,7 +110,7 @@ func (d *device) sendStatus(room, extra string) {
 	if status == "" {
 		status = d.newStatus()
 	}
-	d.request(room, &roomRequest{status: status}, "><status>"+status+"</status>"+extra+"</presence>")
+	d.request(room, &roomRequest{status: status, joins: extra == joinElement}, "><status>"+status+"</status>"+extra+"</presence>")
 }
 
 func (d *device) leave(room string) {
@@ -192,6 +192,7 @@ func (d *device) receiveOccupant(room string, e *element) {
 
 	switch e.Attr("type") {
 	case "":
+		d.checkReturn(e.Attr("from"), e.Value("status"))
 		o.occupants[nickname] = e.Value("status")
 		if self && !o.joined {
 			o.joined, o.since = true, time.Now()
@@ -201,6 +202,7 @@ func (d *device) receiveOccupant(room string, e *element) {
 			r.refused = true
 		}
 	case "unavailable":
+		d.session.noteWithdrawal(e.Attr("from"), o.occupants[nickname])
 		if delete(o.occupants, nickname); self {
 			delete(d.session.rooms, room)
 		}

@@ -15,6 +15,9 @@ var absences = []struct{ before, during string }{
 	{"direct B Y A", "logout B Y"},
 	{"login B Y", "direct B Y A"},
 	{"chat B Y A", "chat B Y A; chat C phone A"},
+	{"login A basic; login B Y", "reply B Y A basic; chat A basic B; reply B Y A X; chat A basic B; chat B Y A"},
+	{"login A basic", "reply B Y A X; wait 4s"},
+	{"direct A X B", "wait 4s"},
 	{"join A X R yes; say B Y R", "say B Y R; status B Y"},
 	{"join A X R yes; say B Y R", "say B Y R; join B Y R no"},
 	{"join A X R yes; join B desk R yes; join B web R yes; status B web", "logout B web"},
@@ -29,8 +32,14 @@ var familyScenes = map[string]string{
 	"retention": "chat A X B; hold A yes; chat B X A; chat B X C; wait 25s; retain compliance.retention 20s",
 }
 
-// expiryScene waits until a client of a failed node must have left its room, with the shorter resumption timeout.
-const expiryScene = "heal; join A phone r1 yes; join B X r1 yes; vanish A phone; kill n1,n2; wait 2m"
+// crashScene ends with the grace period of a client whose node may have crashed.
+const crashScene = "heal; join A phone r1 yes; join B X r1 yes; vanish A phone; kill n1,n2; wait 45s"
+
+// expiryScene lets a session expire whose messages another device has as copies. It needs the shorter resumption timeout.
+const expiryScene = "heal; login A desk; login A phone; vanish A desk; reply B Y A desk; login A web; wait 40s"
+
+// restartScenes have clients wait for answers while a node goes.
+var restartScenes = []string{"inquire 300ms; restart N", "inquire 300ms; kill N"}
 
 // cast returns a function that adds scenes, all with the same users, devices and room.
 func (g *generator) cast() func(scene string) {

@@ -81,6 +81,8 @@ func (w *world) chatter(args []string) bool {
 			d := pick(filter(w.devices, func(d *device) bool { return d.stream != nil }))
 			if room := pick(anyRoom.values); d != nil && w.admits(d.account, room) {
 				d.visit(room)
+			} else if to := pick(w.sessions); d != nil && rand.IntN(2) == 0 {
+				d.reply(to)
 			} else if d != nil {
 				d.chat(pick(aName.values), "")
 			}

@@ -91,6 +91,7 @@ func init() {
 		{"basics", []verb{
 			{"create", 2, 0, takes(aFreeName), (*world).create},
 			{"chat", 8, concurrent | preparing, takes(aUser, aDevice, aName), (*world).chat},
+			{"reply", 4, concurrent, takes(aUser, aDevice, aUser, aDevice), (*world).reply},
 			{"wait", 1, 0, takes(aDuration), (*world).wait},
 			{"heal", 2, 0, nil, (*world).heal},
 			{"audit", 0, 0, nil, (*world).audit},
@@ -104,6 +105,7 @@ func init() {
 			{"vanish", 1, concurrent, takes(aUser, aDevice), (*world).vanish},
 			{"resume", 3, concurrent, takes(aUser, aDevice, oneOf("overlapping abandoned")), (*world).resume},
 			{"chatter", 2, concurrent, takes(durations(0, maxWait, "1s 3s")), (*world).chatter},
+			{"inquire", 1, concurrent, takes(durations(0, maxWait, "300ms")), (*world).inquire},
 		}},
 		{"content", []verb{
 			{"correct", 2, 0, takes(aUser), (*world).correct},

@@ -18,7 +18,7 @@ func (w *world) compare([]string) bool {
 	}
 
 	time.Sleep(transitTime) // until then, a session that has just ended may still be shown
-	w.eventually(w.checkViews)
+	w.eventually(w.checkViews, w.checkAnswers)
 	if !w.failed() {
 		w.eventually(w.checkFreshLogins)
 	}

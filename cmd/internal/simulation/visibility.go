@@ -69,14 +69,14 @@ func (s *session) directedTo(d *device, status string) bool {
 }
 
 // owesDirected reports whether a device must show the session because of directed presence. That is transient, so a
-// fault can lose it in transit or with a session's node (messages.md). A wall, a block, invisibility or the end of a
+// fault can lose it in transit, and later only between clusters (messages.md). A wall, a block, invisibility or the end of a
 // subscription withdraws it.
 func (s *session) owesDirected(d *device) bool {
 	w, a, b := d.w, s.device.account, d.account
 	return slices.ContainsFunc(s.directed, func(p directedPresence) bool {
 		arrived := p.to == userJID(d.name) && p.sent.Sub(d.session.hosts[0].from) > localLag && w.calmAround(p.sent, p.sent)
 		known := !w.versions[p.first:].any(s.revokedBy) && !w.versions[p.first:].any(d.session.revokedBy)
-		lost := s.outageSince(p.sent) || d.session.outageSince(p.sent) || s.cluster != d.session.cluster && w.troubles.since(p.sent)
+		lost := s.cluster != d.session.cluster && w.troubles.since(p.sent)
 		withdrawn := s.toggled.After(p.sent) || w.rosterGroupChangedSince(a, p.sent) ||
 			w.versions[p.first:].any(func(f facts) bool { return f.walled(a, b) || f.blocks(a, b) || f.blocks(b, a) })
 		return arrived && known && !lost && !withdrawn

@@ -52,6 +52,9 @@ func (w *world) watch() {
 		for _, d := range w.devices {
 			d.supervise()
 			d.checkPresenceLag()
+			if d.session != nil {
+				d.session.noteCalm()
+			}
 		}
 	}
 }
