@@ -190,15 +190,23 @@ func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
 		"delete cut reuse wall heal cut",
 		"cut-b delete wall reuse",
 		"cut-b delete reuse wall",
+		"cut-b delete reuse add wall",
 	} {
 		t.Run(steps, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
-				a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+				add := func() {
+					a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+				}
+				if !strings.Contains(steps, "add") {
+					add()
+				}
 
 				var alias string
 				for step := range strings.FieldsSeq(steps) {
 					switch step {
+					case "add":
+						add()
 					case "wall":
 						buildWall(a, mover, "carol@sim.test")
 					case "delete":
