@@ -19,17 +19,12 @@ func (g *Registry) RecordTransient(entry func(c *Ctx, p *stanza.Packet) *log.Ent
 
 // sendTransient routes a message that is not stored.
 func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
-	if len(a.sessions) > 1 {
-		a.routed.add(messageKey(p))
-	}
-
 	var e *log.Entry
 	if a.r.reg.recordTransient != nil {
 		e = a.r.reg.recordTransient(c, p)
 	}
 	if e == nil {
-		a.Route(p)
-		a.sent(c, p)
+		a.routeTransient(c, p, a.Route)
 		return
 	}
 	c.Session.alone = a.writeBatch != nil // end the batch here: this message is routed only after the log write, so later messages in the same write would overtake it
@@ -44,9 +39,17 @@ func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
 		}
 		defer func(was bool) { a.copies = was }(a.copies)
 		a.copies = copied
-		route(p)
-		a.sent(c, p)
+		a.routeTransient(c, p, route)
 	}, e)
+}
+
+func (a *Actor) routeTransient(c *Ctx, p *stanza.Packet, route func(*stanza.Packet)) {
+	if len(a.sessions) > 1 {
+		a.routed.add(messageKey(p))
+	}
+
+	route(p)
+	a.sent(c, p)
 }
 
 // RoutedAsTransient reports, once, that a session's message was routed without being stored. The user's other sessions

@@ -8,7 +8,7 @@ import (
 	"muster/router/stanza"
 )
 
-// The session's node ensures that each IQ request to this cluster gets exactly one answer (RFC 6120 section 8.2.3). A
+// The session's node ensures that each IQ request to this cluster or a peer gets exactly one answer (RFC 6120 section 8.2.3). A
 // request or its answer can be lost with an actor that moves or fails, and a replayed request can be answered twice.
 
 const (
@@ -32,13 +32,13 @@ type openRequest struct {
 	To string `json:"to,omitempty"`
 }
 
-// answersHere reports whether this cluster answers the IQs to a JID. A full JID stands for a client, which may take as
-// long as its user does.
+// answersHere reports whether this cluster or a peer answers the IQs to a JID. A full JID stands for a client, which may
+// take as long as its user does.
 func (t *Table) answersHere(to jid.JID) bool {
-	return to.IsZero() || to.Resource == "" && (t.node.IsLocal(to) || t.node.IsService(to))
+	return to.IsZero() || to.Resource == "" && (t.node.IsLocal(to) || t.node.IsService(to) || t.node.IsPeer(to))
 }
 
-// noteRequest is called for a request to this cluster. The caller must hold the s.mu mutex.
+// noteRequest is called for a request that answersHere selects. The caller must hold the s.mu mutex.
 func (s *Session) noteRequest(id string, to jid.JID) {
 	r, known := s.requests[id]
 	if !known && len(s.requests) >= maxRequests {

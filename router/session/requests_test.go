@@ -115,3 +115,15 @@ func TestOpenRequestsMoveWithTheSession(t *testing.T) {
 		next.want(t, "iq error ann open")
 	})
 }
+
+var peerUser = jid.JID{Local: "peer", Domain: remoteDomain}
+
+// A peer cluster sends its answer again if the node that had the link fails.
+func TestPeerAnswersOnce(t *testing.T) {
+	withAsker(t, func(t *testing.T, a *asker) {
+		a.ask("1", peerUser)
+		a.answer("1", peerUser)
+		a.answer("1", peerUser)
+		a.want(t, "iq result peer 1")
+	})
+}

@@ -74,7 +74,7 @@ func (g *rig) Background(fn func())                    { go fn() }
 func (g *rig) Guard(_ string, fn func())               { fn() }
 func (g *rig) Version(jid.JID) uint32                  { return 0 }
 func (g *rig) Members() map[uint32]cluster.Node        { return nil }
-func (g *rig) IsPeer(jid.JID) bool                     { return false }
+func (g *rig) IsPeer(j jid.JID) bool                   { return j == peerUser }
 func (g *rig) IsService(jid.JID) bool                  { return false }
 func (g *rig) RoutePacket(*stanza.Packet)              {}
 
