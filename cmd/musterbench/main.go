@@ -37,6 +37,7 @@ type cli struct {
 	Presence  presenceCommand  `cmd:"" help:"Change presence and count what the contacts get."`
 	Pep       pepCommand       `cmd:"" help:"Publish items (XEP-0163) and count what the contacts get."`
 	Muc       mucCommand       `cmd:"" help:"Let people talk in rooms (XEP-0045)."`
+	Office    officeCommand    `cmd:"" help:"Simulate a working day of standard clients, and measure the CPU time per login, chat line, MUC room line and status change."`
 	Crowd     crowdCommand     `cmd:"" help:"Fill one large MUC room, and measure joins, other users' latency and a planned restart."`
 	Prepare   prepareCommand   `cmd:"" help:"Make accounts and mutual contacts through XMPP."`
 	Provision provisionCommand `cmd:"" help:"Write accounts and contacts as files that servers import."`

@@ -4,9 +4,10 @@
 #
 #   ROUNDS=3 SESSIONS=2000 SECS=6 SERVERS="relay muster muster-three ejabberd ejabberd-archive prosody" testdata/peers/run.sh
 #
-# muster-three is a cluster of three nodes, whose clients are spread over them; it only chats.
+# muster-three is a cluster of three nodes, whose clients are spread over them; it only chats and runs office.
 # muster-postgres also exports its archive to PostgreSQL, and muster-compliance its compliance record; they only chat.
 # ejabberd-archive keeps all messages in PostgreSQL; it chats, in rooms and from browsers, too.
+# The scenario office is a working day, on muster, muster-three and ejabberd-archive only. OFFICE_RATE sets its events per second.
 # The scenarios websocket, websocket-live, bosh and bosh-live are chat and chat-live from browsers.
 #
 # Everything listens on 127.0.0.1, lives in a scratch folder and is gone afterwards.
@@ -18,9 +19,10 @@ BIN=${BIN:-$ROOT/bin}
 ROUNDS=${ROUNDS:-3}
 SESSIONS=${SESSIONS:-2000}         # accounts, and idle sessions
 OCCUPANTS=${OCCUPANTS:-25}         # of each room; a quarter of the accounts is in one
+OFFICE_SECS=${SECS:-15}            # of each phase of office
 SECS=${SECS:-6}                    # of each timed run
 SERVERS=${SERVERS:-relay muster muster-three muster-postgres ejabberd ejabberd-archive prosody}
-SCENARIOS=${SCENARIOS:-idle login chat chat-live chat-open presence muc pep}
+SCENARIOS=${SCENARIOS:-office idle login chat chat-live chat-open presence muc pep}
 OUT=${OUT:-}                       # keep the results (JSON) here
 BENCH=${BENCH:-$BIN/musterbench}
 DOMAIN=bench.test
@@ -70,10 +72,11 @@ install_peers() {
 	packages "${wanted[@]}"
 }
 
-# measure ROUND NAME: all scenarios against the server that was just started.
+# measure ROUND NAME SCENARIO...: the scenarios against the server that was just started.
 measure() {
 	local round=$1 name=$2 scenario
-	for scenario in $SCENARIOS; do
+	shift 2
+	for scenario in "$@"; do
 		local target=(--label "$name" --users "$USERS" --accounts "$SESSIONS" --sources 8 --json)
 		case $scenario in
 		websocket* | bosh*)
@@ -89,13 +92,21 @@ measure() {
 			;;
 		esac
 		case $name-$scenario in
+		*-office) ;;
 		muster-postgres-chat* | muster-compliance-chat*) ;;
 		muster-postgres-* | muster-compliance-*) continue ;;
 		muster-three-chat* | ejabberd-archive-chat* | ejabberd-archive-muc | ejabberd-archive-bosh* | ejabberd-archive-websocket*) ;;
 		muster-three-* | ejabberd-archive-* | relay-muc | relay-pep) continue ;;
 		esac
-		local out="$RESULTS/$round-$name-$scenario.json" args
+		local out="$RESULTS/$round-$name-$scenario.json" args bench=("$BENCH")
 		case $scenario in
+		office)
+			# One thread leaves the other cores to the server. A saturated server needs the long limits.
+			bench=(env GOMAXPROCS=1 "$BENCH")
+			args=(office --sessions "$SESSIONS" --duration "${OFFICE_SECS}s" --workers 16 --timeout 1m --drain 2m)
+			[ -z "${OFFICE_RATE:-}" ] || args+=(--rate "$OFFICE_RATE")
+			[ "$name" != ejabberd-archive ] || args+=(--old-pep)
+			;;
 		idle) args=(idle --sessions "$SESSIONS" --settle 4s --workers 4) ;;
 		login) args=(login --count $((SESSIONS / 2)) --workers 4) ;;
 		chat) args=(chat --pairs 50 --warmup 2s --duration "${SECS}s") ;;
@@ -108,9 +119,24 @@ measure() {
 		pep) args=(pep --online $((SESSIONS / 4)) --ring "$SESSIONS" --warmup 2s --duration "${SECS}s") ;;
 		*) fail "unknown scenario $scenario" ;;
 		esac
-		"$BENCH" "${args[@]}" "${target[@]}" >"$out" 2>"$WORK/bench.log" || fail "$scenario against $name: $(tail -2 "$WORK/bench.log")"
+		"${bench[@]}" "${args[@]}" "${target[@]}" >"$out" 2>"$WORK/bench.log" || fail "$scenario against $name: $(tail -2 "$WORK/bench.log")"
 		[ -z "$AFTER" ] || "$AFTER"
 	done
+}
+
+# serve ROUND NAME SCENARIO...: starts the server with new data, measures the scenarios and stops it.
+serve() {
+	local round=$1 name=$2 dir="$WORK/$2-$1" pid
+	mkdir -p "$dir"
+	STOP='' CLUSTER='' MEASURED='' WEB='' AFTER=''
+	"start_${name/-/_}" "$dir"
+
+	measure "$@"
+
+	for pid in ${STOP:-$PID}; do
+		stop "$pid"
+	done
+	rm -rf "$dir"
 }
 
 for name in "$BENCH" "$BIN/musterd" "$BIN/muster"; do
@@ -129,18 +155,22 @@ rm -f "$RESULTS"/*.json
 . "$HERE/../packages.sh"
 install_peers
 
+# office gets a server of its own: it and idle both measure memory, which an earlier scenario would have raised.
+office='' others=()
+for scenario in $SCENARIOS; do
+	case $scenario in
+	office) office=yes ;;
+	*) others+=("$scenario") ;;
+	esac
+done
+
 for round in $(seq "$ROUNDS"); do
 	for name in $SERVERS; do
 		echo "round $round of $ROUNDS: $name" >&2
-		dir="$WORK/$name-$round"
-		mkdir -p "$dir"
-		STOP='' CLUSTER='' MEASURED='' WEB='' AFTER=''
-		"start_${name/-/_}" "$dir"
-		measure "$round" "$name"
-		for pid in ${STOP:-$PID}; do
-			stop "$pid"
-		done
-		rm -rf "$dir"
+		case $name in
+		muster | muster-three | ejabberd-archive) [ -z "$office" ] || serve "$round" "$name" office ;;
+		esac
+		[ ${#others[@]} = 0 ] || serve "$round" "$name" "${others[@]}"
 	done
 done
 "$BENCH" report "$RESULTS" --baselines ejabberd,relay

@@ -57,8 +57,10 @@ start_relay() {
 start_ejabberd() { serve_ejabberd "$1" "$HERE/ejabberd.yml.in"; }
 
 # ejabberd as before, with an archive for everybody and of each room in PostgreSQL, as it is installed: with fsync.
+# PEP data is there, too. The node of read positions gets the settings that ejabberd 23.01 refuses as publish options.
 start_ejabberd_archive() {
 	local dir=$1 postgres schema database
+	local positions='"urn:xmpp:mds:displayed:0": {access_model: whitelist, max_items: 1000, send_last_published_item: never}'
 	postgres=$(dirname "$(dpkg -L postgresql-15 postgresql-16 postgresql-17 2>/dev/null | grep -m1 '/bin/initdb$')")
 	schema=$(dpkg -L ejabberd | grep -m1 '/sql/pg.sql')
 	mkdir -p "$dir/pg"
@@ -73,7 +75,8 @@ start_ejabberd_archive() {
 	*) cat "$schema" ;;
 	esac | "$postgres/psql" -q -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 15226 -U bench ejabberd >>"$dir/pg.log" 2>&1 || fail "the schema: $(tail -3 "$dir/pg.log")"
 	{
-		sed 's/^  mod_muc:$/&\n    default_room_options:\n      mam: true/' "$HERE/ejabberd.yml.in"
+		sed -e 's/^  mod_muc:$/&\n    default_room_options:\n      mam: true/' \
+			-e "s/^  mod_pubsub:\$/&\\n    db_type: sql\\n    force_node_config: {$positions}/" "$HERE/ejabberd.yml.in"
 		cat "$HERE/ejabberd-archive.yml.in"
 	} >"$dir/ejabberd.yml.in"
 	mkdir "$dir/ejabberd" # a folder of its own: not even its neighbours may read the database's

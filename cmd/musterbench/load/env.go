@@ -143,15 +143,22 @@ func (e *Env) assemble(ctx context.Context, n int, partners func(i int) []string
 
 var available = []byte(`<presence/>`)
 
-// serve reads a session until it ends.
+// serve reads a session until it ends, and answers the server's requests.
 func (f *fleet) serve(i int, conn *client.Conn, handle handler) {
+	f.read(i, conn, func(frame []byte) {
+		if !pong(conn, frame) && handle != nil {
+			handle(i, conn, frame)
+		}
+	})
+}
+
+// read passes every frame of a session to handle until the session ends.
+func (f *fleet) read(i int, conn *client.Conn, handle func(frame []byte)) {
 	f.conns[i] = conn
 	f.wg.Go(func() {
 		_ = conn.Serve(func(frame []byte) {
 			f.frames.Add(1)
-			if !pong(conn, frame) && handle != nil {
-				handle(i, conn, frame)
-			}
+			handle(frame)
 		})
 		if !f.closed.Load() {
 			f.ended.Add(1)

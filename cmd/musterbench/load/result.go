@@ -26,6 +26,7 @@ type Result struct {
 	Memory     *Footprint   `json:"memory,omitempty"`
 	Herd       *Return      `json:"herd,omitempty"`
 	Entry      *Entry       `json:"entry,omitempty"`
+	Office     *Workday     `json:"office,omitempty"`
 }
 
 // Entry is what it cost that everybody entered their rooms.
@@ -56,6 +57,9 @@ func (r Result) String() string {
 	}
 	if r.Herd != nil {
 		b.WriteString(r.Herd.String())
+	}
+	if r.Office != nil {
+		b.WriteString(r.Office.String())
 	}
 	if r.Entry != nil {
 		fmt.Fprintf(&b, "  entering     %.2f s, server CPU %.0f us per occupant\n", r.Entry.Seconds, r.Entry.CPUMicros)

@@ -52,6 +52,15 @@ type measure struct {
 }
 
 var measures = []measure{
+	{"office: login with three rooms", "office", "ms CPU", workday(func(w load.Workday) float64 { return w.LoginCPUMicros / 1000 })},
+	{"office: line of chat", "office", "ms CPU", eventCPU(load.PhaseChatLine)},
+	{"office: line in a room", "office", "ms CPU", eventCPU(load.PhaseRoomLine)},
+	{"office: change of status", "office", "ms CPU", eventCPU(load.PhaseStatusChange)},
+	{"office: the mix", "office", "cores", workday(func(w load.Workday) float64 { return w.Phase(load.PhaseMix).Cores })},
+	{"office: latency in the mix, p50", "office", "ms", workday(func(w load.Workday) float64 { return w.Phase(load.PhaseMix).Latency.P50 })},
+	{"office: latency in the mix, p99", "office", "ms", workday(func(w load.Workday) float64 { return w.Phase(load.PhaseMix).Latency.P99 })},
+	{"office: at rest", "office", "% of a core", workday(func(w load.Workday) float64 { return w.RestCores * 100 })},
+	{"office: memory", "office", "MiB PSS", workday(func(w load.Workday) float64 { return float64(w.PSSKiB >> 10) })},
 	{"chat message, end to end", "chat", "µs CPU", cpu},
 	{"chat message that nobody keeps", "chat-live", "µs CPU", cpu},
 	{"chat message at a fixed rate", "chat-open", "µs CPU", cpu},
@@ -77,6 +86,21 @@ var measures = []measure{
 }
 
 func cpu(r load.Result) float64 { return r.CPUMicros }
+
+// workday reads a figure of the office scenario; 0 from a result without its figures.
+func workday(of func(load.Workday) float64) func(load.Result) float64 {
+	return func(r load.Result) float64 {
+		if r.Office == nil {
+			return 0
+		}
+		return of(*r.Office)
+	}
+}
+
+// eventCPU reads the CPU time per event of an office phase, in milliseconds.
+func eventCPU(phase string) func(load.Result) float64 {
+	return workday(func(w load.Workday) float64 { return w.Phase(phase).CPUMicros / 1000 })
+}
 
 // Markdown writes the table: a row for each figure, a column for each server,
 // the baselines last, and after each server's median its ratio to each baseline

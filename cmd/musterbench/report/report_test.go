@@ -48,6 +48,21 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
+func TestOfficeLeadsTheTable(t *testing.T) {
+	day := &load.Workday{LoginCPUMicros: 4000, Phases: []load.WorkdayPhase{{Name: load.PhaseChatLine, CPUMicros: 2500}}}
+	results := []load.Result{{Label: "muster", Scenario: "chat"}, {Label: "muster", Scenario: "office", Office: day}}
+
+	var b strings.Builder
+	if err := Markdown(&b, results, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{"| office: login with three rooms | ms CPU | 1 | 4 |", "| office: line of chat | ms CPU | 1 | 2.50 |"}
+	if got := strings.Split(b.String(), "\n")[2:4]; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestMarkdownWithoutBaselines(t *testing.T) {
 	var b strings.Builder
 	if err := Markdown(&b, runs()[:2], []string{"prosody"}); err != nil {

@@ -55,6 +55,10 @@ func (c *session) say(room string, frame []byte) {
 
 // publish tells the contacts of an item.
 func (c *session) publish(frame []byte) {
+	if c.server.NoPublish {
+		return
+	}
+
 	begin, end := bytes.Index(frame, []byte("<item ")), bytes.Index(frame, []byte("</publish>"))
 	for _, contact := range c.server.Roster(c.bare()) {
 		c.server.route(contact, `<message type="headline" from="`+c.bare()+`"><event xmlns="http://jabber.org/protocol/pubsub#event">`+string(frame[begin:end])+`</event></message>`)

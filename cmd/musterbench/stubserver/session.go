@@ -240,6 +240,8 @@ func (c *session) iq(frame []byte) {
 		c.roster(id)
 	case bytes.Contains(frame, []byte("jabber:iq:register")):
 		c.register(id, frame)
+	case c.server.AnswerAll:
+		c.send(`<iq type="result" id="` + id + `"/>`)
 	default:
 		c.send(`<iq type="error" id="` + id + `"><error type="cancel"><service-unavailable/></error></iq>`)
 	}

@@ -43,6 +43,8 @@ type Server struct {
 	NoTokens  bool // give no tokens
 	Forgetful bool // know no session that is to be resumed
 	Busy      int  // so many resumptions are put off first
+	AnswerAll bool // answer unknown requests with an empty result instead of an error
+	NoPublish bool // ignore publish requests
 
 	Listen func(address string) (net.Listener, error) // nil: TCP
 
