@@ -25,4 +25,9 @@ data=$(field '["data"]')
 "$BIN/muster" --data "$data" settings set c2s.unlimited_networks 127.0.0.0/8 >"$dir/import.log" 2>&1 || fail "muster settings set: $(tail -3 "$dir/import.log")" # the peers have no limits either
 stop "$STOP"
 demo
+# The restart leaves users failed over. Their automatic fallback would come a minute later, within a measurement.
+for node in $(seq "$nodes"); do
+	"$BIN/muster" --data "$data" ha fallback "node$node" >"$dir/fallback.log" 2>&1 ||
+		grep -q 'nothing to do' "$dir/fallback.log" || fail "muster ha fallback: $(tail -3 "$dir/fallback.log")"
+done
 PID=$(field '["pid"]') ADDRESS=$(field '["addresses"]["client_tls"]') TRANSPORT=direct WEB=$(field '["addresses"]["https"]')
