@@ -147,6 +147,8 @@ var (
 // Cluster version 9 is unreleased. Add its gates here.
 var (
 	RoomRepeats = gate(9, "A MUC room recognizes a message that a client sends again after logging in with another resource.")
+
+	DeferredWrites = gate(9, "Receipts, chat markers and read positions share a commit with other writes, and wait up to 100 ms for that.")
 )
 
 // LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its

@@ -297,6 +297,7 @@ func (g *Group) start() error {
 	g.trans.raft.Store(g.raft)
 	close(g.trans.running)
 	g.rpc.handle("propose", g.servePropose)
+	g.rpc.handle("propose-deferred", g.serveDeferred)
 	g.rpc.handle("read-index", func(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
 		index, err := g.leaderIndex(ctx)
 		return be64(index), err

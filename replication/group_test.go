@@ -106,7 +106,7 @@ func TestGather(t *testing.T) {
 		for _, tt := range tests {
 			g := &Group{cfg: Config{Batch: func() Batch { return tt.limit }}, queue: make(chan *proposal, 16), ctx: t.Context()}
 			add := func(entries int, stage int32) {
-				p := &proposal{ctx: t.Context(), entries: make([]*log.Entry, entries), size: tt.size}
+				p := &proposal{entries: make([]*log.Entry, entries), size: tt.size}
 				p.stage.Store(stage)
 				g.queue <- p
 			}
@@ -122,7 +122,8 @@ func TestGather(t *testing.T) {
 			}
 			start := time.Now()
 			var got []int
-			for _, p := range g.gather(<-g.queue) {
+			batch, _ := g.gather(<-g.queue, time.NewTimer(time.Hour))
+			for _, p := range batch {
 				got = append(got, len(p.entries))
 			}
 			if took := time.Since(start); !slices.Equal(got, tt.want) || took != tt.takes {

@@ -126,6 +126,8 @@ func (g *Group) transferTargets(only uint32) []uint32 {
 func (g *Group) holdProposals(most time.Duration) (release func()) {
 	ctx, cancel := context.WithTimeout(g.ctx, most)
 	defer cancel()
+	g.flush() // a batch of deferred proposals holds a slot
+
 	held := 0
 	for held < cap(g.slots) && ctx.Err() == nil {
 		select {

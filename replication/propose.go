@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/process/pause"
 	"muster/log"
+	"muster/log/deferred"
 	"muster/replication/pki"
 )
 
@@ -37,9 +38,9 @@ var errClosed = fault.New(fault.Unavailable, "replication.propose", "", "this no
 
 // proposal is one caller's queued request to append entries.
 type proposal struct {
-	ctx     context.Context
 	entries []*log.Entry
 	size    int
+	due     time.Time    // until when it may wait for others; zero: it is urgent
 	remote  bool         // forwarded by another node, so it must not be forwarded again
 	out     chan applied // buffered channel that receives the proposal's single result
 	stage   atomic.Int32 // progress of the proposal: starts as queued and becomes inFlight or withdrawn
@@ -61,7 +62,7 @@ const (
 //
 // Entries without a Key get a random one, so that internal retries are never applied twice. Keyless kinds get none,
 // because their handlers are idempotent. Node is set if it is zero, and Time by Config.Now. Concurrent proposals are
-// unordered.
+// unordered. The context can defer the proposal (package deferred).
 func (g *Group) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -132,9 +133,10 @@ func (g *Group) propose(ctx context.Context, entries []*log.Entry) (out applied,
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.Timing.Propose)
 	defer cancel()
 	const op = "replication.propose"
-	taken := false
+	taken, terms := false, deferred.Of(ctx)
 	err = g.retry(ctx, op, func(ctx context.Context) error {
-		out = g.attempt(ctx, entries, false)
+		out = g.attempt(ctx, &proposal{entries: entries, due: g.dueAt(terms.Tick)}, terms.Flush)
+		terms = deferred.Terms{}
 		taken = taken || out.maybeAccepted
 		return out.err
 	})
@@ -147,10 +149,10 @@ func (g *Group) propose(ctx context.Context, entries []*log.Entry) (out applied,
 	return out, g.WaitIndex(ctx, out.index)
 }
 
-// attempt queues a proposal and waits for its result, without retrying.
-func (g *Group) attempt(ctx context.Context, entries []*log.Entry, remote bool) applied {
-	p := &proposal{ctx: ctx, entries: entries, remote: remote, out: make(chan applied, 1)}
-	for _, e := range entries {
+// attempt queues a proposal and waits for its result, without retrying. It becomes urgent when flush is closed.
+func (g *Group) attempt(ctx context.Context, p *proposal, flush <-chan struct{}) applied {
+	p.out = make(chan applied, 1)
+	for _, e := range p.entries {
 		p.size += len(e.Body)
 	}
 	select {
@@ -160,13 +162,19 @@ func (g *Group) attempt(ctx context.Context, entries []*log.Entry, remote bool) 
 	case <-g.ctx.Done():
 		return applied{err: errClosed}
 	}
-	select {
-	case out := <-p.out:
-		return out
-	case <-ctx.Done():
-		return applied{err: ctx.Err(), maybeAccepted: !p.stage.CompareAndSwap(queued, withdrawn)}
-	case <-g.ctx.Done():
-		return applied{err: errClosed, maybeAccepted: !p.stage.CompareAndSwap(queued, withdrawn)}
+
+	for {
+		select {
+		case out := <-p.out:
+			return out
+		case <-flush:
+			flush = nil
+			g.flush()
+		case <-ctx.Done():
+			return applied{err: ctx.Err(), maybeAccepted: !p.stage.CompareAndSwap(queued, withdrawn)}
+		case <-g.ctx.Done():
+			return applied{err: errClosed, maybeAccepted: !p.stage.CompareAndSwap(queued, withdrawn)}
+		}
 	}
 }
 
@@ -238,81 +246,8 @@ func noQuorum(op string, err error) error {
 		Text: "this node has no quorum (no majority of the nodes is reachable), so changes are rejected; try again later", Err: err}
 }
 
-// dispatch batches queued proposals into records and sends them. On an idle node a proposal is sent at once. Under
-// load, proposals accumulate while other records are in flight and during the pacer's delay.
-func (g *Group) dispatch() {
-	for {
-		var first *proposal
-		select {
-		case first = <-g.queue:
-		case <-g.ctx.Done():
-			return
-		}
-		for g.trans.transferring.Load() && pause.For(g.ctx, transferPoll) == nil { // wait out a leadership transfer, which needs to acquire all of g.slots
-		}
-		select {
-		case g.slots <- struct{}{}:
-		case <-g.ctx.Done():
-			return
-		}
-		if batch := g.gather(first); len(batch) > 0 {
-			g.send(batch)
-		} else {
-			<-g.slots
-		}
-	}
-}
-
-// begin marks a proposal as in flight. It returns false if the proposer has withdrawn it.
-func (p *proposal) begin() bool { return p.stage.CompareAndSwap(queued, inFlight) }
-
-// gather builds a batch from the given proposal, the queued ones and those that arrive within the batch delay, up to
-// the batch limits.
-func (g *Group) gather(first *proposal) []*proposal {
-	limit := g.cfg.Batch()
-	var late <-chan time.Time
-	if delay := max(limit.Delay, g.paceDelay()); delay > 0 {
-		t := time.NewTimer(delay)
-		defer t.Stop()
-		late = t.C
-	}
-	var batch []*proposal
-	entries, size := 0, 0
-	for p := first; p != nil; p = g.next(late) {
-		if !p.begin() {
-			continue
-		}
-		batch, entries, size = append(batch, p), entries+len(p.entries), size+p.size
-		if entries >= limit.Entries || size >= limit.Bytes {
-			break
-		}
-	}
-	g.pacer.started(time.Now(), entries, limit)
-	return batch
-}
-
-// next returns the next queued proposal, or nil if there is none. Given a non-nil timer channel (late), it waits for a
-// proposal until the timer fires.
-func (g *Group) next(late <-chan time.Time) *proposal {
-	select {
-	case p := <-g.queue:
-		return p
-	default:
-		if late == nil {
-			return nil
-		}
-	}
-	select {
-	case p := <-g.queue:
-		return p
-	case <-late:
-	case <-g.ctx.Done():
-	}
-	return nil
-}
-
 // send appends a batch if this node leads, and otherwise forwards it to the leader.
-func (g *Group) send(batch []*proposal) {
+func (g *Group) send(batch []*proposal, urgent bool) {
 	if g.raft.State() != raft.Leader {
 		batch = slices.DeleteFunc(batch, func(p *proposal) bool {
 			if p.remote {
@@ -339,7 +274,7 @@ func (g *Group) send(batch []*proposal) {
 	case leader == 0 || leader == g.cfg.NodeID:
 		wait = func() applied { return applied{err: errNotLeader} }
 	default:
-		wait = func() applied { return g.forward(leader, record, len(entries)) }
+		wait = func() applied { return g.forward(leader, record, len(entries), urgent) }
 	}
 	g.done.Add(1)
 	go func() {
@@ -391,8 +326,13 @@ func leaderCode(err error) fault.Code {
 }
 
 // forward sends a record to the leader and waits for the outcome.
-func (g *Group) forward(leader uint32, record []byte, entries int) applied {
-	reply, err := g.callLeader(g.ctx, leader, "propose", record)
+func (g *Group) forward(leader uint32, record []byte, entries int, urgent bool) applied {
+	name := "propose"
+	if !urgent && g.cfg.Machine.Version() >= log.DeferredWrites {
+		name = "propose-deferred"
+	}
+
+	reply, err := g.callLeader(g.ctx, leader, name, record)
 	if err != nil {
 		return applied{err: err, maybeAccepted: !fault.Is(err, fault.Stale) && !errors.Is(err, errUnsent)}
 	}
@@ -417,6 +357,15 @@ func (g *Group) callLeader(ctx context.Context, leader uint32, name string, body
 // servePropose handles a proposal that a follower forwarded to the leader. It makes one attempt and never forwards the
 // proposal again.
 func (g *Group) servePropose(ctx context.Context, _ uint32, record []byte) ([]byte, error) {
+	return g.appendForwarded(ctx, record, time.Time{})
+}
+
+// serveDeferred is servePropose for a follower's deferred proposals.
+func (g *Group) serveDeferred(ctx context.Context, _ uint32, record []byte) ([]byte, error) {
+	return g.appendForwarded(ctx, record, forwardedDue(time.Now()))
+}
+
+func (g *Group) appendForwarded(ctx context.Context, record []byte, due time.Time) ([]byte, error) {
 	if g.raft.State() != raft.Leader {
 		return nil, errNotLeader
 	}
@@ -424,7 +373,7 @@ func (g *Group) servePropose(ctx context.Context, _ uint32, record []byte) ([]by
 	if err != nil {
 		return nil, err
 	}
-	out := g.attempt(ctx, entries, true)
+	out := g.attempt(ctx, &proposal{entries: entries, due: due, remote: true}, nil)
 	if out.err != nil {
 		return nil, out.err
 	}

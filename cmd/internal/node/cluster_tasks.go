@@ -17,6 +17,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/pause"
 	"muster/log"
+	"muster/log/deferred"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -43,7 +44,7 @@ type keeper struct{ n *Node }
 func (k keeper) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	began := time.Now()
 	results, err := k.n.proposeTo(ctx, k.n.messages, entries)
-	if err == nil {
+	if err == nil && deferred.Of(ctx).Tick.IsZero() {
 		k.n.commits.observe(time.Since(began))
 	}
 	return results, err
