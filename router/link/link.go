@@ -89,6 +89,7 @@ type Link struct {
 	mine       uint64 // random ID that this node chose for the channel; changes on each reset, so that the peer detects the reset
 	theirs     uint64 // random ID that the peer chose for the channel; 0 until the first handshake
 	overflow   bool
+	gathering  bool     // a timer is set to wake the writer for delayed frames
 	conn       net.Conn // the current connection, or nil
 	newest     *turn    // the latest connection, which may still wait for its predecessor; nil before the first
 	connected  bool     // the handshake succeeded
@@ -116,8 +117,14 @@ func identity() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
+// A delayed frame waits this long for others, unless that many frames are unsent.
+const (
+	gatherFor    = 2 * time.Millisecond
+	gatherFrames = 64
+)
+
 // send queues a frame.
-func (l *Link) send(f Frame, urgent bool) error {
+func (l *Link) send(f Frame, urgent, delayed bool) error {
 	if len(f.Payload)+1 > MaxFrame {
 		return fault.New(fault.TooLarge, "link.send", "", "the frame is too large for the link between the cluster nodes and was not sent")
 	}
@@ -133,10 +140,22 @@ func (l *Link) send(f Frame, urgent bool) error {
 	}
 	l.queue = append(l.queue, f)
 	l.bytes += len(f.Payload)
-	if l.connected {
+	switch {
+	case !l.connected:
+	case !delayed || l.base+uint64(len(l.queue)) >= l.sent+gatherFrames:
 		l.poke()
+	case !l.gathering:
+		l.gathering = true
+		time.AfterFunc(gatherFor, l.endGathering)
 	}
 	return nil
+}
+
+func (l *Link) endGathering() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.gathering = false
+	l.poke()
 }
 
 func (l *Link) poke() {

@@ -493,3 +493,25 @@ func BenchmarkFrame(b *testing.B) {
 		}
 	}
 }
+
+func TestDelayedFramesKeepTheirPlace(t *testing.T) {
+	pair(t, func(t *testing.T, _ *simnet.Net, a, b *side) {
+		delay := func(text string) {
+			if err := a.m.SendDelayed(2, FirstKind, []byte(text)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(Heartbeat + Heartbeat/2)
+
+		delay("0")
+		synctest.Wait()
+		equal(t, "at once", b.receivedFrames(), nil)
+		time.Sleep(2 * gatherFor)
+		equal(t, "after the delay", b.receivedFrames(), numbered(1))
+
+		delay("1")
+		a.send(t, 2, "2")
+		time.Sleep(gatherFor - 1)
+		equal(t, "with the next frame", b.receivedFrames(), numbered(3))
+	})
+}

@@ -159,11 +159,21 @@ func (m *Manager) link(peer uint32) *Link {
 // queue's soft limit, because it belongs to an exchange that must not lose a frame. Send fails with Unavailable
 // (unknown peer), Overloaded or TooLarge.
 func (m *Manager) Send(peer uint32, kind byte, payload []byte, urgent bool) error {
+	return m.send(peer, Frame{kind, payload}, urgent, false)
+}
+
+// SendDelayed is Send for an urgent frame that may wait 2 ms, so that it shares a write with others. It keeps its place
+// in the queue, and leaves at the latest with the next frame of Send.
+func (m *Manager) SendDelayed(peer uint32, kind byte, payload []byte) error {
+	return m.send(peer, Frame{kind, payload}, true, true)
+}
+
+func (m *Manager) send(peer uint32, f Frame, urgent, delayed bool) error {
 	l := m.link(peer)
 	if l == nil {
 		return fault.New(fault.Unavailable, "link.send", "", "the other node is not a member of the cluster")
 	}
-	return l.send(Frame{kind, payload}, urgent)
+	return l.send(f, urgent, delayed)
 }
 
 // Full reports whether the send queue to a peer is so long that callers should postpone traffic that can wait. The
@@ -243,7 +253,7 @@ func (s *Stream) Send(payload []byte) bool {
 	s.l.mu.Lock()
 	ended := s.l.generation != s.generation
 	s.l.mu.Unlock()
-	return !ended && s.l.send(Frame{s.kind, payload}, true) == nil
+	return !ended && s.l.send(Frame{s.kind, payload}, true, false) == nil
 }
 
 // Wait blocks until the send queue has drained to lowWaterBytes or less. It returns false if the link has been reset or
