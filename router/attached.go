@@ -44,24 +44,27 @@ type Attached struct {
 
 // inputProgress is how far the actor has handled a client's stanzas.
 type inputProgress struct {
-	held       int                    // number of unfinished operations, such as log writes, that block the client's next stanza
-	pending    []event                // stanzas from the client that are queued until the pending operations finish
-	current    uint64                 // sequence number of the client stanza being handled, or 0 if there is none
-	input      *stanza.Packet         // the stanza being handled
-	batchIndex int                    // position of the current message, from 0, among the client's messages that are written to the log together
-	refusal    refusal                // state of the messages being handled that could not be stored
-	alone      bool                   // true if the current message must be the last one in its batch of message log writes
-	early      bool                   // true if the current stanza must be requeued until the client's earlier messages are written to the log
-	done       uint64                 // sequence number of the last client stanza that was completely handled
-	credited   uint64                 // highest stanza sequence number reported to the session as handled
-	durable    uint64                 // sequence number of the last client stanza that was persisted as a message
-	sent       uint64                 // sequence number of the last client stanza sent to a previous home node, which may have partly handled it and earlier ones
-	ordinal    int                    // counts the log entries written for the current stanza, so that each entry gets its own idempotency key
-	published  uint64                 // number of presence changes that the session has published
-	publishing bool                   // true while the client's stanzas are paused because its node has not stored its latest presence yet
-	row        presencestore.Position // identifies the client's last stored presence change; recipients' nodes wait for that change before delivering the client's later stanzas
-	stored     uint64                 // number of the last persisted message that this session sent
-	linksUsed  map[uint32]bool        // nodes to which the client's stanzas were sent directly; its next persisted message must not overtake those stanzas (Ctx.OrderToken)
+	held          int                    // number of unfinished operations, such as log writes, that block the client's next stanza
+	pending       []event                // stanzas from the client that are queued until the pending operations finish
+	current       uint64                 // sequence number of the client stanza being handled, or 0 if there is none
+	input         *stanza.Packet         // the stanza being handled
+	batchIndex    int                    // position of the current message, from 0, among the client's messages that are written to the log together
+	refusal       refusal                // state of the messages being handled that could not be stored
+	alone         bool                   // true if the current message must be the last one in its batch of message log writes
+	early         bool                   // true if the current stanza must be requeued until the client's earlier messages are written to the log
+	done          uint64                 // sequence number of the last client stanza that was completely handled
+	credited      uint64                 // highest stanza sequence number reported to the session as handled
+	durable       uint64                 // sequence number of the last client stanza that was persisted as a message
+	sent          uint64                 // sequence number of the last client stanza sent to a previous home node, which may have partly handled it and earlier ones
+	ordinal       int                    // counts the log entries written for the current stanza, so that each entry gets its own idempotency key
+	published     uint64                 // number of presence changes that the session has published
+	publishing    bool                   // true while the client's stanzas are paused because its node has not stored its latest presence yet
+	row           presencestore.Position // identifies the client's last stored presence change; recipients' nodes wait for that change before delivering the client's later stanzas
+	stored        uint64                 // number of the last persisted message that this session sent
+	hurried       bool                   // the client waits for its unfinished stanzas, so no write is deferred
+	flush         chan struct{}          // closed to hurry the deferred writes; nil if there has been none since
+	deferredInput uint64                 // sequence number of the latest stanza whose write was deferred; 0 once it is hurried
+	linksUsed     map[uint32]bool        // nodes to which the client's stanzas were sent directly; its next persisted message must not overtake those stanzas (Ctx.OrderToken)
 }
 
 // deliveryProgress is what the actor has sent a client, and still owes it.

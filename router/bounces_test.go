@@ -70,7 +70,7 @@ func TestBouncesArePersisted(t *testing.T) {
 				if n := f.reported.Load(); n != 1 {
 					t.Errorf("%d errors are on record", n)
 				}
-				phone.s.Confirm(2)
+				phone.s.Confirm(2, true)
 				phone.s.Acknowledged(got)
 				wait("after both were confirmed", 3, 0)
 				if n := f.reported.Load(); n != 0 {

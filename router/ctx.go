@@ -11,6 +11,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/panics"
 	"muster/log"
+	"muster/log/deferred"
 	"muster/router/stanza"
 )
 
@@ -43,8 +44,9 @@ func (c *Ctx) Propose(done func(c *Ctx, res fsm.Result), entries ...*log.Entry) 
 		}
 	}
 	var res fsm.Result
+	terms := a.deferral(c.Session)
 	work := func(ctx context.Context) error {
-		results, err := a.r.proposer.Propose(ctx, entries...)
+		results, err := a.r.proposer.Propose(deferred.With(ctx, terms), entries...)
 		if err != nil {
 			return err
 		}
@@ -160,7 +162,7 @@ func (c *Ctx) ProposeMessage(done func(c *Ctx, res fsm.Result), e *log.Entry) {
 		done(c, fsm.Result{Err: errOverloaded(a)})
 	default:
 		a.await(at)
-		w := &write{c: c, from: a.from, entry: e, done: done, input: input}
+		w := &write{c: c, from: a.from, entry: e, done: done, input: input, terms: a.deferral(at)}
 		if doubt {
 			w.setInDoubt()
 		}

@@ -18,6 +18,7 @@ func (a *Actor) input(e *event) {
 	}
 	if e.end != nil {
 		a.advance(at, ending)
+		at.hurry()
 	}
 	if e.end != nil && e.end.Elsewhere {
 		at.done = max(at.done, e.end.Done) // skip the queued stanzas that another home node has already handled
@@ -92,6 +93,7 @@ func (a *Actor) release(at *Attached) {
 		at.pending = at.pending[1:]
 		a.handleInputGuarded(&e)
 	}
+	at.hurried = at.hurried && at.held > 0
 }
 
 func (a *Actor) handleInputGuarded(e *event) {

@@ -132,7 +132,16 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 // that reset would be stuck until the node returns. So if the node is down, sendFrame resets the link again. A node
 // that has reconnected after a restart counts as up, even if the local control log does not show the restart yet.
 func (r *Router) sendFrame(node uint32, kind byte, payload []byte, urgent bool) error {
-	err := r.links.Send(node, kind, payload, urgent)
+	return r.queuedFor(node, r.links.Send(node, kind, payload, urgent))
+}
+
+// sendDelayed is sendFrame for link.Manager.SendDelayed.
+func (r *Router) sendDelayed(node uint32, kind byte, payload []byte) error {
+	return r.queuedFor(node, r.links.SendDelayed(node, kind, payload))
+}
+
+// queuedFor follows each attempt to queue a frame, and returns its error.
+func (r *Router) queuedFor(node uint32, err error) error {
 	if err == nil && !r.upOrRestarted(node) {
 		r.resetLinkSoon(node)
 	}

@@ -10,6 +10,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/log/deferred"
 )
 
 // Limits and delays for batching writes to the message log.
@@ -30,8 +31,9 @@ type write struct {
 	entry   *log.Entry
 	done    func(c *Ctx, res fsm.Result)
 	input   uint64 // sequence number of the client stanza that caused the write, used to detect duplicates; 0 if there is none
-	inDoubt bool   // true if an earlier attempt to write the entry may have succeeded; a failed retry then does not prove that nothing was written
-	joins   bool   // true if the entry must go into the same log record as the previous one (Actor.WriteBatch)
+	terms   deferred.Terms
+	inDoubt bool // true if an earlier attempt to write the entry may have succeeded; a failed retry then does not prove that nothing was written
+	joins   bool // true if the entry must go into the same log record as the previous one (Actor.WriteBatch)
 }
 
 // writes is the node's queue of entries for the message log. It combines entries from all actors into log records (one
@@ -60,8 +62,12 @@ func (ws *writes) add(all ...*write) {
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	ws.waiting = append(ws.waiting, all...)
-	ws.startDue()
+	if slices.ContainsFunc(all, func(w *write) bool { return w.terms.Tick.IsZero() }) {
+		ws.waiting = append(ws.waiting, all...)
+		ws.startDue()
+	} else if ws.r.ctx.Err() == nil { // the log batches deferred writes, and they must not count as a backlog here
+		ws.r.wg.Go(func() { ws.retryInDoubt(ws.try(all, all[0].terms)) })
+	}
 }
 
 // delay returns the minimum time between proposing the previous log record and the next, given how many records are
@@ -164,7 +170,7 @@ type record struct {
 
 func (rec *record) run() {
 	defer rec.ws.r.wg.Done()
-	left := rec.ws.try(rec.batch)
+	left := rec.ws.try(rec.batch, deferred.Terms{})
 	rec.ws.ended(rec.batch)
 	if len(left) > 0 {
 		rec.ws.r.wg.Go(func() { rec.ws.retryInDoubt(left) }) // retries can take long and must not occupy a worker
@@ -174,7 +180,7 @@ func (rec *record) run() {
 // retryInDoubt proposes writes again until all their outcomes are known or the router stops.
 func (ws *writes) retryInDoubt(left []*write) {
 	for len(left) > 0 && ws.pause() {
-		left = ws.try(left)
+		left = ws.try(left, deferred.Terms{})
 	}
 }
 
@@ -191,13 +197,13 @@ func (ws *writes) pause() bool {
 
 // try writes a batch of entries as one log record and passes the results to their actors. It returns the entries to
 // retry, for which it is unknown whether they were committed.
-func (ws *writes) try(batch []*write) (left []*write) {
+func (ws *writes) try(batch []*write, terms deferred.Terms) (left []*write) {
 	entries := make([]*log.Entry, len(batch))
 	for i, w := range batch {
 		entries[i] = w.entry
 	}
 	var results []fsm.Result
-	err := ws.r.guarded(ws.r.ctx, func(ctx context.Context) (err error) {
+	err := ws.r.guarded(deferred.With(ws.r.ctx, terms), func(ctx context.Context) (err error) {
 		results, err = ws.r.messageLog.Propose(ctx, entries...)
 		return err
 	})

@@ -88,7 +88,11 @@ func (a *Actor) flush(at *Attached) {
 	if len(items) == 0 || at.out.nodeDown { // send nothing to a failed node: after a restart, it may use this ID for a different session
 		return
 	}
-	if unsent := a.r.sendUpdate(at.Node, at.legacy, frame.Update{Session: at.ID, Generation: at.generation, Items: items}); len(unsent) > 0 {
+	update := frame.Update{Session: at.ID, Generation: at.generation, Items: items}
+	if at.canWait(items) && a.r.sendDelayed(at.Node, frame.KindUpdate, update.Encode()) == nil {
+		return
+	}
+	if unsent := a.r.sendUpdate(at.Node, at.legacy, update); len(unsent) > 0 {
 		at.out.broken = true // not permanent: the failure resets the link, and the session then attaches again with a fresh buffer
 		a.retain(at, unsent)
 	}

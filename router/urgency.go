@@ -41,9 +41,13 @@ func (c *Ctx) completion(urgent bool, from jid.JID, done func(*Ctx, error), err 
 // proceed is Actor.finish for a step that the session's input or its messages wait for.
 func (at *Attached) proceed(step func(*Actor)) { at.actor.force(event{urgent: true, call: step}) }
 
-// promote makes a user's actor handle its queued events now. It queues an empty urgent event, which starts the actor.
+// promote makes a user's actor handle its queued events now. It also hurries the sessions' deferred writes.
 func (r *Router) promote(user jid.JID) {
 	if a := r.actors.get(user.Bare()); a != nil {
-		a.post(event{urgent: true, call: func(*Actor) {}})
+		a.post(event{urgent: true, call: func(a *Actor) {
+			for _, at := range a.sessions {
+				at.hurry()
+			}
+		}})
 	}
 }

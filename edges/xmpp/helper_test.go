@@ -189,7 +189,7 @@ func (s *fakeSession) Record(rec router.Record) {
 	s.record = rec
 }
 
-func (s *fakeSession) Confirm(uint64) {}
+func (s *fakeSession) Confirm(uint64, bool) {}
 
 func (s *fakeSession) RepeatPresence() {}
 

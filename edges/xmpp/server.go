@@ -57,7 +57,7 @@ type Session interface {
 	Record(rec router.Record)
 	SetGrant(g routersession.Grant)
 	Location(direct bool) string
-	Confirm(input uint64)
+	Confirm(input uint64, urgent bool)
 	Suspend() bool
 	Supersede()
 	Offered() bool

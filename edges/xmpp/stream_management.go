@@ -15,6 +15,7 @@ import (
 const (
 	ackPatience    = time.Second / 2 // that a client has with an acknowledgement, until the next sweep
 	askEvery       = 5               // stanzas sent before the client is asked to acknowledge
+	askAfter       = time.Second / 5 // after a request, from when the next one goes with any stanza
 	takeOverWait   = 5 * time.Second // for the old stream's stanza that the router is taking
 	takeOverPoll   = 5 * time.Millisecond
 	resumeIDRandom = 12 // bytes
@@ -29,6 +30,8 @@ type management struct {
 	owed     []uint64         // acknowledgements that the client asked for: up to which input
 	since    time.Time        // when it began to wait for the first of them; zero: it was told what is certain
 	asking   uint64           // up to which input was asked to be made sure
+	urged    uint64           // the same, without waiting for the next tick
+	asks     time.Time        // when the client was last asked for an acknowledgement
 	acked    uint32           // stanzas acknowledged by the client, modulo 2^32
 	unacked  []*stanza.Packet // sent after those, or to be sent
 	arrivals arrivals         // of the messages in unacked and in the held queue
@@ -101,17 +104,26 @@ func (s *session) pay() {
 		m.since = time.Now()
 	}
 	if len(m.owed) > 0 {
-		s.makeSure(m.owed[0])
+		s.makeSure(m.owed[0], len(m.owed) >= manyOwed)
 	}
 }
 
 // makeSure has another node know that the inputs up to n are done with, as soon as they are. s.mu is held.
-func (s *session) makeSure(n uint64) {
-	if s.done >= n && s.lasting < n && s.sm.asking < n {
-		s.sm.asking = s.done
-		s.bound.Confirm(s.done)
+func (s *session) makeSure(n uint64, urgent bool) {
+	m := s.sm
+	if s.done < n || s.lasting >= n || m.urged >= n || m.asking >= n && !urgent {
+		return
 	}
+
+	m.asking = s.done
+	if urgent {
+		m.urged = s.done
+	}
+	s.bound.Confirm(s.done, urgent)
 }
+
+// manyOwed is from how many open requests a client counts as waiting for its acknowledgements.
+const manyOwed = 8
 
 // maxOwed is how many acknowledgements a client may wait for; further requests are answered at once.
 const maxOwed = 64
@@ -166,12 +178,16 @@ func (s *session) Disconnect() {
 	}
 }
 
-func (m *management) wantsAck() bool { return !m.asked && len(m.unacked) >= askEvery }
+// wantsAck reports whether a request for an acknowledgement goes with the stanzas that are being written. A quiet stream
+// would get one at the next sweep anyway, in a write of its own.
+func (m *management) wantsAck() bool {
+	return !m.asked && (len(m.unacked) >= askEvery || len(m.unacked) > 0 && !m.asks.IsZero() && time.Since(m.asks) >= askAfter)
+}
 
 // ask returns a request for an acknowledgement.
 func (m *management) ask(st *stream) []byte {
-	m.asked = true
-	st.asked.CompareAndSwap(0, time.Now().UnixNano())
+	m.asked, m.asks = true, time.Now()
+	st.asked.CompareAndSwap(0, m.asks.UnixNano())
 	return []byte(`<r xmlns='` + stanza.NSSM + `'/>`)
 }
 
@@ -418,7 +434,7 @@ func (s *session) drain() bool {
 		s.mu.Lock()
 		idle := s.sure() >= s.given || s.over
 		if !idle {
-			s.makeSure(s.given)
+			s.makeSure(s.given, true)
 		}
 		s.mu.Unlock()
 		if idle || time.Now().After(until) {

@@ -153,7 +153,7 @@ func (s *Session) attachedTo(home Home, resource string, done uint64) {
 		s.bound <- nil
 		s.bound = nil
 	}
-	s.forwarding.last, s.forwarding.lastOther = 0, 0
+	s.forwarding.last, s.forwarding.lastOther, s.deferral.hurried = 0, 0, 0
 	s.forwardAndStart()
 	if s.ending != nil {
 		s.home.End(s.ending)
@@ -235,7 +235,7 @@ func (t *Table) ReattachLocal() {
 const sincePromote = log.ClusterVersion(5)
 
 // promoteAttach asks the home node to prioritize the session's queued attach request, because a stanza from the client
-// is waiting. The caller must hold the s.mu mutex.
+// is waiting. It also hurries the session's deferred writes. The caller must hold the s.mu mutex.
 func (s *Session) promoteAttach() {
 	if s.homeNode == s.t.self {
 		s.t.node.Promote(s.user)

@@ -196,7 +196,7 @@ func (s *Session) prepareFromLedger(ctx context.Context, rec Recorded, handled u
 	if len(stored) > 0 {
 		s.t.node.Acknowledged(Acknowledged{User: rec.User, Session: rec.ID, Claims: rec.Claims, Numbers: stored})
 	}
-	s.t.Recorder.Confirm(Progress{Session: rec.ID, Claims: rec.Claims, Bounces: rec.Bounces}, func() {})
+	s.t.Recorder.Confirm(Progress{Session: rec.ID, Claims: rec.Claims, Bounces: rec.Bounces, Urgent: true}, func() {})
 	rec.Offered = 0 // keeps the stored value
 	rec.Attrs[PositionsAttr] = s.positions.encode()
 	rec.Attrs[ledgerAttr] = settledLedger(claims, handled, &s.copies)

@@ -141,7 +141,7 @@ func (s *Session) AcknowledgedPaced(ps []*stanza.Packet) bool {
 		}
 	}
 	if rec := s.t.Recorder; bounces && rec != nil && t.Session != 0 {
-		s.bounces.confirm(rec, Progress{Session: t.Session, Claims: t.Claims}, func() {})
+		s.bounces.confirm(rec, Progress{Session: t.Session, Claims: t.Claims, Urgent: true}, func() {})
 	}
 	if len(t.Numbers) == 0 {
 		return false

@@ -31,6 +31,8 @@ func (s *Session) forward() (idle bool) {
 	if s.state != attached || s.custody() == suspended && s.ending == nil { // the results could no longer be recorded
 		return false
 	}
+	defer s.hurryIfAwaited()
+
 	unsent := min(s.seq-f.last, uint64(len(s.inflight)))
 	for _, in := range s.inflight[len(s.inflight)-int(unsent):] {
 		switch {
@@ -41,6 +43,9 @@ func (s *Session) forward() (idle bool) {
 			return idle
 		}
 		f.last = in.seq
+		if in.report {
+			s.deferral.lastReport = in.seq
+		}
 		idle = s.home.Input(in.seq, in.p) || idle
 	}
 	return idle
@@ -65,7 +70,7 @@ func (s *Session) awaitsRecord(seq uint64) bool {
 		return false
 	case f.waiting != seq:
 		f.waiting, f.needed = seq, changes
-		s.Confirm(s.settled)
+		s.Confirm(s.settled, true)
 		time.AfterFunc(recordTimeout, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()

@@ -62,7 +62,7 @@ func TestMessageWaitsForTheRecord(t *testing.T) {
 				g.table.Recorder = log
 				s, _, req := g.login()
 				s.Record(Record{Key: []byte("k")})
-				s.Confirm(0) // requested before the presence, so it does not cover that
+				s.Confirm(0, true) // requested before the presence, so it does not cover that
 				available, chat := presence("bob/b", ""), message(stanza.TypeChat, "ann", "m")
 				for _, p := range []*stanza.Packet{available, chat, chat} {
 					if err := s.Receive(t.Context(), p); err != nil {

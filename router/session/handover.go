@@ -108,6 +108,7 @@ func (s *Session) pauseHome(ctx context.Context) uint64 {
 	if s.state == attaching {
 		s.promoteAttach()
 	}
+	s.hurryAll()
 	s.mu.Unlock()
 
 	var asked uint32 // the generation whose home node has the request
@@ -140,7 +141,7 @@ func (s *Session) recordProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.settled > s.durable || len(s.bounces.List()) > 0 {
-		s.Confirm(s.settled)
+		s.Confirm(s.settled, true)
 	}
 }
 
@@ -187,6 +188,10 @@ func (s *Session) Offered() bool { return s.custody() != owned }
 // Reclaim cancels a handover, because the client resumes at this node instead. A new attachment ends the home node's
 // pause. If that takes too long, the session stays Offered.
 func (s *Session) Reclaim() {
+	s.mu.Lock()
+	s.hurryAll() // the resumption waits for the client's input
+	s.mu.Unlock()
+
 	if s.custody() != offered {
 		return
 	}

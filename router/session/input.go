@@ -14,6 +14,7 @@ import (
 type numbered struct {
 	seq     uint64
 	p       *stanza.Packet
+	report  bool // see stanza.Packet.IsReport
 	bounced bool // the reply was a bounce
 }
 
@@ -43,7 +44,8 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 		return fault.New(fault.Gone, "session.receive", s.user.String(), "the session has ended, so its stanza was not accepted; log in again")
 	}
 	s.seq++
-	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p})
+	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p, report: p.IsReport()})
+	s.noteArrival()
 	if asks {
 		s.noteRequest(p.ID, p.To)
 	}
@@ -76,13 +78,16 @@ func (s *Session) Skip() {
 // stanza processed (seq) and the last one replicated (durable). The caller must hold the s.mu mutex.
 func (s *Session) settle(seq, durable uint64) {
 	s.settled, s.durable = max(s.settled, seq), max(s.durable, durable)
-	n, replicate := 0, false
+	n, replicate, urgent := 0, false, false
 	for ; n < len(s.inflight) && s.inflight[n].seq <= seq; n++ {
 		in := s.inflight[n]
 		replicate = replicate || in.seq > s.durable && (in.bounced || !repeatable(in.p))
+		urgent = urgent || in.bounced || mustNotRepeat(in)
+		s.noteSettled(in)
 	}
+	s.endAwaited()
 	if replicate && s.record != nil && s.ending == nil {
-		s.Confirm(s.settled)
+		s.Confirm(s.settled, urgent)
 	}
 	if n > 0 {
 		s.inflight = slices.Delete(s.inflight, 0, n)
@@ -93,7 +98,7 @@ func (s *Session) settle(seq, durable uint64) {
 
 // repeatable reports whether it is safe to process a stanza twice. That can happen when a client resumes at another
 // node: it resends every stanza that the cluster has not recorded as processed. Directed presence (such as a room join)
-// and IQ sets are not safe. Repeating them could undo changes that others have made since.
+// and IQ sets are not safe, so their count is recorded without a request from the client.
 func repeatable(p *stanza.Packet) bool {
 	switch {
 	case p == nil:

@@ -56,6 +56,7 @@ type Recorded struct {
 	Offered     uint64           // number of the last persisted message that reached the client or predates its login; write 0 to keep the stored value
 	Requested   int64            // for reading: the time of the latest resumption request, in Unix nanoseconds; 0: none is known
 	Began       uint64           // for writing: the message number at which the session became resumable; 0: unknown
+	Urgent      bool             // for writing: as in Progress
 	FirstQueued uint64           // number of the first message in the user's offline queue; 0: the queue is empty
 	Bounces     []*stanza.Packet // error replies to processed stanzas that the client has not acknowledged
 }
@@ -80,6 +81,7 @@ type Progress struct {
 	Session, Claims uint64
 	Handled         uint64           // sequence number of the last processed client stanza; 0 keeps the stored value; applies only to the resumption numbered in Claims
 	Bounces         []*stanza.Packet // error replies that the client has not acknowledged
+	Urgent          bool             // the write must not wait for the next tick (package deferred)
 }
 
 // Record makes the session resumable at other nodes. From then on, its state is persisted in a session record.
@@ -129,7 +131,11 @@ func (s *Session) writeRecord(before uint64) {
 		return
 	}
 	s.unrecorded = false
-	s.t.Recorder.Record(s.recorded(before))
+
+	rec := s.recorded(before)
+	rec.Urgent = !s.deferral.recorded // without a record, no other node can resume the session
+	s.deferral.recorded = true
+	s.t.Recorder.Record(rec)
 }
 
 // recorded returns the session's whole state. The Recorder makes a record that is too large impossible to resume.
@@ -147,11 +153,13 @@ func (s *Session) recorded(before uint64) Recorded {
 }
 
 // Confirm persists that the client's stanzas up to sequence number n are processed, so that they can be acknowledged to
-// the client. Counter.Handled is called after the commit. Confirm never blocks.
-func (s *Session) Confirm(n uint64) {
+// the client. Counter.Handled is called after the commit. The write is deferred unless it is urgent, or the client seems
+// to wait for it. Confirm never blocks, and takes no lock of the session.
+func (s *Session) Confirm(n uint64, urgent bool) {
 	changes := s.forwarding.changes.Load()
+	urgent = urgent || s.deferral.awaited.Load() != 0
 	if rec := s.t.Recorder; rec != nil {
-		s.bounces.confirm(rec, Progress{Session: s.id, Claims: s.claims, Handled: n}, func() { s.confirmed(n, changes) })
+		s.bounces.confirm(rec, Progress{Session: s.id, Claims: s.claims, Handled: n, Urgent: urgent}, func() { s.confirmed(n, changes) })
 		return
 	}
 	go s.confirmed(n, changes)
@@ -164,6 +172,8 @@ func (s *Session) confirmed(n, changes uint64) {
 		return
 	}
 	s.durable = max(s.durable, n)
+	s.deferral.confirmed = time.Now()
+	s.endAwaited()
 	s.notifyHandled()
 	s.stateRecorded(changes)
 }

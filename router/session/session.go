@@ -69,6 +69,7 @@ type inbound struct {
 	settled    uint64     // sequence number of the last client stanza that the home node processed
 	durable    uint64     // the client's stanzas up to this sequence number are processed, and that fact is replicated to other nodes
 	forwarding forwarding
+	deferral   deferral
 	requests   map[string]request // by IQ ID
 	windowOpen chan struct{}
 	doubt      uint64    // sequence number of the last client stanza whose outcome was unknown; see InDoubtSince

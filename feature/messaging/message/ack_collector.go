@@ -7,19 +7,19 @@ import (
 
 	"muster/feature/messaging/message/state"
 	"muster/log"
+	"muster/log/deferred"
 	"muster/router"
 )
 
 // Bounds of the collector.
 const (
-	collectFor  = 50 * time.Millisecond // what nobody waits for gathers so long into one record
-	collectSoon = 2 * time.Millisecond  // what a client waits for
-	collectMost = 4096                  // messages, or ended sessions, of one record
-	recordsMost = 1024                  // session records of one log record
-	recordBytes = 2 << 20               // after which no further session record is added
-	collectMax  = 1 << 16               // messages that wait; beyond it some are given up, and will be offered again
-	collectTry  = 10 * time.Second      // for one record to be written
-	collectRest = time.Second           // before the next try
+	collectSoon = 2 * time.Millisecond // what a client waits for gathers so long; the rest until that long before a tick
+	collectMost = 4096                 // messages, or ended sessions, of one record
+	recordsMost = 1024                 // session records of one log record
+	recordBytes = 2 << 20              // after which no further session record is added
+	collectMax  = 1 << 16              // messages that wait; beyond it some are given up, and will be offered again
+	collectTry  = 10 * time.Second     // for one record to be written
+	collectRest = time.Second          // before the next try
 )
 
 // collector gathers what clients have confirmed, the state of sessions and
@@ -33,6 +33,7 @@ type collector struct {
 	timer   *time.Timer // nil: nothing is to be written
 	due     time.Time
 	writing bool
+	hurry   chan struct{} // closed to flush the deferred write that is under way; nil without one
 	waiters []*waiter
 	stopped bool
 }
@@ -47,8 +48,9 @@ type gathered struct {
 	sessions map[uint64]*router.Recorded
 	order    []uint64 // of sessions
 	ended    []state.Ended
+	urgent   bool // somebody waits for it; otherwise it is written at the next tick
 	barrier  bool // write a record even if there is nothing else
-	deferred bool // of a batch: it left out a step, which waits for its session's record
+	partial  bool // of a batch: it left out a step, which waits for its session's record
 }
 
 // queue is where messages are that a session's client has.
@@ -69,22 +71,43 @@ func newCollector(propose proposeFunc) *collector {
 	return &collector{propose: propose, now: newGathered()}
 }
 
-// gather lets fn add something, to be written after a while.
-func (t *collector) gather(after time.Duration, fn func(g *gathered)) {
+// gather lets fn add something that is to be written.
+func (t *collector) gather(urgent bool, fn func(g *gathered)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stopped {
 		return
 	}
+
 	fn(&t.now)
-	t.schedule(after)
+	if urgent {
+		t.urge()
+	}
+	t.schedule(t.wait())
+}
+
+// urge makes the next write urgent, and the one under way, which it has to wait for. The caller holds mu.
+func (t *collector) urge() {
+	t.now.urgent = true
+	if t.hurry != nil {
+		close(t.hurry)
+		t.hurry = nil
+	}
+}
+
+// wait returns how long the gathering goes on. The caller holds mu.
+func (t *collector) wait() time.Duration {
+	if t.now.urgent {
+		return collectSoon
+	}
+	return time.Until(deferred.Tick(time.Now().Add(collectSoon))) - collectSoon
 }
 
 // schedule has what is gathered written. The caller holds mu.
 func (t *collector) schedule(after time.Duration) {
 	due := time.Now().Add(after)
 	switch {
-	case t.writing: // writes on when it is done
+	case t.writing: // it schedules the next write when it is done
 	case t.timer == nil:
 		t.timer, t.due = time.AfterFunc(after, t.write), due
 	case due.Before(t.due):
@@ -95,7 +118,7 @@ func (t *collector) schedule(after time.Duration) {
 
 // add notes that messages wait no longer.
 func (t *collector) add(taken router.Acknowledged) {
-	t.gather(collectFor, func(g *gathered) {
+	t.gather(false, func(g *gathered) {
 		if g.numbers+len(taken.Numbers) > collectMax && len(g.arrivals) > 0 {
 			g.numbers -= len(g.queues[g.arrivals[0]])
 			delete(g.queues, g.arrivals[0])
@@ -115,8 +138,8 @@ func (g *gathered) addTaken(in queue, numbers []uint64) {
 }
 
 // confirm has it written how far a session's input is handled, and calls done then.
-func (t *collector) confirm(s state.Step, done func()) {
-	t.gather(collectSoon, func(g *gathered) {
+func (t *collector) confirm(s state.Step, urgent bool, done func()) {
+	t.gather(urgent, func(g *gathered) {
 		g.steps[s.Session] = sum(g.steps[s.Session], s)
 		g.told[s.Session] = append(g.told[s.Session], done)
 	})
@@ -125,7 +148,7 @@ func (t *collector) confirm(s state.Step, done func()) {
 // record has a session's state written in place of its earlier one, and where it begins if s has a cursor. Only the
 // state that is written gets encoded.
 func (t *collector) record(s *router.Recorded) {
-	t.gather(collectSoon, func(g *gathered) {
+	t.gather(s.Urgent, func(g *gathered) {
 		if g.sessions[s.ID] == nil {
 			g.order = append(g.order, s.ID)
 		}
@@ -154,20 +177,20 @@ func sum(first, then state.Step) state.Step {
 
 // forget notes that a session has ended.
 func (t *collector) forget(session, claims uint64) {
-	t.gather(collectFor, func(g *gathered) {
+	t.gather(false, func(g *gathered) {
 		if len(g.ended) < collectMax {
 			g.ended = append(g.ended, state.Ended{Session: session, Claims: claims})
 		}
 	})
 }
 
-// write writes until nothing is left.
+// write writes until nothing is left that is due.
 func (t *collector) write() {
 	for t.writeOnce(collectTry) {
 	}
 }
 
-// writeOnce writes one record; false: nothing is left, or the log does not take it now.
+// writeOnce writes one record; false: nothing more is due, or the log does not take it now.
 func (t *collector) writeOnce(most time.Duration) bool {
 	t.mu.Lock()
 	if t.writing || t.now.empty() {
@@ -178,8 +201,15 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	t.writing = true
 	batch := t.now.part()
 	t.beginWrite(&batch)
+	t.now.urgent = !t.now.empty() // the rest of a large batch follows at once
+	var terms deferred.Terms
+	if !batch.urgent {
+		t.hurry = make(chan struct{})
+		terms = deferred.Terms{Tick: t.due.Add(collectSoon), Flush: t.hurry}
+	}
 	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), most)
+
+	ctx, cancel := context.WithTimeout(deferred.With(context.Background(), terms), most)
 	defer cancel()
 	_, err := t.propose(ctx, batch.entries()...)
 	if err == nil {
@@ -191,10 +221,15 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.writing = false
+	t.writing, t.hurry = false, nil
 	if err == nil {
 		t.endWrite()
-		return true
+		if t.now.urgent || t.now.empty() {
+			return true
+		}
+		t.timer = nil
+		t.schedule(t.wait())
+		return false
 	}
 	t.now.putBack(&batch)
 	t.restartWaiters()
@@ -223,7 +258,7 @@ func (g *gathered) part() gathered {
 		for _, id := range out.order[most:] {
 			g.sessions[id] = out.sessions[id]
 			if step, ok := out.steps[id]; ok {
-				g.steps[id], g.told[id], out.deferred = step, out.told[id], true
+				g.steps[id], g.told[id], out.partial = step, out.told[id], true
 				delete(out.steps, id)
 				delete(out.told, id)
 			}
@@ -290,6 +325,7 @@ func (g *gathered) putBack(old *gathered) {
 		}
 	}
 	g.ended = append(old.ended, g.ended...)
+	g.urgent = g.urgent || old.urgent
 }
 
 // stop writes what is left, as far as the time allows.
@@ -301,6 +337,7 @@ func (t *collector) stop(ctx context.Context) {
 	for time.Now().Before(until) {
 		t.mu.Lock()
 		idle := t.now.empty() && !t.writing
+		t.urge()
 		t.mu.Unlock()
 		if idle || !t.writeOnce(time.Until(until)) && idle {
 			break

@@ -87,7 +87,7 @@ func TestBacklogKeepsSessionOrder(t *testing.T) {
 			c.record(&router.Recorded{ID: id})
 		}
 		atAck := make(chan uint64, 1)
-		c.confirm(state.Step{Session: confirmed, Confirmed: 2, Told: true}, func() { atAck <- handled })
+		c.confirm(state.Step{Session: confirmed, Confirmed: 2, Told: true}, true, func() { atAck <- handled })
 		c.forget(ended, 0)
 		if err := c.flush(t.Context()); err != nil {
 			t.Fatal(err)

@@ -32,6 +32,7 @@ func (t *collector) flush(ctx context.Context) error {
 	}
 	w := &waiter{queues: len(t.now.arrivals), sessions: len(t.now.order), done: make(chan struct{})}
 	t.waiters, t.now.barrier = append(t.waiters, w), true
+	t.urge()
 	t.schedule(collectSoon)
 	t.mu.Unlock()
 	select {
@@ -48,7 +49,7 @@ func (t *collector) flush(ctx context.Context) error {
 // beginWrite notes that a batch is handed to the log. The caller holds mu.
 func (t *collector) beginWrite(batch *gathered) {
 	for _, w := range t.waiters {
-		if !w.begun && batch.deferred { // a step from before the call may wait for a later state of its session
+		if !w.begun && batch.partial { // a step from before the call may wait for a later state of its session
 			w.sessions = len(batch.order) + len(t.now.order)
 		}
 		w.begun = true

@@ -52,7 +52,7 @@ func entrySize(s *router.Recorded) int {
 
 // Confirm implements router.Recorder.
 func (r recorder) Confirm(p router.Progress, done func()) {
-	r.c.confirm(state.Step{Session: p.Session, Claims: p.Claims, Confirmed: p.Handled, Told: true, Refusals: written(p.Bounces)}, done)
+	r.c.confirm(state.Step{Session: p.Session, Claims: p.Claims, Confirmed: p.Handled, Told: true, Refusals: written(p.Bounces)}, p.Urgent, done)
 }
 
 // written returns stanzas as they are kept.
