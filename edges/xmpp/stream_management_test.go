@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -448,4 +449,16 @@ func TestLocationIsTold(t *testing.T) {
 	other := f.online("alice", "phone")
 	other.send(`<enable xmlns='urn:xmpp:sm:3'/>`) // which cannot be resumed anywhere
 	other.expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
+}
+
+func TestRequestGoesWithTheStanzaOnAQuietStream(t *testing.T) {
+	m := &management{unacked: make([]*stanza.Packet, 1), asks: time.Now().Add(-askAfter)}
+	if !m.wantsAck() {
+		t.Error("the request waits for the sweep")
+	}
+
+	m.asks = time.Now().Add(time.Hour)
+	if m.wantsAck() {
+		t.Error("a stream that was just asked is asked again for one stanza")
+	}
 }
