@@ -334,7 +334,7 @@ func TestBucketRefusals(t *testing.T) {
 
 // TestCopiesSkipRefusedFile: a file that the SFTP server refuses stays queued and is reported, and the others are copied.
 func TestCopiesSkipRefusedFile(t *testing.T) {
-	dir := t.TempDir() // first, so that it is removed after the node has stopped retrying
+	dir := t.TempDir() // first, so that it is removed after the server has stopped
 	s, server := newSender(t, 1), fileservertest.New(t, "")
 	s.set("files.copies", "sftp://muster@"+server.Address+dir)
 	var ids []string

@@ -3,10 +3,12 @@ package fileservertest
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pkg/sftp"
@@ -25,6 +27,7 @@ type Server struct {
 }
 
 // New runs a server until the test ends. It lets in a key, a line as authorized_keys has it.
+// Its cleanup waits for the requests in progress, so none writes to a directory that an earlier t.TempDir removes.
 func New(t testing.TB, allowed string) *Server {
 	t.Helper()
 	own, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize)))
@@ -51,20 +54,26 @@ func New(t testing.TB, allowed string) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { ln.Close() })
-	go func() {
+
+	var serving sync.WaitGroup
+	t.Cleanup(func() {
+		ln.Close()
+		serving.Wait()
+	})
+	serving.Go(func() {
 		for {
 			c, err := ln.Accept()
 			if err != nil {
 				return
 			}
-			go talk(c, config)
+			context.AfterFunc(t.Context(), func() { c.Close() })
+			serving.Go(func() { talk(c, config, &serving) })
 		}
-	}()
+	})
 	return &Server{ln.Addr().String(), key(own.PublicKey())}
 }
 
-func talk(c net.Conn, config *ssh.ServerConfig) {
+func talk(c net.Conn, config *ssh.ServerConfig, serving *sync.WaitGroup) {
 	defer c.Close()
 	_, channels, requests, err := ssh.NewServerConn(c, config)
 	if err != nil {
@@ -82,7 +91,7 @@ func talk(c net.Conn, config *ssh.ServerConfig) {
 			}
 		}()
 		if server, err := sftp.NewServer(channel); err == nil {
-			go func() { _ = server.Serve() }()
+			serving.Go(func() { _ = server.Serve() })
 		}
 	}
 }
