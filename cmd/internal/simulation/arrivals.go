@@ -64,10 +64,10 @@ func (d *device) checkBounce(t *token) {
 }
 
 // checkChatOrder checks that the messages of one session arrive in the order in which it sent them (RFC 6120 section 10.1).
-// That does not cover messages to different JIDs, such as the resources of one account.
+// That does not cover messages to different JIDs of a renamed account.
 func (d *device) checkChatOrder(t *token) {
 	for _, earlier := range d.session.chats {
-		if earlier.session == t.session && earlier.number > t.number && earlier.address == t.address {
+		if earlier.session == t.session && earlier.number > t.number && (earlier.to == t.to || d.account == t.from) {
 			d.w.violate("loss.live-order", "%v received %v before %v", d, earlier, t)
 		}
 	}
