@@ -97,10 +97,18 @@ func received(c *router.Ctx, p *stanza.Packet, delivered []*router.Attached) {
 func wants(at *router.Attached) bool { return at.Attr(mark) != "" }
 
 func copyTo(c *router.Ctx, sent bool, p *stanza.Packet, wanted func(*router.Attached) bool) {
+	var wrapped *stanza.Packet // built once for all sessions
 	for _, at := range c.Sessions() {
-		if wants(at) && wanted(at) {
-			c.Deliver(at, wrap(p, sent, at.JID))
+		if !wants(at) || !wanted(at) {
+			continue
 		}
+		if wrapped == nil {
+			wrapped = wrap(p, sent, at.JID)
+		}
+
+		carbon := wrapped.Clone()
+		carbon.To = at.JID
+		c.Deliver(at, carbon)
 	}
 }
 

@@ -48,7 +48,7 @@ type gathered struct {
 	sessions map[uint64]*router.Recorded
 	order    []uint64 // of sessions
 	ended    []state.Ended
-	urgent   bool // somebody waits for it; otherwise it is written at the next tick
+	urgent   bool // a client waits for it; otherwise it is written at the next tick
 	barrier  bool // write a record even if there is nothing else
 	partial  bool // of a batch: it left out a step, which waits for its session's record
 }

@@ -74,13 +74,12 @@ func skipOldCopies(c *router.Ctx) {
 // Reroute implements router.MessageStore.
 func (f *Feature) Reroute(c *router.Ctx, resource string, number uint64) {
 	r := c.Messages()
-	queue := state.OwnQueue(c.State(), r, c.User().String())
-	for _, n := range queue {
+	for _, n := range state.Queue(r, c.User().String()) {
 		if number != 0 && n != number {
 			continue
 		}
 		m, ok := state.ByNumber(r, n)
-		if !ok {
+		if !ok || m.ForOtherAccount(c.State()) {
 			continue
 		}
 		p := packet(&m, c.User())
