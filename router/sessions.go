@@ -195,8 +195,7 @@ func (n sessionNode) ClusterVersion() log.ClusterVersion {
 	if n.ctx.Err() != nil { // the database may be closed
 		return 0
 	}
-	info, _ := cluster.Get(n.state)
-	return info.Version
+	return cluster.Version(n.state)
 }
 
 // IsIsolated implements session.Node.

@@ -17,8 +17,10 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"muster/fsm"
@@ -174,9 +176,28 @@ func Get(r fsm.Reader) (Info, bool) {
 }
 
 // AtLeast reports whether the cluster version is v or later. It is false before the cluster is created.
-func AtLeast(r fsm.Reader, v log.ClusterVersion) bool {
-	info, _ := Get(r)
-	return info.Version >= v
+func AtLeast(r fsm.Reader, v log.ClusterVersion) bool { return Version(r) >= v }
+
+// decodedVersion is the version in an encoded row of InfoTable.
+type decodedVersion struct {
+	row     []byte
+	version log.ClusterVersion
+}
+
+// lastVersion saves decoding the row, with its certificate, for nearly every stanza.
+var lastVersion atomic.Pointer[decodedVersion]
+
+// Version returns the cluster version, or 0 before the cluster is created.
+func Version(r fsm.Reader) log.ClusterVersion {
+	encoded, _ := r.Get(InfoTable, nil)
+	if last := lastVersion.Load(); last != nil && bytes.Equal(last.row, encoded) {
+		return last.version
+	}
+
+	var row clusterpb.InfoRow
+	fsm.Decode(InfoTable, encoded, &row)
+	lastVersion.Store(&decodedVersion{bytes.Clone(encoded), log.ClusterVersion(row.Version)})
+	return log.ClusterVersion(row.Version)
 }
 
 // Mode returns the user assignment mode.

@@ -48,9 +48,8 @@ func appendString(dst []byte, s string) []byte {
 // DecodeBinary decodes the output of AppendBinary. b must hold exactly one packet and is not retained. Errors are
 // BadRequest faults.
 func DecodeBinary(b []byte) (*Packet, error) {
-	malformed := fault.New(fault.BadRequest, "stanza.decode", "", "internal error: a stanza in Muster's binary format is malformed and cannot be read")
 	if len(b) < 2 || len(b) > MaxBinary || b[0] != binaryVersion || Kind(b[1]).String() == "" {
-		return nil, malformed
+		return nil, malformedBinary()
 	}
 	p, children := newInlinePacket()
 	p.Kind = Kind(b[1])
@@ -63,9 +62,13 @@ func DecodeBinary(b []byte) (*Packet, error) {
 	r.children(p, children)
 	p.Stamp = r.stamp()
 	if !r.ok || len(r.b) > 0 {
-		return nil, malformed
+		return nil, malformedBinary()
 	}
 	return p, nil
+}
+
+func malformedBinary() error {
+	return fault.New(fault.BadRequest, "stanza.decode", "", "internal error: a stanza in Muster's binary format is malformed and cannot be read")
 }
 
 // readBinaryHead decodes the stanza's attribute strings, which share one allocation.

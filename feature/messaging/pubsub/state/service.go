@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/messaging/pubsub/state/pubsubpb"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -38,7 +39,7 @@ var (
 )
 
 // ServiceUsable reports whether the cluster's version has standalone services.
-func ServiceUsable(r fsm.Reader) bool { return version(r) >= serviceVersion }
+func ServiceUsable(r fsm.Reader) bool { return cluster.Version(r) >= serviceVersion }
 
 // IsService reports whether the JID that holds a node is a standalone service and not an account.
 func IsService(holder jid.JID) bool { return holder.Local == "" }

@@ -91,19 +91,14 @@ func LaterModule() fsm.Module {
 // Usable reports whether the cluster's version has nodes; before that, features that use them do as the first release does.
 func Usable(r fsm.Reader) bool {
 	kind, _ := log.PubSubPublish.Info()
-	return version(r) >= kind.Since
+	return cluster.Version(r) >= kind.Since
 }
 
 // OthersPublish reports whether the cluster's version lets others publish, and subscriptions have options.
-func OthersPublish(r fsm.Reader) bool { return version(r) >= othersPublish }
-
-func version(r fsm.Reader) log.ClusterVersion {
-	info, _ := cluster.Get(r)
-	return info.Version
-}
+func OthersPublish(r fsm.Reader) bool { return cluster.Version(r) >= othersPublish }
 
 // Choices returns what an option can be in this cluster; nil: any text.
-func Choices(r fsm.Reader, o Option) []string { return o.Offered(version(r)) }
+func Choices(r fsm.Reader, o Option) []string { return o.Offered(cluster.Version(r)) }
 
 // Item is one item of a node.
 type Item struct {
