@@ -82,7 +82,7 @@ func (s *session) nextBatch(st *stream) (batch []item, managed, more bool) {
 			s.releaseHeld()
 		}
 		batch, s.pending = s.pending, nil
-		if s.sm != nil && s.sm.wantsAck() {
+		if s.sm != nil && s.sm.asksWithWrite(time.Now()) {
 			batch = append(batch, item{raw: s.sm.ask(st)})
 		}
 		return batch, s.sm != nil, true

@@ -14,8 +14,6 @@ import (
 // Numbers of stream management (XEP-0198).
 const (
 	ackPatience    = time.Second / 2 // that a client has with an acknowledgement, until the next sweep
-	askEvery       = 5               // stanzas sent before the client is asked to acknowledge
-	askAfter       = time.Second / 5 // after a request, from when the next one goes with any stanza
 	takeOverWait   = 5 * time.Second // for the old stream's stanza that the router is taking
 	takeOverPoll   = 5 * time.Millisecond
 	resumeIDRandom = 12 // bytes
@@ -176,19 +174,6 @@ func (s *session) Disconnect() {
 	if st != nil {
 		st.kill()
 	}
-}
-
-// wantsAck reports whether a request for an acknowledgement goes with the stanzas that are being written. A quiet stream
-// would get one at the next sweep anyway, in a write of its own.
-func (m *management) wantsAck() bool {
-	return !m.asked && (len(m.unacked) >= askEvery || len(m.unacked) > 0 && !m.asks.IsZero() && time.Since(m.asks) >= askAfter)
-}
-
-// ask returns a request for an acknowledgement.
-func (m *management) ask(st *stream) []byte {
-	m.asked, m.asks = true, time.Now()
-	st.asked.CompareAndSwap(0, m.asks.UnixNano())
-	return []byte(`<r xmlns='` + stanza.NSSM + `'/>`)
 }
 
 // sent returns how many stanzas were sent, modulo 2^32.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -58,13 +57,13 @@ func TestAcknowledgements(t *testing.T) {
 	c.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
 	c.send(`<message to='bob@example.com/x'><body>1</body></message>` + `<iq type='get' id='bad'/>` + `<presence/>` + ` ` + `<r xmlns='urn:xmpp:sm:3'/>`)
 	c.expect(`<a xmlns='urn:xmpp:sm:3' h='3'/>`)
-	for i := range askEvery {
+	for i := range promptPace.stanzas {
 		if err := f.deliver(c.full, fmt.Sprint(i)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.expect(`<r xmlns='urn:xmpp:sm:3'/>`) // soon, without waiting for the sweeper
-	c.send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, askEvery+1))
+	c.send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, promptPace.stanzas+1))
 	s := f.router.session(c.full).sink.(*session)
 	f.until("all is acknowledged", func() bool {
 		s.mu.Lock()
@@ -449,16 +448,4 @@ func TestLocationIsTold(t *testing.T) {
 	other := f.online("alice", "phone")
 	other.send(`<enable xmlns='urn:xmpp:sm:3'/>`) // which cannot be resumed anywhere
 	other.expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
-}
-
-func TestRequestGoesWithTheStanzaOnAQuietStream(t *testing.T) {
-	m := &management{unacked: make([]*stanza.Packet, 1), asks: time.Now().Add(-askAfter)}
-	if !m.wantsAck() {
-		t.Error("the request waits for the sweep")
-	}
-
-	m.asks = time.Now().Add(time.Hour)
-	if m.wantsAck() {
-		t.Error("a stream that was just asked is asked again for one stanza")
-	}
 }

@@ -196,7 +196,7 @@ func (s *session) question(st *stream, silent bool, now time.Time) (taken []*sta
 		taken = s.proven(s.proof.covered)
 	}
 	switch {
-	case s.sm != nil && (silent && st.asked.Load() == 0 || !s.sm.asked && len(s.sm.unacked) > 0):
+	case s.sm != nil && (silent && st.asked.Load() == 0 || s.sm.asksAlone(now)):
 		s.pending = append(s.pending, item{raw: s.sm.ask(st)})
 	case silent && st.asked.Load() == 0:
 		st.asked.Store(now.UnixNano())
