@@ -24,6 +24,7 @@ const (
 	NSDiscoItems   = "http://jabber.org/protocol/disco#items"   // XEP-0030
 	NSCaps         = "http://jabber.org/protocol/caps"          // XEP-0115
 	NSCarbons      = "urn:xmpp:carbons:2"                       // XEP-0280
+	NSDisplayed    = "urn:xmpp:mds:displayed:0"                 // XEP-0490; also its PEP node
 	NSForward      = "urn:xmpp:forward:0"                       // XEP-0297
 	NSDelay        = "urn:xmpp:delay"                           // XEP-0203
 	NSDelayLegacy  = "jabber:x:delay"                           // XEP-0091

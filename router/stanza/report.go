@@ -2,10 +2,7 @@ package stanza
 
 import "bytes"
 
-// nsReadPositions is the PEP node of XEP-0490.
-const nsReadPositions = "urn:xmpp:mds:displayed:0"
-
-var publishesPosition = []byte(`<publish node="` + nsReadPositions + `">`)
+var publishesPosition = []byte(`<publish node="` + NSDisplayed + `">`)
 
 // IsReport reports whether a client's stanza only says what it has received or displayed: a receipt (XEP-0184), a chat
 // marker (XEP-0333) or a read position (XEP-0490). No user waits for one.
@@ -22,7 +19,7 @@ func (p *Packet) IsReport() bool {
 func (p *Packet) onlyReports() (reports bool) {
 	for _, c := range p.Children {
 		switch {
-		case c.Space == NSReceipts && c.Local == "received", c.Space == NSMarkers && c.Local != "markable", c.Space == nsReadPositions:
+		case c.Space == NSReceipts && c.Local == "received", c.Space == NSMarkers && c.Local != "markable", c.Space == NSDisplayed:
 			reports = true
 		case c.Space == NSHints, c.Space == NSStanzaID, c.Space == NSChatStates, c.Space == NSClient && c.Local == "thread":
 		default:

@@ -136,15 +136,15 @@ func (run *preparation) receive(i int, conn *client.Conn, frame []byte) {
 	if !wire.Named(frame, "presence") {
 		return
 	}
-	from := bareOf(wire.Attr(frame, "from"))
-	if _, ours := run.index[string(from)]; !ours {
+	from := bareJID(attr(frame, "from"))
+	if _, ours := run.index[from]; !ours {
 		return
 	}
 	switch string(wire.Attr(frame, "type")) {
 	case "subscribe":
 		_ = conn.Send(fmt.Appendf(nil, `<presence type='subscribed' to='%s'/>`, from))
 	case "subscribed":
-		if _, twice := run.known[i].LoadOrStore(string(from), true); !twice {
+		if _, twice := run.known[i].LoadOrStore(from, true); !twice {
 			run.wanted[i].Add(-1)
 			run.changed.Add(1)
 		}
@@ -157,10 +157,4 @@ func (run *preparation) missing() int64 {
 		sum += run.wanted[i].Load()
 	}
 	return sum
-}
-
-// bareOf cuts the resource off.
-func bareOf(jid []byte) []byte {
-	bare, _, _ := bytes.Cut(jid, []byte("/"))
-	return bare
 }

@@ -14,7 +14,7 @@ import (
 	"muster/router/stanza"
 )
 
-const node = "urn:xmpp:mds:displayed:0"
+const node = stanza.NSDisplayed
 
 // Feature publishes marks that come with messages.
 type Feature struct{}

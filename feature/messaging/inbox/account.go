@@ -21,7 +21,6 @@ import (
 
 const (
 	nsBookmarks = "urn:xmpp:bookmarks:1"
-	nsDisplayed = "urn:xmpp:mds:displayed:0"
 	nsWebChat   = "urn:muster:chat"
 )
 
@@ -81,7 +80,7 @@ func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 
 func (a *account) loadMarkers() {
 	a.markers, a.marked = map[string]marker{}, map[string][]string{}
-	a.eachItem(nsDisplayed, func(id jid.JID, el *stanza.Element, published time.Time) {
+	a.eachItem(stanza.NSDisplayed, func(id jid.JID, el *stanza.Element, published time.Time) {
 		target := el.Find(stanza.NSStanzaID, "stanza-id")
 		a.markers[id.String()] = marker{target.Attr("by"), published}
 		a.marked[target.Attr("id")] = append(a.marked[target.Attr("id")], id.String())

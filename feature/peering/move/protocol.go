@@ -125,7 +125,7 @@ func (f *Feature) mapProfile(outward bool) func(*stanza.Element) {
 		f.aliases.MapElement(profile, outward)
 		for _, pubsub := range profile.All(stanza.NSPubSub, "pubsub") {
 			for _, items := range pubsub.All(stanza.NSPubSub, "items") {
-				if node := items.Attr("node"); node == bookmarksNode || node == displayedNode || node == conversationsNode {
+				if node := items.Attr("node"); node == bookmarksNode || node == stanza.NSDisplayed || node == conversationsNode {
 					f.mapItemIDs(items, outward)
 				}
 			}
@@ -135,7 +135,6 @@ func (f *Feature) mapProfile(outward bool) func(*stanza.Element) {
 
 // As with bookmarks, the item IDs of these nodes are JIDs.
 const (
-	displayedNode     = "urn:xmpp:mds:displayed:0"      // the read state (XEP-0490)
 	conversationsNode = "urn:muster:chat:conversations" // the web chat's muted, closed and unread conversations
 )
 
