@@ -92,6 +92,7 @@ func (f *Feature) Reroute(c *router.Ctx, resource string, number uint64) {
 			case !at.Eligible() || n > at.Offered(): // it gets the message in its turn
 			case c.Has(at, p):
 				c.ConfirmByCopy(at, p)
+			case at.JID.Resource == resource: // an earlier home node has sent it to its addressee
 			default:
 				f.give(c, at, p.IfLate(c.User().Domain, m.Time))
 			}
