@@ -127,8 +127,23 @@ func (s *Session) openRequests() (all []openRequest) {
 	return all
 }
 
+// answeredRequests lists the IDs whose second answer is still recognized. The caller must hold the s.mu mutex.
+func (s *Session) answeredRequests() (ids []string) {
+	for id, r := range s.requests {
+		if r.open == 0 {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // restoreRequests takes over the requests of a Transfer.
-func (s *Session) restoreRequests(all []openRequest) {
+func (s *Session) restoreRequests(all []openRequest, answered []string) {
+	for _, id := range answered {
+		s.noteRequest(id, jid.JID{})
+		s.requests[id] = request{}
+	}
+
 	for _, r := range all {
 		to, _ := jid.Parse(r.To) // the zero JID for the user's own account
 		s.noteRequest(r.ID, to)

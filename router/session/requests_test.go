@@ -106,11 +106,12 @@ func TestOpenRequestsMoveWithTheSession(t *testing.T) {
 		a.ask("sent again by the client", addr("ann"))
 		a.answer("answered", addr("ann"))
 		a.credit(2)
-		open := a.s.openRequests()
+		open, answered := a.s.openRequests(), a.s.answeredRequests()
 
 		next := &asker{rig: newRig(t)}
 		next.s, next.client, next.req = next.login()
-		next.s.restoreRequests(open)
+		next.s.restoreRequests(open, answered)
+		next.answer("answered", addr("ann"))
 		next.wait(2 * answerTimeout)
 		next.want(t, "iq error ann open")
 	})
