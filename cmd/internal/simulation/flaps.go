@@ -54,6 +54,8 @@ func (d *device) causeOf(jid string, last withdrawal) string {
 		return "the user hid or left"
 	case inRoom && w.thresholdOf(room) > 0:
 		return "the room crossed its presence threshold"
+	case !sender.device.managed() && sender.outageSince(from):
+		return "the session was not resumable"
 	case sender.overdue(from):
 		return "the grace period ended"
 	case !inRoom && sender.directedTo(d, last.status) && (s.outageSince(from) || s.cluster.alone() && s.cluster.machines[0].stops.since(from)):
