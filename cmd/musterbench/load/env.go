@@ -94,7 +94,7 @@ func (e *Env) isRelay() bool { return e.Options.Transport == client.Relay }
 // users returns the first n users of the target.
 func (e *Env) users(n int) ([]target.User, error) {
 	if n > len(e.Target.Users) {
-		return nil, fault.New(fault.BadRequest, "load.users", "", fmt.Sprintf("the scenario needs %d users, the target has %d", n, len(e.Target.Users)))
+		return nil, fault.New(fault.BadRequest, "load.users", "", fmt.Sprintf("the scenario needs %d users, the target has %d; use fewer (such as --sessions), or create more (muster demo run --users)", n, len(e.Target.Users)))
 	}
 	return e.Target.Users[:n], nil
 }
