@@ -46,7 +46,7 @@ for (const room of [false, true]) {
 }
 
 test('a refused message follows a history of several pages after a reload', async () => {
-  const server = new Server();
+  const server = new Server({ skew: -1000 }); // the archive's times advance with each message, and must not pass the page's clock
   for (let n = 0; n < 200; n++) server.post({ author: 'ben', text: `earlier ${n}` }, false);
   server.bounce = () => 'cancel';
   server.say({ text: 'pump 3 stays off' });
