@@ -14,10 +14,11 @@ import (
 )
 
 type recommendationCmd struct {
-	List    recommendationListCmd    `cmd:"" default:"withargs" help:"List the recommendations with their benefits and consequences (default command)."`
-	Apply   recommendationApplyCmd   `cmd:"" help:"Apply recommendations. Raising the cluster version is irreversible."`
-	Dismiss recommendationDismissCmd `cmd:"" help:"Dismiss recommendations that do not suit this cluster."`
-	Restore recommendationRestoreCmd `cmd:"" help:"Undo the dismissal of recommendations."`
+	List      recommendationListCmd      `cmd:"" default:"withargs" help:"List the recommendations with their benefits and consequences (default command)."`
+	Apply     recommendationApplyCmd     `cmd:"" help:"Apply recommendations. Raising the cluster version is irreversible."`
+	Employees recommendationEmployeesCmd `cmd:"" help:"List or apply the recommended settings for employees: presence, end times and Web Push."`
+	Dismiss   recommendationDismissCmd   `cmd:"" help:"Dismiss recommendations that do not suit this cluster."`
+	Restore   recommendationRestoreCmd   `cmd:"" help:"Undo the dismissal of recommendations."`
 }
 
 type recommendationListCmd struct {
@@ -41,6 +42,39 @@ func (c *recommendationListCmd) Run(a *app) error {
 	return nil
 }
 
+type recommendationEmployeesCmd struct {
+	Apply bool `help:"Apply those that are not dismissed."`
+	Yes   bool `short:"y" help:"Do not ask. There is no prompt without a terminal."`
+	JSON  bool `help:"Print the list as JSON."`
+}
+
+// Run lists or applies the group.
+func (c *recommendationEmployeesCmd) Run(a *app) error {
+	all, err := call(a, operate.RecommendationEmployees, operation.None{})
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case c.Apply:
+		open := slices.DeleteFunc(all, func(r adminapi.Recommendation) bool { return r.Dismissed })
+		return a.applyRecommendations(namesOf(open), open, c.Yes)
+	case c.JSON:
+		return printJSON(a.out, all)
+	case len(all) == 0:
+		fmt.Fprintln(a.out, "All recommended settings for employees are set.")
+	}
+	printGroup(a.out, "Recommendations for employees (muster recommendation employees --apply):", all)
+	return nil
+}
+
+func namesOf(all []adminapi.Recommendation) (names []string) {
+	for _, r := range all {
+		names = append(names, r.Name)
+	}
+	return names
+}
+
 type recommendationApplyCmd struct {
 	Names []string `arg:"" optional:"" help:"Names of the recommendations."`
 	All   bool     `help:"Apply all that are not dismissed, including a pending raise of the cluster version."`
@@ -53,11 +87,14 @@ func (c *recommendationApplyCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	return a.applyRecommendations(names, listed, c.Yes)
+}
 
+func (a *app) applyRecommendations(names []string, listed []adminapi.Recommendation, confirmed bool) error {
 	for _, r := range listed {
 		printRecommendation(a.errs, r)
 	}
-	if len(listed) > 0 && !c.Yes {
+	if len(listed) > 0 && !confirmed {
 		if err := a.confirm("Apply these recommendations?", "nothing was changed"); err != nil {
 			return err
 		}
@@ -105,6 +142,12 @@ func (a *app) selectRecommendations(names []string, all, dismissed bool) ([]stri
 			names = append(names, r.Name)
 		}
 	}
+
+	unlisted := func(name string) bool { return !slices.Contains(namesOf(listed), name) }
+	if err == nil && slices.ContainsFunc(names, unlisted) {
+		group, _ := call(a, operate.RecommendationEmployees, operation.None{}) // an earlier release has none; the change reports other failures
+		listed = append(listed, slices.DeleteFunc(group, func(r adminapi.Recommendation) bool { return !unlisted(r.Name) })...)
+	}
 	listed = slices.DeleteFunc(listed, func(r adminapi.Recommendation) bool { return !slices.Contains(names, r.Name) })
 	return names, listed, err
 }
@@ -131,8 +174,18 @@ func (a *app) recommendations() []adminapi.Recommendation {
 }
 
 func printRecommendations(w io.Writer, all []adminapi.Recommendation) {
+	printGroup(w, "Recommendations (muster recommendation apply|dismiss NAME... or --all):", all)
+}
+
+// printUpgradeRecommendations does not mention --all, which would also apply the other recommendations.
+func printUpgradeRecommendations(w io.Writer, all []adminapi.Recommendation) {
+	ofUpgrade := slices.DeleteFunc(slices.Clone(all), func(r adminapi.Recommendation) bool { return !r.Upgrade && !r.Raise })
+	printGroup(w, "Recommendations (muster recommendation apply|dismiss NAME...):", ofUpgrade)
+}
+
+func printGroup(w io.Writer, heading string, all []adminapi.Recommendation) {
 	if slices.ContainsFunc(all, func(r adminapi.Recommendation) bool { return !r.Dismissed }) {
-		fmt.Fprintln(w, "Recommendations (muster recommendation apply|dismiss NAME... or --all):")
+		fmt.Fprintln(w, heading)
 	}
 
 	var dismissed []string

@@ -38,7 +38,7 @@ func (c *upgradeStatusCmd) Run(a *app) error {
 		}{plan, recommended})
 	} else {
 		err = printUpgrade(a, plan, next, len(recommended) > 0 && recommended[0].Raise)
-		printRecommendations(a.out, recommended)
+		printUpgradeRecommendations(a.out, recommended)
 	}
 	if err == nil && c.Check && found && !next.Safe {
 		return &outcome{failedStatus, "it is not safe to stop " + next.Node + ": " + next.Reason}

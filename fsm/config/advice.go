@@ -14,8 +14,20 @@ type Advice struct {
 	Benefit     string
 	Consequence string // what else changes, or what to check first
 
+	Audience Audience
+
 	Suits func(r fsm.Reader) bool // reports whether the advice is good for a cluster; nil: for all
 }
+
+// Audience says in which lists a recommendation appears.
+type Audience uint8
+
+// The audiences.
+const (
+	General       Audience = iota // the list that muster recommendation apply --all applies
+	AlsoEmployees                 // that list, and the group for employees
+	OnlyEmployees                 // the group for employees
+)
 
 // Recommend adds the setting to the recommendations.
 func (s *BoolSetting) Recommend(a Advice) *BoolSetting {

@@ -11,6 +11,7 @@ type Recommendation struct {
 	Consequence string `json:"consequence"`
 	Dismissed   bool   `json:"dismissed"`
 
+	Upgrade  bool     `json:"upgrade,omitempty"`  // only an upgraded cluster lacks it
 	Raise    bool     `json:"raise,omitempty"`    // it raises the cluster version
 	Changes  []string `json:"changes,omitempty"`  // that the raise activates
 	Requires string   `json:"requires,omitempty"` // the raise that must be applied before it or with it

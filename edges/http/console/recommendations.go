@@ -13,10 +13,16 @@ const overviewCatchUpTime = 100 * time.Millisecond
 
 type recommendationsPage struct {
 	Open, Dismissed []adminapi.Recommendation
+	Employees       bool // the page lists that group
 }
 
-func (q *request) recommendations(ctx context.Context) (page recommendationsPage, err error) {
-	all, err := opRecommendationList.Do(ctx, q.c.o.Executor, operation.None{})
+func (q *request) recommendations(ctx context.Context, employees bool) (page recommendationsPage, err error) {
+	list := opRecommendationList
+	if page.Employees = employees; employees {
+		list = opRecommendationEmployees
+	}
+
+	all, err := list.Do(ctx, q.c.o.Executor, operation.None{})
 	for _, r := range all {
 		if r.Dismissed {
 			page.Dismissed = append(page.Dismissed, r)
@@ -31,7 +37,7 @@ func (q *request) recommendations(ctx context.Context) (page recommendationsPage
 func (q *request) addRecommendations(to *overviewPage) {
 	ctx, cancel := context.WithTimeout(q.Context(), overviewCatchUpTime)
 	defer cancel()
-	all, err := q.recommendations(ctx)
+	all, err := q.recommendations(ctx, false)
 
 	line := system{Name: "recommendations", Icon: "ok", Text: q.texts.say("recommend.noneopen"), URL: Root + "recommendations"}
 	if err != nil {
@@ -43,8 +49,12 @@ func (q *request) addRecommendations(to *overviewPage) {
 	to.Systems = append(to.Systems, line)
 }
 
-func showRecommendations(q *request) error {
-	page, err := q.recommendations(q.Context())
+func showRecommendations(q *request) error { return q.showRecommendations(false) }
+
+func showEmployeeRecommendations(q *request) error { return q.showRecommendations(true) }
+
+func (q *request) showRecommendations(employees bool) error {
+	page, err := q.recommendations(q.Context(), employees)
 	if err != nil {
 		return err
 	}
@@ -57,10 +67,15 @@ func changeRecommendations(o operation.Ref[adminapi.ChooseRecommendations, admin
 			return err
 		}
 
+		show, path := showRecommendations, "recommendations"
+		if q.PostForm.Has("employees") {
+			show, path = showEmployeeRecommendations, "recommendations/employees"
+		}
+
 		in := adminapi.ChooseRecommendations{Body: adminapi.RecommendationNames{Names: q.PostForm["name"]}}
 		if _, err := execute(q, o, in); err != nil {
-			return q.again(showRecommendations, err)
+			return q.again(show, err)
 		}
-		return q.done(Root+"recommendations", "recommend.saved")
+		return q.done(Root+path, "recommend.saved")
 	}
 }

@@ -17,6 +17,7 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist("checklist.restore")},
 
 		{"GET " + Root + "recommendations", "recommendation.list", showRecommendations},
+		{"GET " + Root + "recommendations/employees", "recommendation.employees", showEmployeeRecommendations},
 		{"POST " + Root + "recommendations/apply", "recommendation.apply", changeRecommendations(opRecommendationApply)},
 		{"POST " + Root + "recommendations/dismiss", "recommendation.dismiss", changeRecommendations(opRecommendationDismiss)},
 		{"POST " + Root + "recommendations/restore", "recommendation.restore", changeRecommendations(opRecommendationRestore)},

@@ -20,6 +20,8 @@ import (
 var (
 	RecommendationList = declare("recommendation.list", "GET /recommendations", operation.Reader,
 		"List the pending raise of the cluster version and the recommended settings.", plain((*Operator).recommendations))
+	RecommendationEmployees = declare("recommendation.employees", "GET /recommendations/employees", operation.Reader,
+		"List the recommended settings for employees that are not set yet.", plain((*Operator).employeeRecommendations))
 	RecommendationApply = declare("recommendation.apply", "POST /recommendations/apply", operation.Administrator,
 		"Apply recommendations.", (*Operator).applyRecommendations, changes)
 	RecommendationDismiss = declare("recommendation.dismiss", "POST /recommendations/dismiss", operation.Administrator,
@@ -51,18 +53,26 @@ func (o *Operator) recommendations(ctx context.Context) ([]adminapi.Recommendati
 	if err != nil {
 		return nil, err
 	}
-	return o.recommendationsAt(v), nil
+	return o.recommendationsAt(v, config.General, config.AlsoEmployees), nil
+}
+
+func (o *Operator) employeeRecommendations(ctx context.Context) ([]adminapi.Recommendation, error) {
+	v, err := o.version(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return o.recommendationsAt(v, config.AlsoEmployees, config.OnlyEmployees), nil
 }
 
 // recommendationsAt leaves out what a node's release does not support yet.
-func (o *Operator) recommendationsAt(v adminapi.ClusterVersion) []adminapi.Recommendation {
+func (o *Operator) recommendationsAt(v adminapi.ClusterVersion, audiences ...config.Audience) []adminapi.Recommendation {
 	all := []adminapi.Recommendation{}
-	if v.Possible > v.Version {
+	if v.Possible > v.Version && slices.Contains(audiences, config.General) {
 		all = append(all, pendingRaise(v))
 	}
 
 	for _, d := range config.All() {
-		if uint32(d.Since) > max(v.Version, v.Possible) || !d.Advisable(o.p.State) {
+		if uint32(d.Since) > max(v.Version, v.Possible) || !d.Advisable(o.p.State) || !slices.Contains(audiences, d.Advice().Audience) {
 			continue
 		}
 
@@ -72,6 +82,7 @@ func (o *Operator) recommendationsAt(v adminapi.ClusterVersion) []adminapi.Recom
 			Recommended: d.Display(d.Advice().Value),
 			Benefit:     d.Advice().Benefit,
 			Consequence: d.Advice().Consequence,
+			Upgrade:     d.Advice().Value == d.Default,
 		}
 		if uint32(d.Since) > v.Version {
 			one.Requires = raiseName(v.Possible)
@@ -92,6 +103,7 @@ func pendingRaise(v adminapi.ClusterVersion) adminapi.Recommendation {
 		Recommended: fmt.Sprint(v.Possible),
 		Benefit:     textRaiseBenefit.Text(),
 		Consequence: textRaiseConsequence.Text(),
+		Upgrade:     true,
 		Raise:       true,
 	}
 	for _, u := range v.Unlocks {
@@ -119,7 +131,7 @@ func (o *Operator) choose(v adminapi.ClusterVersion, names []string, applying bo
 		return nil, fault.New(fault.BadRequest, "recommendation", "", textNoneSelected.Text())
 	}
 
-	all := o.recommendationsAt(v)
+	all := o.recommendationsAt(v, config.General, config.AlsoEmployees, config.OnlyEmployees)
 	for _, name := range names {
 		value, _, _ := config.Effective(o.p.State, name, 0)
 		isSet := value != "" && value == advisedValue(name)

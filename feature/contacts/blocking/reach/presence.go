@@ -20,7 +20,8 @@ var AutoApprove = config.Bool("presence.auto_approve", false, config.Cluster,
 			"Jabber users expect.",
 		Consequence: "Every user of this cluster and its peers can see any user's presence, unless a block, privacy " +
 			"list or ethical wall prevents it. Approved subscriptions remain if you turn it off again.",
-		Value: "true",
+		Value:    "true",
+		Audience: config.AlsoEmployees,
 	})
 
 // Subscription completes a subscription stanza's request with what the recipient's rules and the settings say.
