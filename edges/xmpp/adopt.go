@@ -15,6 +15,8 @@ type adoption struct {
 	ID      string        `json:"id"`
 	Expires time.Duration `json:"expires"` // the rest of the client's time to resume
 	Silent  bool          `json:"silent,omitempty"`
+	Lost    time.Time     `json:"lost,omitzero"`
+	Away    bool          `json:"away,omitempty"` // see management.shownAway
 	Direct  bool          `json:"direct,omitempty"`
 	Web     bool          `json:"web,omitempty"`
 	Client  *string       `json:"client,omitempty"`
@@ -28,7 +30,7 @@ type adoption struct {
 
 // adoption describes a session that awaits resumption. s.mu is held.
 func (s *session) adoption() adoption {
-	a := adoption{ID: s.sm.id, Expires: time.Until(s.sm.until), Silent: s.sm.silent,
+	a := adoption{ID: s.sm.id, Expires: time.Until(s.sm.until), Silent: s.sm.silent, Lost: s.sm.lost, Away: s.sm.shownAway,
 		Direct: s.direct, Web: s.web, Client: s.client.Load()}
 	if g := s.grant.Load(); g != nil {
 		a.Account, a.Epoch, a.Password, a.SSO = g.incarnation, g.Epoch, g.Password, g.sso
@@ -52,6 +54,9 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 	q.Grant = routersession.Grant{Epoch: a.Epoch, Password: a.Password}
 	adopted.grant.Store(&grant{a.Account, q.Grant, a.SSO})
 	q.Sink = adopted
+	if a.Away {
+		q.Unreachable = a.Lost
+	}
 
 	until := time.Now().Add(a.Expires)
 	ctx, cancel := context.WithTimeout(r.ctx, max(a.Expires, s.resumeWait))
@@ -63,5 +68,6 @@ func (s *Server) adopt(q router.ResumeRequest, state []byte) error {
 	}
 
 	c.leave(until, a.Silent)
+	adopted.inheritLoss(a)
 	return nil
 }

@@ -44,6 +44,7 @@ var testKey = []byte("a key of the cluster, for tests only")
 // fakeRouter stands in for the router: it delivers messages between its own sessions and records the rest.
 type fakeRouter struct {
 	claims    atomic.Uint64
+	extension atomic.Int64 // of the time to resume, as during a failover
 	onSuspend func()
 	mu        sync.Mutex
 	sessions  map[jid.JID]*fakeSession
@@ -76,6 +77,7 @@ type fakeSession struct {
 	handled     uint64   // stanzas taken
 	taken       []uint64 // kept messages that the client has
 	moved       bool     // it goes on elsewhere
+	unreachable atomic.Bool
 }
 
 func (r *fakeRouter) Bind(ctx context.Context, b BindRequest) (Session, error) {
@@ -135,7 +137,7 @@ func (r *fakeRouter) SuspendSessions(context.Context) {
 	}
 }
 
-func (r *fakeRouter) ResumeExtension() time.Duration { return 0 }
+func (r *fakeRouter) ResumeExtension() time.Duration { return time.Duration(r.extension.Load()) }
 
 func (r *fakeRouter) SetAdopter(router.Adopter) {}
 
@@ -192,6 +194,8 @@ func (s *fakeSession) Record(rec router.Record) {
 func (s *fakeSession) Confirm(uint64, bool) {}
 
 func (s *fakeSession) RepeatPresence() {}
+
+func (s *fakeSession) SetUnreachable(since time.Time) { s.unreachable.Store(!since.IsZero()) }
 
 func (s *fakeSession) Dated(queue []*stanza.Packet, _ []time.Time) []*stanza.Packet { return queue }
 

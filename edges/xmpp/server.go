@@ -63,6 +63,7 @@ type Session interface {
 	Offered() bool
 	Reclaim()
 	RepeatPresence()
+	SetUnreachable(since time.Time)
 	Dated(queue []*stanza.Packet, queued []time.Time) []*stanza.Packet
 	Moved() bool
 	End(clean bool, undelivered []*stanza.Packet)

@@ -314,6 +314,7 @@ func (s *session) lost(st *stream) {
 	s.st = nil
 	if !s.over && !s.run.handedOver.Load() && s.hibernate() {
 		st.limitResumption(s.sm)
+		st.dateLoss(s.sm)
 		s.mu.Unlock()
 		return
 	}

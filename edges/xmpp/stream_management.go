@@ -22,22 +22,24 @@ const (
 
 // management is a session's stream management, guarded by the session's mu.
 type management struct {
-	id       string           // for resumption; "" without
-	claims   uint64           // the claim under which this node has the session
-	base     uint64           // inputs before counting began
-	owed     []uint64         // acknowledgements that the client asked for: up to which input
-	since    time.Time        // when it began to wait for the first of them; zero: it was told what is certain
-	asking   uint64           // up to which input was asked to be made sure
-	urged    uint64           // the same, without waiting for the next tick
-	asks     time.Time        // when the client was last asked for an acknowledgement
-	acked    uint32           // stanzas acknowledged by the client, modulo 2^32
-	unacked  []*stanza.Packet // sent after those, or to be sent
-	arrivals arrivals         // of the messages in unacked and in the held queue
-	unseen   bool             // it came from another node without its queue, and the client has acknowledged nothing here: it may not know that, and be at a third one
-	asked    bool             // an acknowledgement is due
-	moved    time.Time        // when a handover last took its connection, or brought it here without one
-	until    time.Time        // while the connection is lost: when the session ends
-	silent   bool             // the client fell silent before it lost its connection, so until is never extended
+	id        string           // for resumption; "" without
+	claims    uint64           // the claim under which this node has the session
+	base      uint64           // inputs before counting began
+	owed      []uint64         // acknowledgements that the client asked for: up to which input
+	since     time.Time        // when it began to wait for the first of them; zero: it was told what is certain
+	asking    uint64           // up to which input was asked to be made sure
+	urged     uint64           // the same, without waiting for the next tick
+	asks      time.Time        // when the client was last asked for an acknowledgement
+	acked     uint32           // stanzas acknowledged by the client, modulo 2^32
+	unacked   []*stanza.Packet // sent after those, or to be sent
+	arrivals  arrivals         // of the messages in unacked and in the held queue
+	unseen    bool             // it came from another node without its queue, and the client has acknowledged nothing here: it may not know that, and be at a third one
+	asked     bool             // an acknowledgement is due
+	moved     time.Time        // when a handover last took its connection, or brought it here without one
+	until     time.Time        // while the connection is lost: when the session ends
+	lost      time.Time        // while the connection is lost: since when
+	shownAway bool             // contacts see the session as unreachable
+	silent    bool             // the client fell silent before it lost its connection, so until is never extended
 }
 
 // ack returns the acknowledgement of what is done with of what the client sent.
@@ -320,7 +322,8 @@ func (s *session) hibernate() bool {
 	}
 	s.pending = nil // its stanzas are in unacked
 	s.measurePresence()
-	s.sm.until = time.Now().Add(timeout)
+	s.sm.lost = time.Now()
+	s.sm.until = s.sm.lost.Add(timeout)
 	s.sm.silent = false
 	s.run.srv.counters.hibernated.Add(1)
 	return true

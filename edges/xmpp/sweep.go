@@ -147,6 +147,8 @@ func (r *run) sweepOnce(now time.Time) {
 	for _, s := range r.resumable.all() {
 		if s.expired(now, extension) {
 			s.end(false)
+		} else {
+			s.showReachability(now, live.Bool(setAwayWhenLost), extension > 0)
 		}
 	}
 }

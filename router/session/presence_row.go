@@ -60,19 +60,58 @@ func (s *Session) hasRow() bool {
 	return ok && row.Session == s.id
 }
 
-func (s *Session) putRow(p *stanza.Packet) (at presencestore.Position) {
-	var claims uint64
-	if s.claims > 0 && s.t.node.ClusterVersion() >= log.ClaimFence {
-		claims = s.claims
-	}
-	row := presenceRow(s.full, s.id, p, s.Attr(TagAttr))
-	row.Claims, row.Lingers = claims, s.lingers()
-
+func (s *Session) putRow(p *stanza.Packet) presencestore.Position {
 	s.rowLock.Lock()
 	defer s.rowLock.Unlock()
+	return s.putRowLocked(p)
+}
+
+// SetUnreachable shows the session as away and idle since a time, because its client has lost the connection. The zero
+// time shows the client's own presence again.
+func (s *Session) SetUnreachable(since time.Time) {
+	s.rowLock.Lock()
+	defer s.rowLock.Unlock()
+	if s.unreachable.Equal(since) {
+		return
+	}
+
+	s.unreachable = since
+	s.mu.Lock()
+	p := s.presence
+	s.mu.Unlock()
+	if p != nil && s.custody() == owned {
+		s.putRowLocked(p)
+	}
+}
+
+// asUnreachable returns a presence as away and idle (XEP-0319). Do not disturb and extended away stay.
+func asUnreachable(p *stanza.Packet, since time.Time) *stanza.Packet {
+	if show, ok := p.Child(stanza.NSClient, "show"); !ok || p.Element(show).Text() == "chat" {
+		p = p.Without(func(c *stanza.Child) bool { return c.Space == stanza.NSClient && c.Local == "show" })
+		p = p.With(stanza.NewBuilder("").TextElement("show", "", "away").Bytes())
+	}
+
+	if p.Has(stanza.NSIdle, "idle") {
+		return p
+	}
+	return p.With(stanza.NewBuilder("").Leaf("idle", stanza.NSIdle, "since", since.UTC().Format(time.RFC3339)).Bytes())
+}
+
+// putRowLocked requires rowLock.
+func (s *Session) putRowLocked(p *stanza.Packet) (at presencestore.Position) {
 	if s.rowClosed {
 		return at
 	}
+	if !s.unreachable.IsZero() {
+		p = asUnreachable(p, s.unreachable)
+	}
+
+	row := presenceRow(s.full, s.id, p, s.Attr(TagAttr))
+	row.Lingers = s.lingers()
+	if s.claims > 0 && s.t.node.ClusterVersion() >= log.ClaimFence {
+		row.Claims = s.claims
+	}
+
 	at, err := s.t.presenceStore.Put(row)
 	if err != nil {
 		s.t.logger.Error("presence_refused", "session", s.full, "error", err)

@@ -29,6 +29,7 @@ type ResumeRequest struct {
 	Received          time.Time   // when the client asked; repeating a request with the same time is the same claim
 	After             int64       // Recorded.Requested at that time
 	Abandoned         func() bool // reports whether the client has stopped waiting; may be nil
+	Unreachable       time.Time   // see Session.SetUnreachable; only for a session that moves without its client
 	Sink              Sink
 	Transport, Remote string
 }
@@ -64,6 +65,7 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 	}
 
 	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
+	s.unreachable = q.Unreachable
 	k := &takeover{ResumeRequest: q}
 	s.resuming = k
 	if err := s.prepare(ctx, k); err != nil {

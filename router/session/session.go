@@ -43,9 +43,10 @@ type Session struct {
 	out sync.Mutex // guards outbound; held while the sink is called
 	outbound
 
-	rowLock   sync.Mutex   // held while the session's row in the presence store is written
-	rowClosed bool         // the session may no longer publish presence to the presence store; guarded by rowLock
-	rowGrace  atomic.Int64 // if the client resumed elsewhere: for how long its presence stays, so that contacts see no logout
+	rowLock     sync.Mutex   // held while the session's row in the presence store is written
+	rowClosed   bool         // the session may no longer publish presence to the presence store; guarded by rowLock
+	unreachable time.Time    // see SetUnreachable; guarded by rowLock
+	rowGrace    atomic.Int64 // if the client resumed elsewhere: for how long its presence stays, so that contacts see no logout
 }
 
 // attachment is a session's relation to its user's home node.
