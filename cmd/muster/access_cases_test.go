@@ -167,6 +167,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	rule := object{"scope": "domain", "name": "x.test", "period": "7y"}
 
 	const advised = "presence.auto_approve"
+	onLeave := object{"user": alice, "message": "On sabbatical"}
 	advice, unsetAdvised := object{"body": object{"names": []string{advised}}}, first("settings.reset", object{"name": advised})
 	onAdvice := func(verb string, before prepare) []accessCase {
 		return []accessCase{{in: advice, cli: "recommendation " + verb + " " + advised,
@@ -174,10 +175,11 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	}
 
 	return map[string][]accessCase{
-		"recommendation.apply":   onAdvice("apply", unsetAdvised),
-		"recommendation.dismiss": onAdvice("dismiss", both(unsetAdvised, first("recommendation.restore", advice))),
-		"recommendation.list":    {{cli: "checklist", web: "GET recommendations", shows: advised}},
-		"recommendation.restore": onAdvice("restore", first("recommendation.dismiss", advice)),
+		"recommendation.apply":     onAdvice("apply", unsetAdvised),
+		"recommendation.dismiss":   onAdvice("dismiss", both(unsetAdvised, first("recommendation.restore", advice))),
+		"recommendation.list":      {{cli: "checklist", web: "GET recommendations", shows: advised}},
+		"recommendation.employees": {{cli: "recommendation employees", web: "GET recommendations/employees", shows: "presence.end_times"}},
+		"recommendation.restore":   onAdvice("restore", first("recommendation.dismiss", advice)),
 
 		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
 		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
@@ -387,10 +389,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"callcontrol.reset":  {{in: ofCarol, prepare: freshCarol, noop: true}},
 		"callcontrol.show":   {{in: ofAlice}},
 
-		"phone.line":       {{in: object{"user": alice, "number": "8001"}, prepare: first("phone.line", ofAlice)}},
-		"phone.password":   {{in: ofAlice, noop: true, shows: r.must("phone.password", ofAlice)["password"].(string)}},
-		"phone.rotate":     {{in: ofCarol, prepare: freshCarol}},
-		"presence.trace":   {{in: object{"watcher": bob, "contact": alice}, web: "GET presence/trace?watcher=bob&contact=alice", shows: "desk"}},
+		"phone.line":     {{in: object{"user": alice, "number": "8001"}, prepare: first("phone.line", ofAlice)}},
+		"phone.password": {{in: ofAlice, noop: true, shows: r.must("phone.password", ofAlice)["password"].(string)}},
+		"phone.rotate":   {{in: ofCarol, prepare: freshCarol}},
+		"presence.trace": {{in: object{"watcher": bob, "contact": alice}, web: "GET presence/trace?watcher=bob&contact=alice", shows: "desk"}},
+		"absence.clear":  {{in: ofAlice, prepare: first("absence.set", onLeave), effect: has("absence.show", ofAlice, "sabbatical", false)}},
+		"absence.set":    {{in: onLeave, prepare: first("absence.clear", ofAlice), effect: has("absence.show", ofAlice, "sabbatical", true)}},
+		"absence.show":   {{in: ofAlice, prepare: first("absence.set", onLeave), shows: "sabbatical"}},
+
 		"presence.explain": {{in: ofAlice, shows: "desk"}},
 		"presence.list":    {{shows: alice}},
 		"presence.override": {{in: object{"user": alice, "state": "away", "note": "dentist"}, prepare: first("presence.override", object{"user": alice, "state": "automatic"}),

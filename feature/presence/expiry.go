@@ -3,14 +3,13 @@ package presence
 import (
 	"time"
 
+	"muster/feature/presence/endtime"
 	"muster/router"
 	"muster/router/stanza"
 )
 
 // The web chat adds <expires at='…'/> to a status with an expiry. The server clears that status, because the session
 // outlives a closed or frozen tab.
-
-const nsChat = "urn:muster:chat"
 
 type expiryKey struct{}
 
@@ -25,12 +24,8 @@ func expiryOf(at *router.Attached) (end time.Time, ok bool) {
 	if !at.Available() {
 		return end, false
 	}
-	child, ok := at.Presence.Child(nsChat, "expires")
-	if !ok {
-		return end, false
-	}
-	end, err := time.Parse(time.RFC3339, at.Presence.Element(child).Attr("at"))
-	return end, err == nil
+	end = endtime.Expiry(at.Presence)
+	return end, !end.IsZero()
 }
 
 func scheduleExpiry(c *router.Ctx) {
@@ -53,7 +48,7 @@ func scheduleExpiry(c *router.Ctx) {
 
 func withoutStatus(p *stanza.Packet) *stanza.Packet {
 	p = p.Without(func(ch *stanza.Child) bool {
-		return ch.Space == nsChat && ch.Local == "expires" || ch.Space == stanza.NSClient && (ch.Local == "show" || ch.Local == "status")
+		return endtime.IsTiming(ch) || ch.Space == stanza.NSClient && (ch.Local == "show" || ch.Local == "status")
 	})
 	if p.Has("urn:xmpp:idle:1", "idle") {
 		return p.With(stanza.NewBuilder("").TextElement("show", "", "away").Bytes())

@@ -47,6 +47,10 @@ func newNotice(user jid.JID, resource string, row *presencestore.Row, farewell [
 // row: those of them that are active on this node. It runs on the hot store's side.
 func (f *Feature) rowChanged(ch presencestore.Change) {
 	r := f.reg.Router()
+	if ch.After == nil {
+		defer f.followWithNotice(ch.User)
+	}
+
 	n := newNotice(ch.User, ch.Resource, ch.After, ch.Unavailable)
 	if ch.Before != nil {
 		n.session = ch.Before.Session

@@ -18,6 +18,7 @@ import (
 	"muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
+	"muster/feature/presence/absence"
 	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -43,6 +44,7 @@ type Feature struct {
 
 	complete  []Completer
 	reg       *router.Registry
+	absences  *absence.Feature
 	audience  *audience
 	concealed concealments
 	approvals approvals

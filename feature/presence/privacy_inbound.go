@@ -82,6 +82,8 @@ func (f *Feature) mute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 	// A bare JID stands for the resources without a row: a remote contact's, and those that await resumption after a restart.
 	if r.IsRemote(contact) || r.Separated(c.User(), contact) {
 		c.Deliver(at, unavailable(contact, c.User()))
+	} else {
+		f.withdrawNotice(c, at, contact)
 	}
 }
 
@@ -93,6 +95,7 @@ func (f *Feature) unmute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 		c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", c.User(), contact, nil))
 	} else {
 		showRows(c, at, f.visibleRows(contact, at.JID))
+		f.showNotice(c, at, contact)
 	}
 }
 

@@ -174,6 +174,7 @@ func (f *Feature) privacyChanged(ch fsm.Change) {
 	if subject, err := jid.Parse(string(ch.Key)); err == nil {
 		f.audience.forget(subject)
 		f.reconsider(subject)
+		f.followWithNotice(subject)
 	}
 }
 

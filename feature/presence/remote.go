@@ -51,6 +51,12 @@ func (f *Feature) introduceRemote(subject, watcher jid.JID, has bool) {
 		}
 		r.RoutePacket(p)
 	}
+
+	if notice := f.noticeFor(subject, watcher); has && notice != nil {
+		r.RoutePacket(notice)
+	} else if !has && f.hasNotice(subject) {
+		r.RoutePacket(unavailable(subject, watcher))
+	}
 }
 
 // probeRemote asks a contact's server how the contact is, and repeats a request that has no answer yet (RFC 6121 sections 4.3 and 3.1.2).
@@ -89,7 +95,7 @@ func (f *Feature) answerRemoteProbe(c *router.Ctx, body []byte, reply func([]byt
 	reply(nil, err)
 }
 
-// Current returns the available presence of a user that a watcher may see now; subscribed is false if it may see none.
+// Current returns the available presence or the notice of a user that a watcher may see now; subscribed is false if it may see none.
 func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subscribed bool) {
 	rules, subscribed := f.audience.shows(subject, watcher)
 	if !subscribed {
@@ -99,6 +105,9 @@ func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subsc
 	rows, _ := rules.Visible(r, r.PresenceStore().Rows(subject), watcher)
 	for i := range rows {
 		all = append(all, current(&rows[i], watcher))
+	}
+	if notice := f.noticeFor(subject, watcher); notice != nil {
+		all = append(all, notice)
 	}
 	return all, true
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -102,7 +103,12 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 	c.Publish(c.Session, p)
 	scheduleExpiry(c)
 	if first {
-		f.greet(c, rosterstate.ItemsWith(c.State(), c.User(), c.Router().PresenceStore().Online))
+		shown := func(colleague jid.JID) bool {
+			return c.Router().PresenceStore().Online(colleague) || f.hasNotice(colleague)
+		}
+		roster := rosterstate.ItemsWith(c.State(), c.User(), shown)
+		f.greet(c, roster)
+		f.showNotices(c, roster)
 	}
 }
 

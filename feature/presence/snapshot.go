@@ -28,6 +28,7 @@ func (f *Feature) bound(c *router.Ctx) {
 			f.hideUnknown(c, roster)
 		}
 		f.greet(c, roster)
+		f.repeatNotices(c, roster)
 	}
 	if c.Session.Reconciled() {
 		f.restoreDirected(c)

@@ -100,6 +100,9 @@ func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
 			c.Route(current(&rows[i], asker))
 		}
 	}
+	if notice := f.noticeFor(c.User(), asker); notice != nil && p.To.IsBare() {
+		c.Route(notice)
+	}
 }
 
 // answerDirected answers a recipient of directed presence: that session is there.

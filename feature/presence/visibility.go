@@ -179,6 +179,7 @@ func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 				addMuted(at, subject)
 			} else {
 				showRows(c, at, f.visibleRows(subject, at.JID))
+				f.showNotice(c, at, subject)
 			}
 		})
 		return
@@ -194,6 +195,7 @@ func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 	for _, resource := range gone {
 		forAvailable(c, func(at *router.Attached) { hide(c, at, subject, resource) })
 	}
+	forAvailable(c, func(at *router.Attached) { f.withdrawNotice(c, at, subject) })
 }
 
 func forAvailable(c *router.Ctx, fn func(at *router.Attached)) {

@@ -26,7 +26,11 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"files.address", "https://" + first.Addresses.HTTPS},
 		{"notify.syslog", "udp://" + c.syslogAddress()},
 		{"compliance.enabled", "true"},
-		{"presence.auto_approve", "true"}, // the one recommendation for a new cluster
+		{"presence.auto_approve", "true"}, // this and the next four are the recommendations for employees
+		{"presence.away_when_lost", "true"},
+		{"presence.end_times", "true"},
+		{"presence.meeting_alone", "true"},
+		{"push.web", "true"},
 		{"backup.files", "true"},
 		{"backup.daily", "02:30"}, // the first backup starts at once, and is verified
 	} {

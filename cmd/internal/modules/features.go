@@ -45,6 +45,7 @@ import (
 	"muster/feature/messaging/multicast"
 	"muster/feature/messaging/offline"
 	"muster/feature/messaging/pubsub"
+	pep "muster/feature/messaging/pubsub/state"
 	"muster/feature/messaging/push"
 	pushstate "muster/feature/messaging/push/state"
 	webpush "muster/feature/messaging/push/web"
@@ -71,9 +72,13 @@ import (
 	movestate "muster/feature/peering/move/state"
 	"muster/feature/peering/relay"
 	"muster/feature/presence"
+	"muster/feature/presence/absence"
 	"muster/feature/presence/calendar"
+	"muster/feature/presence/choices"
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endpoints"
+	"muster/feature/presence/endtime"
+	"muster/feature/presence/interruption"
 	"muster/feature/presence/last"
 	"muster/feature/presence/pws"
 	"muster/feature/presence/temporary"
@@ -98,7 +103,10 @@ func Features(release string) []router.Feature {
 	people, staff := search.New(), roles.New()
 	cards := vcard.New(pictures, people)
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
-	presences := composed.New()
+	chosen := choices.In(pep.PrivateNode(choices.Node))
+	absences := absence.New(chosen)
+	presences := composed.New(absences)
+	interruptions := interruption.New(presences, chosen)
 	meetings := calendar.New(presences)
 	deskPhones := callcontrol.New()
 	messages, groups := message.New(archive.Keeps), rooms.New()
@@ -124,7 +132,8 @@ func Features(release string) []router.Feature {
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
-	rules, availability := blocking.New(), presence.New(pictures)
+	rules, availability := blocking.New(), presence.New(pictures, endtime.Completer{})
+	availability.UseAbsences(absences)
 	availability.UseRecorder(records.Recorder())
 	presences.UseDelivery(availability)
 	queue.OnSent(availability.Sent)
@@ -148,6 +157,7 @@ func Features(release string) []router.Feature {
 	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
 	rosters.UseImportPeers(relayed)
+	conversations := inbox.New(groups)
 	index := aliases.New(relayed)
 	all := []router.Feature{
 		walls.New(peers),                // before the features that read the walls in Setup
@@ -160,6 +170,8 @@ func Features(release string) []router.Feature {
 		adHoc,           // as well: it reads directed presence
 		availability,
 		presences,
+		absences,
+		interruptions,
 		meetings,
 		endpoints.New(presences),
 		phones.New(),
@@ -175,7 +187,7 @@ func Features(release string) []router.Feature {
 		nodes,
 		marks,
 		displayed.New(),
-		push.New(webpush.New(groups, presences, singleSignOn)).UseFederation(federated.Reaches).UsePeers(relayed),
+		push.New(webpush.New(groups, singleSignOn), interruptions, conversations).UseFederation(federated.Reaches).UsePeers(relayed),
 		turn.New(),
 		reports.New(),
 		abuse.New(),
@@ -192,7 +204,7 @@ func Features(release string) []router.Feature {
 		softwareversion.New(release),
 		register.New(),
 		history,
-		inbox.New(groups),
+		conversations,
 		membership.New(groups, marks, peers, relayed),
 		webhooks,
 		announcements.New(),

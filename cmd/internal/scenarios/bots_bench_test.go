@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -35,24 +36,9 @@ func (e roomEcho) Deliver(p *stanza.Packet) error {
 // delivery. It excludes TLS, Raft and the disk.
 func BenchmarkBotMessage(b *testing.B) {
 	const room, text = "ops@conference." + domain, "The disk of db1 is 95% full"
-	cpu := func() int64 {
-		var u syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // the arguments are valid
-		return u.Utime.Nano() + u.Stime.Nano()
-	}
 	for _, source := range []string{"webhook", "xmpp"} {
 		b.Run(source, func(b *testing.B) {
-			onPebble := equipment(func(n *node, _ *router.Env) { // a scan of the default test store sorts all its rows
-				db, err := store.Open("messages", store.Options{FS: vfs.NewMem()})
-				if err == nil {
-					n.messages, err = fsm.New(db, log.Message, modules.Message()...)
-				}
-				if err != nil {
-					b.Fatal(err)
-				}
-				b.Cleanup(func() { _ = db.Close() })
-			})
-			w, echo := newCluster(b, 1, onPebble), make(roomEcho, 1)
+			w, echo := newCluster(b, 1, onPebble(b)), make(roomEcho, 1)
 			defer w.close()
 			w.real = true
 			w.startRecording(false)
@@ -74,7 +60,7 @@ func BenchmarkBotMessage(b *testing.B) {
 			}
 			send("<presence to='" + room + "/alice'><x xmlns='" + stanza.NSMUC + "'/></presence>")
 			<-echo // the subject
-			start := cpu()
+			start := processCPU()
 			for b.Loop() {
 				if source == "xmpp" {
 					send("<message type='groupchat' to='" + room + "'><body>" + text + "</body></message>")
@@ -86,7 +72,33 @@ func BenchmarkBotMessage(b *testing.B) {
 				}
 				<-echo
 			}
-			b.ReportMetric(float64(cpu()-start)/float64(b.N)/1000, "cpu-µs/message")
+			b.ReportMetric(float64(processCPU()-start)/float64(b.N)/1000, "cpu-µs/message")
 		})
+	}
+}
+
+func processCPU() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // the arguments are valid
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// onPebble replaces the default test stores, which keep their rows in a sorted slice.
+func onPebble(b *testing.B) equipment {
+	open := func(name log.Name, all []fsm.Module) *fsm.Machine {
+		db, err := store.Open("state", store.Options{FS: vfs.NewMem()})
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { _ = db.Close() })
+
+		m, err := fsm.New(db, name, all...)
+		if err != nil {
+			b.Fatal(err)
+		}
+		return m
+	}
+	return func(n *node, _ *router.Env) {
+		n.machine, n.messages = open(log.Control, modules.Control()), open(log.Message, modules.Message())
 	}
 }

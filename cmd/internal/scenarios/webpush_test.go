@@ -181,6 +181,7 @@ func TestWebPushMessages(t *testing.T) {
 		w.wantPushed()
 		w.step("kill 2")
 		w.step("wait 61s")
+		w.wantPushed(`"kind":"summary"`)
 		w.bob.write("expired")
 		w.wantPushed("expired")
 		w.step("phone alice desk dnd")

@@ -22,6 +22,8 @@ var helpPages = map[string]string{
 	"settings":        "settings.md",
 	"recommendations": "recommendations.md",
 
+	"recommendations/employees": "recommendations.md#settings-for-employees",
+
 	"users":              "users.md",
 	"deleted-users":      "users.md#delete-and-restore-a-user",
 	"import":             "migration.md#csv-and-excel-files",
@@ -52,6 +54,7 @@ var helpPages = map[string]string{
 	"presence/trace":    "help-desk.md#she-shows-the-wrong-status",
 	"features/phone":    "phones.md#sip-phones",
 	"do/calls.status":   "calls.md",
+	"features/absence":  "presence.md#absence",
 	"features/endpoint": "presence.md#presence-api",
 
 	"compliance":           "compliance.md#search-and-export",

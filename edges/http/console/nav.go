@@ -57,6 +57,7 @@ var navigation = []navSection{
 	{"presence", "phone", []navEntry{
 		{"feature.presence", "presence", "presence.list", []string{"features/presence", "do/presence."}},
 		{"do.presence.trace", "presence/trace", "presence.trace", nil},
+		{"feature.absence", "features/absence", "absence.set", []string{"do/absence."}},
 		{"feature.phone", "features/phone", "phone.password", []string{"do/phone."}},
 		{"do.calls.status", "do/calls.status", "calls.status", nil},
 		{"feature.endpoint", "features/endpoint", "endpoint.set", []string{"do/endpoint."}},

@@ -16,6 +16,7 @@ type presencePage struct {
 
 	One *struct { // the user who was looked up
 		User, State, Shown, Why string
+		Until, Absence, Deputy  string
 		Inputs                  []presenceSource
 	} `json:"-"`
 	States []string `json:"-"` // that an override can set

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
+	"muster/feature/presence/endtime"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -328,6 +329,10 @@ func (f *Feature) leave(c *router.Ctx) {
 }
 
 func (f *Feature) sendNow(p *stanza.Packet) {
+	if p.Kind == stanza.KindPresence && !f.r.IsPeer(p.To) {
+		p = endtime.Withhold(p)
+	}
+
 	number := f.r.ServiceMessageNumber(p)
 	if number != 0 && f.inTransit(p) {
 		number = 0 // a remote room's

@@ -15,7 +15,6 @@ import (
 	"context"
 
 	"muster/feature/messaging/rooms"
-	"muster/fsm"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -60,14 +59,8 @@ func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) {
 	var result page
 	a, messages := newAccount(c, f.rooms), c.Messages()
 	c.Async(func(ctx context.Context) (err error) {
-		r, release, err := fsm.Consistent(messages)
-		if err != nil {
-			return err
-		}
-		defer func() { err = cmp.Or(err, release()) }()
-		a.loadMarkers()
-		result = a.readPage(ctx, r, req)
-		return ctx.Err()
+		result, err = a.readConsistently(ctx, messages, req)
+		return err
 	}, func(c *router.Ctx, err error) {
 		if err != nil {
 			c.Reply(iq.ErrorReply(stanza.FromFault(err)))

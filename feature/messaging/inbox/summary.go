@@ -33,12 +33,19 @@ type entry struct {
 	unread, mentions int
 	more             bool // the counts are lower bounds
 	preview          *message.Message
+	newest           time.Time // of its newest message or invitation
 	previewUntil     time.Time // the preview's text is not newer
 	invitations      []invitation
 
 	read      bool            // the scan has reached the read point
 	displayed map[string]bool // targets of the user's own displayed markers (XEP-0333)
 	answered  []string        // IDs of the calls that the user answered or declined (XEP-0353)
+}
+
+func (e *entry) noteTime(m *message.Message) {
+	if m.Time.After(e.newest) {
+		e.newest = m.Time
+	}
 }
 
 func (e *entry) size() (n int) {
@@ -131,6 +138,7 @@ func (s *scan) take(m *message.Message) {
 		e.answered = append(e.answered, call)
 	}
 	if invites && !own {
+		e.noteTime(m)
 		s.addInvitation(e, in, m)
 	}
 	visible := revision.IsOriginal(p) || p.Has(stanza.NSJingleMessage, "propose") || !own && s.isOrphan(m)
@@ -138,6 +146,7 @@ func (s *scan) take(m *message.Message) {
 		return
 	}
 	if e.preview == nil {
+		e.noteTime(m)
 		e.preview = new(*m)
 	}
 	e.read = e.read || own && displayed.Implied(p)

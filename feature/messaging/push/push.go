@@ -23,6 +23,7 @@ import (
 	"time"
 
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/inbox"
 	"muster/feature/messaging/jingle"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/alert"
@@ -31,6 +32,7 @@ import (
 	"muster/feature/messaging/revision"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/messaging/wanted"
+	"muster/feature/presence/interruption"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -60,6 +62,9 @@ type Feature struct {
 	r                          *router.Router
 	browsers                   *web.Sender
 	gate                       *alert.Gate
+	rule                       *interruption.Feature
+	inbox                      *inbox.Feature
+	pauses                     pauses
 	reports                    retained
 	peers                      Peers
 	backlogs                   backlogs
@@ -75,8 +80,9 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(browsers *web.Sender) *Feature {
-	return &Feature{browsers: browsers, gateways: gateways{all: map[string]*gateway{}}}
+func New(browsers *web.Sender, rule *interruption.Feature, conversations *inbox.Feature) *Feature {
+	return &Feature{browsers: browsers, rule: rule, inbox: conversations, pauses: pauses{users: map[jid.JID]*owed{}},
+		gateways: gateways{all: map[string]*gateway{}}}
 }
 
 // Name implements router.Feature.
@@ -89,6 +95,8 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Metrics() []metric.Sample {
 	return append(slices.Concat(f.browsers.Metrics(), f.gate.Metrics()),
 		metric.Counter("muster_push_sent_total", "Notifications sent to push services.", float64(f.sent.Load())),
+		metric.Counter("muster_push_silenced_total", "Push notifications that were not sent because the user's alerts were paused.", float64(f.pauses.silenced.Load())),
+		metric.Counter("muster_push_summaries_total", "Summaries of unread messages that were due after a pause of alerts.", float64(f.pauses.summaries.Load())),
 		metric.Counter("muster_push_refused_total", "Push notifications that were rejected or undeliverable.", float64(f.refused.Load())),
 		metric.Counter("muster_push_switched_off_total", "Push registrations removed because the push service no longer knows them.", float64(f.switchedOff.Load())),
 	)
@@ -112,7 +120,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterIn(f.answered)
 	f.setupPeers(reg)
 	f.gate = alert.NewGate(reg, f.asleep, f.handOver)
-	f.browsers.Setup(reg, f.gate, f.asleep)
+	f.browsers.Setup(reg, f.gate, f.asleep, f.silenced)
+	f.setupPauses(reg)
 	f.setupReplay(reg)
 	reg.Watch(message.Messages, f.arrived)
 	reg.OnMessageIn(f.heard)
@@ -206,7 +215,7 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	if a.Invitation && p.Has(stanza.NSHints, "no-permanent-store") && (f.r.Resolve(p.From).Class == router.ServiceJID || f.r.IsPeerService(p.From)) {
 		return // a group chat repeats it for a message, which notifies by the user's level for the room
 	}
-	if a.Urgent && f.browsers.DoNotDisturb(to) || replayed && m.ForOtherAccount(f.r.State()) {
+	if replayed && m.ForOtherAccount(f.r.State()) || a.Urgent && f.silenced(a) {
 		return
 	}
 	if proposed {
@@ -350,7 +359,7 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n alert.Alert) {
 	if u, _ := user.Get(c.State(), c.User().String()); !u.Active() || !state.Registered(c.State(), c.User(), s) {
 		return // revoked while the notification was queued
 	}
-	if n.Obsolete(f.r) {
+	if n.Obsolete(f.r) || f.silenced(n) {
 		return
 	}
 	if !f.reachable(s.JID.Domain) {

@@ -106,6 +106,8 @@ func (f *Feature) replay(ctx context.Context) {
 	if isolated, _ := f.r.Isolated(); isolated || !state.Any(f.r.State()) { // an isolated node takes itself for every user's home
 		return
 	}
+	f.findPauses(ctx)
+
 	since := time.Now().Add(-alert.Window)
 	message.EachSince(f.r.Messages(), since, func(m *message.Message) bool {
 		f.notify(m, true)

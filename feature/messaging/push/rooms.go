@@ -297,23 +297,30 @@ func readable(p *stanza.Packet) bool {
 
 // concerns reports whether a message of a room is to wake a user. Nobody but its readers knows whom an encrypted one mentions.
 func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
-	policy := f.r.Live().String(forRooms)
-	if policy == "none" {
-		return false
-	}
-	level := wanted.Room(f.r.State(), who.jid, m.p.From.Bare(), wanted.Phone)
-	switch {
-	case level == "" && (policy == "all" || policy == "groups" && m.MembersOnly):
-		level = wanted.Always
-	case level == "", level == wanted.Always && policy == "mentions":
-		level = wanted.OnMention
-	}
+	level := f.roomLevel(who.jid, m.p.From.Bare(), m.MembersOnly)
 	if level != wanted.OnMention {
 		return level.Includes(false)
 	}
 
 	account, _ := user.Get(f.r.State(), who.jid.String())
 	return encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local), account.DisplayName)
+}
+
+// roomLevel returns which messages of a room wake a user's apps.
+func (f *Feature) roomLevel(u, room jid.JID, membersOnly bool) wanted.Level {
+	policy := f.r.Live().String(forRooms)
+	if policy == "none" {
+		return wanted.Never
+	}
+
+	level := wanted.Room(f.r.State(), u, room, wanted.Phone)
+	switch {
+	case level == "" && (policy == "all" || policy == "groups" && membersOnly):
+		return wanted.Always
+	case level == "", level == wanted.Always && policy == "mentions":
+		return wanted.OnMention
+	}
+	return level
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.

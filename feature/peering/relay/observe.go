@@ -58,7 +58,9 @@ func (f *Feature) answerProbe(c *router.Ctx, probe *stanza.Packet) bool {
 			p.ID = resyncID
 		}
 		f.queue.Send(c, p)
-		list.Leaf("resource", "", "name", p.From.Resource)
+		if p.Type == "" {
+			list.Leaf("resource", "", "name", p.From.Resource)
+		}
 	}
 	f.queue.Send(c, stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", probe.To, probe.From, list.Bytes()))
 	return subscribed // else the user's actor answers for directed presence

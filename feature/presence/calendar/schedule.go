@@ -5,11 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/presence/endtime"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/freebusy"
 	"muster/internal/process/pause"
 )
+
+// meetingGap is the longest break between two meetings that count as one, where end times are published.
+const meetingGap = 5 * time.Minute
 
 // change is what contacts are to be shown of somebody from now on.
 type change struct {
@@ -39,11 +43,16 @@ func (w *watch) keepTime(ctx context.Context) {
 func (w *watch) due(now time.Time) (changes []change, next time.Duration) {
 	live := w.f.router.Live()
 	spread, keep := live.Duration(setSpread), live.Duration(setKeep)
+	var gap time.Duration
+	if live.Bool(endtime.Published) {
+		gap = meetingGap
+	}
+
 	next = idleWait
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.people { // order: each by itself
-		want, until := w.want(p, now, spread, keep)
+		want, until := w.want(p, now, spread, keep, gap)
 		if !until.IsZero() {
 			next = min(next, until.Sub(now))
 		}
@@ -60,7 +69,7 @@ func (w *watch) due(now time.Time) (changes []change, next time.Duration) {
 }
 
 // want returns the meeting that contacts are to be shown of somebody now, and until when that stands.
-func (w *watch) want(p *person, now time.Time, spread, keep time.Duration) (show freebusy.Span, until time.Time) {
+func (w *watch) want(p *person, now time.Time, spread, keep, gap time.Duration) (show freebusy.Span, until time.Time) {
 	if p.mailbox == "" {
 		return show, until
 	}
@@ -72,16 +81,24 @@ func (w *watch) want(p *person, now time.Time, spread, keep time.Duration) (show
 		return freebusy.Span{}, time.Time{}
 	}
 	late := time.Duration(float64(spread) * float64(p.offset) / (1 << 32)).Truncate(time.Millisecond)
-	for _, s := range p.spans {
+	for s := range freebusy.Joined(p.spans, gap) {
 		start, end := s.Start.Add(late), s.End.Add(late)
 		switch {
 		case start.After(now):
 			return show, earlier(until, start)
 		case end.After(now):
-			return freebusy.Span{Start: s.Start, End: end, Status: s.Status}, earlier(until, end)
+			return freebusy.Span{Start: s.Start, End: end, Stated: p.statedEnd(s), Status: s.Status}, earlier(until, end)
 		}
 	}
 	return show, until
+}
+
+// statedEnd returns the end of a span, or zero if the server may have cut it off at the end of the requested days.
+func (p *person) statedEnd(s freebusy.Span) time.Time {
+	if s.End.Equal(p.read.UTC().Truncate(24 * time.Hour).Add(window)) {
+		return time.Time{}
+	}
+	return s.End
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -92,7 +109,7 @@ func earlier(a, b time.Time) time.Time {
 }
 
 func same(a, b freebusy.Span) bool {
-	return a.Start.Equal(b.Start) && a.End.Equal(b.End) && a.Status == b.Status
+	return a.Start.Equal(b.Start) && a.End.Equal(b.End) && a.Stated.Equal(b.Stated) && a.Status == b.Status
 }
 
 // publish shows contacts what has changed; false if some of it has to be tried again.

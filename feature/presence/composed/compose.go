@@ -32,6 +32,7 @@ const (
 	Calendar Kind = "calendar" // when somebody is busy, without why
 	Override Kind = "override" // set by hand
 	Endpoint Kind = "endpoint" // what a program says for somebody
+	Absence  Kind = "absence"  // a leave that the user or the help desk has set
 	Call     Kind = "call"     // an established Jingle call
 )
 
@@ -43,7 +44,10 @@ type Input struct {
 	Idle  bool // nobody has touched that client for a while
 	Note  string
 	Since time.Time // zero: not known
+	Until time.Time // zero: not known, or not published
 	Rings bool      // a phone that somebody calls
+
+	Priority int8 // of a client
 }
 
 // The rules that are not states.
@@ -126,8 +130,9 @@ func rank(source Kind, s State) State {
 type Presence struct {
 	State State
 	Note  string
-	By    *Input // that decided; nil: nothing says that the user is there
-	Why   string // a sentence
+	Until time.Time // zero: not known
+	By    *Input    // that decided; nil: nothing says that the user is there
+	Why   string    // a sentence
 }
 
 // compose weighs what is known by an order of rules. Of inputs under one rule the newest decides. endpoints is where what programs say counts.
@@ -147,13 +152,29 @@ func compose(inputs []Input, order, endpoints string) Presence {
 		if rule != ruleEndpoint {
 			place++
 		} else if by != nil {
-			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("reported by %s, which takes priority because presence.endpoints is %s", by, endpoints)}
+			return Presence{State: by.State, Note: by.Note, Until: by.Until, By: by, Why: fmt.Sprintf("reported by %s, which takes priority because presence.endpoints is %s", by, endpoints)}
 		}
 		if by != nil {
-			return Presence{State: by.State, Note: by.Note, By: by, Why: textPresenceDecided.Text(by, rule, place)}
+			return Presence{State: by.State, Note: by.Note, Until: by.Until, By: by, Why: textPresenceDecided.Text(by, rule, place)}
 		}
 	}
 	return Presence{State: Offline, Why: textPresenceNoSource.Text()}
+}
+
+// withoutOutranked leaves out the available and away clients that another such client outranks by its priority. An idle
+// client outranks none, because it says that its user is elsewhere.
+func withoutOutranked(all []Input) []Input {
+	competes := func(in Input) bool {
+		return in.Kind == Client && !in.Idle && (in.State == Available || in.State == Away)
+	}
+	outranked := func(in Input) bool {
+		return competes(in) && slices.ContainsFunc(all, func(other Input) bool { return competes(other) && other.Priority > in.Priority })
+	}
+
+	if !slices.ContainsFunc(all, outranked) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), outranked)
 }
 
 // String names an input within a sentence.
@@ -166,6 +187,8 @@ func (in *Input) String() string {
 		return "an administrator"
 	case Calendar:
 		return "the calendar"
+	case Absence:
+		return "the absence"
 	case Call:
 		return "a call"
 	}

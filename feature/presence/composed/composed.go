@@ -28,6 +28,8 @@ import (
 	blocking "muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
+	"muster/feature/presence/absence"
+	"muster/feature/presence/endtime"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -60,6 +62,7 @@ type Feature struct {
 	peers   Peers
 	readers readerIndex
 
+	absences *absence.Feature
 	delivery Delivery
 	namer    ClientNamer // nil without a node
 
@@ -74,8 +77,11 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New() *Feature {
-	return &Feature{changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
+func New(absences *absence.Feature) *Feature {
+	f := &Feature{absences: absences, changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
+	absences.UseCalendar(f)
+	absences.Watch(f.look)
+	return f
 }
 
 // Name implements router.Feature.
@@ -86,15 +92,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.namer = router.Part[ClientNamer](reg.Env())
 	reg.OnRow(func(c presencestore.Change) {
-		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) {
+		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) || f.absences.Declared(c.User).Declared {
 			f.look(c.User)
 		}
 	})
-	f.router.Soft().OnChange(func(c presencestore.Change) {
-		if strings.HasPrefix(c.Resource, inputPrefix) {
-			f.look(c.User)
-		}
-	})
+	f.router.Soft().OnChange(f.inputChanged)
 	reg.OnRehome(f.lookAtAll)
 	reg.OnStop(func(context.Context) { f.stopped.Store(true) })
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
@@ -136,6 +138,9 @@ func (f *Feature) look(u jid.JID) {
 // lookAtAll follows a change of homes or rules.
 func (f *Feature) lookAtAll() {
 	f.eachInput(func(row presencestore.Row) { f.look(row.User) })
+	for _, u := range f.absences.Absent() {
+		f.look(u)
+	}
 	for _, r := range f.readers.list() {
 		r.again()
 	}
@@ -191,6 +196,7 @@ type record struct {
 	State State     `json:"state"`
 	Note  string    `json:"note,omitempty"`
 	Since time.Time `json:"since"`
+	Ends  time.Time `json:"ends,omitzero"` // the stated end, which a lease is not
 	Tag   string    `json:"tag,omitempty"` // of the last publication
 	Rings bool      `json:"rings,omitempty"`
 	Of    string    `json:"of,omitempty"`    // which phone of which publisher it is; "": not known
@@ -222,9 +228,18 @@ func (f *Feature) inputsOf(u jid.JID, rows []presencestore.Row, account bool) []
 	}
 	for _, row := range f.router.Soft().RowsOf(u, inputPrefix) {
 		if in, ok := f.readInput(row); ok && account {
-			all = append(all, Input{Kind: in.Kind, Name: in.Name, State: in.state(), Note: in.Note, Since: in.Since, Rings: in.Rings})
+			all = append(all, Input{Kind: in.Kind, Name: in.Name, State: in.state(), Note: in.Note, Since: in.Since, Until: in.Ends, Rings: in.Rings})
 		}
 	}
+	if !f.router.Live().Bool(endtime.Published) {
+		for i := range all {
+			all[i].Until = time.Time{}
+		}
+	}
+	if a := f.absences.Declared(u); a.Declared && account {
+		all = append(all, Input{Kind: Absence, State: OutOfOffice, Note: a.Text, Until: a.Until})
+	}
+
 	slices.SortStableFunc(all, func(a, b Input) int {
 		return cmp.Or(strings.Compare(string(a.Kind), string(b.Kind)), strings.Compare(a.Name, b.Name), b.Since.Compare(a.Since))
 	})
@@ -240,7 +255,7 @@ func (f *Feature) readInput(row presencestore.Row) (in record, ok bool) {
 
 // clientInput reads what a client says of its user.
 func clientInput(row presencestore.Row) Input {
-	in := Input{Kind: Client, Name: row.Resource, State: Available, Since: row.Since}
+	in := Input{Kind: Client, Name: row.Resource, State: Available, Since: row.Since, Priority: row.Priority}
 	if isPhoneResource(row.Resource) {
 		in.Kind = Phone
 	}
@@ -255,7 +270,7 @@ func clientInput(row presencestore.Row) Input {
 		}
 		return strings.TrimSpace(p.Element(c).Text())
 	}
-	in.Note = text("status")
+	in.Note, in.Until = text("status"), endtime.Of(p)
 	switch text("show") {
 	case "dnd":
 		in.State = DoNotDisturb
@@ -269,16 +284,17 @@ const nsIdle = "urn:xmpp:idle:1" // XEP-0319
 
 // Of returns a user's composed presence.
 func (f *Feature) Of(u jid.JID) Presence {
-	return f.compose(f.Inputs(u))
+	return f.Compose(f.Inputs(u))
 }
 
 // DoNotDisturb reports whether that is a user's composed state.
 func (f *Feature) DoNotDisturb(u jid.JID) bool { return f.Of(u).State == DoNotDisturb }
 
-func (f *Feature) compose(inputs []Input) Presence {
-	count := counting(inputs, f.router.Live().Bool(setMeetingAlone))
-	now := compose(count, f.router.Live().String(setOrder), f.router.Live().String(setEndpoints))
-	if now.By == nil && len(count) < len(inputs) {
+// Compose returns the presence that a user's inputs result in.
+func (f *Feature) Compose(inputs []Input) Presence {
+	alone := f.router.Live().Bool(setMeetingAlone)
+	now := compose(withoutOutranked(counting(inputs, alone)), f.router.Live().String(setOrder), f.router.Live().String(setEndpoints))
+	if now.By == nil && !alone && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Calendar }) {
 		now.Why += ", and a meeting alone is not shown (presence.meeting_alone)"
 	}
 	return now
@@ -288,8 +304,11 @@ func (f *Feature) compose(inputs []Input) Presence {
 func (f *Feature) Document(u jid.JID) *pidf.Document { return f.document(u, f.Inputs(u)) }
 
 func (f *Feature) document(u jid.JID, inputs []Input) *pidf.Document {
-	now := f.compose(inputs)
-	d := &pidf.Document{Entity: "sip:" + u.String(), Activities: activities[now.State], Note: now.Note}
+	now := f.Compose(inputs)
+	d := &pidf.Document{Entity: "sip:" + u.String(), Activities: activities[now.State], Note: now.Note, Until: now.Until}
+	if i := slices.IndexFunc(inputs, func(in Input) bool { return in.Kind == Absence }); i >= 0 && now.By == nil {
+		d.Note = inputs[i].Note
+	}
 	if d.Note == "" && len(d.Activities) > 0 {
 		d.Note = labels[now.State]
 	}
@@ -369,23 +388,23 @@ const priority = 127
 // stanza returns the presence that XMPP clients are shown beside that of the user's clients; nil: they say it all.
 func (f *Feature) stanza(u jid.JID) []byte {
 	inputs := f.Inputs(u)
-	now := f.compose(inputs)
+	now := f.Compose(inputs)
 	if now.By == nil || now.By.Kind == Phone && now.State == Available || !f.has(u) {
 		return nil
 	}
 	if now.By.Kind == Client && (now.State == Available || len(f.PhoneNodes(u)) == 0) { // else contacts would see the phone's "available"
 		return nil
 	}
-	if now.By.Kind == Endpoint && now.Note == "" && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Client && !in.Idle && in.State == now.State }) {
+	if now.By.Kind == Endpoint && now.Note == "" && now.Until.IsZero() && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Client && !in.Idle && in.State == now.State }) {
 		return nil
 	}
-	return stanza.WithInner(stanza.KindPresence, "", "", u.WithResource(Resource), jid.JID{}, f.children(now.State, now.Note)).AppendTo(nil)
+	return stanza.WithInner(stanza.KindPresence, "", "", u.WithResource(Resource), jid.JID{}, f.children(now, f.noticeWith(u, now))).AppendTo(nil)
 }
 
 // children returns the child elements of the XMPP presence for a state.
-func (f *Feature) children(state State, note string) []byte {
+func (f *Feature) children(now Presence, notice absence.Notice) []byte {
 	show := f.router.Live().String(setShow)
-	switch state {
+	switch now.State {
 	case DoNotDisturb:
 		show = "dnd"
 	case Away:
@@ -399,7 +418,11 @@ func (f *Feature) children(state State, note string) []byte {
 	if show != "" {
 		b.TextElement("show", "", show)
 	}
-	b.TextElement("status", "", cmp.Or(note, labels[state]))
+	if notice.Text != "" {
+		b.Raw(notice.Children())
+	} else {
+		b.TextElement("status", "", cmp.Or(now.Note, labels[now.State])).Raw(endtime.Element(now.Until))
+	}
 	b.TextElement("priority", "", "127")
 	return b.Bytes()
 }

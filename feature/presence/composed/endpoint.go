@@ -12,9 +12,9 @@ import (
 const endpointPrefix = "endpoint-"
 
 // Say notes what a program says of a user, for a while: name is the program's word for where the user is or what tells it.
-// It replaces what was said under that name. Faults: as Publish.
-func (f *Feature) Say(ctx context.Context, u jid.JID, name, state, note string, until time.Time) error {
-	return f.ask(ctx, u, change{ID: endpointPrefix + name, Until: until, Input: record{Kind: Endpoint, Name: name, State: State(state), Note: note, Since: time.Now()}})
+// ends is the stated end, or zero. It replaces what was said under that name. Faults: as Publish.
+func (f *Feature) Say(ctx context.Context, u jid.JID, name, state, note string, until, ends time.Time) error {
+	return f.ask(ctx, u, change{ID: endpointPrefix + name, Until: until, Input: record{Kind: Endpoint, Name: name, State: State(state), Note: note, Since: time.Now(), Ends: ends}})
 }
 
 // Prolong has what was said under a name count until then. Faults: NotFound if nothing is known by that name, and as Publish.

@@ -13,11 +13,17 @@ import (
 const meetingID = "calendar"
 
 var setMeetingAlone = config.Bool("presence.meeting_alone", false, config.Cluster,
-	"Show a user as in a meeting or out of office even when no client is online and no phone is in use.")
+	"Show a user as in a meeting or out of office even when no client is online and no phone is in use.").
+	Recommend(config.Advice{
+		Benefit:     "A colleague who has closed the laptop for a meeting is shown as in a meeting instead of offline.",
+		Consequence: "Whoever may see a user's presence learns of that user's meetings at any hour, even while the user is logged out.",
+		Value:       "true",
+		Audience:    config.OnlyEmployees,
+	})
 
 // Meet sets a user's current calendar period; the zero one clears it. Faults: as Publish.
 func (f *Feature) Meet(ctx context.Context, u jid.JID, period freebusy.Span) error {
-	in := record{Kind: Calendar, State: InAMeeting, Since: period.Start, OutOfOffice: period.Status == freebusy.Away}
+	in := record{Kind: Calendar, State: InAMeeting, Since: period.Start, Ends: period.Stated, OutOfOffice: period.Status == freebusy.Away}
 	return f.ask(ctx, u, change{ID: meetingID, Until: period.End, Remove: period.End.IsZero(), Input: in})
 }
 
@@ -28,18 +34,22 @@ func (f *Feature) Meeting(u jid.JID) freebusy.Span {
 	if !ok {
 		return freebusy.Span{}
 	}
-	period := freebusy.Span{Start: in.Since, End: row.Since, Status: freebusy.Busy}
+	period := freebusy.Span{Start: in.Since, End: row.Since, Stated: in.Ends, Status: freebusy.Busy}
 	if in.OutOfOffice {
 		period.Status = freebusy.Away
 	}
 	return period
 }
 
-// counting leaves the calendar out for somebody who is not there: neither a client nor a phone in use says so.
-func counting(all []Input, alone bool) []Input {
-	there := func(in Input) bool { return in.Kind != Calendar && in.rule() != "" && in.rule() != rulePhone }
-	if alone || slices.ContainsFunc(all, there) {
+// counting leaves the calendar and the absence out for a user who is not there: neither a client nor a phone in use says so.
+func counting(all []Input, meetingAlone bool) []Input {
+	there := func(in Input) bool {
+		return in.Kind != Calendar && in.Kind != Absence && in.rule() != "" && in.rule() != rulePhone
+	}
+	if slices.ContainsFunc(all, there) {
 		return all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(in Input) bool { return in.Kind == Calendar })
+
+	absent := slices.ContainsFunc(all, func(in Input) bool { return in.Kind == Absence }) // then the meetings are not attended
+	return slices.DeleteFunc(slices.Clone(all), func(in Input) bool { return in.Kind == Absence || in.Kind == Calendar && (absent || !meetingAlone) })
 }

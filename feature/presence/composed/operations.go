@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"muster/feature/presence/endtime"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -32,6 +33,10 @@ type Explained struct {
 	Shown  string  `json:"shown"` // as people read it
 	Why    string  `json:"why"`
 	Inputs []Known `json:"inputs"`
+
+	Until   string `json:"until,omitempty"`   // when the state or the absence ends
+	Absence string `json:"absence,omitempty"` // the message of an absence, or an offline user's status message
+	Deputy  string `json:"deputy,omitempty"`
 }
 
 // Known is one thing that is known of the user.
@@ -42,6 +47,7 @@ type Known struct {
 	Note   string `json:"note"`
 	Since  string `json:"since"`
 	Client string `json:"client,omitempty"` // the software of a session, if that is known
+	Until  string `json:"until,omitempty"`
 }
 
 func (f *Feature) user(address string) (jid.JID, error) {
@@ -69,15 +75,17 @@ func (f *Feature) explain(ctx context.Context, in *Who) (*Explained, error) {
 func (f *Feature) explained(u jid.JID, names clientNames) *Explained {
 	inputs, known := f.Inputs(u), []Known{}
 	for _, i := range inputs {
-		one := Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: i.Since.UTC().Format(time.RFC3339)}
+		one := Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: endtime.Format(i.Since), Until: endtime.Format(i.Until)}
 		if i.Kind == Client {
 			one.Client = names.of(u, i.Name)
 		}
 		known = append(known, one)
 	}
 
-	now := f.compose(names.rename(u, inputs))
-	return &Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: known}
+	now := f.Compose(names.rename(u, inputs))
+	out := &Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: known}
+	out.Until, out.Absence, out.Deputy = timing(now, f.noticeWith(u, now))
+	return out
 }
 
 // Chosen is a presence set by hand.
@@ -106,7 +114,7 @@ func (f *Feature) override(ctx context.Context, in *Chosen) (*Chosen, error) {
 	case in.Minutes < 0 || in.Minutes > maxMinutes:
 		return nil, fault.New(fault.NotAcceptable, "presence.override", in.User, "minutes must be from 1 to 44640 (31 days)")
 	}
-	minutes := cmp.Or(in.Minutes, defaultMinutes)
-	return in, f.ask(ctx, u, change{ID: overrideID, Remove: in.State == "automatic", Until: time.Now().Add(time.Duration(minutes) * time.Minute),
-		Input: record{Kind: Override, State: State(in.State), Note: in.Note, Since: time.Now()}})
+	end := time.Now().Add(time.Duration(cmp.Or(in.Minutes, defaultMinutes)) * time.Minute)
+	return in, f.ask(ctx, u, change{ID: overrideID, Remove: in.State == "automatic", Until: end,
+		Input: record{Kind: Override, State: State(in.State), Note: in.Note, Since: time.Now(), Ends: end}})
 }

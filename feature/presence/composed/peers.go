@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/presence/absence"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"
@@ -17,6 +18,7 @@ import (
 type View struct {
 	Authorized bool           `json:"authorized"`         // the watcher may hold a subscription
 	Document   *pidf.Document `json:"document,omitempty"` // nil: offline
+	Absence    absence.Notice `json:"absence,omitzero"`
 }
 
 // Peers has the presence of users on peer clusters.
@@ -40,18 +42,20 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 	if account, _ := user.Get(f.router.State(), u.String()); !account.Presence {
 		return View{}
 	}
-	d := f.Concealed(u, watcher)
-	if d == nil {
-		d = f.Document(u)
+
+	v := View{Authorized: !watcher.IsZero() && f.Authorized(u, watcher), Document: f.Concealed(u, watcher)}
+	if v.Document == nil {
+		inputs := f.Inputs(u)
+		v.Document, v.Absence = f.document(u, inputs), f.noticeWith(u, f.Compose(inputs))
 	}
-	return View{Authorized: !watcher.IsZero() && f.Authorized(u, watcher), Document: d}
+	return v
 }
 
 // PeerView returns what a watcher may see of a peer's user, under this cluster's walls too. The document is never nil.
 func (f *Feature) PeerView(u, watcher jid.JID) View {
 	v := f.peers.View(u, watcher.Bare())
 	if v.Document == nil || f.router.Separated(u, watcher) {
-		v.Document = f.document(u, nil)
+		v.Document, v.Absence = f.document(u, nil), absence.Notice{}
 		return v
 	}
 	own := *v.Document // callers set the entity

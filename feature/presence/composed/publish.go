@@ -207,6 +207,9 @@ func (f *Feature) write(u jid.JID, c change) error {
 		have.Tag, c.Input = c.Input.Tag, have
 		c.Input.Tag = have.Tag
 	}
+	if c.Input.Kind == Endpoint && !c.Input.Ends.IsZero() && c.Input.Ends.Before(c.Until) {
+		c.Until = c.Input.Ends
+	}
 	if c.Remove {
 		if ok {
 			f.remove(row)

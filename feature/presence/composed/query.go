@@ -40,15 +40,29 @@ type Person struct {
 	State State  `json:"state"`
 	Shown string `json:"shown"` // as people read it
 	Since string `json:"since"` // "": not known, or offline
+
+	Until   string `json:"until,omitempty"`   // when the state or the absence ends
+	Absence string `json:"absence,omitempty"` // the message of an absence, or an offline user's status message
+	Deputy  string `json:"deputy,omitempty"`
+}
+
+// looksLike reports whether two entries differ at most in when they began.
+func (p Person) looksLike(other Person) bool {
+	p.Since = other.Since
+	return p == other
 }
 
 func (f *Feature) person(u jid.JID) Person {
 	if f.OnPeer(u) {
-		d := f.PeerView(u, jid.JID{}).Document
-		return Person{User: u.String(), State: StateShown(d), Shown: cmp.Or(d.Note, labels[StateShown(d)])}
+		v := f.PeerView(u, jid.JID{})
+		now := presenceIn(v.Document)
+		out := Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
+		out.Until, out.Absence, out.Deputy = timing(now, v.Absence)
+		return out
 	}
 	now := f.Of(u)
 	out := Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
+	out.Until, out.Absence, out.Deputy = timing(now, f.noticeWith(u, now))
 	if now.By != nil && !now.By.Since.IsZero() {
 		out.Since = now.By.Since.UTC().Format(time.RFC3339)
 	}
@@ -199,7 +213,7 @@ func (r *reader) Next(ctx context.Context, most time.Duration) ([]any, error) {
 			now := r.f.person(u)
 			r.mu.Lock()
 			had, known := r.told[u]
-			same := known && had.State == now.State && had.Shown == now.Shown || !known && r.only == nil && now.State == Offline
+			same := known && had.looksLike(now) || !known && r.only == nil && now.State == Offline
 			if r.told[u] = now; now.State == Offline && r.only == nil {
 				delete(r.told, u)
 			}

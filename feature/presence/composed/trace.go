@@ -134,7 +134,7 @@ func (t tracer) session(client jid.JID, active uint64) Watching {
 
 	// Phones, calendars and overrides reach XMPP clients only through the account's own resource.
 	account := slices.ContainsFunc(rows, func(row presencestore.Row) bool { return row.Session == 0 })
-	seen := t.compose(t.names.rename(t.contact, t.inputsOf(t.contact, rows, account)))
+	seen := t.Compose(t.names.rename(t.contact, t.inputsOf(t.contact, rows, account)))
 	switch {
 	case len(rows) == 0 && t.Of(t.contact).State != Offline:
 		seen.Why = textNotForXMPP.Text()

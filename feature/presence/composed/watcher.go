@@ -41,17 +41,25 @@ func (f *Feature) Concealed(u, watcher jid.JID) *pidf.Document {
 	return f.document(u, f.inputsOf(u, rows, false))
 }
 
-// ChildrenFor returns the child elements of a user's XMPP presence as a watcher may see it; nil for offline.
-func (f *Feature) ChildrenFor(u, watcher jid.JID) (inner []byte, authorized bool) {
+// ChildrenFor returns the child elements of a user's XMPP presence as a watcher may see it, and whether it is available.
+func (f *Feature) ChildrenFor(u, watcher jid.JID) (inner []byte, available, authorized bool) {
 	view := f.ViewOf
 	if f.OnPeer(u) {
 		view = f.PeerView
 	}
 	v := view(u, watcher)
-	if !v.Authorized || StateShown(v.Document) == Offline {
-		return nil, v.Authorized
+	switch {
+	case !v.Authorized:
+		return nil, false, false
+	case StateShown(v.Document) == Offline:
+		return v.Absence.Children(), false, true
 	}
-	return f.children(StateShown(v.Document), v.Document.Note), true
+	return f.children(presenceIn(v.Document), v.Absence), true, true
+}
+
+// presenceIn returns the composed presence of a document from Document or Concealed.
+func presenceIn(d *pidf.Document) Presence {
+	return Presence{State: StateShown(d), Note: d.Note, Until: d.Until}
 }
 
 func (f *Feature) rulesChanged(c fsm.Change) {

@@ -22,8 +22,8 @@ import (
 
 // Presence is what weighs what programs say.
 type Presence interface {
-	// Say notes what a program says of a user under a name. It replaces what was said under it.
-	Say(ctx context.Context, u jid.JID, name, state, note string, until time.Time) error
+	// Say notes what a program says of a user under a name. It replaces what was said under it. ends is the stated end, or zero.
+	Say(ctx context.Context, u jid.JID, name, state, note string, until, ends time.Time) error
 	// Prolong has that count until then; the fault is NotFound if there is nothing under the name.
 	Prolong(ctx context.Context, u jid.JID, name string, until time.Time) error
 	// Unsay ends it.
@@ -87,6 +87,7 @@ type Said struct {
 	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available,offline" help:"Presence to publish. Use offline if the source detects no activity."`
 	Note     string `json:"note" help:"Status message shown to contacts."`
 	Seconds  int    `json:"seconds" help:"Lifetime unless renewed, in seconds: 10 to 86400 (default: 3600)."`
+	Ends     string `json:"ends" help:"RFC 3339 time at which the state ends even if it is renewed. Contacts see it with presence.end_times (default: not known)."`
 }
 
 // Endpoint names what a program has said of a user.
@@ -132,6 +133,18 @@ func until(op string, seconds int) (time.Time, error) {
 	return time.Now().Add(time.Duration(seconds) * time.Second), nil
 }
 
+func statedEnd(text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+
+	end, err := time.Parse(time.RFC3339, text)
+	if err != nil || !end.After(time.Now()) {
+		return end, fault.New(fault.BadRequest, opSet, "ends", "ends must be a future time such as 2027-01-18T10:00:00+01:00")
+	}
+	return end, nil
+}
+
 func (f *Feature) set(ctx context.Context, in *Said) (*Lasting, error) {
 	u, err := f.about(opSet, in.User, in.Endpoint)
 	if err != nil {
@@ -144,8 +157,16 @@ func (f *Feature) set(ctx context.Context, in *Said) (*Lasting, error) {
 	if len([]rune(in.Note)) > maxNote {
 		return nil, fault.New(fault.TooLarge, opSet, in.User, "the note is longer than 200 characters")
 	}
+	stated, err := statedEnd(in.Ends)
+	if err != nil {
+		return nil, err
+	}
+	if !stated.IsZero() && stated.Before(end) {
+		end = stated
+	}
+
 	known := f.presence.Said(u, in.Endpoint)
-	if err := f.presence.Say(ctx, u, in.Endpoint, in.State, in.Note, end); err != nil {
+	if err := f.presence.Say(ctx, u, in.Endpoint, in.State, in.Note, end, stated); err != nil {
 		return nil, err
 	}
 	if !known {

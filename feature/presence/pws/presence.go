@@ -68,6 +68,9 @@ func (f *Feature) Await(ctx context.Context, watcher jid.JID, contacts []jid.JID
 func fingerprint(p pwsapi.Presence) uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, p.Basic, p.Rich.Activities, p.Rich.Note)
+	if !p.Rich.Until.IsZero() {
+		fmt.Fprint(h, p.Rich.Until.Unix())
+	}
 	for _, t := range p.Rich.Tuples {
 		fmt.Fprint(h, t.ID, t.Open, t.Activities)
 	}
@@ -100,10 +103,7 @@ func (f *Feature) SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Pu
 	case !account.Presence:
 		return pwsapi.BadUser.Err("presence is disabled for this user")
 	}
-	publish, name := f.presence.Say, sourceName(s.Application)
-	if p.Override {
-		publish = f.presence.Override
-	}
+	name := sourceName(s.Application)
 	if now == composed.Offline {
 		return f.presence.Unsay(ctx, s.User, name)
 	}
@@ -111,7 +111,14 @@ func (f *Feature) SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Pu
 	if s.Application == "" && s.Expires.Before(until) {
 		until = s.Expires
 	}
-	if err := publish(ctx, s.User, name, string(now), note, until); err != nil {
+
+	var err error
+	if p.Override {
+		err = f.presence.Override(ctx, s.User, name, string(now), note, until)
+	} else {
+		err = f.presence.Say(ctx, s.User, name, string(now), note, until, time.Time{}) // the lifetime is a lease, not an end
+	}
+	if err != nil {
 		return err
 	}
 	if s.Application != "" && state.GetSession(f.router.State(), s.Application, s.User.String()) == nil { // it ended meanwhile

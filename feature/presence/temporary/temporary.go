@@ -207,13 +207,16 @@ func (f *Feature) notify(c *router.Ctx, at *router.Attached, subject jid.JID) {
 	if !subscribed {
 		return
 	}
-	inner, authorized := f.presence.ChildrenFor(subject, at.JID)
+	inner, available, authorized := f.presence.ChildrenFor(subject, at.JID)
 	// Where subscriptions are approved automatically, silence would reveal a block.
 	if last.presence == "" && (!authorized && !f.r.Live().Bool(reach.AutoApprove) || f.r.Separated(subject, c.User())) {
 		return
 	}
 	own, typ := reach.Load(c.State(), c.User()), ""
-	if inner == nil || peers.Reassigned(c.State(), subject.String(), last.identity) ||
+	if !available {
+		typ = stanza.TypeUnavailable
+	}
+	if peers.Reassigned(c.State(), subject.String(), last.identity) ||
 		own.Check(f.r, reach.TagOf(at).Active, subject, blocking.PresenceIn) != reach.None {
 		typ, inner = stanza.TypeUnavailable, nil
 	}

@@ -7,6 +7,7 @@ package freebusy
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -31,6 +32,8 @@ const (
 type Span struct {
 	Start, End time.Time
 	Status     Status
+
+	Stated time.Time // of a period that is shown: its end without the delay that spreads the load; zero: not known
 }
 
 // Answer is what a server says of one mailbox.
@@ -108,7 +111,7 @@ func Timeline(spans []Span, counts func(Status) bool) (out []Span) {
 	absences := Merge(spans, func(s Status) bool { return s == Away && counts(s) })
 	meeting := func(from, to time.Time) {
 		if to.After(from) {
-			out = append(out, Span{from, to, Busy})
+			out = append(out, Span{Start: from, End: to, Status: Busy})
 		}
 	}
 	for _, s := range Merge(spans, counts) {
@@ -119,6 +122,21 @@ func Timeline(spans []Span, counts func(Status) bool) (out []Span) {
 		meeting(s.Start, s.End)
 	}
 	return out
+}
+
+// Joined yields the spans of a Timeline. Those of one status that follow each other within a gap are one.
+func Joined(spans []Span, gap time.Duration) iter.Seq[Span] {
+	return func(yield func(Span) bool) {
+		for rest := spans; len(rest) > 0; {
+			s := rest[0]
+			for rest = rest[1:]; len(rest) > 0 && rest[0].Status == s.Status && rest[0].Start.Sub(s.End) <= gap; rest = rest[1:] {
+				s.End = rest[0].End
+			}
+			if !yield(s) {
+				return
+			}
+		}
+	}
 }
 
 // At returns the span in which a time is, of spans that Merge returned.

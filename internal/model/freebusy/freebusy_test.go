@@ -26,7 +26,7 @@ func TestMerge(t *testing.T) {
 			var from, to int
 			var s string
 			if _, err := fmt.Sscanf(part, "%d-%d %s", &from, &to, &s); err == nil {
-				spans = append(spans, Span{day.Add(time.Duration(from) * time.Hour), day.Add(time.Duration(to) * time.Hour), Status(s)})
+				spans = append(spans, Span{Start: day.Add(time.Duration(from) * time.Hour), End: day.Add(time.Duration(to) * time.Hour), Status: Status(s)})
 			}
 		}
 		var got []string
@@ -47,7 +47,9 @@ func TestMerge(t *testing.T) {
 }
 
 func TestTimeline(t *testing.T) {
-	span := func(from, to int64, s Status) Span { return Span{time.Unix(from, 0), time.Unix(to, 0), s} }
+	span := func(from, to int64, s Status) Span {
+		return Span{Start: time.Unix(from, 0), End: time.Unix(to, 0), Status: s}
+	}
 	in := []Span{span(1, 5, Tentative), span(2, 3, Away), span(7, 8, Busy), span(6, 9, Away)}
 	if got := Timeline(in, func(Status) bool { return true }); !slices.Equal(got, []Span{span(1, 2, Busy), span(2, 3, Away), span(3, 5, Busy), span(6, 9, Away)}) {
 		t.Errorf("all statuses: %v", got)

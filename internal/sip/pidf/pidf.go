@@ -46,6 +46,7 @@ const (
 type Document struct {
 	Entity     string // a URI: "sip:alice@example.com"
 	Activities []string
+	Until      time.Time `json:",omitzero"` // when the activities end (RFC 4480 section 3.1); zero: not known. Parse ignores it
 	Note       string
 	Tuples     []Tuple
 

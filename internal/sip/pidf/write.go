@@ -12,8 +12,9 @@ func (d *Document) Write(draft bool) []byte {
 	// Phones such as baresip search the text for <rpid:busy/> and the like. Only the person's activities have that
 	// prefix, so that these phones find the composed state and not that of a single device.
 	person, prefix, namespaces := d.Activities, "rpid", `xmlns:rpid="`+nsRPID+`" xmlns:e="`+nsRPID
+	until := d.Until
 	if draft {
-		prefix, namespaces = "e", `xmlns:e="`+nsDraft
+		prefix, namespaces, until = "e", `xmlns:e="`+nsDraft, time.Time{}
 	} else if slices.Contains(person, "meeting") && !slices.Contains(person, "busy") { // they do not know meetings
 		person = append(slices.Clone(person), "busy")
 	}
@@ -27,7 +28,7 @@ func (d *Document) Write(draft bool) []byte {
 		w.raw(`"><status>`)
 		w.element("basic", map[bool]string{true: "open", false: "closed"}[t.Open])
 		if draft {
-			w.activities("e", t.Activities)
+			w.activities("e", t.Activities, time.Time{})
 		}
 		if t.TextActivity != "" {
 			w.raw(`<ep:activities xmlns:ep="` + nsStatus + `">`)
@@ -41,7 +42,7 @@ func (d *Document) Write(draft bool) []byte {
 		}
 		w.raw(`</status>`)
 		if !draft {
-			w.activities("e", t.Activities)
+			w.activities("e", t.Activities, time.Time{})
 		}
 		if t.Contact != "" {
 			w.element("contact", t.Contact)
@@ -56,7 +57,7 @@ func (d *Document) Write(draft bool) []byte {
 	}
 	if len(d.Activities) > 0 || d.Note != "" {
 		w.raw(`<dm:person id="person">`)
-		w.activities(prefix, person)
+		w.activities(prefix, person, until)
 		if d.Note != "" {
 			w.element("dm:note", truncated(d.Note, maxNote))
 		}
@@ -79,11 +80,15 @@ func (w *writer) element(name, text string) {
 }
 
 // activities writes those that have a name in RFC 4480, and the call manager's own.
-func (w *writer) activities(prefix string, all []string) {
+func (w *writer) activities(prefix string, all []string, until time.Time) {
 	if len(all) == 0 {
 		return
 	}
-	w.raw("<" + prefix + ":activities>")
+	w.raw("<" + prefix + ":activities")
+	if !until.IsZero() {
+		w.raw(` until="` + until.UTC().Format(time.RFC3339) + `"`)
+	}
+	w.raw(">")
 	for _, a := range all {
 		switch {
 		case rpid[a]:

@@ -39,6 +39,7 @@ type Alert struct {
 	Invitation bool // any later marker for the room answers it
 	Urgent     bool // it is never held
 	MissedCall bool // it retracts a call for which the user was notified
+	Attention  bool // it is a granted request to notify anyway, which a pause does not silence
 	Replayed   bool // an earlier home node may have released it
 }
 

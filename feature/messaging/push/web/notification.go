@@ -32,7 +32,7 @@ const (
 // notification is one message for one user. The exported fields are the payload that the web chat's worker.js reads.
 type notification struct {
 	ID       string `json:"id,omitempty"` // in the archive
-	Kind     string `json:"kind"`         // chat, room, invitation, call or read
+	Kind     string `json:"kind"`         // chat, room, invitation, call, summary or read
 	JID      string `json:"jid"`          // of the conversation
 	Sender   string `json:"sender"`
 	External bool   `json:"external,omitempty"`
@@ -43,6 +43,8 @@ type notification struct {
 	Missed   bool   `json:"missed,omitempty"`  // the caller has given up
 	Call     string `json:"call,omitempty"`    // Jingle ID of a missed call
 	Deleted  bool   `json:"deleted,omitempty"` // a withdrawal is for a retracted message
+	Urgent   bool   `json:"urgent,omitempty"`  // the sender has chosen to notify anyway
+	Unread   int    `json:"unread,omitempty"`  // messages, in a summary
 	Language string `json:"language,omitempty"`
 
 	alert    alert.Alert
@@ -57,7 +59,7 @@ func (s *Sender) Message(a alert.Alert) {
 		return
 	}
 	s.post(a, func() {
-		n := notification{Kind: "chat", JID: a.Conversation}
+		n := notification{Kind: "chat", JID: a.Conversation, Urgent: a.Attention}
 		from, x := p.From, childOf(p, stanza.NSMUCUser, "x")
 		invite, direct := x.Find(stanza.NSMUCUser, "invite"), childOf(p, "jabber:x:conference", "x")
 		switch {
@@ -88,6 +90,13 @@ func (s *Sender) Message(a alert.Alert) {
 		}
 		s.submit(a, n)
 	})
+}
+
+// Summary tells a user's browsers how many messages are unread after a pause of alerts. It does not block.
+func (s *Sender) Summary(a alert.Alert, unread int) {
+	for _, browser := range state.Browsers(s.r.State(), a.User) {
+		s.enqueue(target{a.User, browser.Node}, &notification{Kind: "summary", Sender: a.User.Domain, Unread: unread, alert: a})
+	}
 }
 
 // Members maps the bare JIDs of a room's members to their reserved nicknames. It is shared, and never modified once built.

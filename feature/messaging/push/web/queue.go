@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/feature/messaging/archive"
-	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/fsm/user"
@@ -15,7 +14,6 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/panics"
 	"muster/router"
-	"muster/router/stanza"
 )
 
 const (
@@ -139,7 +137,7 @@ func (s *Sender) attempt(t target, n *notification, withText bool) error {
 		return nil
 	}
 	sub, _, ok = s.subscription(t) // the wait may have been long
-	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || s.DoNotDisturb(t.user) || s.r.Separated(n.author, t.user) || !s.r.FilterPersisted(t.user, n.alert.Packet).Passes()) {
+	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || s.r.Separated(n.author, t.user) || !s.r.FilterPersisted(t.user, n.alert.Packet).Passes() || s.silenced(n.alert)) {
 		return nil
 	}
 	if n.Kind == "room" && archive.ForwardCrossesWall(s.r, n.alert.Packet, n.author, t.user) {
@@ -194,16 +192,4 @@ func (s *Sender) watching(u jid.JID, sub state.Service) bool {
 		}
 	}
 	return false
-}
-
-// DoNotDisturb covers the composed presence, and the status that the web chat stores in PEP.
-func (s *Sender) DoNotDisturb(u jid.JID) bool {
-	if item, ok := pubsub.GetItem(s.r.State(), u, nsChat+":status", "current"); ok {
-		if el, err := stanza.ParseElement(item.XML); err == nil && el.Attr("show") == "dnd" {
-			if until, err := time.Parse(time.RFC3339, el.Attr("until")); err != nil || time.Now().Before(until) {
-				return true
-			}
-		}
-	}
-	return s.presence.DoNotDisturb(u)
 }

@@ -30,7 +30,14 @@ import (
 
 var (
 	setEnabled = config.Bool("push.web", false, config.Cluster,
-		"Notify web chat users whose tab is closed, through their browser vendor's push service (Web Push). The service cannot read the notifications.")
+		"Notify web chat users whose tab is closed, through their browser vendor's push service (Web Push). The service cannot read the notifications.").
+		Recommend(config.Advice{
+			Benefit: "Users are notified of messages and calls while the web chat's tab is closed.",
+			Consequence: "The nodes connect to the push services of Google, Mozilla, Microsoft and Apple. These cannot " +
+				"read a notification, but learn when a browser receives one.",
+			Value:    "true",
+			Audience: config.OnlyEmployees,
+		})
 	setHosts = config.String("push.web_hosts", "fcm.googleapis.com *.push.services.mozilla.com *.notify.windows.com *.push.apple.com", checkHosts, config.Cluster,
 		"Web Push services that browsers may subscribe to: HOST or *.DOMAIN, with :PORT unless it is 443. Empty: none.").List(config.Spaces)
 	setAuthorities = config.Certificates("push.web_authorities",
@@ -45,9 +52,6 @@ type Rooms interface {
 	Admits(ctx context.Context, room, who jid.JID, password string) (join, read bool, err error)
 }
 
-// Presence is the composed presence.
-type Presence interface{ DoNotDisturb(u jid.JID) bool }
-
 // SingleSignOn is the SAML login of the web chat.
 type SingleSignOn interface {
 	// SessionValid reports whether a user's session has neither ended nor expired.
@@ -60,7 +64,7 @@ type SingleSignOn interface {
 type Sender struct {
 	r        *router.Router
 	rooms    Rooms
-	presence Presence
+	silenced func(alert.Alert) bool // by the rule for interruptions
 	sso      SingleSignOn
 	gate     *alert.Gate
 	asleep   alert.Asleep
@@ -79,14 +83,14 @@ type Sender struct {
 }
 
 // New returns a sender.
-func New(rooms Rooms, presence Presence, sso SingleSignOn) *Sender {
-	return &Sender{rooms: rooms, presence: presence, sso: sso, queues: map[target][]*notification{}}
+func New(rooms Rooms, sso SingleSignOn) *Sender {
+	return &Sender{rooms: rooms, sso: sso, queues: map[target][]*notification{}}
 }
 
 // Setup registers the sender's handlers.
-func (s *Sender) Setup(reg *router.Registry, gate *alert.Gate, asleep alert.Asleep) {
+func (s *Sender) Setup(reg *router.Registry, gate *alert.Gate, asleep alert.Asleep, silenced func(alert.Alert) bool) {
 	env := reg.Env()
-	s.r, s.gate, s.asleep = reg.Router(), gate, asleep
+	s.r, s.gate, s.asleep, s.silenced = reg.Router(), gate, asleep, silenced
 	s.services = services{hub: env.Outside, live: s.r.Live, transport: router.Part[http.RoundTripper](env), all: map[string]*service{}}
 	if env.Key != nil {
 		s.key = deriveKey(env.Key("muster web push"))

@@ -1,0 +1,51 @@
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"muster/fsm"
+	"muster/router"
+)
+
+// maxUnread is among how many of the newest conversations Unread looks.
+const maxUnread = 100
+
+// Unread is a conversation with unread messages or open invitations.
+type Unread struct {
+	JID  string
+	Room bool
+
+	Messages, Mentions, Invitations int
+}
+
+// Unread finds the conversations of c's user that are unread and have had a message since a time.
+func (f *Feature) Unread(c *router.Ctx, since time.Time, done func(*router.Ctx, []Unread, error)) {
+	var result page
+	a, messages := newAccount(c, f.rooms), c.Messages()
+	c.Async(func(ctx context.Context) (err error) {
+		result, err = a.readConsistently(ctx, messages, request{max: maxUnread, unreadOnly: true})
+		return err
+	}, func(c *router.Ctx, err error) {
+		var all []Unread
+		for _, e := range result.entries {
+			if e.newest.After(since) {
+				all = append(all, Unread{e.jid, e.room != nil, e.unread, e.mentions, len(e.invitations)})
+			}
+		}
+		done(c, all, err)
+	})
+}
+
+// readConsistently reads a page from one state of the archives.
+func (a *account) readConsistently(ctx context.Context, messages fsm.Reader, req request) (result page, err error) {
+	r, release, err := fsm.Consistent(messages)
+	if err != nil {
+		return result, err
+	}
+	defer func() { err = cmp.Or(err, release()) }()
+
+	a.loadMarkers()
+	return a.readPage(ctx, r, req), ctx.Err()
+}

@@ -1,0 +1,160 @@
+package absence
+
+import (
+	"context"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"muster/feature/presence/choices"
+	"muster/feature/presence/endtime"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+)
+
+var (
+	textNoUser     = phrase.New("absence.no-user", "there is no user %s")
+	textBadMessage = phrase.New("absence.bad-message", "an absence needs a message of one line, with at most %d characters")
+	textBadEnd     = phrase.New("absence.bad-end", "%q is not a date such as 2027-01-18, or a time such as 2027-01-18T09:00:00+01:00")
+	textPastEnd    = phrase.New("absence.past-end", "the end of the absence, %s, has already passed")
+	textOwnDeputy  = phrase.New("absence.own-deputy", "the deputy must be another user")
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("absence.show", operation.Reader, "Show a user's absence.", f.show),
+		operation.Commit("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set),
+		operation.Commit("absence.clear", operation.HelpDesk, "End a user's absence.", f.clear),
+	}
+}
+
+// Who names a user.
+type Who struct {
+	User string `json:"user" arg:"" account:"any" help:"JID of the user."`
+}
+
+// Change is the input of absence.set.
+type Change struct {
+	User    string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	Message string `json:"message" arg:"" help:"Message shown to contacts, such as: On leave."`
+	Until   string `json:"until" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
+	Deputy  string `json:"deputy" help:"JID of the user whom contacts should ask instead."`
+}
+
+// Shown is a user's absence.
+type Shown struct {
+	User    string `json:"user"`
+	Absent  bool   `json:"absent"`
+	Message string `json:"message"`
+	Until   string `json:"until"`
+	Deputy  string `json:"deputy"`
+}
+
+func shown(u jid.JID, n Notice) *Shown {
+	return &Shown{u.String(), n.Text != "", n.Text, endtime.Format(n.Until), n.Deputy}
+}
+
+func (f *Feature) user(address string) (jid.JID, error) {
+	u, err := jid.Parse(address)
+	if err != nil || !f.router.IsUser(u.Bare()) {
+		return u, fault.New(fault.NotFound, "absence", address, textNoUser.Text(address))
+	}
+	return u.Bare(), nil
+}
+
+func (f *Feature) show(_ context.Context, in *Who) (*Shown, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+
+	a := f.choices.AbsenceOf(f.router.State(), u) // the cache follows the log with a delay
+	if a.Text == "" || !a.Lasts(time.Now()) {
+		return shown(u, Notice{}), nil
+	}
+	return shown(u, Notice{Text: a.Text, Until: a.Until, Deputy: f.deputy(a)}), nil
+}
+
+func (f *Feature) set(ctx context.Context, in *Change) (*Shown, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+
+	var a choices.Absence
+	if a.Text, err = checkMessage(in.Message); err != nil {
+		return nil, err
+	}
+	if a.Until, err = parseEnd(in.Until); err != nil {
+		return nil, err
+	}
+	if a.Deputy, err = f.findDeputy(in.Deputy, u); err != nil {
+		return nil, err
+	}
+
+	if err := f.router.Propose(ctx, f.choices.AbsenceEntry(f.router.State(), u, a)); err != nil {
+		return nil, err
+	}
+	return shown(u, Notice{Text: a.Text, Until: a.Until, Deputy: a.Deputy.String()}), nil
+}
+
+func (f *Feature) clear(ctx context.Context, in *Who) (*Shown, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := f.router.Propose(ctx, f.choices.AbsenceEntry(f.router.State(), u, choices.Absence{})); err != nil {
+		return nil, err
+	}
+	return shown(u, Notice{}), nil
+}
+
+func checkMessage(text string) (string, error) {
+	text = strings.TrimSpace(text)
+	forbidden := func(r rune) bool { return unicode.IsControl(r) || r >= unicode.ReplacementChar && r <= 0xFFFF }
+	if text == "" || utf8.RuneCountInString(text) > choices.MaxText || strings.ContainsFunc(text, forbidden) {
+		return "", fault.New(fault.BadRequest, "absence", "message", textBadMessage.Text(choices.MaxText))
+	}
+	return text, nil
+}
+
+func parseEnd(text string) (end time.Time, err error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return end, nil
+	}
+
+	if end, err = time.ParseInLocation(time.DateOnly, text, time.Local); err != nil {
+		end, err = time.Parse(time.RFC3339, text)
+	}
+	switch {
+	case err != nil:
+		return end, fault.New(fault.BadRequest, "absence", "until", textBadEnd.Text(text))
+	case !end.After(time.Now()):
+		return end, fault.New(fault.NotAcceptable, "absence", "until", textPastEnd.Text(text))
+	}
+	return end, nil
+}
+
+// findDeputy completes a name without a domain with that of the absent user.
+func (f *Feature) findDeputy(name string, absent jid.JID) (jid.JID, error) {
+	if name = strings.TrimSpace(name); name == "" {
+		return jid.JID{}, nil
+	}
+	if !strings.Contains(name, "@") {
+		name += "@" + absent.Domain
+	}
+
+	deputy, err := jid.Parse(name)
+	switch deputy = deputy.Bare(); {
+	case err != nil || !f.router.IsMeshUser(deputy):
+		return deputy, fault.New(fault.NotFound, "absence", "deputy", textNoUser.Text(name))
+	case deputy == absent:
+		return deputy, fault.New(fault.NotAcceptable, "absence", "deputy", textOwnDeputy.Text())
+	}
+	return deputy, nil
+}

@@ -1,0 +1,171 @@
+// Package interruption has the one rule for whether a user may be alerted now. Web Push and push for apps ask Of, and the
+// open web chat asks with an IQ, which also tells a sender that alerts are paused.
+//
+// Invariants: the rule never delays a message; only those who may see a user's presence learn of a pause, and not its
+// reason; federated domains learn nothing.
+//
+// Scenario tests are in cmd/internal/scenarios/interruption_test.go.
+package interruption
+
+import (
+	"time"
+
+	"muster/feature/contacts/blocking/reach"
+	"muster/feature/presence/choices"
+	"muster/feature/presence/composed"
+	"muster/feature/presence/endtime"
+	"muster/internal/jid"
+	"muster/internal/process/metric"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// Pause is a time in which a user gets no alerts.
+type Pause struct {
+	Since time.Time
+	Until time.Time // zero: not known
+}
+
+// facts is what the rule decides from.
+type facts struct {
+	presence composed.Presence
+	inputs   []composed.Input
+	status   choices.Status // it also applies while the user is offline
+	alerts   choices.Alerts
+}
+
+// decide is the rule. It returns the pause that includes a time, if there is one.
+func decide(of facts, now time.Time) (joined Pause, paused bool) {
+	pauses := of.pauses(now)
+	if len(pauses) == 0 {
+		return Pause{}, false
+	}
+
+	joined = pauses[0]
+	for _, p := range pauses[1:] {
+		if p.Since.Before(joined.Since) {
+			joined.Since = p.Since
+		}
+		if p.Until.IsZero() || !joined.Until.IsZero() && p.Until.After(joined.Until) {
+			joined.Until = p.Until
+		}
+	}
+
+	if following, quiet := of.alerts.Quiet.At(joined.Until); quiet && !joined.Until.IsZero() {
+		joined.Until = following.End
+	}
+	return joined, true
+}
+
+// pauses returns a pause for each reason that applies.
+func (of facts) pauses(now time.Time) (all []Pause) {
+	if of.presence.State == composed.DoNotDisturb {
+		all = append(all, Pause{of.presence.By.Since, of.presence.Until})
+	}
+	if of.status.DoNotDisturb && of.status.Lasts(now) {
+		all = append(all, Pause{of.status.Published, of.status.Until})
+	}
+	if period, quiet := of.alerts.Quiet.At(now); quiet {
+		all = append(all, Pause{period.Start, period.End})
+	}
+
+	for _, in := range of.inputs {
+		if in.State == composed.OnThePhone && of.alerts.SilentInCalls || in.State == composed.InAMeeting && of.alerts.SilentInMeetings {
+			all = append(all, Pause{in.Since, in.Until})
+		}
+	}
+	return all
+}
+
+// Feature applies the rule.
+type Feature struct {
+	router    *router.Router
+	presence  *composed.Feature
+	choices   choices.Store
+	attention attention
+}
+
+var (
+	_ router.Feature = (*Feature)(nil)
+	_ metric.Source  = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New(presence *composed.Feature, store choices.Store) *Feature {
+	return &Feature{presence: presence, choices: store}
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "interruption" }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
+	reg.HandleIQ(router.Account, choices.Namespace, "alerts", f.query)
+	reg.HandleUnknownUserIQ(choices.Namespace, "alerts", notPaused)
+	reg.FilterIn(f.filterAttention)
+	return nil
+}
+
+// Watch registers fn for the users whose pause may have changed. Changes of presence are reported only if wanted is true.
+func (f *Feature) Watch(reg *router.Registry, fn func(jid.JID), wanted func(jid.JID) bool) {
+	f.presence.Watch(fn, wanted)
+	f.choices.Watch(reg, fn)
+}
+
+// Of returns the pause that a local user is in, if any.
+func (f *Feature) Of(u jid.JID) (Pause, bool) { return decide(f.factsOf(u), time.Now()) }
+
+func (f *Feature) factsOf(u jid.JID) facts {
+	inputs, state := f.presence.Inputs(u), f.router.State()
+	return facts{f.presence.Compose(inputs), inputs, f.choices.StatusOf(state, u), f.choices.AlertsOf(state, u)}
+}
+
+// mayKnow reports whether a sender may learn of a user's pause.
+func (f *Feature) mayKnow(u, sender jid.JID) bool {
+	return f.router.IsMeshUser(sender.Bare()) && reach.MaySee(f.router, u, sender)
+}
+
+func notPaused(iq *stanza.Packet) *stanza.Packet {
+	return iq.Result(stanza.NewBuilder("").Leaf("alerts", choices.Namespace).Bytes())
+}
+
+// query tells the user's own client whether to alert, and a sender whether the user is alerted.
+func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) {
+	u, now := c.User(), time.Now()
+	if !f.mayKnow(u, iq.From) {
+		c.Reply(notPaused(iq))
+		return
+	}
+
+	of := f.factsOf(u)
+	pause, paused := decide(of, now)
+	if !paused {
+		c.Reply(notPaused(iq))
+		return
+	}
+
+	answer := stanza.NewBuilder("").Open("alerts", choices.Namespace, "paused", "true")
+	if c.Own() {
+		answer.Attr("until", endtime.Format(pause.Until))
+		for _, sender := range f.attention.grantedSince(u, now.Add(-grantLifetime)) {
+			answer.Leaf("attention", "", "from", sender.String())
+		}
+	} else {
+		answer.Attr("until", endtime.Format(f.publicEnd(of, now)))
+		if !of.alerts.NoAttention && f.attention.allows(u, iq.From.Bare(), now) {
+			answer.Attr("interruptible", "true")
+		}
+	}
+	c.Reply(iq.Result(answer.Bytes()))
+}
+
+// publicEnd returns the end of a pause as a sender may know it. The inputs have only published end times already.
+func (f *Feature) publicEnd(of facts, now time.Time) time.Time {
+	if of.status.Lasts(now) && !f.router.Live().Bool(endtime.Published) {
+		of.status.Until = time.Time{}
+	}
+
+	pause, _ := decide(of, now)
+	return pause.Until
+}
