@@ -169,6 +169,7 @@ node "$HERE/chat-contacts.mjs"
 node "$HERE/chat-sidebar.mjs"
 node "$HERE/chat-languages.mjs"
 node "$HERE/chat-alerts.mjs"
+node "$HERE/chat-presence.mjs"
 packages firefox-esr
 node "$HERE/chat-firefox.mjs"
 packages "${DESKTOP_PACKAGES[@]}"

@@ -26,9 +26,10 @@ text()).matchAll(/(?:href|src)="(\/chat\/[^"]+)"/g)].map(m=>m[1]),cache=await ca
 "fetch",event=>{let url=new URL(event.request.url);event.request.method!=="GET"||url.origin!==location.origin||!url.pathname.startsWith(root)||event.respondWith(fetch(event.request).catch(async error=>{
 let kept=await caches.match(event.request,{ignoreSearch:!0});if(kept)return kept;throw error}))});var catalogOf=language=>loadCatalog(language,async file=>await caches.match(file)??fetch(file)).catch(
 ()=>english),tabs=async()=>(await self.clients.matchAll({type:"window",includeUncontrolled:!0})).filter(({url})=>new URL(url).pathname.startsWith(root));self.addEventListener("push",event=>event.waitUntil(
-(async()=>{let{id,kind,jid,sender,external,domain,room,group,text,missed,call,deleted,language}=event.data.json(),{tr}=await catalogOf(language),display2={registration:self.registration,icon:"mark.svg"},
-pageOpen=(await tabs()).length>0;if(kind==="read")await withdrawPushed(display2,{kind:"other",jid,id,title:tr`Muster chat`,body:deleted?tr`Deleted message`:tr`Read on another device`});else{let who=[external&&
-`[${tr`External`}] `,sender,domain&&` (${domain})`].filter(Boolean).join(""),body=kind==="invitation"?tr`Invites you to a room`:missed?tr`Missed call`:kind==="call"?tr`Voice or video call`:text||tr`New message`;
-await showPushed(display2,{kind,jid,id:missed?`missed ${call}`:id,title:group?tr`${who} in a group chat`:room?tr`${who} in ${room}`:who,body},pageOpen)}pageOpen||setBadge(await closeAlerts(display2,()=>!1))})()));
-self.addEventListener("notificationclick",event=>{let{tag}=event.notification;event.notification.close(),event.waitUntil((async()=>{let[page]=await tabs();if(!page){await self.clients.openWindow(root+
-(tag.startsWith("#")?tag:""));return}page.postMessage({open:tag}),await page.focus()})())});
+(async()=>{let{id,kind,jid,sender,external,domain,room,group,text,missed,call,deleted,urgent,unread,language}=event.data.json(),{tr,trn}=await catalogOf(language),display2={registration:self.registration,
+icon:"mark.svg"},pageOpen=(await tabs()).length>0;if(kind==="read")await withdrawPushed(display2,{kind:"other",jid,id,title:tr`Muster chat`,body:deleted?tr`Deleted message`:tr`Read on another device`});else if(kind===
+"summary")await showPushed(display2,{kind,title:tr`Muster chat`,body:trn(unread,"{} unread message","{} unread messages")},pageOpen);else{let who=[external&&`[${tr`External`}] `,sender,domain&&` (${domain}\
+)`].filter(Boolean).join(""),body=urgent?tr`Needs your attention`:kind==="invitation"?tr`Invites you to a room`:missed?tr`Missed call`:kind==="call"?tr`Voice or video call`:text||tr`New message`;await showPushed(
+display2,{kind,jid,id:missed?`missed ${call}`:id,title:group?tr`${who} in a group chat`:room?tr`${who} in ${room}`:who,body},pageOpen)}pageOpen||setBadge(await closeAlerts(display2,()=>!1))})()));self.
+addEventListener("notificationclick",event=>{let{tag}=event.notification;event.notification.close(),event.waitUntil((async()=>{let[page]=await tabs();if(!page){await self.clients.openWindow(root+(tag.
+startsWith("#")?tag:""));return}page.postMessage({open:tag}),await page.focus()})())});

@@ -42,13 +42,14 @@ async function browser(t) {
 /** A page in the background. before fills the archive before it logs in. */
 async function page(t, options, before = () => {}) {
   const registration = await browser(t), server = new Server({ skew: 3_600_000, ...options }), { session, talks } = server;
+  session.pauses = { own: async () => session.pause };
   const alerts = new Alerts(session), settle = () => server.settle(() => t.mock.timers.tick(1000));
   Object.assign(session, {
-    talks, shared: new Map(), mood: 'free', announcements: { all: [] }, preferences: { muted: () => false, markedUnread: () => false },
+    talks, shared: new Map(), mood: 'free', status: {}, announcements: { all: [] }, preferences: { muted: () => false, markedUnread: () => false },
     attention: { refresh() {}, reads: () => false }, changed: () => alerts.changed(),
   });
   Object.assign(session.rooms, { extensions: new Map(), at: () => options?.room && { features: new Set() } });
-  session.people.occupantName = (from) => from;
+  Object.assign(session.people, { devices: new Map(), occupantName: (from) => from });
   before(server);
   alerts.start();
   t.after(() => alerts.stop());
@@ -136,9 +137,9 @@ test('a retraction withdraws the alert, and a correction raises none', async (t)
   assert.deepEqual([registration.raised, registration.displayed], [['one', 'two'], []]);
 });
 
-test('there is no alert while the user reads, is not to be disturbed, or has turned it off, and none afterwards', async (t) => {
+test('there is no alert while the user reads or has turned it off, and none afterwards', async (t) => {
   const { server: { session }, registration, post } = await page(t);
-  for (const [object, name, value] of [[session.attention, 'reads', () => true], [session, 'mood', 'dnd'], [session.settings, 'notify', 'never'], [session.preferences, 'muted', () => true]]) {
+  for (const [object, name, value] of [[session.attention, 'reads', () => true], [session.settings, 'notify', 'never'], [session.preferences, 'muted', () => true]]) {
     const usual = object[name];
     object[name] = value;
     await post(`suppressed by ${name}`);
@@ -146,6 +147,33 @@ test('there is no alert while the user reads, is not to be disturbed, or has tur
   }
   await post('wanted');
   assert.deepEqual(registration.raised, ['wanted']);
+});
+
+test('a pause holds the alerts, and then one counts what is still unread', async (t) => {
+  const { server, registration, post, after } = await page(t), { session } = server;
+  const pause = (value) => after(() => Object.assign(session, { pause: value, mood: value ? 'dnd' : 'free' }));
+  await pause({});
+  const first = await post('one');
+  await post('two');
+  const last = await post('three');
+  await after(() => server.mark(first.sid));
+  assert.deepEqual([registration.raised, registration.badge], [[], 1]);
+
+  await pause(undefined);
+  await after(() => {});
+  assert.deepEqual(registration.raised, ['2 unread messages']);
+  await after(() => server.mark(last.sid));
+  assert.deepEqual(registration.displayed, []);
+});
+
+test('there is no summary of messages that were read during the pause', async (t) => {
+  const { server, registration, post, after } = await page(t);
+  server.session.pause = {};
+  const message = await post('one');
+  await after(() => server.mark(message.sid));
+  await after(() => Object.assign(server.session, { pause: undefined, mood: 'away' }));
+  await after(() => {});
+  assert.deepEqual(registration.raised, []);
 });
 
 test('tabs and Web Push raise one alert and one sound for a message', async (t) => {

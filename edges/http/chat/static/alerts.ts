@@ -6,28 +6,33 @@ import type { Attention } from './attention.ts';
 import { chime } from './chime.ts';
 import type { Conversation } from './conversation.js';
 import type { Conversations } from './conversations.js';
+import { HeldAlerts } from './held-alerts.ts';
 import { resource } from './message.js';
 import { notificationLevel } from './notification-level.js';
 import { closeAlerts, forgetAlerts, setBadge, setQuiet, showAlert, type Alert, type Display, type Kind, type Subject } from './notifications.ts';
+import type { Pauses } from './pauses.ts';
 import type { People } from './people.js';
 import type { Preferences } from './preferences.ts';
 import type { Rooms } from './rooms.js';
 import type { Store } from './store.js';
 import type { Stream } from './stream.js';
 import { summary } from './summary.ts';
-import { tr } from './texts.ts';
+import { tr, trn } from './texts.ts';
 import type { Message } from './timeline.js';
 
 interface Session {
   announcements: { all: unknown[] };
   attention: Attention;
+  me: string;
   mood: string;
+  pauses: Pauses;
   people: People;
   preferences: Preferences;
   push: { sync(): unknown };
   rooms: Rooms;
   settings: { sound: boolean, notify: string, alertBannerDismissed?: boolean };
   shared: Store;
+  status: { alertChoices: unknown };
   stream: Stream;
   talks: Conversations;
   name(jid: string): string;
@@ -72,6 +77,7 @@ export class Alerts {
   readonly #session: Session;
   readonly #stopped = new AbortController();
   readonly #known = new Map<string, Known>();
+  readonly #held: HeldAlerts;
   #started?: number;
   #first = true;
   #scheduled = false;
@@ -81,7 +87,10 @@ export class Alerts {
   #badge?: number;
   #asked = false;
 
-  constructor(session: unknown) { this.#session = session as Session; }
+  constructor(session: unknown) {
+    this.#session = session as Session;
+    this.#held = new HeldAlerts(this.#session.pauses, (jids) => this.#sumUp(jids));
+  }
 
   start(): void {
     const options = { signal: this.#stopped.signal }, follow = () => this.#permissionChanged();
@@ -92,7 +101,10 @@ export class Alerts {
     navigator.permissions?.query({ name: 'notifications' }).then((status) => status.addEventListener('change', follow, options), () => {});
   }
 
-  stop(): void { this.#stopped.abort(); }
+  stop(): void {
+    this.#stopped.abort();
+    this.#held.stop();
+  }
 
   /** Removes this browser's notifications, badge and ledger at logout. */
   async clear(): Promise<void> {
@@ -130,6 +142,28 @@ export class Alerts {
   show(alert: Alert): void {
     if ((this.#session.shared.get('settings') ?? this.#session.settings).notify === 'never') return; // another tab may have changed it
     this.#raise(alert).catch(() => {}); // a browser that cannot display it has still played the sound
+  }
+
+  /** Displays a conversation's alert, unless the user's alerts are paused. due says whether it still has its reason. */
+  interrupt(alert: Alert & { jid: string }, due: () => boolean = () => true): void {
+    void this.#session.pauses.own().then((pause) => {
+      if (this.#stopped.signal.aborted || !due()) return;
+      if (pause) this.#held.add(alert.jid, pause);
+      else this.show(alert);
+    });
+  }
+
+  /** Displays a request to notify anyway, which the server has granted. */
+  attention(jid: string): void {
+    const s = this.#session;
+    if (notificationLevel(s, jid) !== 'never' && !s.attention.reads(jid)) this.show({ kind: 'chat', jid, title: s.name(jid), body: tr`Needs your attention` });
+  }
+
+  #sumUp(jids: string[]) {
+    const { talks, rooms } = this.#session;
+    const messages = jids.flatMap((jid) => talks.all.get(jid) ?? []).reduce((sum, talk) => sum + this.#wanted(talk), 0);
+    const count = messages + jids.filter((jid) => rooms.invitations.has(jid)).length;
+    if (count) this.show({ kind: 'summary', title: tr`Muster chat`, body: trn(count, '{} unread message', '{} unread messages') });
   }
 
   /** Displays a test notification. Fails if the browser refuses. */
@@ -187,6 +221,7 @@ export class Alerts {
   #update() {
     const { talks, rooms, attention } = this.#session;
     attention.refresh();
+    this.#held.follow(this.#pauseBasis());
     if (!talks.ready || this.#catchingUp) return;
     for (const talk of talks.all.values()) if (talk.unread || this.#known.has(talk.jid)) this.#review(talk);
     this.#first = false;
@@ -196,13 +231,21 @@ export class Alerts {
     }
     this.#invitations = rooms.invitations.size;
     const { count } = this;
+    if (!count && this.#badge) this.#close(({ kind }) => kind === 'summary');
     if (count !== this.#badge) setBadge(this.#badge = count);
+  }
+
+  /** Describes what the page knows of the facts from which the server decides on a pause. */
+  #pauseBasis() {
+    const { me, mood, people, status, stream } = this.#session;
+    return JSON.stringify([mood, stream.online, status.alertChoices, [...people.devices.get(me)?.values() ?? []].map(({ show, status: text }) => [show, text])]);
   }
 
   /** Whether the page knows that a notification has no reason any more. */
   #settled({ kind, jid = '' }: Subject) {
     const { talks, rooms, stream } = this.#session;
     if (!stream.online || kind === 'other') return false;
+    if (kind === 'summary') return !this.count;
     return kind === 'invitation' ? !rooms.invitations.has(jid) : !talks.all.get(jid)?.unread;
   }
 
@@ -237,7 +280,7 @@ export class Alerts {
 
   #suppressed(talk: Conversation, m?: Message) {
     const beforeLogin = !!m && m.time < (this.#started ?? 0) - (this.#first ? 0 : clockSkew);
-    return beforeLogin || this.#session.mood === 'dnd' || this.#session.attention.reads(talk.jid);
+    return beforeLogin || this.#session.attention.reads(talk.jid);
   }
 
   /** Covers a call that never rang here, because the page was disconnected. The ID is the one that notifyCall uses. */
@@ -245,7 +288,7 @@ export class Alerts {
     const m = talk.unreadMessages.find(({ outcome }) => outcome === 'missed'), id = `missed ${m?.call?.id}`;
     if (!m || known.handled.has(id)) return;
     known.handled.add(id);
-    if (!this.#suppressed(talk, m) && !this.#session.watching()) this.show({ kind: 'call', jid: talk.jid, id, title: this.#session.name(talk.jid), body: m.text ?? '' });
+    if (!this.#suppressed(talk, m) && !this.#session.watching()) this.interrupt({ kind: 'call', jid: talk.jid, id, title: this.#session.name(talk.jid), body: m.text ?? '' });
   }
 
   /** Adds a nickname that is not part of the name, because push notifications and other clients show only that. */
@@ -258,10 +301,10 @@ export class Alerts {
     const s = this.#session, name = s.name(talk.jid);
     if (this.#suppressed(talk, m)) return;
     known.shown = m?.key;
-    this.show({
+    this.interrupt({
       kind: talk.room ? 'room' : 'chat', jid: talk.jid, id: m ? idOf(m) : talk.summary?.id,
       title: m && talk.room ? tr`${this.#author(m)} in ${name}` : name,
       body: !m ? tr`You were mentioned.` : withText() ? summary(m) : tr`New message`,
-    });
+    }, () => talk.unread > 0 && !m?.gone);
   }
 }

@@ -23,6 +23,14 @@ export const iso = (time: number): string => new Date(time).toISOString();
 /** The time of day for today, the weekday within a week, and else the date. */
 export const briefly = (time: number): string => (daysAgo(time) < 1 ? clock(time) : daysAgo(time) < 7 ? weekday(time) : shortDate(time));
 
+/** When something ends: the time of day for today, else also the day. An end at midnight is only the day that then begins. */
+export function endTime(time: number): string {
+  if (daysAgo(time) === 0) return clock(time);
+  const date = daysAgo(time) > -7 ? weekday(time) : new Date(time).getFullYear() === new Date().getFullYear() ? longDate(time) : fullDate(time);
+  if (time === dayOf(time)) return daysAgo(time) > -7 ? longDate(time) : date;
+  return `${date} ${clock(time)}`;
+}
+
 /** The heading of a day's messages. */
 export function day(time: number): string {
   if (daysAgo(time) < 1) return tr`Today, ${longDate(time)}`;

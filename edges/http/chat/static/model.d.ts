@@ -6,7 +6,7 @@ import type { Session as InferredSession } from './session.js';
 import type { Stream } from './stream.js';
 
 /** A presence state: its icon, its CSS class, its name, and the line that includes the status message. */
-export interface Presence { icon: string, look: string, word?: string, line?: string, told?: boolean }
+export interface Presence { icon: string, look: string, word?: string, line?: string, told?: boolean, until?: number, deputy?: string, absent?: boolean, engaged?: boolean }
 
 export type { Conversation };
 

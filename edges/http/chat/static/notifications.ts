@@ -3,7 +3,7 @@
 // Tabs and Web Push learn of the same message independently. Under a Web Lock, the first of them enters it in a ledger and
 // alerts the user. The ledger is in the Cache API, which all of them share, and holds only digests.
 
-export type Kind = 'chat' | 'room' | 'invitation' | 'call' | 'other';
+export type Kind = 'chat' | 'room' | 'invitation' | 'call' | 'summary' | 'other';
 
 export interface Alert {
   kind: Kind;

@@ -1,5 +1,7 @@
 // People: who is in the contact list, how they can be reached, what their card says.
 
+import { readReport } from './absence.ts';
+import { endTime } from './format.ts';
 import { bare, local, resource } from './message.js';
 import { NameLookup } from './name-lookup.js';
 import { compareNames, isAlias, isExternal, isExternalRoom, markExternal } from './names.js';
@@ -26,7 +28,8 @@ export class People {
   constructor(session) {
     this.session = session;
     this.roster = new Map(); // address → {name, subscription, ask, groups}
-    this.devices = new Map(); // address → resource → {show, status, idle}
+    this.devices = new Map(); // address → resource → {show, status, until, absence, idle, priority}
+    this.notices = new Map(); // JID → what the server says of a contact who is offline
     this.cards = new Map(); // address → card, or its promise
     this.faces = new Map(); // address → URL of a picture
     this.photos = new Map(); // address → hash of the picture that somebody has now; '' for none
@@ -49,6 +52,12 @@ export class People {
       this.session.on.free(jid);
     }
     this.session.changed();
+  }
+
+  /** Asks, or stops asking, to be told when a user is available. */
+  toggleAwaited(jid) {
+    if (!this.awaited.delete(jid)) this.awaited.add(jid);
+    this.changed();
   }
 
   /** The roster's entries without the users who only watch this one. */
@@ -94,8 +103,9 @@ export class People {
     this.calls = undefined;
     const jid = item.getAttribute('jid');
     const subscription = item.getAttribute('subscription') ?? 'none';
-    if (subscription === 'remove') { this.roster.delete(jid); this.devices.delete(jid); return; }
+    if (subscription === 'remove') { this.roster.delete(jid); this.devices.delete(jid); this.notices.delete(jid); return; }
     this.roster.set(jid, { name: item.getAttribute('name') ?? '', subscription, ask: item.hasAttribute('ask'), groups: children(item, 'group').map((g) => g.textContent) });
+    if (!['to', 'both'].includes(subscription)) this.notices.delete(jid);
     if (['from', 'both'].includes(subscription)) this.asking.delete(jid);
   }
 
@@ -111,10 +121,12 @@ export class People {
     const type = el.getAttribute('type');
     if (type === 'subscribe') this.asking.set(jid, textOf(el, 'status'));
     else if (type === 'unsubscribe' || type === 'unsubscribed' || type === 'subscribed') this.asking.delete(jid);
+    if (type === 'unavailable' && !resource(from)) this.notices.set(jid, readReport(el));
     if (type === 'unavailable') this.devices.get(jid)?.delete(resource(from));
     else if (!type) {
       if (!this.devices.has(jid)) this.devices.set(jid, new Map());
-      this.devices.get(jid).set(resource(from), { show: textOf(el, 'show'), status: textOf(el, 'status').trim(), idle: !!child(el, 'idle', idleNamespace) });
+      this.devices.get(jid).set(resource(from), { ...readReport(el), idle: !!child(el, 'idle', idleNamespace), priority: Number(textOf(el, 'priority')) || 0 });
+      this.notices.delete(jid);
     }
     if (jid === this.session.me) this.session.status.update();
     const photo = !type && child(child(el, 'x', 'vcard-temp:x:update'), 'photo')?.textContent; // XEP-0153
@@ -129,6 +141,7 @@ export class People {
   /** Forgets who is there: the server says it again after a new log-in. */
   reset() {
     this.devices.clear();
+    this.notices.clear();
     this.temporary.reset();
     this.changed();
   }
@@ -137,10 +150,9 @@ export class People {
   state(jid) {
     const devices = this.devices.get(jid);
     const temporary = this.subscribed(jid) ? undefined : this.temporary.known.get(jid);
-    if (temporary) return { ...describe(temporary, true), told: false };
-    if (!devices?.size) return this.subscribed(jid) || temporary === null ? { ...states.off, line: states.off.word } : undefined;
-    const best = devices.get(accountResource) ?? [...devices.values()].reduce((a, b) => (strength[b.show] > strength[a.show] ? b : a));
-    return describe(best, devices.has(accountResource));
+    if (temporary?.available) return { ...describe(temporary, true), told: false };
+    if (!devices?.size) return this.subscribed(jid) || temporary ? describeOffline(temporary ?? this.notices.get(jid)) : undefined;
+    return describe(devices.get(accountResource) ?? deciding([...devices.values()]), devices.has(accountResource));
   }
 
   /** What others see of me beside what this page says. */
@@ -262,11 +274,33 @@ function outsider(el) {
   return child(el, 'external', 'urn:muster:external:0') ? '' : undefined;
 }
 
-function describe({ show, status }, composed) {
+/** The device that decides. As on the server, only those with the highest priority decide between away and available. */
+function deciding(devices) {
+  const competes = ({ show, idle }) => show !== 'dnd' && !(idle && show), top = Math.max(...devices.filter(competes).map(({ priority }) => priority));
+  return devices.filter((device) => !competes(device) || device.priority === top).reduce((a, b) => (strength[b.show] > strength[a.show] ? b : a));
+}
+
+/** The server's labels are English. */
+function translated(status) {
+  return new Map([['Out of office', tr`Out of office`], ['In a meeting', tr`In a meeting`], ['Busy', tr`Busy`]]).get(status) ?? status;
+}
+
+/** Adds the end and the absence of a presence to its description. */
+function withEnd(description, { until, absence }) {
+  const line = until ? tr`${description.line} until ${endTime(until)}` : description.line;
+  return { ...description, line, until, absent: !!absence, deputy: absence?.deputy };
+}
+
+function describeOffline(notice) {
+  if (!notice?.status) return { ...states.off, line: states.off.word };
+  return { ...withEnd({ ...states.off, line: translated(notice.status) }, notice), absent: true };
+}
+
+function describe(report, composed) {
+  const { show, status } = report;
   const phone = composed && status === 'On the phone'; // so the server says it
   const state = phone ? states.phone : stateOf(show);
-  if (composed && status === 'Out of office') status = tr`Out of office`;
-  const word = phone || ['Available', 'Away', 'Do not disturb'].includes(status) ? state.word : status; // the server's labels are English
-  if (composed && status) return { ...state, word, line: word, told: true };
-  return { ...state, line: status && state !== states.free ? status : [state.word, status].filter(Boolean).join(', '), status }; // the shape says the rest
+  const word = phone || ['Available', 'Away', 'Do not disturb'].includes(status) ? state.word : translated(status);
+  if (composed && status) return withEnd({ ...state, word, line: word, told: true, engaged: phone || status === 'In a meeting' }, report);
+  return withEnd({ ...state, line: status && state !== states.free ? status : [state.word, status].filter(Boolean).join(', '), status }, report); // the shape says the rest
 }

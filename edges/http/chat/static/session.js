@@ -13,6 +13,7 @@ import { bare } from './message.js';
 import { Uploads } from './files.js';
 import { Inbox } from './inbox.js';
 import { jingleFeatures } from './jingle-sdp.js';
+import { Pauses } from './pauses.ts';
 import { People } from './people.js';
 import { publishItem } from './pep.js';
 import { takePinEvent } from './pins.js';
@@ -41,6 +42,7 @@ export class Session {
     this.shared = new Store(jid, stay || !!sso); // by the tabs of this login
     this.settings = { receipts: true, typing: true, notify: 'all', sound: true, show: 'auto', line: '', ...this.shared.get('settings') };
     this.attention = new Attention({ conversation: () => (this.stream?.online ? this.open?.jid : undefined), changed: () => this.#attentionChanged() });
+    this.pauses = new Pauses(this);
     this.alerts = new Alerts(this);
     this.archive = new Archive(this);
     this.announcements = new Announcements(this);
@@ -145,7 +147,7 @@ export class Session {
     people.lookup.request(this.me); // the default nickname in rooms
     const { sessions } = stream;
     await Promise.all([
-      this.#load(() => this.#items(statusNode).then(([item]) => this.status.take(item))),
+      this.#load(() => this.#items(statusNode).then((items) => this.status.takeItems(items, true))),
       this.#load(() => people.load()),
       this.#load(() => this.blocking.load()),
       this.preferences.load(),
@@ -250,7 +252,7 @@ export class Session {
     this.people.noteOccupant(el);
     if (el.localName === 'presence') { if (!this.rooms.presence(el)) this.people.presence(el); return; }
     if (el.localName === 'iq') { this.#answer(el); return; }
-    if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el)) return;
+    if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el) || this.pauses.took(el)) return;
     const own = !from || bare(from) === this.me;
     const event = child(el, 'event', ns.event);
     this.people.temporary.take(from, child(event, 'items'));
@@ -275,7 +277,7 @@ export class Session {
     const node = items?.getAttribute('node');
     if (node === ns.displayed) for (const item of children(items, 'item')) this.#markerEvent(item, delayed);
     if (node === preferencesNode) this.preferences.take(children(items));
-    if (node === statusNode) this.status.take(child(items, 'item'));
+    if (node === statusNode) this.status.takeItems(children(items, 'item'));
     if (node === ns.bookmarks) this.rooms.bookmarked(children(items));
     this.changed();
   }

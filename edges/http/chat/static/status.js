@@ -1,5 +1,7 @@
-// The user's own status. It is stored in a private PEP node, so that all browsers and Web Push share it.
+// The user's own status, absence and choices about alerts. They are items of a private PEP node, so that all browsers and the server share them.
 
+import { absenceItem, readAbsence } from './absence.ts';
+import { alertsItem, readAlertChoices } from './pauses.ts';
 import { updateRoomStatus } from './room-status.ts';
 import { child, ns, xml } from './xml.js';
 
@@ -24,7 +26,10 @@ export function endOf(period, now = new Date()) {
 }
 
 export class Status {
+  alertChoices = readAlertChoices();
   #announced = '';
+  /** @type {import('./absence.ts').Absence | undefined} */
+  #absence;
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -33,6 +38,23 @@ export class Status {
   get choice() {
     const { show, line, until } = this.session.settings;
     return until && until <= Date.now() ? automatic : { show, line, until };
+  }
+
+  /** @returns {import('./absence.ts').Absence | undefined} */
+  get absence() { return (this.#absence?.until ?? Infinity) > Date.now() ? this.#absence : undefined; }
+
+  /** @param {import('./absence.ts').Absence | undefined} absence */
+  async setAbsence(absence) {
+    await this.session.publish(statusNode, 'absence', absenceItem(absence));
+    this.#absence = absence;
+    this.session.changed();
+  }
+
+  /** @param {import('./pauses.ts').AlertChoices} choices */
+  async setAlertChoices(choices) {
+    await this.session.publish(statusNode, 'alerts', alertsItem(choices));
+    this.alertChoices = choices;
+    this.session.changed();
   }
 
   get #idle() { return this.session.attention.value === 'absent'; }
@@ -97,7 +119,19 @@ export class Status {
     return xml`<status xmlns='${ns.chat}' show='${show}'${until && xml` until='${stamp(until)}'`}>${line}</status>`;
   }
 
-  /** @param {Element | null | undefined} item the stored one, if there is any */
+  /**
+   * @param {Element[]} items of the node
+   * @param {boolean} [all] whether they are all that it has
+   */
+  takeItems(items, all = false) {
+    const named = (/** @type {string} */ id) => items.find((item) => item.getAttribute('id') === id);
+    const [current, absence, alerts] = ['current', 'absence', 'alerts'].map(named);
+    if (absence || all) this.#absence = absence && readAbsence(absence);
+    if (alerts || all) this.alertChoices = readAlertChoices(alerts);
+    if (current || all) this.take(current);
+  }
+
+  /** @param {Element | null | undefined} item the stored status, if there is any */
   take(item) {
     const el = child(item, 'status', ns.chat), show = el?.getAttribute('show');
     if (this.session.settings.unsaved) return;

@@ -1,14 +1,15 @@
 // The presence of displayed users who are not contacts. The server decides whose is visible.
 
+import { readReport } from './absence.ts';
 import { isAlias, isExternal } from './names.js';
-import { child, ns, textOf, xml } from './xml.js';
+import { child, ns, xml } from './xml.js';
 
 const node = 'http://webex.com/connect/temp-presence';
 const serverLimit = 200;
 const gatherTime = 250; // ms for which changes are combined while the user types or scrolls
 
 export class TemporaryPresence {
-  /** @type {Map<string, {show: string, status: string} | null>} null: offline */
+  /** @type {Map<string, import('./absence.ts').Report & {available: boolean}>} */
   known = new Map();
   /** @type {Record<string, string[]>} in order of priority */
   #views = { list: [], search: [] };
@@ -54,7 +55,7 @@ export class TemporaryPresence {
   take(from, items) {
     const presence = items?.getAttribute('node') === node && child(child(items, 'item'), 'presence');
     if (!presence || !this.#subscribed.includes(from)) return;
-    this.known.set(from, presence.hasAttribute('type') ? null : { show: textOf(presence, 'show'), status: textOf(presence, 'status') });
+    this.known.set(from, { ...readReport(presence), available: !presence.hasAttribute('type') });
     this.session.people.changed();
   }
 }

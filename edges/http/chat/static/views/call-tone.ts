@@ -27,10 +27,19 @@ function useTabInCall(s: Session, ringing: Call | undefined): boolean | undefine
   return inCall || (found?.ringing === ringing ? found?.inCall : undefined);
 }
 
+/** Whether the user's alerts allow a call to ring; false until the server has said so. */
+function useMayRing(s: Session, ringing: Call | undefined): boolean {
+  const [allowed, setAllowed] = useState<Call>();
+  useLayoutEffect(() => {
+    if (ringing) void s.pauses.own().then((pause) => setAllowed(pause ? undefined : ringing));
+  }, [s, ringing]);
+  return !!ringing && allowed === ringing;
+}
+
 /** A call rings on the ringing device. The soft tone of a second call and the ringback play where the user listens. */
 export function useCallTone(s: Session, ringing: Call | undefined): void {
-  const inCall = useTabInCall(s, ringing);
-  const ring = inCall === undefined ? undefined : inCall ? 'waiting' : 'incoming';
+  const inCall = useTabInCall(s, ringing), mayRing = useMayRing(s, ringing);
+  const ring = inCall === undefined || !mayRing ? undefined : inCall ? 'waiting' : 'incoming';
   const tone = ringing ? ring : s.calls.active?.ringback ? 'outgoing' : undefined;
   const device: string | undefined = tone === 'incoming' ? s.settings.ringer : s.settings.speaker;
   useLayoutEffect(() => tone && playTone(tone, device), [tone, device]);

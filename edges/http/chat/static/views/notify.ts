@@ -11,7 +11,7 @@ export const alertEvents = {
   asked(invitation: { room: string, by: string, sid?: string }): void {
     const s = currentSession.peek();
     if (isGroupChatJID(invitation.room) && !isExternal(invitation.by)) return; // the page joins, and the unread messages alert
-    if (s && s.mood !== 'dnd') s.alerts.show({ kind: 'invitation', jid: invitation.room, id: invitation.sid, title: s.people.inviterName(invitation), body: tr`Invites you to a room` });
+    s?.alerts.interrupt({ kind: 'invitation', jid: invitation.room, id: invitation.sid, title: s.people.inviterName(invitation), body: tr`Invites you to a room` });
   },
   free(jid: string): void {
     const s = currentSession.peek();
@@ -26,7 +26,10 @@ export const alertEvents = {
 export function notifyCall({ jid, id, name }: { jid: string, id: string, name: string }, step: 'ringing' | 'missed', text: string): void {
   const s = currentSession.peek();
   if (s?.watching()) closeCallNotification(jid);
-  else s?.alerts.show({ kind: 'call', jid, id: `${step} ${id}`, title: name, body: text, requireInteraction: step === 'ringing' });
+  else {
+    const due = () => step === 'missed' || [...s?.calls.live ?? []].some((call) => call.id === id && call.state === 'ringing');
+    s?.alerts.interrupt({ kind: 'call', jid, id: `${step} ${id}`, title: name, body: text, requireInteraction: step === 'ringing' }, due);
+  }
 }
 
 export const closeCallNotification = (jid: string): void => currentSession.peek()?.alerts.close(jid, 'call');

@@ -12,7 +12,7 @@ export const ownPresence = (s: Session): Presence => s.people.composed() ?? stat
 
 /** A line with a user's name and presence. For Available and Offline, the icon is enough. */
 export function PersonLink({ jid, name, state, note }: { jid: string, name: string, state?: Presence, note?: string }) {
-  const plain = !note && (!state || state.look === 'free' || state.look === 'off');
+  const plain = !note && (!state || ((state.look === 'free' || state.look === 'off') && !state.absent && !state.until));
   const word = note || (plain ? state?.word : state?.line);
   return (
     <a href={link(jid)}>

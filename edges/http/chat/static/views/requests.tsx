@@ -6,6 +6,7 @@ import { tr } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { joinRoom } from './join-room.tsx';
 import { confirmBlock } from './person.tsx';
+import { placeCall } from './place-call.ts';
 import { openConversation } from './router.ts';
 import { useSession } from './session.ts';
 
@@ -32,6 +33,7 @@ export function Requests() {
           <Sentence names={[people.name(jid)]} template={(name) => tr`${name} is now available.`} />
           <div class="row">
             <Answer name="seize" jid={jid} main run={() => { dismiss(jid); openConversation(jid); }}>{tr`Send message`}</Answer>
+            {s.calls.hasRoomFor(jid) && s.calls.canCall(jid) && <Answer name="call-free" jid={jid} run={() => { dismiss(jid); return placeCall(s, jid, false); }}>{tr`Voice call`}</Answer>}
             <Answer name="forgo" jid={jid} run={() => dismiss(jid)}>{tr`Close`}</Answer>
           </div>
         </li>

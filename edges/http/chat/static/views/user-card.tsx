@@ -18,9 +18,8 @@ function Availability({ jid, state }: { jid: string, state: Presence }) {
   const { people } = useSession(), awaited = people.awaited.has(jid);
 
   function toggle() {
-    if (!people.awaited.delete(jid)) people.awaited.add(jid);
+    people.toggleAwaited(jid);
     spoke();
-    people.changed();
   }
 
   return (

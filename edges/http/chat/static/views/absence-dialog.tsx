@@ -1,0 +1,45 @@
+// The dialog for the user's absence, which contacts also see while the user is offline.
+
+import { useState } from 'preact/hooks';
+import { localDate, type Absence } from '../absence.ts';
+import { isExternal } from '../names.js';
+import { tr } from '../texts.ts';
+import { action, closeDialog, Dialog, Field, Form } from './dialog.tsx';
+import { useSession } from './session.ts';
+
+const oneDay = 86_400_000;
+
+export function AbsenceDialog() {
+  const s = useSession();
+  const [absence] = useState<Absence | undefined>(s.status.absence);
+  const lastDate = absence?.until ? localDate(absence.until) : '';
+  const known: string[] = [...s.people.roster.keys(), ...[...s.talks.all.values()].filter((talk) => !talk.room).map((talk) => talk.jid), absence?.deputy ?? ''];
+  const deputies = [...new Set(known)].filter((jid) => jid.includes('@') && !jid.includes('/') && jid !== s.me && !isExternal(jid))
+    .map((jid) => ({ jid, name: s.name(jid) as string })).sort((a, b) => a.name.localeCompare(b.name));
+
+  function save(data: FormData) {
+    const date = String(data.get('back')), midnight = date ? new Date(`${date}T00:00`).getTime() : undefined;
+    const text = String(data.get('text')).trim() || tr`Out of office`;
+    return s.status.setAbsence({ text, until: date === lastDate ? absence?.until : midnight, deputy: String(data.get('deputy')) || undefined });
+  }
+
+  const end = async () => { await s.status.setAbsence(undefined); closeDialog(); };
+  return (
+    <Dialog title={tr`Absence`}>
+      <p class="sub">{tr`Your contacts see this even while you are offline. Nobody gets an automatic reply.`}</p>
+      <Form data-do="save-absence" submit={tr`Save absence`} onSubmit={save}
+        buttons={absence && <button type="button" class="button" data-do="end-absence" onClick={action(end)}>{tr`End absence`}</button>}>
+        <Field id="absence-text" name="text" label={tr`Message`} maxLength={200} defaultValue={absence?.text} placeholder={tr`Out of office`} autofocus />
+        <Field id="absence-back" name="back" type="date" label={tr`Back on (optional)`} defaultValue={lastDate}
+          min={[lastDate, localDate(Date.now() + oneDay)].filter(Boolean).sort()[0]} />
+        <div class="field">
+          <label for="absence-deputy">{tr`Deputy (optional)`}</label>
+          <select id="absence-deputy" name="deputy">
+            <option value="">{tr`No deputy`}</option>
+            {deputies.map(({ jid, name }) => <option value={jid} selected={jid === absence?.deputy}>{name}</option>)}
+          </select>
+        </div>
+      </Form>
+    </Dialog>
+  );
+}
