@@ -48,6 +48,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 
 // groupHelp describes the command groups that consist only of declared operations.
 var groupHelp = map[string]string{
+	"absence":     "Set or end the absence that a user's contacts see.",
 	"acme":        "Order and renew the server certificate with ACME.",
 	"application": "Manage the application users of the Presence Web Service.",
 	"audit":       "Read the audit log.",

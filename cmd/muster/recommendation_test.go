@@ -60,8 +60,33 @@ func TestRecommendationsFinishAnUpgrade(t *testing.T) {
 	}
 
 	status = s.must("upgrade", "status")
-	contains(t, status, "no upgrade is in progress", "Dismissed recommendations: presence.auto_approve")
-	lacks(t, status, "not finished", "Benefit")
+	contains(t, status, "no upgrade is in progress")
+	lacks(t, status, "not finished", "Benefit", "presence.auto_approve")
+	contains(t, s.must("recommendation"), "Dismissed recommendations: presence.auto_approve")
+}
+
+func TestRecommendationsForEmployees(t *testing.T) {
+	s := upgradedShell(t)
+	value := func(name string) string {
+		got, _, _ := config.Effective(s.w.Rig.M, name, 0)
+		return got
+	}
+	lacks(t, s.must("upgrade", "status"), "presence.auto_approve", "presence.end_times", "--all")
+	s.fails(fault.NotAcceptable, "cluster-version", "recommendation", "employees", "--apply")
+
+	s.must("recommendation", "apply", "--all")
+	if value("presence.auto_approve") != "true" || value("presence.end_times") != "false" || value("push.web") != "false" {
+		t.Error("apply --all has another scope")
+	}
+
+	contains(t, s.must("recommendation", "employees"), "presence.end_times", "Federated domains get no end times")
+	s.must("recommendation", "dismiss", "push.web")
+	s.must("recommendation", "employees", "--apply")
+	for name, want := range map[string]string{"presence.end_times": "true", "presence.away_when_lost": "true", "presence.meeting_alone": "true", "push.web": "false"} {
+		if got := value(name); got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
+	}
 }
 
 func TestRecommendationsRespectDecisions(t *testing.T) {

@@ -34,12 +34,12 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 // Change is the input of absence.set.
 type Change struct {
-	User    string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	User    string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Message string `json:"message" arg:"" help:"Message shown to contacts, such as: On leave."`
 	Until   string `json:"until" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
 	Deputy  string `json:"deputy" help:"JID of the user whom contacts should ask instead."`
