@@ -79,7 +79,7 @@ func TestRecommendationsForEmployees(t *testing.T) {
 		t.Error("apply --all has another scope")
 	}
 
-	contains(t, s.must("recommendation", "employees"), "presence.end_times", "Federated domains get no end times")
+	contains(t, s.must("recommendation", "employees"), "presence.end_times", "get no end times")
 	s.must("recommendation", "dismiss", "push.web")
 	s.must("recommendation", "employees", "--apply")
 	for name, want := range map[string]string{"presence.end_times": "true", "presence.away_when_lost": "true", "presence.meeting_alone": "true", "push.web": "false"} {

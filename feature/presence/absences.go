@@ -27,10 +27,11 @@ func (f *Feature) UseAbsences(a *absence.Feature) {
 
 func (f *Feature) hasNotice(subject jid.JID) bool { return f.absences.Of(subject).Text != "" }
 
-// offlinePresence returns the presence of a subject who has no row, if a subscribed watcher may see it; else nil.
+// offlinePresence returns the presence of a subject who is offline or invisible to a subscribed watcher. It is nil
+// for any other watcher, and if the subject hides from the watcher even while offline.
 func (f *Feature) offlinePresence(subject, watcher jid.JID) *stanza.Packet {
 	r := f.reg.Router()
-	if r.PresenceStore().Online(subject) {
+	if len(f.visibleRows(subject, watcher)) > 0 {
 		return nil
 	}
 
@@ -52,7 +53,7 @@ func (f *Feature) noticeFor(subject, watcher jid.JID) *stanza.Packet {
 // broadcastNotice sends an offline subject's notice, or its end, to the watchers that this node serves.
 func (f *Feature) broadcastNotice(subject jid.JID) {
 	r := f.reg.Router()
-	if r.PresenceStore().Online(subject) {
+	if r.PresenceStore().Online(subject) && !f.concealed.any(subject) {
 		return
 	}
 
@@ -76,11 +77,27 @@ func (f *Feature) broadcastNotice(subject jid.JID) {
 	}
 }
 
-// followWithNotice sends the notice of a subject whose last row has gone, or whose privacy lists have changed.
-func (f *Feature) followWithNotice(subject jid.JID) {
-	if !f.reg.Router().PresenceStore().Online(subject) && f.hasNotice(subject) {
-		f.broadcastNotice(subject)
+// reconsiderNotice follows a change of a subject's privacy lists. Watchers who keep the notice get nothing.
+func (f *Feature) reconsiderNotice(subject jid.JID) {
+	if !f.hasNotice(subject) {
+		return
 	}
+
+	r := f.reg.Router()
+	review := func(c *router.Ctx) {
+		forAvailable(c, func(at *router.Attached) {
+			if due := f.offlinePresence(subject, at.JID) != nil; due != noticed(at)[subject] {
+				f.showOffline(c, at, subject)
+			}
+		})
+	}
+	f.audience.tell(subject, func(circle *circle) {
+		for watcher := range circle.watchers.all() {
+			if !r.IsRemote(watcher) {
+				r.ActiveBackground(watcher, review)
+			}
+		}
+	})
 }
 
 func (f *Feature) showOffline(c *router.Ctx, at *router.Attached, subject jid.JID) {
@@ -89,14 +106,19 @@ func (f *Feature) showOffline(c *router.Ctx, at *router.Attached, subject jid.JI
 	case p != nil && accepts(c, at, subject):
 		setNoticed(at, subject, len(p.Children) > 0)
 		c.Deliver(at, p)
-	case !c.Router().PresenceStore().Online(subject) && setNoticed(at, subject, false): // the subject has hidden it since
+	case len(f.visibleRows(subject, at.JID)) == 0 && setNoticed(at, subject, false): // the subject has hidden it since
 		c.Deliver(at, unavailable(subject, c.User()))
 	}
 }
 
+func noticed(at *router.Attached) map[jid.JID]bool {
+	all, _ := at.Data(noticedKey{}).(map[jid.JID]bool)
+	return all
+}
+
 // setNoticed records whether a session has a subject's notice, and returns whether it had one.
 func setNoticed(at *router.Attached, subject jid.JID, has bool) (had bool) {
-	all, _ := at.Data(noticedKey{}).(map[jid.JID]bool)
+	all := noticed(at)
 	had = all[subject]
 	switch {
 	case !has:

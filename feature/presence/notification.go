@@ -12,6 +12,7 @@ import (
 // notice is one change of a resource's presence on its way to watchers. The
 // stanza is parsed once for all of them.
 type notice struct {
+	unseen  bool           // it ends a resource that was hidden from its recipient
 	from    jid.JID        // full address of the resource
 	session uint64         // whose row it is, or was
 	stanza  *stanza.Packet // from set, to not
@@ -47,10 +48,6 @@ func newNotice(user jid.JID, resource string, row *presencestore.Row, farewell [
 // row: those of them that are active on this node. It runs on the hot store's side.
 func (f *Feature) rowChanged(ch presencestore.Change) {
 	r := f.reg.Router()
-	if ch.After == nil {
-		defer f.followWithNotice(ch.User)
-	}
-
 	n := newNotice(ch.User, ch.Resource, ch.After, ch.Unavailable)
 	if ch.Before != nil {
 		n.session = ch.Before.Session
@@ -113,8 +110,14 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 			p.To = c.User()
 		}
 		c.ShowPresence(at, p, n.version)
+		if n.mayEndPresence() {
+			f.showNotice(c, at, n.from.Bare())
+		}
 	}
 }
+
+// mayEndPresence reports whether the subject may be offline to the recipient from now on, so that an absence is due.
+func (n *notice) mayEndPresence() bool { return n.stanza.Type == stanza.TypeUnavailable && !n.unseen }
 
 // accepts reports whether a session's own rules and the walls let it receive a resource's presence.
 func accepts(c *router.Ctx, at *router.Attached, from jid.JID) bool {

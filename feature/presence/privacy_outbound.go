@@ -56,6 +56,13 @@ func (cs *concealments) hides(resource, watcher jid.JID) bool {
 	return hidden || !known
 }
 
+// any reports whether a resource of a subject may be hidden from a watcher.
+func (cs *concealments) any(subject jid.JID) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.all[subject] != nil
+}
+
 // clean deletes the records of ended resources that the store no longer reports to resumed clients.
 func (cs *concealments) clean(now time.Time, store *presencestore.Store) {
 	if now.Sub(cs.cleaned) < presencestore.RecentFor {
@@ -113,9 +120,13 @@ func (f *Feature) conceal(subject jid.JID, circle *circle, ch *presencestore.Cha
 	if ch != nil && ch.After == nil {
 		was := earlier(circle, resources[ch.Resource], ch.Before)
 		was.ended, resources[ch.Resource] = time.Now(), was
+		unseen := *n
+		unseen.unseen = true
 		for watcher := range circle.watchers.all() {
-			if hidden, _ := was.status(watcher); !hidden || !r.IsRemote(watcher) { // a local session drops what its client does not see
+			if hidden, _ := was.status(watcher); !hidden {
 				f.notify(watcher, n)
+			} else if !r.IsRemote(watcher) { // a local session drops what its client does not see
+				f.notify(watcher, &unseen)
 			}
 		}
 	}
@@ -174,7 +185,7 @@ func (f *Feature) privacyChanged(ch fsm.Change) {
 	if subject, err := jid.Parse(string(ch.Key)); err == nil {
 		f.audience.forget(subject)
 		f.reconsider(subject)
-		f.followWithNotice(subject)
+		f.reconsiderNotice(subject)
 	}
 }
 

@@ -30,6 +30,12 @@ func (f *Feature) notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
 	p := n.stanza.Clone()
 	p.To = watcher
 	r.RoutePacket(p)
+
+	if n.mayEndPresence() {
+		if absence := f.noticeFor(n.from.Bare(), watcher); absence != nil {
+			r.RoutePacket(absence)
+		}
+	}
 }
 
 // introduceRemote tells a watcher abroad how a user is whom it may see from now on, or hides the user from it.

@@ -8,6 +8,7 @@ import (
 	"muster/feature/presence/absence"
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endtime"
+	"muster/fsm/user"
 	"muster/router/stanza"
 )
 
@@ -60,6 +61,7 @@ func TestAbsence(t *testing.T) {
 		"the help desk sets and clears it": func(w *world, bob *client) {
 			w.step(setLeave + " until=2000-01-18T00:00:00+01:00 deputy=Carol")
 			bob.wantNotice("On leave (until 18 January 2000, deputy: carol@example.com)")
+			wantIn(w.t.(*testing.T), string(bob.lastFrom(aliceJID).Inner), `back="2000-01-18"`)
 			if got := w.explain(aliceJID); got.State != composed.Offline || got.Absence != "On leave" || got.Until != "2000-01-17T23:00:00Z" || got.Deputy != "carol@example.com" {
 				w.t.Errorf("presence.explain has %+v", got)
 			}
@@ -137,6 +139,18 @@ func TestAbsence(t *testing.T) {
 			w.steps(setLeave+" deputy=carol", "delete carol", "wait 5s", "users carol", "online bob/phone 1")
 			w.client("bob/phone").wantNotice("On leave")
 		},
+		"a renamed deputy is followed": func(w *world, _ *client) {
+			w.step(setLeave + " deputy=carol")
+			w.step("wait 1s")
+			w.must(user.RenameEntry("carol@"+domain, "caroline@"+domain))
+			w.finishRenames()
+			w.step("online bob/phone 1")
+			w.client("bob/phone").wantNotice("On leave (deputy: caroline@example.com)")
+		},
+		"it hides her meetings": func(w *world, bob *client) {
+			w.steps("online alice/desk 1", "meeting alice 0s 1h busy", "wait 10m", setLeave)
+			wantStatus(w.t, bob.lastFrom(aliceJID+"/Status"), "On leave")
+		},
 		"a re-created user has none": func(w *world, bob *client) {
 			w.steps(setLeave, "delete alice", "wait 5s", "users alice", "befriend alice bob", "online bob/phone 1")
 			w.client("bob/phone").wantNotice("")
@@ -191,6 +205,42 @@ func TestAbsenceIsHidden(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestInvisibleUserLooksOffline: a contact notices neither her login nor her logout, and gets what an offline user shows.
+func TestInvisibleUserLooksOffline(t *testing.T) {
+	for name, state := range map[string]string{"On leave": setLeave, "": "meeting alice 0s 5h busy"} {
+		t.Run(state, func(t *testing.T) {
+			withColleagues(t, func(w *world, bob *client) {
+				w.steps("set presence.end_times true", state, "wait 6m", "login alice/desk 1", "forget")
+				alice := w.client("alice/desk")
+				alice.goInvisible()
+				alice.choose("alerts", quietUntilOne)
+				w.step("forget")
+				alice.send("<presence/>")
+				bob.quiet("bob")
+
+				w.step("online bob/phone 1")
+				w.client("bob/phone").wantNotice(name)
+				bob.wantPause("true", "2000-01-01T01:00:00Z", "true")
+
+				w.steps("forget", "close alice/desk", "wait 1m")
+				for _, p := range bob.take() {
+					if p.Type != stanza.TypeUnavailable || len(p.Children) > 0 { // a client's node drops that for a hidden resource
+						t.Errorf("at her logout, bob got %s", p.AppendTo(nil))
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestGoingInvisibleShowsTheAbsence(t *testing.T) {
+	withColleagues(t, func(w *world, bob *client) {
+		w.steps("online alice/desk 1", setLeave)
+		w.client("alice/desk").goInvisible()
+		bob.wantNotice("On leave")
+	})
 }
 
 func TestAbsenceIsRefused(t *testing.T) {

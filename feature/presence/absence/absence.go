@@ -18,6 +18,7 @@ import (
 
 	"muster/feature/presence/choices"
 	"muster/feature/presence/endtime"
+	records "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -40,17 +41,25 @@ func (n Notice) Children() []byte {
 
 	b := stanza.NewBuilder("").TextElement("status", "", n.status()).Raw(endtime.Element(n.Until))
 	if n.Declared {
-		b.Open("absence", endtime.Namespace, "deputy", n.Deputy).Text(n.Text)
+		b.Open("absence", endtime.Namespace, "deputy", n.Deputy, "back", n.day(time.DateOnly)).Text(n.Text)
 	}
 	return b.Bytes()
 }
 
+// day formats the day of the return, which is the same in all time zones; "" unless the notice ends at its author's midnight.
+func (n Notice) day(layout string) string {
+	if hour, minute, _ := n.Until.Clock(); n.Until.IsZero() || hour != 0 || minute != 0 {
+		return ""
+	}
+	return n.Until.Format(layout)
+}
+
 func (n Notice) status() string {
 	var details []string
-	if hour, minute, _ := n.Until.Clock(); hour != 0 || minute != 0 {
-		details = append(details, "until "+n.Until.Format("2 January 2006 15:04 -07:00"))
+	if day := n.day("2 January 2006"); day != "" {
+		details = append(details, "until "+day)
 	} else if !n.Until.IsZero() {
-		details = append(details, "until "+n.Until.Format("2 January 2006"))
+		details = append(details, "until "+n.Until.Format("2 January 2006 15:04 -07:00"))
 	}
 	if n.Deputy != "" {
 		details = append(details, "deputy: "+n.Deputy)
@@ -146,15 +155,17 @@ func (f *Feature) Declared(u jid.JID) Notice {
 	return Notice{Text: s.absence.Text, Until: s.absence.Until, Deputy: f.deputy(s.absence), Declared: true}
 }
 
-// deputy returns the deputy's JID while it belongs to the user who was named.
+// deputy returns the present JID of the user who was named; "" if that user is deleted.
 func (f *Feature) deputy(a choices.Absence) string {
 	if a.Deputy.IsZero() {
 		return ""
 	}
-	if account, local := user.Get(f.router.State(), a.Deputy.String()); local && !account.ExistedAt(a.Published) || !f.router.IsMeshUser(a.Deputy) {
+
+	deputy, err := jid.Parse(records.PresentName(f.router.State(), a.Deputy.String(), a.Published))
+	if account, local := user.Get(f.router.State(), deputy.String()); err != nil || local && !account.ExistedAt(a.Published) || !f.router.IsMeshUser(deputy) {
 		return ""
 	}
-	return a.Deputy.String()
+	return deputy.String()
 }
 
 // ChangedSince reports whether an absence or a status message of a user was set, cleared or ended after a time.

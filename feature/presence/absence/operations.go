@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"muster/feature/presence/choices"
-	"muster/feature/presence/endtime"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -20,6 +20,7 @@ var (
 	textBadMessage = phrase.New("absence.bad-message", "an absence needs a message of one line, with at most %d characters")
 	textBadEnd     = phrase.New("absence.bad-end", "%q is not a date such as 2027-01-18, or a time such as 2027-01-18T09:00:00+01:00")
 	textPastEnd    = phrase.New("absence.past-end", "the end of the absence, %s, has already passed")
+	textNoPresence = phrase.New("absence.no-presence", "presence is disabled for %s, so contacts would not see an absence; enable the user first")
 	textOwnDeputy  = phrase.New("absence.own-deputy", "the deputy must be another user")
 )
 
@@ -55,7 +56,11 @@ type Shown struct {
 }
 
 func shown(u jid.JID, n Notice) *Shown {
-	return &Shown{u.String(), n.Text != "", n.Text, endtime.Format(n.Until), n.Deputy}
+	out := &Shown{User: u.String(), Absent: n.Text != "", Message: n.Text, Deputy: n.Deputy}
+	if !n.Until.IsZero() {
+		out.Until = n.Until.Format(time.RFC3339) // with its author's offset, which shows the day that was meant
+	}
+	return out
 }
 
 func (f *Feature) user(address string) (jid.JID, error) {
@@ -83,6 +88,10 @@ func (f *Feature) set(ctx context.Context, in *Change) (*Shown, error) {
 	u, err := f.user(in.User)
 	if err != nil {
 		return nil, err
+	}
+
+	if account, _ := user.Get(f.router.State(), u.String()); !account.Presence {
+		return nil, fault.New(fault.NotAcceptable, "absence", in.User, textNoPresence.Text(u.String()))
 	}
 
 	var a choices.Absence

@@ -27,6 +27,7 @@ const (
 	statusItem  = "current"
 	absenceItem = "absence"
 	alertsItem  = "alerts"
+	emailItem   = "email"
 )
 
 // MaxText is the longest status message or absence message, in characters.
@@ -107,6 +108,9 @@ type Absence struct {
 func (s Store) AbsenceOf(r fsm.Reader, user jid.JID) Absence {
 	payload, published := s.read(r, user, absenceItem)
 	absence := Absence{Message: messageIn(payload, published)}
+	if payload.Attr("until") != "" && absence.Until.IsZero() { // it must not last for ever
+		absence.Text = ""
+	}
 	if deputy, err := jid.Parse(payload.Attr("deputy")); err == nil {
 		absence.Deputy = deputy.Bare()
 	}

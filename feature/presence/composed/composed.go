@@ -387,6 +387,7 @@ const priority = 127
 
 // stanza returns the presence that XMPP clients are shown beside that of the user's clients; nil: they say it all.
 func (f *Feature) stanza(u jid.JID) []byte {
+	concealed := reach.HasConcealedSession(f.router.PresenceStore().Rows(u))
 	inputs := f.Inputs(u)
 	now := f.Compose(inputs)
 	if now.By == nil || now.By.Kind == Phone && now.State == Available || !f.has(u) {
@@ -398,7 +399,12 @@ func (f *Feature) stanza(u jid.JID) []byte {
 	if now.By.Kind == Endpoint && now.Note == "" && now.Until.IsZero() && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Client && !in.Idle && in.State == now.State }) {
 		return nil
 	}
-	return stanza.WithInner(stanza.KindPresence, "", "", u.WithResource(Resource), jid.JID{}, f.children(now, f.noticeWith(u, now))).AppendTo(nil)
+
+	inner := f.children(now, f.noticeWith(u, now))
+	if concealed || reach.HasConcealedSession(f.router.PresenceStore().Rows(u)) { // before or after the inputs were read
+		inner = append(inner, presencestore.Tag(reach.Tag{Conceals: true}.String()).XML()...)
+	}
+	return stanza.WithInner(stanza.KindPresence, "", "", u.WithResource(Resource), jid.JID{}, inner).AppendTo(nil)
 }
 
 // children returns the child elements of the XMPP presence for a state.

@@ -41,15 +41,18 @@ func (f *Feature) Meeting(u jid.JID) freebusy.Span {
 	return period
 }
 
-// counting leaves the calendar and the absence out for a user who is not there: neither a client nor a phone in use says so.
+// counting leaves out the calendar of an absent user, who attends no meetings. It leaves the calendar and the absence out
+// for a user who is not there: neither a client nor a phone in use says so.
 func counting(all []Input, meetingAlone bool) []Input {
 	there := func(in Input) bool {
 		return in.Kind != Calendar && in.Kind != Absence && in.rule() != "" && in.rule() != rulePhone
 	}
-	if slices.ContainsFunc(all, there) {
+	present, absent := slices.ContainsFunc(all, there), slices.ContainsFunc(all, func(in Input) bool { return in.Kind == Absence })
+	if present && !absent {
 		return all
 	}
 
-	absent := slices.ContainsFunc(all, func(in Input) bool { return in.Kind == Absence }) // then the meetings are not attended
-	return slices.DeleteFunc(slices.Clone(all), func(in Input) bool { return in.Kind == Absence || in.Kind == Calendar && (absent || !meetingAlone) })
+	return slices.DeleteFunc(slices.Clone(all), func(in Input) bool {
+		return in.Kind == Absence && !present || in.Kind == Calendar && (absent || !meetingAlone)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/contacts/blocking/reach"
 	"muster/feature/presence/absence"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -47,6 +48,8 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 	if v.Document == nil {
 		inputs := f.Inputs(u)
 		v.Document, v.Absence = f.document(u, inputs), f.noticeWith(u, f.Compose(inputs))
+	} else if v.Authorized && StateShown(v.Document) == Offline && reach.MaySeeOffline(f.router, u, watcher) {
+		v.Absence = f.absences.Of(u)
 	}
 	return v
 }

@@ -80,11 +80,12 @@ func (f *Feature) OnAttention(fn func(c *router.Ctx, request *stanza.Packet)) {
 // filterAttention decides on a request during a pause. At other times, and from senders who must not learn of the pause,
 // a request is an ordinary message.
 func (f *Feature) filterAttention(c *router.Ctx, p *stanza.Packet) router.Verdict {
-	if p.Kind != stanza.KindMessage || p.Type != stanza.TypeHeadline || !p.Has(nsAttention, "attention") || !f.mayKnow(c.User(), p.From) {
+	if p.Kind != stanza.KindMessage || p.Type != stanza.TypeHeadline || !p.Has(nsAttention, "attention") {
 		return router.Pass
 	}
 
-	of, now, sender := f.factsOf(c.User()), time.Now(), p.From.Bare()
+	of := f.factsFor(c.User(), p.From)
+	now, sender := time.Now(), p.From.Bare()
 	switch _, paused := decide(of, now); {
 	case !paused:
 		return router.Pass

@@ -121,9 +121,17 @@ func (f *Feature) factsOf(u jid.JID) facts {
 	return facts{f.presence.Compose(inputs), inputs, f.choices.StatusOf(state, u), f.choices.AlertsOf(state, u)}
 }
 
-// mayKnow reports whether a sender may learn of a user's pause.
-func (f *Feature) mayKnow(u, sender jid.JID) bool {
-	return f.router.IsMeshUser(sender.Bare()) && reach.MaySee(f.router, u, sender)
+// factsFor returns the facts as a sender may know them, which can be none, so that nothing is paused. An invisible
+// user's are those of an offline one.
+func (f *Feature) factsFor(u, sender jid.JID) facts {
+	switch {
+	case !f.router.IsMeshUser(sender.Bare()):
+	case reach.MaySee(f.router, u, sender):
+		return f.factsOf(u)
+	case reach.MaySeeOffline(f.router, u, sender):
+		return facts{status: f.choices.StatusOf(f.router.State(), u), alerts: f.choices.AlertsOf(f.router.State(), u)}
+	}
+	return facts{}
 }
 
 func notPaused(iq *stanza.Packet) *stanza.Packet {
@@ -133,12 +141,7 @@ func notPaused(iq *stanza.Packet) *stanza.Packet {
 // query tells the user's own client whether to alert, and a sender whether the user is alerted.
 func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) {
 	u, now := c.User(), time.Now()
-	if !f.mayKnow(u, iq.From) {
-		c.Reply(notPaused(iq))
-		return
-	}
-
-	of := f.factsOf(u)
+	of := f.factsFor(u, iq.From)
 	pause, paused := decide(of, now)
 	if !paused {
 		c.Reply(notPaused(iq))

@@ -13,7 +13,8 @@ export interface Report { show: string, status: string, until?: number, absence?
 const timeOf = (text?: string | null): number | undefined => Date.parse(text ?? '') || undefined;
 
 export function readReport(presence: Element): Report {
-  const until = timeOf(child(presence, 'until', presenceNamespace)?.getAttribute('at')), el = child(presence, 'absence', presenceNamespace);
+  const el = child(presence, 'absence', presenceNamespace), back = el?.getAttribute('back'); // a day of return is the same in all time zones
+  const until = timeOf(back ? `${back}T00:00` : child(presence, 'until', presenceNamespace)?.getAttribute('at'));
   const absence = el ? { text: el.textContent ?? '', until, deputy: el.getAttribute('deputy') ?? undefined } : undefined;
   return { show: textOf(presence, 'show'), status: absence?.text ?? textOf(presence, 'status').trim(), until, absence };
 }

@@ -64,6 +64,18 @@ func MaySee(r *router.Router, subject, watcher jid.JID) bool {
 	return account
 }
 
+// MaySeeOffline is MaySee as it would be while the user is offline. What it allows must also be shown while the user
+// is invisible, or else the watcher could tell the two apart.
+func MaySeeOffline(r *router.Router, subject, watcher jid.JID) bool {
+	if account, ok := user.Get(r.State(), subject.Bare().String()); !ok || !account.Presence || !Authorized(r, subject, watcher) {
+		return false
+	}
+
+	rules := Load(r.State(), subject)
+	_, account := rules.Visible(r, nil, watcher)
+	return account
+}
+
 // Visible returns those of a user's presence rows that walls and lists let a watcher see, and whether they let it see
 // the account's own presence: phones, calendar and overrides. It does not check the subscription. A zero watcher is a stranger.
 func Visible(r *router.Router, subject, watcher jid.JID) (rows []presencestore.Row, account bool) {
@@ -99,7 +111,13 @@ func (u *Rules) Hides(r *router.Router, all []presencestore.Row, row *presencest
 	return u.ListDenies(r, ParseTag(row.Tag()).Active, watcher, state.PresenceOut)
 }
 
+// HasConcealedSession reports whether a privacy list may hide one of the sessions that have these rows.
+func HasConcealedSession(all []presencestore.Row) bool {
+	return slices.ContainsFunc(all, func(row presencestore.Row) bool { return row.Session != 0 && ParseTag(row.Tag()).Conceals })
+}
+
 // hidesAccount decides for presence that belongs to no session. One invisible session hides it: it would give the user away.
+// If it was composed from such a session, it is also hidden before that session's row arrives, and after it has gone.
 func (u *Rules) hidesAccount(r *router.Router, all []presencestore.Row, watcher jid.JID) bool {
 	sessions := false
 	for i := range all {
@@ -109,5 +127,7 @@ func (u *Rules) hidesAccount(r *router.Router, all []presencestore.Row, watcher 
 			}
 		}
 	}
-	return !sessions && u.ListDenies(r, 0, watcher, state.PresenceOut)
+
+	composedFromConcealed := func(row presencestore.Row) bool { return ParseTag(row.Tag()).Conceals }
+	return !sessions && (slices.ContainsFunc(all, composedFromConcealed) || u.ListDenies(r, 0, watcher, state.PresenceOut))
 }
