@@ -111,10 +111,10 @@ func showFeature(q *request) error {
 			continue
 		}
 		page := featurePage{feature: f}
-		listed := slices.ContainsFunc(f.Operations, func(o operation.Operation) bool { return strings.HasSuffix(o.Name, ".show") })
+		listed := slices.ContainsFunc(f.Operations, isListing) && slices.ContainsFunc(f.Operations, func(o operation.Operation) bool { return strings.HasSuffix(o.Name, ".show") })
 		for _, o := range f.Operations {
 			v := q.view(o, nil)
-			if page.List == nil && (strings.HasSuffix(o.Name, ".list") || strings.HasSuffix(o.Name, ".status")) && !needsInput(o) {
+			if page.List == nil && isListing(o) {
 				if err := q.run(&v); err != nil {
 					q.problem = err
 				}
@@ -128,6 +128,11 @@ func showFeature(q *request) error {
 		return q.page("feature", page)
 	}
 	return notFound(q)
+}
+
+// isListing reports whether a feature's page can show an operation's result without asking for input.
+func isListing(o operation.Operation) bool {
+	return (strings.HasSuffix(o.Name, ".list") || strings.HasSuffix(o.Name, ".status")) && !needsInput(o)
 }
 
 // makes reports whether an operation is about nothing that exists already.
