@@ -4,7 +4,8 @@
 #   testdata/smtp.sh DIR PORT TLSPORT   STARTTLS on PORT, implicit TLS on TLSPORT
 #   testdata/smtp.sh --install          only installs the package
 #
-# It requires TLS (self-signed, DIR/server.crt) and the user and password "muster". It accepts only journal@archive.test,
+# It requires TLS (self-signed, DIR/server.crt) and the user and password "muster", or XOAUTH2 for that user with the
+# token in DIR/token. It accepts only journal@archive.test and *@users.test,
 # stores each email in DIR/mail/new, and relays nothing. While the file DIR/refuse or DIR/defer exists, an email whose
 # subject contains the file's text gets 550 or 451. While DIR/refuse-large exists, an email over 100 KiB gets 554.
 # The process becomes the daemon, so a caller can signal it.
@@ -60,7 +61,7 @@ acl_smtp_data = data
 begin acl
 recipient:
   accept authenticated = *
-         recipients = journal@archive.test
+         recipients = journal@archive.test : *@users.test
 data:
   deny   !verify = header_syntax
   deny   condition = ${if exists{DIR/refuse}{${if match{$h_subject:}{${readfile{DIR/refuse}{}}}}}}
@@ -88,6 +89,12 @@ plain:
   driver = plaintext
   public_name = PLAIN
   server_condition = ${if and{{eq{$auth2}{muster}}{eq{$auth3}{muster}}}}
+xoauth2:
+  driver = plaintext
+  public_name = XOAUTH2
+  server_advertise_condition = ${if exists{DIR/token}}
+  server_prompts = :
+  server_condition = ${if eq{$auth1}{user=muster\001auth=Bearer ${readfile{DIR/token}{}}\001\001}}
 CONF
 
 cat <<TEXT

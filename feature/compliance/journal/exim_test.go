@@ -93,6 +93,7 @@ func TestExim(t *testing.T) {
 		{"files", testFiles},
 		{"concurrent connections", testConcurrent},
 		{"misconfiguration", testMisconfiguration},
+		{"XOAUTH2", testOAuth},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &mailRig{rig: newRig(t), exim: x}

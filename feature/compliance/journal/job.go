@@ -206,7 +206,7 @@ func (s *sender) deliver(ctx context.Context, all []conversation) ([]result, err
 	for w := range failures {
 		workers.Go(func() {
 			failures[w] = s.system.Do(ctx, func(ctx context.Context, _ string) error {
-				c, err := connect(ctx, s.live, s.password(), func(string, error) {})
+				c, err := s.connect(ctx, s.live, s.password(), func(string, error) {})
 				if err != nil {
 					return err
 				}

@@ -17,6 +17,7 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/format/email"
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
@@ -32,6 +33,7 @@ type Files interface {
 
 // Feature is journaling.
 type Feature struct {
+	tokens   email.Tokens
 	describe func(*compliance.Record) any
 	files    Files
 	hub      *outside.Hub
@@ -86,7 +88,7 @@ func (f *Feature) register() {
 			}
 			c := outside.Config{Servers: []string{f.live.String(setServer)}}
 			if user := f.live.String(setUser); user != "" {
-				c.Credentials = user + "\x00" + f.password()
+				c.Credentials = user + "\x00" + f.password() + f.live.String(setTokenURL) + f.live.String(setClientID)
 			}
 			return c
 		}})

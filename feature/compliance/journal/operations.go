@@ -115,10 +115,12 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestR
 	if err != nil || live.String(setServer) == "" {
 		return out, err
 	}
+
+	f.tokens.Discard()
 	ctx, cancel := context.WithTimeout(outside.AsTest(ctx), testTimeout)
 	defer cancel()
 	err = f.system.Try(ctx, live.String(setServer), func(ctx context.Context, _ string) error {
-		c, err := connect(ctx, live, password, func(what string, err error) {
+		c, err := f.connect(ctx, live, password, func(what string, err error) {
 			step := operation.Step{Server: live.String(setServer), Step: what, OK: err == nil}
 			if err != nil && ctx.Err() != nil {
 				step.Result = "timeout"

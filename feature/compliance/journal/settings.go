@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/format/email"
 )
 
 const secretName = "journal.password"
@@ -22,6 +23,10 @@ var (
 		"Envelope sender of journal emails, who receives bounces. Empty: the address in journal.to.")
 	setUser = config.String("journal.user", "", checkUser, config.Cluster,
 		"SMTP user name for journal.server. Set its password with muster secret set journal. Empty: no authentication.")
+	setTokenURL = config.String("journal.token_url", "", email.CheckTokenURL, config.Cluster,
+		"OAuth token endpoint for logging in to journal.server with XOAUTH2. The secret from muster secret set journal is then the client secret. Empty: log in with a password.")
+	setClientID = config.String("journal.client_id", "", checkUser, config.Cluster,
+		"OAuth client ID (application ID) for journal.token_url.")
 	setAuthorities = config.Certificates("journal.authorities",
 		"CA certificates (PEM) for verifying journal.server. Empty: use tls.trusted_cas and the system's CAs.")
 	setMaxSize = config.Int("journal.max_size", 20<<20, 2<<20, 150<<20, config.Cluster,

@@ -34,7 +34,7 @@ type connection struct {
 }
 
 // connect returns a connection that ends with ctx. note is told the result of each step.
-func connect(ctx context.Context, live *config.Live, password string, note func(what string, err error)) (*connection, error) {
+func (f *Feature) connect(ctx context.Context, live *config.Live, password string, note func(what string, err error)) (*connection, error) {
 	step := func(what string, err error) error {
 		if note(what, err); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
@@ -58,6 +58,12 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 	c := &connection{conn: raw, to: to, stop: context.AfterFunc(ctx, func() { _ = raw.Close() })}
 	_ = raw.SetDeadline(deadline)
 	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), User: user, Password: password, Refusals: []string{"5", "45"}, Step: step}
+	if url := live.String(setTokenURL); url != "" {
+		login, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		app := email.Application{TokenURL: url, ClientID: live.String(setClientID), Secret: password}
+		o.OAuth = f.tokens.Login(login, app, f.hub.Transport(tlspolicy.Link{CAs: secure.CAs}))
+	}
 	if s.implicitTLS {
 		conn, err = live.TLS().Connect(ctx, raw, secure)
 		err = step("encrypt with TLS", err)

@@ -7,23 +7,48 @@ import (
 	"fmt"
 	"mime"
 	"mime/quotedprintable"
+	"net"
 	"strings"
 	"time"
 
+	"muster/fsm/config"
 	"muster/internal/format/email"
+	"muster/internal/outside"
+	"muster/internal/security/tlspolicy"
 )
+
+// mailAccount is the mail server and the login to it.
+type mailAccount struct {
+	server                 server
+	user, password, trusts string
+	tokenURL, clientID     string // with OAuth, password is the client secret
+}
 
 // mailer sends mails about alarms: what is to be told at one time is one mail.
 type mailer struct {
-	server                 server
-	from                   string
-	to                     []string
-	user, password, trusts string
+	mailAccount
+	from string
+	to   []string
+
+	tokens *email.Tokens
+	hub    *outside.Hub
 }
 
-func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
+func (f *Feature) mailer(live *config.Live, secret string) mailer {
+	m := mailer{to: split(live.String(setMailTo)), from: live.String(setMailFrom), tokens: &f.tokens, hub: f.hub}
+	m.mailAccount = mailAccount{user: live.String(setMailUser), password: secret, trusts: live.String(setAuthorities),
+		tokenURL: live.String(setMailTokenURL), clientID: live.String(setMailClientID)}
+	m.server, _ = parseServer(live.String(setMailServer), mailPorts)
+	if m.from == "" && len(m.to) > 0 {
+		m.from = m.to[0]
+	}
+	return m
+}
+
+// open returns a session that is logged in, and its connection for the caller to close.
+func (s mailer) open(ctx context.Context, t *trail) (*email.Session, net.Conn, error) {
 	if s.password == "" && s.user != "" {
-		return t.did("log in as "+s.user, errors.New("no password is set; set it with muster secret set mail"))
+		return nil, nil, t.did("log in as "+s.user, errors.New("no password is set; set it with muster secret set mail"))
 	}
 	secure := trust(s.server.host, s.trusts)
 	first := secure
@@ -32,9 +57,9 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 	}
 	conn, err := dial(ctx, t, "tcp", s.server, first)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	defer conn.Close()
+
 	o := email.Options{Host: s.server.host, From: s.from, User: s.user, Password: s.password, Refusals: []string{"552", "554", "550 5.6"},
 		Step: func(what string, err error) error {
 			if errors.Is(err, email.ErrNoStartTLS) {
@@ -45,10 +70,26 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 	if s.server.scheme == "smtp" {
 		o.StartTLS, o.Policy = secure, t.policy
 	}
+	if s.tokenURL != "" {
+		app := email.Application{TokenURL: s.tokenURL, ClientID: s.clientID, Secret: s.password}
+		o.OAuth = s.tokens.Login(ctx, app, s.hub.Transport(tlspolicy.Link{CAs: s.trusts}))
+	}
+
 	session, err := email.Open(conn, o)
+	if err != nil {
+		_ = conn.Close()
+		return nil, nil, err
+	}
+	return session, conn, nil
+}
+
+func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
+	session, conn, err := s.open(ctx, t)
 	if err != nil {
 		return err
 	}
+	defer conn.Close()
+
 	skipped, err := session.Envelope(s.to...)
 	if err == nil {
 		err = session.Data(s.text(all))

@@ -22,6 +22,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/draft"
 	"muster/internal/fault"
+	"muster/internal/format/email"
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
@@ -44,16 +45,17 @@ type Host interface {
 
 // Feature tells of alarms.
 type Feature struct {
-	r     *router.Router
-	host  Host
-	vault router.Secrets
-	hub   *outside.Hub
-	certs *certs.Set // nil: no client certificate
-	began time.Time
-	leads atomic.Bool
-	lines []*line
-	watch watch
-	alone *Message // what was sent without a leader
+	r      *router.Router
+	host   Host
+	vault  router.Secrets
+	hub    *outside.Hub
+	certs  *certs.Set // nil: no client certificate
+	began  time.Time
+	leads  atomic.Bool
+	lines  []*line
+	watch  watch
+	tokens email.Tokens
+	alone  *Message // what was sent without a leader
 }
 
 var (
@@ -187,12 +189,8 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 	case webhook:
 		s = newWebhook(f.hub, set, secret, authorities)
 	case mail:
-		m := mailer{to: split(live.String(setMailTo)), from: live.String(setMailFrom), user: live.String(setMailUser), password: secret, trusts: authorities}
-		m.server, _ = parseServer(set, mailPorts)
-		if m.from == "" {
-			m.from = m.to[0]
-		}
-		s, set = m, fmt.Sprint(m)
+		m := f.mailer(live, secret)
+		s, set = m, fmt.Sprint(m.mailAccount, m.from, m.to)
 	case syslog:
 		to, _ := parseServer(set, syslogPorts)
 		s = newSyslog(to, f.host.Name(), authorities, f.certs)
@@ -256,6 +254,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	if f.host == nil {
 		return nil, fault.New(fault.Unavailable, "alarm.test", "", "alarm notifications are not available on this node")
 	}
+	f.tokens.Discard()
 	cluster, id := f.names()
 	now := time.Now()
 	m := Message{ID: fmt.Sprintf("%s-test-%d", id, now.UnixNano()), State: tried, Name: "test", Severity: string(monitor.Warning), Since: now, At: now, Cluster: cluster,

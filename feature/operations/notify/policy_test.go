@@ -67,7 +67,7 @@ func TestMailClasses(t *testing.T) {
 				box.serve(c)
 			}
 		}()
-		m := mailer{server: to, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}, user: "u", password: tt.password, trusts: authority}
+		m := mailer{mailAccount: mailAccount{server: to, user: "u", password: tt.password, trusts: authority}, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
 		err := m.send(t.Context(), &trail{channel: mail}, []Message{example})
 		ln.Close()
 		if <-ended; outside.ClassOf(err) != tt.class || (box.mail.Len() > 0) != tt.delivered {

@@ -205,7 +205,7 @@ func TestMail(t *testing.T) {
 					box.serve(c)
 				}
 			}()
-			m := mailer{server: to, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}, user: "u", password: tc.password, trusts: authority}
+			m := mailer{mailAccount: mailAccount{server: to, user: "u", password: tc.password, trusts: authority}, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
 			if tc.password == "" {
 				m.user = ""
 			}

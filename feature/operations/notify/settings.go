@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/format/email"
 	"muster/monitor"
 )
 
@@ -29,6 +30,10 @@ var (
 		"Sender address of alarm email. Empty: the first address in notify.mail_to.")
 	setMailUser = config.String("notify.mail_user", "", checkWord, config.Cluster,
 		"SMTP user name for notify.mail_server. Set its password with muster secret set mail. Empty: no authentication.")
+	setMailTokenURL = config.String("notify.mail_token_url", "", email.CheckTokenURL, config.Cluster,
+		"OAuth token endpoint for logging in to notify.mail_server with XOAUTH2. The secret from muster secret set mail is then the client secret. Empty: log in with a password.")
+	setMailClientID = config.String("notify.mail_client_id", "", checkWord, config.Cluster,
+		"OAuth client ID (application ID) for notify.mail_token_url.")
 
 	setSyslog = config.String("notify.syslog", "", checkSyslog, config.Cluster,
 		"Syslog server for alarms (RFC 5424): tls://HOST, tcp://HOST or udp://HOST, with default ports 6514, 601 and 514. Empty: off.")

@@ -33,6 +33,12 @@ func BeginParts(w *bytes.Buffer) {
 	Header(w, "Content-Type", `multipart/mixed; boundary="`+boundary+`"`)
 }
 
+// BeginAlternatives is BeginParts for versions of one text, of which the last is preferred.
+func BeginAlternatives(w *bytes.Buffer) {
+	Header(w, "MIME-Version", "1.0")
+	Header(w, "Content-Type", `multipart/alternative; boundary="`+boundary+`"`)
+}
+
 // Part writes a part in base64. headers are lines without the last line break.
 func Part(w *bytes.Buffer, headers string, content []byte) {
 	const lineBytes = 57 // 76 characters

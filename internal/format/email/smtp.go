@@ -1,6 +1,7 @@
 // Package email composes MIME messages and submits them over SMTP.
 //
-// Callers: alarm notifications, journaling and compliance exports. Invariant: a password is sent only over TLS or to localhost.
+// Callers: alarm notifications, email about missed messages, journaling and compliance exports. Invariant: a password is
+// sent only over TLS or to localhost, and a token only over TLS.
 package email
 
 import (
@@ -24,6 +25,7 @@ type Options struct {
 	StartTLS       *tlspolicy.Link   // not nil: STARTTLS is required
 	Policy         *tlspolicy.Policy // for StartTLS
 	User, Password string            // no User: no authentication
+	OAuth          *Login            // not nil: User logs in with XOAUTH2 instead of the password
 	Refusals       []string          // beginnings of the replies to a message that concern only that message, such as "552"
 
 	// Step is told each step's result, and returns the error for the caller.
@@ -63,10 +65,16 @@ func Open(conn net.Conn, o Options) (*Session, error) {
 		}
 	}
 	s := &Session{c, o}
-	if o.User != "" {
-		if err := o.Step("log in as "+o.User, s.authenticate()); err != nil {
-			return nil, err
-		}
+	switch {
+	case o.OAuth != nil && o.User == "":
+		err = o.Step("log in with XOAUTH2", errors.New("OAuth requires the mailbox's address as the user name"))
+	case o.OAuth != nil:
+		err = s.authenticateWithToken()
+	case o.User != "":
+		err = o.Step("log in as "+o.User, s.authenticate())
+	}
+	if err != nil {
+		return nil, err
 	}
 	return s, nil
 }
@@ -81,12 +89,12 @@ func (s *Session) MaxSize() int {
 // Envelope begins a message. skipped is the refusal of the first of the recipients who will not get it.
 // If all are refused, as by a relay restriction, that is a Temporary failure.
 func (s *Session) Envelope(to ...string) (skipped, err error) {
-	if err := s.o.Step("send from "+s.o.From, explainBasicAuth(s.c.Mail(s.o.From))); err != nil {
+	if err := s.sendFrom(); err != nil {
 		return nil, err
 	}
 	accepted := false
 	for _, address := range to {
-		switch err := s.o.Step("send to "+address, markReply(s.c.Rcpt(address), outside.Refused, "5", "450 4.2.2", "452 4.2.2")); { // 4.2.2: mailbox full
+		switch err := s.sendTo(address); {
 		case err == nil:
 			accepted = true
 		case outside.ClassOf(err) != outside.Refused:
@@ -99,6 +107,22 @@ func (s *Session) Envelope(to ...string) (skipped, err error) {
 		return nil, outside.Temporary.Mark(skipped)
 	}
 	return skipped, nil
+}
+
+// EnvelopeTo begins a message to one recipient, whose refusal has the class Refused.
+func (s *Session) EnvelopeTo(address string) error {
+	if err := s.sendFrom(); err != nil {
+		return err
+	}
+	return s.sendTo(address)
+}
+
+func (s *Session) sendFrom() error {
+	return s.o.Step("send from "+s.o.From, explainBasicAuth(s.c.Mail(s.o.From)))
+}
+
+func (s *Session) sendTo(address string) error {
+	return s.o.Step("send to "+address, markReply(s.c.Rcpt(address), outside.Refused, "5", "450 4.2.2", "452 4.2.2")) // 4.2.2: mailbox full
 }
 
 // Data sends the message that Envelope began. The session stays usable after success and after the class Refused.
@@ -135,8 +159,8 @@ func (s *Session) authenticate() error {
 	return explainBasicAuth(markReply(s.c.Auth(s.login()), outside.Rejected, "534", "535"))
 }
 
-var errNoPasswords = errors.New("the server accepts no password, and Muster does not support OAuth for SMTP; " +
-	"send without a user name through a relay or, for Exchange Online, an inbound connector")
+var errNoPasswords = errors.New("the server accepts no password, so configure OAuth (notify.mail_token_url or journal.token_url), " +
+	"or send without a user name through a relay or, for Exchange Online, an inbound connector")
 
 // explainBasicAuth adds the remedy to Exchange Online's refusal of all passwords. It is never about one message.
 func explainBasicAuth(err error) error {
