@@ -42,6 +42,7 @@ import (
 	"muster/feature/messaging/inbox"
 	"muster/feature/messaging/membership"
 	"muster/feature/messaging/message"
+	"muster/feature/messaging/missed"
 	"muster/feature/messaging/multicast"
 	"muster/feature/messaging/offline"
 	"muster/feature/messaging/pubsub"
@@ -205,6 +206,7 @@ func Features(release string) []router.Feature {
 		register.New(),
 		history,
 		conversations,
+		missed.New(notifier.UserMail(), conversations, interruptions, chosen),
 		membership.New(groups, marks, peers, relayed),
 		webhooks,
 		announcements.New(),

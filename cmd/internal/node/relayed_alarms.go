@@ -22,7 +22,7 @@ var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmStartBlocked
 // jobAlarms are also reported by every node, because only the node that runs the job sees its outside system fail.
 // Notifications name them without a node.
 var jobAlarms = []string{"backup-failed", "calendar-failed", "calendar-lag", "directory-accounts", "directory-groups", "directory-unreadable", "files-copies", "job-failed/", "no-recent-success/", "notify-failed/",
-	"journal-failed", "journal-lag", "journal-refused", "postgresql-data-missing", "postgresql-failed", "postgresql-lag", "siem-failed"}
+	"journal-failed", "journal-lag", "journal-refused", "missed-email-lag", "missed-email-refused", "postgresql-data-missing", "postgresql-failed", "postgresql-lag", "siem-failed"}
 
 // notices implements replication.Config.Notices.
 func (n *Node) notices() (out []replication.Notice) {

@@ -81,6 +81,7 @@ var helpPages = map[string]string{
 	"integrations/file-copies":    "files.md#copies-on-an-sftp-server",
 	"integrations/postgresql":     "postgresql.md",
 	"integrations/journal":        "journaling.md",
+	"integrations/missed-email":   "missed-email.md",
 	"integrations/siem":           "siem.md",
 	"integrations/acme":           "acme.md",
 	"integrations/backups":        "backup.md#store-backups-in-s3-or-on-an-sftp-server",

@@ -211,7 +211,7 @@ var integrations = []integration{
 		name: "journal", area: "journal", switches: []string{"journal.server"}, alarms: []string{"journal-"},
 		system: "journal",
 		sections: []section{
-			{"connection", []string{"journal.server", "journal.user", "secret.journal"}},
+			{"connection", []string{"journal.server", "journal.user", "journal.token_url", "journal.client_id", "secret.journal"}},
 			{"email", []string{"journal.to", "journal.from", "journal.max_size"}},
 			{"tls", []string{"journal.authorities"}},
 			{"advanced", []string{"journal.connections", "journal.max_lag"}},
@@ -258,6 +258,11 @@ var integrations = []integration{
 		forms: []string{"features/push", "do/push."},
 	},
 	{
+		name: "missed-email", switches: []string{"chat.email"}, alarms: []string{"missed-email-", "job-failed/missed-email"},
+		system:   "missed-email",
+		sections: []section{{"email", []string{"chat.email", "chat.email_rate", "chat.address"}}},
+	},
+	{
 		name: "turn", area: "turn", switches: []string{"calls.servers", "turn.enabled"}, alarms: []string{"turn-"},
 		sections: []section{
 			{"turnbuiltin", []string{"turn.enabled", "turn.port", "turn.tls_port", "turn.relay_ports", "turn.denied_peers"}},
@@ -271,7 +276,7 @@ var integrations = []integration{
 		system: "alarm",
 		sections: []section{
 			{"alarms", []string{"notify.severity", "notify.after"}},
-			{"email", []string{"notify.mail_server", "notify.mail_to", "notify.mail_from", "notify.mail_user", "secret.mail"}},
+			{"email", []string{"notify.mail_server", "notify.mail_to", "notify.mail_from", "notify.mail_user", "notify.mail_token_url", "notify.mail_client_id", "secret.mail"}},
 			{"webhook", []string{"notify.webhook", "secret.webhook"}},
 			{"syslog", []string{"notify.syslog"}},
 			{"snmp", []string{"notify.snmp", "notify.snmp_version", "notify.snmp_user", "notify.snmp_auth", "secret.snmp", "notify.snmp_privacy", "secret.snmp_privacy"}},

@@ -35,6 +35,7 @@ type account struct {
 	displayName string
 	recent      time.Time // start of recentPeriod
 	earlierJIDs []compliance.Party
+	withItems   bool // entries keep their unread messages
 
 	rooms       map[string]*rooms.Readable
 	bookmarks   map[jid.JID]bookmark        // those with autojoin

@@ -36,6 +36,7 @@ type entry struct {
 	newest           time.Time // of its newest message or invitation
 	previewUntil     time.Time // the preview's text is not newer
 	invitations      []invitation
+	items            []Item // that unread counts
 
 	read      bool            // the scan has reached the read point
 	displayed map[string]bool // targets of the user's own displayed markers (XEP-0333)
@@ -206,8 +207,12 @@ func (s *scan) count(ctx context.Context) {
 				u.packet = p
 			}
 		}
-		if u.entry.unread++; s.room != nil && s.member(s.room, u.message.Time).In(mention.Parse(u.packet, s.roomNames)) {
+		mentioned := s.room != nil && s.member(s.room, u.message.Time).In(mention.Parse(u.packet, s.roomNames))
+		if u.entry.unread++; mentioned {
 			u.entry.mentions++
+		}
+		if s.withItems {
+			u.entry.items = append(u.entry.items, Item{u.message.Time, u.packet, mentioned})
 		}
 	}
 	for _, e := range s.entries {

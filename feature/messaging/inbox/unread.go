@@ -5,8 +5,14 @@ import (
 	"context"
 	"time"
 
+	message "muster/feature/messaging/message/state"
+	pubsub "muster/feature/messaging/pubsub/state"
+	rooms "muster/feature/messaging/rooms/state"
+	"muster/feature/messaging/wanted"
 	"muster/fsm"
+	"muster/internal/jid"
 	"muster/router"
+	"muster/router/stanza"
 )
 
 // maxUnread is among how many of the newest conversations Unread looks.
@@ -18,12 +24,56 @@ type Unread struct {
 	Room bool
 
 	Messages, Mentions, Invitations int
+
+	Items []Item // the unread messages, oldest first
+}
+
+// Item is an unread message, as last corrected.
+type Item struct {
+	Time    time.Time
+	Packet  *stanza.Packet
+	Mention bool
+}
+
+// BrowserLevel returns which messages of the conversation alert a user's web chat.
+func (u Unread) BrowserLevel(r fsm.Reader, user jid.JID) wanted.Level {
+	if !u.Room {
+		if wanted.Chat(r, user, u.JID, wanted.Web) {
+			return wanted.Always
+		}
+		return wanted.Never
+	}
+
+	room, _ := jid.Parse(u.JID) // the list has valid JIDs
+	if level := wanted.Room(r, user, room, wanted.Web); level != "" {
+		return level
+	}
+	stored, _ := rooms.Get(r, room)
+	return wanted.RoomDefault(stored.Config.GetMembersOnly(), stored.Config.GetAnonymous())
+}
+
+// LastActivity returns the number of the newest message in a user's archive, bookmarked rooms and rooms of membership.
+// While it stays the same, nothing has become unread there.
+func LastActivity(control, messages fsm.Reader, user jid.JID) (newest uint64) {
+	note := func(owner string) {
+		newest = max(newest, message.LastActivity(messages, owner, "", message.Last(messages)).Number)
+	}
+	note(user.String())
+	for _, room := range rooms.Affiliated(control, user) {
+		note(room.JID.String())
+	}
+	pubsub.Newest(control, user, nsBookmarks, 0, func(bookmark pubsub.Item) bool {
+		note(bookmark.ID)
+		return true
+	})
+	return newest
 }
 
 // Unread finds the conversations of c's user that are unread and have had a message since a time.
 func (f *Feature) Unread(c *router.Ctx, since time.Time, done func(*router.Ctx, []Unread, error)) {
 	var result page
 	a, messages := newAccount(c, f.rooms), c.Messages()
+	a.withItems = true
 	c.Async(func(ctx context.Context) (err error) {
 		result, err = a.readConsistently(ctx, messages, request{max: maxUnread, unreadOnly: true})
 		return err
@@ -31,7 +81,7 @@ func (f *Feature) Unread(c *router.Ctx, since time.Time, done func(*router.Ctx, 
 		var all []Unread
 		for _, e := range result.entries {
 			if e.newest.After(since) {
-				all = append(all, Unread{e.jid, e.room != nil, e.unread, e.mentions, len(e.invitations)})
+				all = append(all, Unread{e.jid, e.room != nil, e.unread, e.mentions, len(e.invitations), e.items})
 			}
 		}
 		done(c, all, err)

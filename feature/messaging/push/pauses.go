@@ -213,22 +213,17 @@ func (f *Feature) countWanted(u jid.JID, all []inbox.Unread, client wanted.Clien
 }
 
 func (f *Feature) levelOf(u jid.JID, conversation inbox.Unread, client wanted.Client) wanted.Level {
-	if !conversation.Room {
-		if wanted.Chat(f.r.State(), u, conversation.JID, client) {
-			return wanted.Always
-		}
-		return wanted.Never
-	}
-
-	room, _ := jid.Parse(conversation.JID) // the list has valid JIDs
-	stored, _ := rooms.Get(f.r.State(), room)
-	if client == wanted.Phone {
+	switch {
+	case client == wanted.Web:
+		return conversation.BrowserLevel(f.r.State(), u)
+	case conversation.Room:
+		room, _ := jid.Parse(conversation.JID) // the list has valid JIDs
+		stored, _ := rooms.Get(f.r.State(), room)
 		return f.roomLevel(u, room, stored.Config.GetMembersOnly())
+	case wanted.Chat(f.r.State(), u, conversation.JID, client):
+		return wanted.Always
 	}
-	if level := wanted.Room(f.r.State(), u, room, client); level != "" {
-		return level
-	}
-	return wanted.RoomDefault(stored.Config.GetMembersOnly(), stored.Config.GetAnonymous())
+	return wanted.Never
 }
 
 // notifyAnyway alerts a user's devices of a granted request for attention, unless the chat is muted.
