@@ -110,7 +110,7 @@ func (d *deletion) commit(ctx context.Context) error {
 func (f *Feature) expire(ctx context.Context, peers *claims) error {
 	old, copying := f.newDeletion(), f.r.Live().String(state.CopyTo) != ""
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		if file.Orphan {
+		if file.Orphan || f.lostItsPicture(file) {
 			old.add(file, compliance.Removal)
 		} else if !copying || !state.WaitsForCopy(f.r.State(), file.ID) {
 			old.add(file, compliance.Age)

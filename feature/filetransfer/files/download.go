@@ -40,6 +40,15 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 	if !ok || !served(file) {
 		return nil, errNoFile(id)
 	}
+
+	if picture, isThumbnail := f.pictureOf(file); isThumbnail {
+		if picture.ID == "" || !served(picture) {
+			return nil, errNoFile(id)
+		}
+		if err := f.judged(ctx, picture); err != nil {
+			return nil, err
+		}
+	}
 	return f.open(ctx, file, tryAnyway)
 }
 
