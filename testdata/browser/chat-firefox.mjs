@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 
 import { colleague, createUser, eventually } from "./chat-devices.mjs";
 import { PATIENCE, cluster, firefox } from "./desk.mjs";
+import { isTopRow, newestIsUncovered } from "./screen.mjs";
 
 const problems = [], [ann, carla] = ["Ann", "Carla"].map(createUser), peer = await colleague(carla), received = [];
 peer.client.on("stanza", (s) => received.push(s.getChildText("body")));
@@ -51,6 +52,8 @@ try {
     await say("good morning");
     await peer.post(ann.jid, ["*welcome* back"]);
     await shows(".words strong", "welcome");
+    await wait(newestIsUncovered);
+    await wait(isTopRow, carla.jid);
   });
 
   const room = await peer.createRoom("Ward");

@@ -31,7 +31,7 @@ const resetSettings = liftLimits({
   "calendar.certificate": `\n${ca}`, "calendar.servers": address, "calendar.user": "muster", "calendar.kind": "exchange",
 });
 muster("calendar", "person", ann.jid, "on", "--mailbox", mailbox);
-muster("assign", "user", ann.jid, "--node", "3");
+muster("assign", "user", ann.jid, "--node", "node3");
 
 /** Runs in Ann's tab, which is in the background, and records its alerts. */
 function recordAlerts() {

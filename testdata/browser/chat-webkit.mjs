@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { colleague, createUser, eventually } from "./chat-devices.mjs";
 import { PATIENCE, cluster } from "./desk.mjs";
 import { desktop } from "./desktop.mjs";
+import { isTopRow, newestIsUncovered } from "./screen.mjs";
 
 const ENTER = "\uE007", driverPort = 4444 + Number(process.env.PORTS ?? 10900);
 const [ann, carla] = ["Ann", "Carla"].map(createUser), peer = await colleague(carla), received = [];
@@ -67,6 +68,8 @@ try {
     await say("good morning");
     await peer.post(ann.jid, ["*welcome* back"]);
     await shows(".words strong", "welcome");
+    await wait(newestIsUncovered);
+    await wait(isTopRow, carla.jid);
   });
 
   const room = await peer.createRoom("Ward");
@@ -77,6 +80,8 @@ try {
     await say("hello all");
     await peer.post(room, ["hello @Ann"]);
     await shows(".words .at.you", "@Ann");
+    await wait(newestIsUncovered);
+    await wait(isTopRow, room);
   });
 
   await step("a message in another conversation is counted in the title until it is read", async () => {

@@ -188,7 +188,7 @@ try {
 
   await step("a picture is sent, and bob learns where it is", async () => {
     await press(".talks a");
-    await (await page.$("#files")).uploadFile(picture);
+    await (await page.waitForSelector("#files")).uploadFile(picture);
     await page.waitForSelector(".with li");
     await say("From the yard");
     await page.waitForFunction(() => document.querySelector(".shot a img")?.naturalWidth > 0, { polling: 100 });

@@ -170,6 +170,7 @@ node "$HERE/chat-sidebar.mjs"
 node "$HERE/chat-languages.mjs"
 node "$HERE/chat-alerts.mjs"
 node "$HERE/chat-presence.mjs"
+node "$HERE/chat-screen.mjs"
 packages firefox-esr
 node "$HERE/chat-firefox.mjs"
 packages "${DESKTOP_PACKAGES[@]}"

@@ -27,7 +27,7 @@ var (
 	setNotice = config.String("chat.notice", "", nil, config.Cluster,
 		"Login banner shown below the web chat login form. Its first line is the heading. Empty: no banner.")
 	setPreview = config.Bool("chat.notify_text", false, config.Cluster,
-		"Include the message text in web chat browser notifications, where bystanders may see it. Off: show only the sender.")
+		"Include the message text in web chat browser notifications, where bystanders may see it, and in emails about missed messages. Off: show only the sender.")
 )
 
 // Options are what a chat works with.
@@ -51,6 +51,7 @@ func (c *Chat) Routes() []edges.Route {
 		{Pattern: "GET /chat", Handler: nethttp.RedirectHandler(Root, nethttp.StatusSeeOther)},
 		{Pattern: "GET " + Root + "{$}", Handler: nethttp.HandlerFunc(c.page)},
 		{Pattern: "GET " + Root + "version", Handler: nethttp.HandlerFunc(c.serveVersion)},
+		{Pattern: "GET " + Root + "qr-code.svg", Handler: nethttp.HandlerFunc(serveQRCode)},
 		{Pattern: "GET " + Root + "{version}/{file}", Handler: nethttp.HandlerFunc(serveFile)},
 	}
 }
@@ -65,6 +66,8 @@ type page struct {
 	Socket  string // where the setting web.address has clients connect; "" for the nodes
 	Store   string // hosts in upload URLs, separated by spaces
 	Preview bool
+	WebPush bool
+	Email   bool // users get email about missed messages
 	SSO     bool
 	SSOOnly bool
 	Heading string
@@ -79,6 +82,7 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	if c.o.PeerDomains != nil {
 		p.Peers = strings.Join(c.o.PeerDomains(), " ")
 	}
+	p.Email, p.WebPush = c.isOn("chat.email"), c.isOn("push.web")
 	p.SSOOnly = c.o.SSOOnly != nil && c.o.SSOOnly()
 	p.Store = strings.Join(c.fileHosts(), " ")
 	if text := strings.TrimSpace(setNotice.Get(c.o.State, 0)); text != "" {
@@ -96,6 +100,12 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, _ = w.Write(out.Bytes()) // the browser went away: nobody is left to tell
+}
+
+// isOn reads a switch that a feature declares.
+func (c *Chat) isOn(setting string) bool {
+	value, _, _ := config.Effective(c.o.State, setting, 0)
+	return value == "true"
 }
 
 // fileHosts returns the hosts that upload URLs can have besides the IM domains and the nodes' HTTPS addresses.

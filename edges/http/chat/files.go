@@ -21,11 +21,11 @@ import (
 //go:embed page.html
 var pageFile embed.FS
 
-//go:embed dist/*.js static/chat.css static/views/*.css static/locales/*.json static/mark.svg static/chat.webmanifest
+//go:embed dist/*.js static/chat.css static/views/*.css static/locales/*.json static/mark.svg static/icon-*.png static/chat.webmanifest
 var static embed.FS
 
 // kinds are the files' types; the system's own list may lack some.
-var kinds = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".json": "application/json", ".svg": "image/svg+xml", ".webmanifest": "application/manifest+json"}
+var kinds = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".json": "application/json", ".png": "image/png", ".svg": "image/svg+xml", ".webmanifest": "application/manifest+json"}
 
 // worker is the script that keeps the page on a device. It works for the whole chat, from below its own folder.
 const worker = "worker.js"

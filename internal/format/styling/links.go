@@ -20,6 +20,9 @@ const (
 	closing = `)]}"'*_~.,;:!?`
 )
 
+// fullWidthPunctuation ends a URL, because Chinese and Japanese are written without spaces.
+const fullWidthPunctuation = "，。、！？；：（）「」『』【】《》〈〉［］｛｝“”‘’…"
+
 // link returns a label followed by its URL in parentheses.
 func link(label []piece, address string) []piece {
 	address = strings.TrimSpace(address)
@@ -44,7 +47,7 @@ func link(label []piece, address string) []piece {
 func escapeURL(address string) string {
 	var out strings.Builder
 	for _, r := range address {
-		if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune("<>\"`，。", r) {
+		if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune("<>\"`"+fullWidthPunctuation, r) {
 			out.WriteString(url.PathEscape(string(r)))
 		} else {
 			out.WriteRune(r)

@@ -12,6 +12,8 @@ import { mountLoginForm } from './views/login-form.tsx';
 import { startLogin } from './views/login.ts';
 import { openMessageLink } from './views/message-links.tsx';
 import { mount } from './views/mount.tsx';
+import { replaceMoveBefore } from './views/move-elements.ts';
+import { awaitInstallPrompt } from './views/phone-dialog.tsx';
 import { Progress } from './views/progress.tsx';
 import { onMessageLink, onRoute, startRouter } from './views/router.ts';
 import { currentSession } from './views/session.ts';
@@ -19,6 +21,8 @@ import { Sidebar } from './views/sidebar.tsx';
 import { applyTheme } from './views/theme.ts';
 import { UpgradeOffer } from './views/upgrade-offer.tsx';
 
+replaceMoveBefore();
+awaitInstallPrompt();
 applyTheme();
 currentSession.subscribe((s) => { (document.querySelector('#chat') as HTMLElement).hidden = !s; });
 startRouter();

@@ -86,11 +86,21 @@ export class Composition {
       if (text !== edit.message.text) s.talks.say(talk, { ...message, replaces: edit.message.origin || edit.message.id });
       return;
     }
+    this.#markAnswered(reply);
     const files = this.attachments.value.filter((a) => !a.tooLarge);
     files.forEach(({ file }, n) => s.uploads.add(talk, file, n === files.length - 1 ? message : undefined)); // the text follows the last file
     if (message && !files.length) s.talks.say(talk, message);
     this.#setDraft('');
     for (const attachment of this.attachments.value) this.detach(attachment);
+  }
+
+  /** An answer reads a one-to-one chat, and a room up to the mention that it replies to or directly follows. */
+  #markAnswered(reply?: Message) {
+    const { s, talk } = this, answered = reply ?? talk.messages.findLast((m) => !m.mine && !m.gone);
+    if (!talk.unread) return;
+
+    if (!talk.room) s.talks.markRead(talk).catch(() => {}); // it stays unread
+    else if (answered?.mentions) s.talks.readThrough(talk, answered);
   }
 }
 

@@ -344,6 +344,20 @@ export class Conversations {
   }
 
   /**
+   * Marks a conversation as read up to a message, whether or not the earlier ones were on the screen.
+   * @param {Conversation} talk
+   * @param {Message} m
+   */
+  readThrough(talk, m) {
+    if (!m.sid || !talk.unreadMessages.includes(m)) return;
+
+    talk.seen = m.sid;
+    this.count(talk);
+    this.markers.publish(talk);
+    this.session.changed();
+  }
+
+  /**
    * Marks a whole conversation as read, at the user's request.
    * @param {Conversation} talk
    */
@@ -556,7 +570,7 @@ export class Conversations {
    * @param {boolean} composing
    */
   writing(talk, composing) {
-    if (talk.wrote === composing || !this.session.settings.typing) return;
+    if (talk.wrote === composing || talk.jid === this.session.me || !this.session.settings.typing) return;
     talk.wrote = composing;
     const state = composing ? xml`<composing xmlns='${ns.states}'/>` : xml`<active xmlns='${ns.states}'/>`;
     this.session.stream.send(xml`<message type='${talk.room ? 'groupchat' : 'chat'}' to='${talk.jid}'>${state}<no-store xmlns='${ns.hints}'/></message>`);

@@ -1,6 +1,7 @@
 // Files that people send (XEP-0363): the server gives an address for each, the browser puts it there, and the message has the address.
 
 import { child, ns, xml } from './xml.js';
+import { drawThumbnail, thumbnailName } from './thumbnail.ts';
 import { tr } from './texts.js';
 
 const root = '/files/';
@@ -70,6 +71,7 @@ export class Uploads {
     const picture = m.file.preview && await createImageBitmap(m.blob).catch(() => null);
     if (!picture) return;
     Object.assign(m.file, { width: picture.width, height: picture.height });
+    m.thumbnail = await drawThumbnail(m.blob, picture).catch(() => undefined);
     picture.close();
     this.session.changed();
   }
@@ -85,11 +87,11 @@ export class Uploads {
     await m.measured;
     while (this.all.has(m)) {
       try {
-        const url = await this.#transfer(m);
+        const url = await this.#transfer(m), thumbnail = await this.#transferThumbnail(m, url);
         if (!this.all.delete(m)) break; // it was stopped
         const { sent, preview, ...file } = m.file;
         this.#forget(m);
-        this.session.talks.say(m.talk, { file: { ...file, url }, forwarded: m.forwarded });
+        this.session.talks.say(m.talk, { file: { ...file, url, thumbnail }, forwarded: m.forwarded });
         if (m.about) this.session.talks.say(m.talk, m.about);
       } catch (error) {
         if (error.passing || ['offline', 'timeout'].includes(error.condition)) { await new Promise((r) => { setTimeout(r, retryTime); }); continue; }
@@ -97,6 +99,16 @@ export class Uploads {
       }
     }
     this.session.changed();
+  }
+
+  /** Uploads a picture's thumbnail. If that fails, as at the quota, the picture is sent without one. */
+  async #transferThumbnail(m, pictureURL) {
+    const name = m.thumbnail && this.all.has(m) && thumbnailName(pictureURL, m.thumbnail.blob.type);
+    if (!name) return undefined;
+
+    const { blob, width, height } = m.thumbnail;
+    const url = await this.#transfer({ blob, file: { name, kind: blob.type, size: blob.size } }).catch(() => undefined);
+    return url && { url, kind: blob.type, width, height };
   }
 
   /** Puts a file where the server wants it, and returns where it is found. One that broke off goes on where it stopped. */

@@ -70,7 +70,16 @@ export function invitationIn(el, me) {
 
 const safe = (url) => /^https?:\/\//i.test(url ?? '') && URL.canParse(url);
 
-const describe = (file) => file && { name: textOf(file, 'name'), kind: textOf(file, 'media-type'), size: Number(textOf(file, 'size')) || undefined, width: Number(textOf(file, 'width')) || undefined, height: Number(textOf(file, 'height')) || undefined };
+const describe = (file) => file && { name: textOf(file, 'name'), kind: textOf(file, 'media-type'), size: Number(textOf(file, 'size')) || undefined, width: Number(textOf(file, 'width')) || undefined, height: Number(textOf(file, 'height')) || undefined, ...thumbnailIn(file) };
+
+const thumbnails = 'urn:xmpp:thumbs:1'; // XEP-0264
+
+function thumbnailIn(file) {
+  const url = child(file, 'thumbnail', thumbnails)?.getAttribute('uri');
+  return safe(url) && { thumbnail: { url } };
+}
+
+const thumbnailElement = ({ url, kind, width, height }) => xml`<thumbnail xmlns='${thumbnails}' uri='${url}'${kind && xml` media-type='${kind}' width='${width}' height='${height}'`}/>`;
 
 /** Takes out what repeats the quoted message for clients that do not know replies. Positions count characters, not units. */
 function without(text, part) {
@@ -110,6 +119,6 @@ export function write(id, to, room, what) {
     what.retracts && xml`<retract xmlns='${ns.retract}' id='${what.retracts}'/><fallback xmlns='${ns.fallback}' for='${ns.retract}'/><body>The sender retracted a message, but your client does not support retractions.</body><store xmlns='${ns.hints}'/>`,
     what.reacts && xml`<reactions xmlns='${ns.reactions}' id='${what.reacts.id}'>${what.reacts.with.map((r) => xml`<reaction>${r}</reaction>`)}</reactions><store xmlns='${ns.hints}'/>`,
     file && xml`<x xmlns='${ns.oob}'><url>${file.url}</url></x><file-sharing xmlns='${ns.sfs}' disposition='inline'><file xmlns='${ns.file}'><name>${file.name}</name>${file.kind && xml`<media-type>${file.kind}</media-type>`}${file.size !== undefined && xml`<size>${file.size}</size>`}${
-      file.width && xml`<width>${file.width}</width><height>${file.height}</height>`}</file><sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${file.url}'/></sources></file-sharing>`,
+      file.width && xml`<width>${file.width}</width><height>${file.height}</height>`}${file.thumbnail && thumbnailElement(file.thumbnail)}</file><sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${file.url}'/></sources></file-sharing>`,
   ]}</message>`;
 }

@@ -1,8 +1,10 @@
 // The user's own status, absence and choices about alerts. They are items of a private PEP node, so that all browsers and the server share them.
 
 import { absenceItem, readAbsence } from './absence.ts';
+import { emailItem, emailOffered, readEmailChoice } from './missed-email.ts';
 import { alertsItem, readAlertChoices } from './pauses.ts';
 import { updateRoomStatus } from './room-status.ts';
+import { tongue } from './texts.ts';
 import { child, ns, xml } from './xml.js';
 
 /** @typedef {{show: string, line: string, until?: number}} Choice show is auto, free, away or dnd; until is in ms since 1970 */
@@ -27,6 +29,8 @@ export function endOf(period, now = new Date()) {
 
 export class Status {
   alertChoices = readAlertChoices();
+  /** @type {import('./missed-email.ts').EmailChoice | undefined} until it is loaded */
+  email;
   #announced = '';
   /** @type {import('./absence.ts').Absence | undefined} */
   #absence;
@@ -55,6 +59,19 @@ export class Status {
     await this.session.publish(statusNode, 'alerts', alertsItem(choices));
     this.alertChoices = choices;
     this.session.changed();
+  }
+
+  /** @param {string} after */
+  async setEmail(after) {
+    const email = { after, language: tongue() };
+    await this.session.publish(statusNode, 'email', emailItem(email));
+    this.email = email;
+    this.session.changed();
+  }
+
+  /** Lets the emails about missed messages have this page's language. */
+  shareLanguage() {
+    if (emailOffered() && this.email && this.email.language !== tongue()) this.setEmail(this.email.after).catch(() => {}); // the next login repeats it
   }
 
   get #idle() { return this.session.attention.value === 'absent'; }
@@ -125,10 +142,12 @@ export class Status {
    */
   takeItems(items, all = false) {
     const named = (/** @type {string} */ id) => items.find((item) => item.getAttribute('id') === id);
-    const [current, absence, alerts] = ['current', 'absence', 'alerts'].map(named);
+    const [current, absence, alerts, email] = ['current', 'absence', 'alerts', 'email'].map(named);
     if (absence || all) this.#absence = absence && readAbsence(absence);
     if (alerts || all) this.alertChoices = readAlertChoices(alerts);
+    if (email || all) this.email = readEmailChoice(email);
     if (current || all) this.take(current);
+    if (all) this.shareLanguage();
   }
 
   /** @param {Element | null | undefined} item the stored status, if there is any */

@@ -15,7 +15,8 @@ const directives = '*_~`';
 const maxDepth = 4; // levels of quotes or spans; deeper ones stay text
 // The server's writer puts a URL in angle brackets if its end would be ambiguous. Both are tested with internal/format/styling/testdata/links.json.
 const delimitedLink = /(?<=<)https?:\/\/[^\s<>"\p{Cf}]+(?=>)/u;
-const webLink = /(?<![a-z\d])(?:https?:\/\/|www\.)[^\s<>"\p{Cf}，。]+[^\s<>"\p{Cf}，。.,;:!?)\]}'*_~`]/u;
+const linkCharacter = /[^\s<>"\p{Cf}，。、！？；：（）「」『』【】《》〈〉［］｛｝“”‘’…]/u.source;
+const webLink = new RegExp(`(?<![a-z\\d])(?:https?://|www\\.)${linkCharacter}+(?![.,;:!?)\\]}'*_~\`])${linkCharacter}`, 'u');
 const emailLink = /(?<![a-z\d.+-]|\w_)[a-z\d][\w.+-]{0,63}@[a-z\d](?:[a-z\d-]{0,62}\.){1,10}[a-z]{2,24}(?![a-z\d])/u;
 const links = new RegExp(`${delimitedLink.source}|${webLink.source}|${emailLink.source}`, 'giu');
 
@@ -104,4 +105,16 @@ export const disguisedHost = (href) => {
     const { hostname } = new URL(href);
     return hostname === written ? '' : hostname;
   } catch { return ''; }
+};
+
+/** @type {(span: Span) => string} */
+const sourceOf = (span) => (typeof span === 'string' ? span : 'directive' in span ? span.directive + span.spans.map(sourceOf).join('') + span.directive : span.text);
+
+/**
+ * Whether a span's directives can be hidden. They stay if they may belong to a command or a query, as in `rm *.tmp a*`.
+ * @type {(span: {directive: string, spans: Span[]}, next?: Span) => boolean}
+ */
+export const isPlainlyStyled = ({ directive, spans }, next = '') => {
+  const inner = spans.map(sourceOf).join('');
+  return directive === '`' || !(/^[.,;:/\\=)\]}]|[([{/\\=]$/.test(inner) || inner.includes(directive) || /^[\w/(]/.test(sourceOf(next)));
 };

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { emailOffered } from '../missed-email.ts';
 import { tongue, tr } from '../texts.ts';
 import { permissionProblem } from './alert-banner.tsx';
 import { action, errorText } from './dialog.tsx';
@@ -32,8 +33,25 @@ export function AlertSettings() {
         {permission === 'granted' && <div><button type="button" class="button" data-do="test-alert" onClick={action(test)}>{tr`Send a test notification`}</button></div>}
         <p class="note" id="push-note" role="status">{[s.push.note, result].filter(Boolean).join(' ')}</p>
       </section>
+      {emailOffered() && <MissedEmail />}
       <IdleDetection />
     </>
+  );
+}
+
+function MissedEmail() {
+  const { status } = useSession();
+  useEffect(() => status.shareLanguage(), [status, tongue()]);
+  const choices = [['15', tr`After 15 minutes`], ['60', tr`After 1 hour`], ['240', tr`After 4 hours`], ['never', tr`Never`]];
+  const choose = (select: HTMLSelectElement) => status.setEmail(select.value);
+  return (
+    <label class="field">
+      <span>{tr`Email me about messages that I have missed`}</span>
+      <select id="missed-email" value={status.email?.after} disabled={!status.email} onChange={action((event) => choose(event.currentTarget as HTMLSelectElement))}>
+        {choices.map(([value, label]) => <option value={value}>{label}</option>)}
+      </select>
+      <small class="note">{tr`This needs an email address in your account.`}</small>
+    </label>
   );
 }
 

@@ -4,6 +4,7 @@ import { describeFile, fileName, glyph } from '../file-labels.ts';
 import { visible } from '../files.js';
 import { size } from '../format.ts';
 import { tr } from '../texts.ts';
+import type { Thumbnail } from '../thumbnail.ts';
 import { action } from './dialog.tsx';
 import { Icon, Tool } from './icon.tsx';
 import { showPicture } from './picture.tsx';
@@ -12,6 +13,9 @@ export interface SharedFile {
   url: string;
   /** The URL on the connected node, if the cluster has the file. */
   near?: string;
+  thumbnail?: Thumbnail;
+  /** The same for the thumbnail. */
+  nearThumbnail?: string;
   name?: string;
   kind?: string;
   size?: number;
@@ -64,7 +68,7 @@ export function Attachment({ file, sending, onStop, onLoaded }: Props) {
     const view = (e: MouseEvent) => { if (!e.ctrlKey && !e.metaKey && !e.shiftKey) action(() => showPicture(near, label))(e); };
     return (
       <a href={near} {...newTab} data-do="view" data-name={label} onClick={view}>
-        <img loading="lazy" src={near} alt={label} {...displaySize(file)} onError={() => onLoaded({ lost: true })}
+        <img loading="lazy" src={file.nearThumbnail ?? near} alt={label} {...displaySize(file)} onError={() => onLoaded(file.nearThumbnail ? { thumbnail: undefined } : { lost: true })}
           onLoad={({ currentTarget: img }) => { if (!file.width) onLoaded({ width: img.naturalWidth, height: img.naturalHeight }); }} />
       </a>
     );

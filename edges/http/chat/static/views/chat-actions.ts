@@ -23,6 +23,13 @@ async function markRead(s: Session, jid: string) {
   if (s.preferences.markedUnread(jid)) await s.preferences.markUnread(jid, false);
 }
 
+/** One conversation's failure does not stop the others. */
+export async function markAllRead(s: Session, jids: string[]): Promise<void> {
+  const failures: unknown[] = [];
+  for (const jid of jids) await markRead(s, jid).catch((error: unknown) => failures.push(error));
+  if (failures.length) throw failures[0];
+}
+
 export function chatActions(s: Session, jid: string): ChatAction[] {
   const talk = s.talks.all.get(jid) as Conversation | undefined;
   const favorite = isFavorite(s, jid), muted = isMuted(s, jid);

@@ -21,6 +21,7 @@ import { Icon, Strokes, Tool } from './icon.tsx';
 import { MentionPicker, useMentionPicker } from './mention-picker.tsx';
 import { fieldOf, type MessageField } from './message-field.ts';
 import { selection, windowOf } from './message-window.ts';
+import { OutsiderNotice } from './outsider-notice.tsx';
 import { RecipientNotice } from './recipient-notice.tsx';
 import type { Conversation, Session } from '../model.d.ts';
 import { applyFormat, Toolbar } from './toolbar.tsx';
@@ -176,6 +177,7 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
       <div class={dropping.value ? 'box dropping' : 'box'} onMouseDown={keepKeyboardOpen}>
         <MentionPicker s={s} talk={talk} picker={picker} />
         <RecipientNotice s={s} talk={talk} />
+        {talk.room && <OutsiderNotice s={s} talk={talk} text={picker.selected ? '' : field.value} />}
         <Context s={s} talk={talk} field={field} />
         <p class="compose-hint" role="status">{hint({ s, talk }, field)}</p>
         <div>

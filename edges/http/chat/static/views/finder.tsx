@@ -34,7 +34,7 @@ function useListedRooms(words: string): ListedRoom[] {
 function Finder() {
   const s = useSession(), { rooms } = s;
   const [text, setText] = useState('');
-  const words = text.trim(), results = useUserResults(words), listed = useListedRooms(words);
+  const words = text.trim(), results = useUserResults(words, { withSelf: true }), listed = useListedRooms(words);
   useEffect(() => { void rooms.loadMemberships(); }, []);
 
   const user = (found: FoundUser): Option => ({ key: found.jid, name: 'go', jid: found.jid, content: <UserResult user={found} />, run: go(found.jid) });

@@ -42,7 +42,7 @@ function Confirmation({ talk, m, jid }: Props & { jid: string }) {
 export function ForwardPicker(props: Props) {
   const s = useSession();
   const [text, setText] = useState('');
-  const words = text.trim(), results = useUserResults(words);
+  const words = text.trim(), results = useUserResults(words, { withSelf: true });
 
   const users = new Map(results.users.map((user) => [user.jid, user]));
   const recent = s.talks.recent().map(({ jid }) => jid).filter((jid) => fits(words, s.name(jid), jid));

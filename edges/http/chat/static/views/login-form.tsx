@@ -1,5 +1,6 @@
 import { render } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { keepLink } from '../sso.js';
 import { tr } from '../texts.ts';
 import { action, Field } from './dialog.tsx';
 import { Icon } from './icon.tsx';
@@ -33,7 +34,7 @@ function LoginForm({ problem, redirected }: { problem?: string, redirected?: boo
         <h1>{tr`Log in to chat`}</h1>
         <p class="mute" id="why">{hint(redirected)}</p>
       </header>
-      {methods.sso && <a class="button main" id="sso" href="/sso/login?for=chat">{tr`Log in with single sign-on`}</a>}
+      {methods.sso && <a class="button main" id="sso" href="/sso/login?for=chat" onClick={keepLink}>{tr`Log in with single sign-on`}</a>}
       {methods.password && <>
         <Field id="name" name="name" label={tr`Username`} defaultValue={lastName.value} autocomplete="username" autocapitalize="none" spellcheck={false} required />
         <Field id="pass" name="password" label={tr`Password`} type="password" autocomplete="current-password" required />

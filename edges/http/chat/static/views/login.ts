@@ -6,7 +6,7 @@ import { leaveHandover, takeHandover } from '../handover.ts';
 import { alertEvents } from './notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
-import { ssoLogOut, ssoSession } from '../sso.js';
+import { restoreLink, ssoLogOut, ssoSession } from '../sso.js';
 import { forget, forgetOthers, kept, loggedOut } from '../store.js';
 import { talkEvents } from './talk-actions.ts';
 import { tr } from '../texts.ts';
@@ -140,6 +140,7 @@ export function startLogin(): void {
   window.addEventListener('pageshow', (e) => { if (e.persisted) takeHandover(); });
   window.addEventListener('beforeunload', (e) => { if (currentSession.value && !reloading && wouldLoseData(currentSession.value)) e.preventDefault(); });
 
+  restoreLink();
   const former = takeHandover(), formerPlace = former?.place;
   const login = methods.password && kept.get();
   const redirected = new URLSearchParams(location.hash.slice(1)).get('login');

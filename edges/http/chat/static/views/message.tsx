@@ -28,7 +28,7 @@ const onlyEmoji = /^(?:\p{Extended_Pictographic}(?:\p{Emoji_Modifier}|\uFE0F|\u2
 /** Everything that a message displays, as plain data. `latest`: it is the user's latest message, which shows its delivery state. */
 function describe(target: Target, latest: boolean) {
   const { s, talk, m } = target, quoted = m.reply && talk.find(m.reply.id), selected = selection.value?.key === m.key ? selection.value : undefined;
-  const file: SharedFile | undefined = m.file && { ...m.file, near: m.file.url && near(m.file.url, s) };
+  const file: SharedFile | undefined = m.file && { ...m.file, near: m.file.url && near(m.file.url, s), nearThumbnail: m.file.thumbnail && near(m.file.thumbnail.url, s) };
   return {
     key: m.key, text: m.text, unstyled: m.unstyled, time: m.time, file,
     notice: noticeOf(target),

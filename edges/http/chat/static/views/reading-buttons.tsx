@@ -17,7 +17,7 @@ export function ReadingButtons({ s, talk }: { s: Session, talk: Conversation }) 
   }
 
   return (
-    <div class="reading">
+    <div class={s.up ? 'reading' : 'reading above'}>
       {unread && skipped && (
         <button type="button" class="earlier" data-do="to-unread" title={tr`Jump to first unread message`} onClick={move(() => view.toUnread())}>
           <Icon name="latest" />{unread}

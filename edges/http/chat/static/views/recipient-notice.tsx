@@ -50,7 +50,7 @@ function Reachability({ s, jid, state }: { s: Session, jid: string, state: Prese
   return (
     <p data-key="reachability">
       <span>{state.line}</span>
-      {state.deputy && <a class="link" href={link(state.deputy)}>{tr`Ask ${s.name(state.deputy)}`}</a>}
+      {state.deputy && state.deputy !== s.me && <a class="link" href={link(state.deputy)}>{tr`Ask ${s.name(state.deputy)}`}</a>}
       {state.engaged && (
         <button type="button" class="link" data-do="await-free" aria-pressed={awaited} onClick={action(toggle)}>{awaited ? tr`You will be notified` : tr`Notify me when available`}</button>
       )}

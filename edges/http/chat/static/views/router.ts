@@ -58,7 +58,7 @@ export function route(jumping = false): void {
     if (s.ready) unjoined = jid; else postponed = true;
     jid = '';
   }
-  const valid = (/^[^@\s]+@[^@\s]+$/.test(jid) || s.talks.all.has(jid)) && jid !== s.me;
+  const valid = /^[^@\s]+@[^@\s]+$/.test(jid) || s.talks.all.has(jid);
   const talk: Conversation | null = valid ? s.talks.get(jid, !!s.rooms.at(jid)) : null;
   s.open = talk;
   if (talk) {

@@ -9,6 +9,7 @@ import { action, CloseButton, confirmAction, Dialog, Field, Form, openDialog } f
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import { logOut } from './login.ts';
+import { PhoneDialog } from './phone-dialog.tsx';
 import { useSession } from './session.ts';
 import type { Session } from '../model.d.ts';
 
@@ -145,6 +146,7 @@ export function SettingsDialog() {
         <Switch setting="typing" label={tr`Send typing notifications`} about={tr`Others see when you are typing`} />
       </section>
       <section><Language /></section>
+      <section><button class="button" data-do="on-phone" onClick={() => openDialog(<PhoneDialog />)}>{tr`Use on your phone`}</button></section>
       <section><h3>{tr`Connection`}</h3><Connection /></section>
       <BlockedUsers />
       {s.services.passwords && <section><button class="button" data-do="password" onClick={() => openDialog(<PasswordDialog />)}>{tr`Change password`}</button></section>}

@@ -2,18 +2,20 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import { isUnread, listedChats } from '../chat-order.ts';
 import { tr, trn } from '../texts.ts';
 import { AlertBanner } from './alert-banner.tsx';
-import { isMuted } from './chat-actions.ts';
+import { isMuted, markAllRead } from './chat-actions.ts';
 import { ChatList } from './chat-list.tsx';
 import { ContactList } from './contact-list.tsx';
 import { DialPadButton } from './dial-pad.tsx';
 import { action, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
+import { Guide } from './guide.tsx';
 import { Icon, Tool } from './icon.tsx';
 import { MentionsButton } from './mentions-dialog.tsx';
 import { useContainer } from './mount.tsx';
 import { newConversation } from './new-conversation.tsx';
 import { ownPresence } from './person.tsx';
+import { needsInstallation, PhoneDialog } from './phone-dialog.tsx';
 import { Requests } from './requests.tsx';
 import { openDirectory } from './room-directory.tsx';
 import { SavedButton } from './saved-messages.tsx';
@@ -48,7 +50,7 @@ function Tabs({ selected, unread, onSelect }: { selected: Tab, unread: number, o
 function Lists() {
   const s = useSession(), ranges = useVisibleRanges('.list-body'), chats = listedChats(s);
   const [tab, setTab] = useState<Tab>('chats');
-  const unread = [...chats.favorite, ...chats.recent].filter((jid) => isUnread(s, jid) && !isMuted(s, jid)).length;
+  const unreadChats = [...chats.favorite, ...chats.recent].filter((jid) => isUnread(s, jid)), unread = unreadChats.filter((jid) => !isMuted(s, jid)).length;
 
   useLayoutEffect(() => { (document.querySelector('.list-body') as HTMLElement).scrollTop = 0; }, [tab]);
   useLayoutEffect(() => {
@@ -58,6 +60,11 @@ function Lists() {
 
   return <>
     <Tabs selected={tab} unread={unread} onSelect={setTab} />
+    {tab === 'chats' && (
+      <div class="read-all">
+        <button type="button" class="link" data-do="read-everything" disabled={!unreadChats.length} onClick={action(() => markAllRead(s, unreadChats))}>{tr`Mark all as read`}</button>
+      </div>
+    )}
     <div class="list-body" id="list-body" role="tabpanel" aria-labelledby={`tab-${tab}`} tabIndex={-1}>
       <Requests />
       {tab === 'chats' ? <ChatList {...chats} ranges={ranges} /> : <ContactList ranges={ranges} />}
@@ -79,6 +86,13 @@ function OwnStatus() {
   );
 }
 
+/** On a phone's browser, leads to the installation once. */
+function InstallationButton() {
+  const s = useSession();
+  const open = () => { s.set({ installationSeen: true }); openDialog(<PhoneDialog />); };
+  return <div class="rooms"><button data-do="installation" aria-haspopup="dialog" onClick={open}><Icon name="down" />{tr`Add to your home screen`}</button></div>;
+}
+
 function PageTitle() {
   const s = useSession(), unread = s.alerts.count;
   const title = `${unread ? `(${unread}) ` : ''}${s.open ? `${s.name(s.open.jid)} · Muster` : tr`Muster chat`}`;
@@ -93,6 +107,7 @@ export function Sidebar() {
     <PageTitle />
     <header>
       <a class="brand" href="#"><Icon name="tally" />Muster <small id="house">{s.domain.split('.')[0]}</small></a>
+      <Tool icon="help" label={tr`Quick guide`} data-do="guide" aria-haspopup="dialog" onClick={() => openDialog(<Guide />)} />
       <Tool icon="pen" label={tr`New conversation`} data-do="new-conversation" onClick={action(newConversation)} />
     </header>
     <button class="jump" data-do="leap" onClick={action(openSearch)}><Icon name="search" />{tr`Search`}<kbd>Ctrl K</kbd></button>
@@ -100,6 +115,7 @@ export function Sidebar() {
     {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
     {s.ready && <div class="rooms"><MentionsButton /></div>}
     {s.ready && <SavedButton />}
+    {s.ready && needsInstallation() && !s.settings.installationSeen && <InstallationButton />}
     <DialPadButton />
     <AlertBanner />
     <OwnStatus />

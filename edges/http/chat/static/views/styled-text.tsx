@@ -1,18 +1,19 @@
-// Renders message text. Styling directives stay visible, as XEP-0393 recommends: they may be part of a file name or formula.
+// Renders message text. The styling directives of XEP-0393 are hidden where they cannot mean anything else. A copied text has them.
 
 import type { ComponentChildren } from 'preact';
 import { chatLink } from '../files.js';
-import { disguisedHost, parseLinks, parseStyling, type Block, type Span } from '../styling.js';
+import { disguisedHost, isPlainlyStyled, parseLinks, parseStyling, type Block, type Span } from '../styling.js';
 import { meetingHandlers } from './meeting-link.ts';
 
 const tags: Record<string, 'strong' | 'em' | 's' | 'code'> = { '*': 'strong', _: 'em', '~': 's', '`': 'code' };
 const maxListLevel = 3;
 
 function renderSpans(spans: Span[], mentions?: RegExp): ComponentChildren {
-  return spans.map((span) => {
+  return spans.map((span, at) => {
     if (typeof span === 'string') return mentions ? span.split(mentions).map((part, n) => (n % 2 ? <span class="at you">{part}</span> : part)) : span;
     if ('directive' in span) {
-      const Tag = tags[span.directive], sign = () => <span class="sign">{span.directive}</span>;
+      const Tag = tags[span.directive], hidden = isPlainlyStyled(span, spans[at + 1]);
+      const sign = () => <span class={hidden ? 'sign directive' : 'sign'} aria-hidden={hidden || undefined}>{span.directive}</span>;
       return <Tag>{sign()}{renderSpans(span.spans, Tag === 'code' ? undefined : mentions)}{sign()}</Tag>;
     }
     const local = chatLink(span.href), host = disguisedHost(span.href);

@@ -13,14 +13,14 @@ import type { Conversation, Session } from '../model.d.ts';
 
 /** A private chat with a room's occupant has no JID that could be invited. */
 const canAddPeople = (s: Session, { jid, room }: Conversation): boolean => (
-  room ? s.rooms.isGroupChat(jid) && !s.rooms.at(jid)?.problem : !jid.includes('/') && !isAlias(jid) && !isPhone(jid) && !s.blocking.entry(jid));
+  room ? s.rooms.isGroupChat(jid) && !s.rooms.at(jid)?.problem : jid !== s.me && !jid.includes('/') && !isAlias(jid) && !isPhone(jid) && !s.blocking.entry(jid));
 
 export function TalkHeader({ s, talk }: { s: Session, talk: Conversation }) {
   const { jid } = talk, name = s.name(jid), room = s.rooms.at(jid), state = talk.room ? undefined : s.people.state(jid);
   return <>
     <a class="tool back" href="#" aria-label={tr`All conversations`}><Icon name="back" /></a>
     <Face jid={jid} name={name} room={talk.room} state={state} picture={s.people.picture(jid)} />
-    <div><h1 class="clip">{name}</h1><p class="clip">{talk.room ? room?.problem ?? room?.topic : state?.line ?? (isPhone(jid) ? tr`Phone` : jid)}</p></div>
+    <div><h1 class="clip">{name}</h1><p class="clip">{talk.room ? room?.problem ?? room?.topic : jid === s.me ? tr`Notes to yourself` : state?.line ?? (isPhone(jid) ? tr`Phone` : jid)}</p></div>
     <CallButtons s={s} talk={talk} />
     {canAddPeople(s, talk) && <Tool icon="add-people" label={tr`Add people`} data-do="add-people" aria-haspopup="dialog" onClick={action(() => addPeople(jid))} />}
     <PinsButton s={s} talk={talk} />

@@ -87,6 +87,6 @@ export function UserCard({ talk }: { talk: Conversation }) {
     {state && <Availability jid={jid} state={state} />}
     {!phone && <ContactDetails jid={jid} card={card} />}
     <Files talk={talk} />
-    {!isAlias(jid) && <><section><ChatButtons jid={jid} names={['favorite', 'mute']} /></section>{!phone && <section><RosterButtons jid={jid} /></section>}</>}
+    {!isAlias(jid) && <><section><ChatButtons jid={jid} names={['favorite', 'mute']} /></section>{!phone && jid !== s.me && <section><RosterButtons jid={jid} /></section>}</>}
   </>;
 }

@@ -23,8 +23,8 @@ function knownUsers(s: Session, words: string): FoundUser[] {
   return [...new Set<string>([...s.people.roster.keys(), ...chats])].filter((jid) => fits(words, s.name(jid), jid)).map((jid) => ({ jid }));
 }
 
-/** Searches users, and pages a list that begins with them. */
-export function useUserResults(words: string) {
+/** Searches users, and pages a list that begins with them. With `withSelf`, the user can be the last of the known ones. */
+export function useUserResults(words: string, { withSelf = false } = {}) {
   const s = useSession();
   const known = useMemo(() => knownUsers(s, words), [s, words, readings.value]);
   const search = useMemo(() => ({ directory: new UserSearch(s, words), failed: false }), [s, words]);
@@ -49,7 +49,8 @@ export function useUserResults(words: string) {
     if (failed || (directory.remaining && directory.users.length <= limit + moreResults)) await load();
   }
 
-  const users = [...new Map<string, FoundUser>([...known, ...directory.users].map((user) => [user.jid, user])).values()].filter(({ jid }) => jid !== s.me);
+  const self = words && fits(words, s.name(s.me), s.me) ? [{ jid: s.me }] : [];
+  const users = [...new Map<string, FoundUser>([...known, ...self, ...directory.users].map((user) => [user.jid, user])).values()].filter(({ jid }) => withSelf || jid !== s.me);
   const notice = failed ? tr`The user directory did not respond.` : directory.truncated && tr`There are too many matches to list. Type more of the name.`;
   const typedJID = /^[^\s@/]+@[^\s@/]+$/.test(words) && words.toLowerCase() !== s.me ? words.toLowerCase() : undefined;
   return {
@@ -77,7 +78,7 @@ export function UserResult({ user: { jid, title } }: { user: FoundUser }) {
     <>
       <Face jid={jid} name={name} state={state} picture={s.people.picture(jid)} />
       <span><b>{name}</b><small title={about}>{about}</small></span>
-      <small class="clip">{state?.line ?? tr`User`}</small>
+      <small class="clip">{jid === s.me ? tr`Notes to yourself` : state?.line ?? tr`User`}</small>
     </>
   );
 }
