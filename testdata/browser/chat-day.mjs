@@ -214,7 +214,7 @@ try {
   await step("a renamed colleague corrects earlier messages", async () => {
     const renamed = { ...carla, jid: "new-" + carla.jid }, { page } = annLaptop;
     await annLaptop.say(carla.jid, "Thanks");
-    await annLaptop.click("[data-do=read-all]");
+    await expectUnread(ann, { [ben.jid]: 3 }); // the answer has read her 260 messages
     const sent = [[ann.jid, await peer.post(ann.jid, ["PIN 1234"])], [team, await peer.post(team, ["PIN 1234"])]];
     await annLaptop.shows("PIN 1234");
     await page.focus("#text");
