@@ -44,7 +44,9 @@ try {
 
   const context = await browser.createBrowserContext();
   await context.overridePermissions(`https://${address}`, ["notifications"]);
-  const alice = await device(browser, { jid: user, password }, { node, context, complain });
+  // The demo has Web Push on. This context is incognito, where Chromium logs that it refuses a subscription.
+  const unlessPush = (text) => /does not support the Push API in incognito mode/.test(text) || complain(text);
+  const alice = await device(browser, { jid: user, password }, { node, context, complain: unlessPush });
   const words = () => alice.page.$eval(".words", (el) => el.innerText);
   /** Waits until the open conversation has each text once, in this order. */
   const reads = (...texts) => eventually(async () => {
