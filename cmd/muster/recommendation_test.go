@@ -54,8 +54,12 @@ func TestRecommendationsFinishAnUpgrade(t *testing.T) {
 	s.must("recommendation", "restore", "backup.deduplicate")
 	s.must("recommendation", "apply", "--all")
 	for _, d := range config.All() {
-		if got, _, _ := config.Effective(s.w.Rig.M, d.Name, 0); d.Advice() != nil && got != d.Default {
-			t.Errorf("%s is %s, but %s on a new cluster", d.Name, got, d.Default)
+		want := d.Default
+		if d.Name == "backup.deduplicate" { // recommended, although new clusters have it off
+			want = "true"
+		}
+		if got, _, _ := config.Effective(s.w.Rig.M, d.Name, 0); d.Advice() != nil && got != want {
+			t.Errorf("%s is %s, want %s", d.Name, got, want)
 		}
 	}
 

@@ -135,6 +135,7 @@ func (c *sizeCmd) Run(a *app) error {
 	}
 	if s.BackupBytes > 0 {
 		t.row("backups", fmt.Sprintf("%s per destination for %s, the next one and the archived logs", humanBytes(s.BackupBytes), plural.Count(c.Storage.BackupKeep, "full backup", "full backups")))
+		t.row("deduplicated", humanBytes(s.DeduplicatedBackupBytes)+" instead, with backup.deduplicate")
 	}
 	if err := t.flush(); err != nil {
 		return err

@@ -8,12 +8,14 @@ import (
 )
 
 const (
-	daysPerYear   = 365
-	baseDisk      = 10 << 30 // bytes of the control state, both Raft logs and disk.reserve
-	diskCopies    = 2        // a node that resynchronizes keeps its old state until the snapshot has arrived
-	maxSizeDays   = 100 * daysPerYear
-	maxSizeKeep   = 10_000  // the maximum of backup.keep
-	maxSizeResult = 1 << 62 // bytes; keeps extreme inputs from overflowing
+	daysPerYear    = 365
+	baseDisk       = 10 << 30 // bytes of the control state, both Raft logs and disk.reserve
+	diskCopies     = 2        // a node that resynchronizes keeps its old state until the snapshot has arrived
+	sharedCopies   = 2        // of the data in deduplicated backups, because the monthly erasure rewrites it
+	sharedRewrites = 6        // a deduplicated backup adds up to this many times the new data (docs/bench.md)
+	maxSizeDays    = 100 * daysPerYear
+	maxSizeKeep    = 10_000  // the maximum of backup.keep
+	maxSizeResult  = 1 << 62 // bytes; keeps extreme inputs from overflowing
 )
 
 // storageFlags are the flags of muster size that determine disk space.
@@ -32,6 +34,8 @@ type storageSize struct {
 	ComplianceBytes int64 `json:"compliance_bytes_per_node"`
 	VolumeBytes     int64 `json:"volume_bytes_per_node"` // both, with headroom
 	BackupBytes     int64 `json:"backup_bytes"`          // per destination
+
+	DeduplicatedBackupBytes int64 `json:"deduplicated_backup_bytes"` // the same with backup.deduplicate
 }
 
 func (f storageFlags) check() error {
@@ -53,15 +57,20 @@ func (f storageFlags) check() error {
 func (f storageFlags) storage(perYear int64) storageSize {
 	perDay := float64(perYear) / daysPerYear
 	retained := func(days int) float64 { return perDay * float64(cmp.Or(days, f.Years*daysPerYear)) }
-	archive, record, logPerDay, backups := retained(f.RetentionDays), 0.0, perDay, 0.0
+	archive, record, logPerDay := retained(f.RetentionDays), 0.0, perDay
 	if f.Compliance || f.ComplianceDays > 0 { // a record is about as large as the archived message
 		record, logPerDay = retained(f.ComplianceDays), 2*perDay
 	}
+
+	var backups, deduplicated float64
 	if keep := float64(f.BackupKeep); keep > 0 { // the oldest is deleted after the next one is written
-		backups = (keep+1)*(archive+record) + keep*float64(f.BackupFullDays)*logPerDay
+		logs := keep * float64(f.BackupFullDays) * logPerDay
+		backups = (keep+1)*(archive+record) + logs
+		deduplicated = min(backups, sharedCopies*(archive+record)+(1+sharedRewrites)*logs)
 	}
+
 	bytes := func(v float64) int64 { return int64(min(v, maxSizeResult)) }
-	return storageSize{bytes(archive), bytes(record), bytes(baseDisk + diskCopies*(archive+record)), bytes(backups)}
+	return storageSize{bytes(archive), bytes(record), bytes(baseDisk + diskCopies*(archive+record)), bytes(backups), bytes(deduplicated)}
 }
 
 // period describes the time that a size applies to.

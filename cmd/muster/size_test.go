@@ -88,10 +88,10 @@ func TestSizeStorage(t *testing.T) {
 		flags storageFlags
 		want  storageSize // at one byte a day
 	}{
-		"unlimited":        {storageFlags{Years: 2}, storageSize{730, 0, baseDisk + 1460, 0}},
-		"retention":        {storageFlags{Years: 2, RetentionDays: 90}, storageSize{90, 0, baseDisk + 180, 0}},
-		"unlimited record": {storageFlags{Years: 2, RetentionDays: 90, Compliance: true}, storageSize{90, 730, baseDisk + 1640, 0}},
-		"backups":          {storageFlags{RetentionDays: 100, ComplianceDays: 900, BackupKeep: 2, BackupFullDays: 7}, storageSize{100, 900, baseDisk + 2000, 3028}},
+		"unlimited":        {storageFlags{Years: 2}, storageSize{730, 0, baseDisk + 1460, 0, 0}},
+		"retention":        {storageFlags{Years: 2, RetentionDays: 90}, storageSize{90, 0, baseDisk + 180, 0, 0}},
+		"unlimited record": {storageFlags{Years: 2, RetentionDays: 90, Compliance: true}, storageSize{90, 730, baseDisk + 1640, 0, 0}},
+		"backups":          {storageFlags{RetentionDays: 100, ComplianceDays: 900, BackupKeep: 2, BackupFullDays: 7}, storageSize{100, 900, baseDisk + 2000, 3028, 2196}},
 	} {
 		if got := tc.flags.storage(daysPerYear); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)

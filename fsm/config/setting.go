@@ -47,7 +47,8 @@ type Declaration struct {
 	Alias  string `json:"alias,omitempty"`  // the preferred name, if it differs from the stored one
 	Common bool   `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
 
-	upgraded  string // the default on clusters that were created before the setting; "": the same
+	upgraded  string               // the default on clusters that were created before the setting; "": the same
+	origins   []log.ClusterVersion // of the clusters that have that default; nil: those older than the setting
 	advice    *Advice
 	parse     func(value string) (any, error)
 	def       any

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -8,7 +9,7 @@ import (
 	"muster/log"
 )
 
-// Ten settings of cluster version 7 have two defaults, so that the upgrade to it changes nothing by itself. Do not add
+// Nine settings of cluster version 7 have two defaults, so that the upgrade to it changes nothing by itself. Do not add
 // to them: a new setting has one default, which keeps existing behavior, and uses Recommend for a better value.
 
 const sinceOrigin log.ClusterVersion = 7
@@ -40,7 +41,16 @@ func (s *IntSetting) OnUpgrade(value int64) *IntSetting {
 	return s
 }
 
-// UpgradedDefault returns the value given to OnUpgrade; "" for a setting with one default.
+// OnCreatedAt sets the default for clusters that were created at one of some cluster versions, whose releases had it.
+func (s *BoolSetting) OnCreatedAt(value bool, versions ...log.ClusterVersion) *BoolSetting {
+	s.d.upgraded, s.d.origins = strconv.FormatBool(value), versions
+	return s
+}
+
+// UpgradedOrigins returns the versions given to OnCreatedAt.
+func (d *Declaration) UpgradedOrigins() []log.ClusterVersion { return d.origins }
+
+// UpgradedDefault returns the value given to OnUpgrade or OnCreatedAt; "" for a setting with one default.
 func (d *Declaration) UpgradedDefault() string { return d.upgraded }
 
 // DefaultOn returns the setting's default on a cluster.
@@ -48,8 +58,13 @@ func (d *Declaration) DefaultOn(r fsm.Reader) string {
 	if d.upgraded == "" {
 		return d.Default
 	}
-	if origin, ok := r.Get(originTable, nil); ok && log.ClusterVersion(origin[0]) >= d.Since {
-		return d.Default
+
+	var origin log.ClusterVersion
+	if row, ok := r.Get(originTable, nil); ok {
+		origin = log.ClusterVersion(row[0])
 	}
-	return d.upgraded
+	if slices.Contains(d.origins, origin) || d.origins == nil && origin < d.Since {
+		return d.upgraded
+	}
+	return d.Default
 }

@@ -89,6 +89,21 @@ func TestUpgradedClusterKeepsItsDefault(t *testing.T) {
 	}
 }
 
+var setWithdrawn = config.Bool("upgrade.withdrawn_default", false, config.Cluster, "For a test.").OnCreatedAt(true, 7, 8)
+
+func TestWithdrawnDefaultStaysOnItsClusters(t *testing.T) {
+	for created, want := range map[log.ClusterVersion]bool{6: false, 7: true, 8: true, 9: false} {
+		r := clusterAt(t, created)
+		if created < log.NewestVersion {
+			r.Must(cluster.VersionEntry(log.NewestVersion))
+		}
+
+		if setWithdrawn.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setWithdrawn) != want {
+			t.Errorf("created with version %d: want the default %v", created, want)
+		}
+	}
+}
+
 // TestHolderOfVersion6IsEvicted: its correspondents' archives still name it.
 func TestHolderOfVersion6IsEvicted(t *testing.T) {
 	const name = "a@x.test"

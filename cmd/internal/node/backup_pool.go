@@ -10,11 +10,12 @@ import (
 	"muster/replication/pki"
 )
 
-var deduplicateBackups = config.Bool("backup.deduplicate", true, config.Cluster,
+var deduplicateBackups = config.Bool("backup.deduplicate", false, config.Cluster,
 	"Whether stored full backups share unchanged database files (SSTables), so that each uploads only what changed. "+
 		"A stored .mbk file then needs the muster-files directory next to it; muster backup export creates a single file. "+
-		"Off by default on clusters created before release 1.7.").OnUpgrade(false).
+		"On by default on clusters created with release 1.7 or 1.8.").OnCreatedAt(true, 7, 8).
 	Recommend(config.Advice{
+		Value:   "true",
 		Benefit: "Full backups store only the database files that have changed.",
 		Consequence: "A copy of one stored .mbk file no longer restores. Copy the whole directory, or export a backup " +
 			"as a single file.",

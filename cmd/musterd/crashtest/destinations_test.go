@@ -42,6 +42,7 @@ type remoteBackups struct {
 
 func (r remoteBackups) run() {
 	r.n.set("backup.destination", r.url)
+	r.n.set("backup.deduplicate", "true")
 	r.n.mustMuster("backup", "test")
 	r.interrupt(r.schedule, r.n.kill)
 	var deduplicated, single string
