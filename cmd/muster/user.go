@@ -268,6 +268,9 @@ func (c *userPasswdCmd) Run(a *app) error {
 	default:
 		fmt.Fprintf(a.out, "%s ended, and all login tokens were revoked: each client needs the new password\n", sessions(d.Sessions))
 	}
+	if d.Warning != "" {
+		fmt.Fprintln(a.errs, "warning:", oneLine(d.Warning))
+	}
 	if len(d.Uncounted) > 0 {
 		fmt.Fprintln(a.out, "sessions on "+strings.Join(d.Uncounted, ", ")+" are not counted: no answer from there")
 	}

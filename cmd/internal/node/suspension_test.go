@@ -189,3 +189,23 @@ func testHelpDeskCannotAdmitLeaver(t *testing.T) {
 	}
 	b.check(b.resetAsHelpDesk("tim", "from the help desk"))
 }
+
+func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "ldap")
+		no := false
+		l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))
+		l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("desk"), Name: "desk", Owner: "bob@x.test", Role: operation.HelpDesk, Expires: time.Now().Add(time.Hour)}))
+		l.set("directory.user_dn", "cn={user},dc=test")
+
+		reset := l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", "Bearer desk", "Content-Type", "application/json")
+		body, err := io.ReadAll(reset.Body)
+		l.check(err)
+		l.expect("the response", string(body), "keeps working if the LDAP entry")
+		l.expect("the login", l.plainLogin("lea", "local password"), "<success")
+
+		var report any
+		l.asAdministrator("system.check", nil, &report)
+		l.expect("the health check", fmt.Sprint(report), "disabled or deleted: 1.")
+	})
+}

@@ -30,7 +30,7 @@ type Done struct {
 	Index uint64 `json:"index,omitempty"` // log index of the change; this node has applied it
 	Count int    `json:"count,omitempty"` // how many subjects changed, where that is of interest
 
-	Warning string `json:"warning,omitempty"` // why the change does not take effect yet
+	Warning string `json:"warning,omitempty"` // why the change does not take effect yet, or a side effect
 
 	Sessions int  `json:"sessions,omitempty"` // that the user had when the password was changed
 	Kept     bool `json:"kept,omitempty"`     // and that go on

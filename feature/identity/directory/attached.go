@@ -13,13 +13,37 @@ import (
 
 // An attached account has a password from help desk, and still follows its LDAP entry.
 
-// PrepareLocalPassword reports whether a user's LDAP entry is enabled, and can govern the account once its logins
-// involve no bind. It records the entry's ID, without which a deletion of the entry would go unnoticed.
-func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
-	if !cluster.AtLeast(f.router.State(), log.AttachedAccounts) || f.bindOnly(who.Domain) {
+// PrepareLocalPassword reports whether help desk may give an LDAP user a local password, and whether the entry then still
+// governs the account. It records the entry's ID, without which a deletion of the entry would go unnoticed.
+func (f *Feature) PrepareLocalPassword(who jid.JID) (allowed, tied bool) {
+	switch {
+	case f.bindOnly(who.Domain):
+		return true, false
+	case !cluster.AtLeast(f.router.State(), log.AttachedAccounts):
+		return !f.knownLeaver(who), false
+	}
+
+	tied = f.tieToEntry(who)
+	return tied, tied
+}
+
+// knownLeaver reports whether LDAP says that a user's entry is disabled, deleted or replaced.
+func (f *Feature) knownLeaver(who jid.JID) bool {
+	seen, err := f.readAccount(who)
+	if err != nil {
 		return false
 	}
 
+	f.Observe(context.Background(), who, seen)
+	u, _ := user.Get(f.router.State(), who.String())
+	if seen.Exists == fact.No {
+		return u.Directory.ID != ""
+	}
+	return seen.Blocked() == fact.Yes || u.Directory.Status != user.DirectoryActive
+}
+
+// tieToEntry reports whether a user's entry is enabled, and can govern the account once its logins involve no bind.
+func (f *Feature) tieToEntry(who jid.JID) bool {
 	identified := func() bool {
 		u, _ := user.Get(f.router.State(), who.String())
 		return u.Directory.ID != ""

@@ -22,20 +22,27 @@ var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: he
 	Problem: "Users with a password from help desk whose LDAP entry is no longer checked: %d.",
 	Fix:     "Add their domain to ldap.domains. To make them local users instead, set their passwords as an administrator."})
 
-// checkUncovered finds the attached accounts that no poll reads, for example after a change of directory.domains.
-func (f *Feature) checkUncovered(ctx context.Context) ([]health.Result, error) {
-	var names []string
-	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		if u.Active() && isAttached(u) && f.uncovered(domainOf(u.Name)) {
-			names = append(names, u.Name)
-		}
-		return ctx.Err() == nil
-	})
-	if ctx.Err() != nil || len(names) == 0 {
-		return nil, ctx.Err()
-	}
+var ruleUntied = health.Declare(health.Rule{Name: "ldap-help-desk-passwords", Group: health.Integrations, Severity: health.Warning, Page: "users",
+	Failed:  "LDAP directory: passwords from help desk outlive the LDAP entry",
+	Problem: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
+	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set once there is a search account (ldap.bind_dn) end with the entry."})
 
-	return []health.Result{ruleUncovered.Result(false, len(names)).Because(health.ListUsers(ctx, names))}, nil
+// usersCheck returns a check that fails with the active users that match.
+func (f *Feature) usersCheck(rule health.Rule, matches func(user.User) bool) health.Check {
+	return health.Check{Name: rule.Name, Run: func(ctx context.Context) ([]health.Result, error) {
+		var names []string
+		user.Scan(f.router.State(), "", "", func(u user.User) bool {
+			if u.Active() && matches(u) {
+				names = append(names, u.Name)
+			}
+			return ctx.Err() == nil
+		})
+		if ctx.Err() != nil || len(names) == 0 {
+			return nil, ctx.Err()
+		}
+
+		return []health.Result{rule.Result(false, len(names)).Because(health.ListUsers(ctx, names))}, nil
+	}}
 }
 
 // uncovered reports whether a domain's users do not authenticate against LDAP.
@@ -55,12 +62,13 @@ func (f *Feature) Checks() []health.Check {
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
 	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
+		checks = append(checks, f.usersCheck(ruleUntied, func(u user.User) bool { return u.Directory.Attached && f.bindOnly(domainOf(u.Name)) }))
 		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
 			return []health.Result{ruleRevocation.Result(false)}, nil
 		}})
 	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.uncovered) {
-		checks = append(checks, health.Check{Name: ruleUncovered.Name, Run: f.checkUncovered})
+		checks = append(checks, f.usersCheck(ruleUncovered, func(u user.User) bool { return isAttached(u) && f.uncovered(domainOf(u.Name)) }))
 	}
 	return checks
 }

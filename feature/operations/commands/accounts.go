@@ -70,11 +70,15 @@ func changePassword(ctx context.Context, r request) outcome {
 	var done struct {
 		Sessions int
 		Kept     bool
+		Warning  string
 	}
 	err = r.call(ctx, object{"user": account.String(), "body": object{"password": r.one("password")}}, &done)
 	note := "The password was changed."
 	if done.Sessions > 0 && !done.Kept {
 		note = fmt.Sprintf("The password was changed. Clients of %s that were online and must log in again: %d.", account, done.Sessions)
+	}
+	if done.Warning != "" {
+		note += " Warning: " + done.Warning + "."
 	}
 	return outcome{err: err, note: note}
 }

@@ -147,8 +147,8 @@ var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a pe
 type LDAPAccounts interface {
 	// PrepareAccounts puts the JIDs of future accounts behind their ethical walls.
 	PrepareAccounts(ctx context.Context, names ...string) error
-	// PrepareLocalPassword reports whether an account with a local password can stay attached to its LDAP entry.
-	PrepareLocalPassword(who jid.JID) bool
+	// PrepareLocalPassword reports whether help desk may set a local password, and whether the LDAP entry still governs it.
+	PrepareLocalPassword(who jid.JID) (allowed, tied bool)
 }
 
 // CreateUsers creates all users in one record, each with an outcome of its own.
@@ -237,11 +237,13 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 	hasEntry := u.Directory.ID != "" || o.inDirectory(u.Name) // also while LDAP is off
 	governed := u.Directory.Attached || !u.HasPassword() && hasEntry
 	attached := c.Password != nil && governed && !operation.CallerOf(ctx).May(operation.Administrator)
-	if attached && o.inDirectory(u.Name) && (o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name))) {
-		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
+	var done adminapi.Done
+	if attached && o.inDirectory(u.Name) {
+		if done.Warning, err = o.prepareLocalPassword(u.Name); err != nil {
+			return adminapi.Done{}, err
+		}
 	}
 	var entries []*log.Entry
-	var done adminapi.Done
 	up := user.Update{IM: c.IM, Presence: c.Presence, Admin: c.Admin, DisplayName: c.DisplayName, Email: c.Email}
 	if c.Email != nil && !operation.CallerOf(ctx).May(operation.Administrator) {
 		if up.EmailOrigin = u.EmailOrigin; *c.Email != u.Email {
@@ -295,6 +297,22 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 	}
 	done.Index = res[0].Index
 	return done, nil
+}
+
+// prepareLocalPassword refuses a password from help desk for an LDAP user, or returns the warning that goes with it.
+func (o *Operator) prepareLocalPassword(name string) (warning string, err error) {
+	allowed, tied := false, false
+	if o.p.LDAPAccounts != nil {
+		allowed, tied = o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(name))
+	}
+
+	switch {
+	case !allowed:
+		return "", fault.New(fault.Forbidden, "admin.user", name, textUserDetach.Text(name))
+	case !tied:
+		return textUserUntied.Text(name, name), nil
+	}
+	return "", nil
 }
 
 func (o *Operator) deleteUser(ctx context.Context, in *adminapi.ByUser) (adminapi.Done, error) {
