@@ -93,7 +93,7 @@ func (p *plan) readGroup(l *link, e *ldap.Entry) (*groupEntry, error) {
 			g.unread = someMembers + e.DN
 		}
 	}
-	if len(g.members) == 0 && l.server.isCatalog() && isForeignLocalGroup(e) {
+	if len(g.members) == 0 && p.catalogHidesMembers(l.server.address, e) {
 		g.partial = "a global catalog lacks the attribute member of " + e.DN + "; make it a universal group"
 	}
 	slices.SortFunc(g.members, func(a, b memberDN) int { return cmp.Compare(a.key, b.key) }) // so that paths do not depend on the server
@@ -129,10 +129,20 @@ func (p *plan) unreadPrimaryKey(e *ldap.Entry) string {
 
 func (a address) isCatalog() bool { return a.port == "3268" || a.port == "3269" }
 
-// isForeignLocalGroup reports whether a global catalog's entry is a global or domain local group of another domain.
-func isForeignLocalGroup(e *ldap.Entry) bool {
+// catalogHidesMembers reports whether an entry may be a global catalog's copy of another domain's global or domain local
+// group, which has no members there. Only a catalog returns entries of other domains, at whatever port it is reached.
+func (p *plan) catalogHidesMembers(server address, e *ldap.Entry) bool {
 	const universal, writable = 0x8, 0x4
-	return flag(e, "groupType", universal) == fact.No && flag(e, "instanceType", writable) == fact.No
+	if !has(e, "objectSid") || flag(e, "groupType", universal) == fact.Yes || flag(e, "instanceType", writable) == fact.Yes {
+		return false
+	}
+	return server.isCatalog() || len(p.groupBases) > 0 && adDomainOf(e.DN) != adDomainOf(p.groupBases[0])
+}
+
+// adDomainOf returns the domain components that end a DN.
+func adDomainOf(dn string) string {
+	_, domain, _ := strings.Cut(","+folded(dn), ",dc=")
+	return domain
 }
 
 // take adds the members in a response, and returns the ranges to request next.
@@ -175,7 +185,7 @@ func readEntry(l *link, dn, filter string, attributes []string) (*ldap.Entry, er
 // unreadable explains why a member is unknown.
 func unreadable(dn string, err error) string {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultReferral) {
-		return dn + " is in another domain; use a global catalog (port 3269) in ldap.servers, with universal groups, and replicate accountExpires and pwdLastSet to it"
+		return dn + " is in another domain; use a global catalog (port 3269) in ldap.servers, make all nested groups of other domains universal, and replicate accountExpires and pwdLastSet to it"
 	}
 	return dn + " does not exist or is not readable; remove it from the group, or let ldap.bind_dn read it"
 }

@@ -204,16 +204,18 @@ func TestGlobalCatalogLacksMembers(t *testing.T) {
 	loopback.Simulate(t, func(t *testing.T) {
 		const global, universal = "-2147483646", "-2147483640"
 		for _, tt := range []struct {
-			name, port, groupType, instanceType string
-			unknown                             bool
+			name, port, domain, groupType, instanceType string
+			unknown                                     bool
 		}{
-			{"global group of another domain", "3268", global, "0", true},
-			{"global group of its own domain", "3268", global, "4", false},
-			{"universal group", "3268", universal, "0", false},
-			{"read-only controller", "389", global, "0", false},
+			{"global group of another domain", "3268", "dc=corp", global, "0", true},
+			{"global group of its own domain", "3268", "dc=corp", global, "4", false},
+			{"universal group", "3268", "dc=corp", universal, "0", false},
+			{"withheld instanceType", "3268", "dc=corp", global, "", true},
+			{"child domain behind a load balancer", "389", "dc=emea,dc=corp", global, "", true},
+			{"read-only controller", "389", "dc=corp", global, "0", false},
 		} {
 			group := map[string]string{"cn": "team", "objectSid": "12345", "groupType": tt.groupType, "instanceType": tt.instanceType}
-			f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "cn=team,dc=corp", attributes: group})...)
+			f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "cn=team," + tt.domain, attributes: group})...)
 			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+tt.port, "directory.groups", "(cn=team)")
 			w.o.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 				return loopback.Of(t).Dial(ctx, "127.0.0.1:"+f.port)
