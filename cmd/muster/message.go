@@ -134,6 +134,9 @@ func way(t *tracing.Trace) string {
 		fmt.Fprintf(&b, "  id %q", t.ID)
 	}
 	b.WriteByte('\n')
+	if kind := map[tracing.Kind]string{tracing.Receipt: "delivery receipt", tracing.ReadMarker: "read marker"}[t.Kind]; kind != "" {
+		b.WriteString("    a " + kind + " from the sender's client, not a written message\n")
+	}
 	if t.FromPeer != "" {
 		b.WriteString("    the sender is on the peer cluster " + t.FromPeer + "\n")
 	}

@@ -160,6 +160,7 @@ func (f *Feature) traceOf(m *state.Message) *tracing.Trace {
 	t := &tracing.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Queue(r, m.To), m.Number)}
 	if p, err := stanza.ParsePacket(m.XML); err == nil {
 		t.From, t.To, t.ID = p.From.String(), p.To.String(), p.ID
+		t.Kind = kindOf(p)
 	}
 	for _, owner := range slices.Compact([]string{m.From, m.To}) {
 		if state.Archived(r, owner, m.Number) {
@@ -167,6 +168,16 @@ func (f *Feature) traceOf(m *state.Message) *tracing.Trace {
 		}
 	}
 	return t
+}
+
+func kindOf(p *stanza.Packet) tracing.Kind {
+	switch {
+	case !p.IsReport():
+		return ""
+	case p.Has(stanza.NSReceipts, "received"), p.Has(stanza.NSMarkers, "received"):
+		return tracing.Receipt
+	}
+	return tracing.ReadMarker
 }
 
 // peerOf returns the name of the peer cluster that has a JID; "" for any other.

@@ -33,12 +33,22 @@ type TraceStep struct {
 	ID     string `json:"id,omitempty"`
 }
 
+// Kind identifies a message that a client sends on its own.
+type Kind string
+
+// The kinds.
+const (
+	Receipt    Kind = "receipt"     // XEP-0184, or a received marker of XEP-0333
+	ReadMarker Kind = "read-marker" // XEP-0333, XEP-0490
+)
+
 // Trace is the way of one message. It has no text.
 type Trace struct {
 	Time     time.Time   `json:"time"`
 	From     string      `json:"from"`
 	To       string      `json:"to"`
 	ID       string      `json:"id,omitempty"`        // that its client gave it
+	Kind     Kind        `json:"kind,omitempty"`      // empty for what a user wrote
 	Kept     bool        `json:"kept"`                // it stands in the log
 	Gone     bool        `json:"gone"`                // it stood there, and was removed since
 	Waits    bool        `json:"waits"`               // no client of the recipient has confirmed it
