@@ -4,6 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
 
 	"muster/internal/fault"
 	"muster/internal/outside"
@@ -13,142 +17,244 @@ import (
 	"muster/replication/pki"
 )
 
+// Segments only name uploaded files, so that a slow copy never holds up the log. CopyUploads copies them to the pool.
+// A segment lists a file as stored if its copy has ended. Otherwise it lists it as omitted, and a later one as stored.
+// The head says from which record on files may be uncopied, so that a node that takes over continues the copies.
+
 const (
 	maxFailedUploads = 10_000 // maximum failed file copies remembered for a retry; the next full backup stores any others
 	uploadRetries    = 8      // maximum failed file copies retried per call of Archive
-	earlyUploads     = 256    // one call of CopyUploads stops reading the log once it has found this many files
+	uploadBatch      = 256    // one call of CopyUploads stops reading the log once it has found this many files
 )
 
-// uploadCopier finds newly uploaded files in the control log's records. It copies them to the pool, the directory of
-// uploaded files that all backups share.
+// addedUpload is an uploaded file with the control log record that adds it.
+type addedUpload struct {
+	Upload
+	id    string // poolID
+	index uint64
+	time  time.Time
+}
+
+// uploadCopier copies newly uploaded files to the pool, the directory of files that all backups share.
 type uploadCopier struct {
-	key    pki.Secret
-	added  func(*log.Entry) (Upload, bool)
-	open   OpenUpload
-	seen   uint64            // index of the last control log record that CopyUploads has examined
-	failed map[string]Upload // files that could not be copied and await a retry, keyed by poolID
+	key   pki.Secret
+	added func(*log.Entry) (Upload, bool)
+	open  OpenUpload
+
+	mu       sync.Mutex
+	stop     context.CancelFunc     // ends the running CopyUploads; nil before the first
+	done     uint64                 // the files of the control log up to this index are copied or have failed
+	waiting  time.Time              // upload time of the file that is being copied; zero: none
+	copied   map[string]uint64      // record indexes of the copied files that no segment lists as stored yet, by ID
+	failed   map[string]addedUpload // files that await a retry, by ID
+	retryDue bool
 }
 
 func (c *uploadCopier) reset() {
-	c.seen = 0
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stop != nil {
+		c.stop()
+	}
+
+	c.done, c.waiting = 0, time.Time{}
+	clear(c.copied)
 	clear(c.failed)
 }
 
-// appendAdded appends the uploaded files that a control log record adds to the given slice. It skips files that are
-// stored in an S3 bucket.
-func (c *uploadCopier) appendAdded(all []Upload, record []byte) []Upload {
+// update changes the copier's state, unless reset has ended the copies of ctx.
+func (c *uploadCopier) update(ctx context.Context, change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx.Err() == nil {
+		change()
+	}
+}
+
+// backlog returns the number of files that could not be copied, and the upload time of the one that is being copied.
+func (c *uploadCopier) backlog() (failed int64, waiting time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(len(c.failed)), c.waiting
+}
+
+// addedBy returns the uploaded files that a control log record adds, except those in an S3 bucket.
+func (c *uploadCopier) addedBy(index uint64, record []byte) (all []addedUpload) {
 	if c.added == nil || c.open == nil {
-		return all
+		return nil
 	}
 	for _, e := range entriesOf(record) {
 		if u, ok := c.added(e); ok && !u.External {
-			all = append(all, u)
+			all = append(all, addedUpload{u, poolID(c.key, u), index, e.Time})
 		}
 	}
 	return all
 }
 
-// CopyUploads backs up newly uploaded files right away, because they may be deleted before Archive next runs. It opens
-// the backup store only if there are new files. After an error, the next call of Archive copies them.
-func (a *Archiver) CopyUploads(ctx context.Context, open func() (backupstore.Store, error)) error {
-	status, c, control := a.Status(), &a.uploads, a.logs[controlLog]
-	if status.Timeline == "" || status.Head.Node != a.identity.NodeID {
-		return nil
+// CopyUploads copies newly uploaded files if this node archives the log, and if files is true or the latest full backup
+// includes them. It opens the store only if there are any. Its caller is one goroutine, which need not be that of Archive.
+func (a *Archiver) CopyUploads(ctx context.Context, open func() (backupstore.Store, error), files bool) (more bool, err error) {
+	c := &a.uploads
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	c.update(ctx, func() { c.stop = stop })
+
+	status := a.Status()
+	active := status.Timeline != "" && status.Head.Node == a.identity.NodeID && (files || status.Base.Files)
+	batch, end, err := c.nextBatch(a.logs[controlLog], status, active)
+	if err != nil {
+		return false, err
 	}
-	var added []Upload
-	err := control.ReadCommitted(max(c.seen, status.Head.End[controlLog])+1, control.Applied(), func(r replication.Record) bool {
-		c.seen, added = r.Index, c.appendAdded(added, r.Data)
-		return len(added) < earlyUploads
+
+	if len(batch) > 0 {
+		err = c.copyBatch(ctx, open, batch)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+
+	c.update(ctx, func() { c.done, c.waiting = max(c.done, end), time.Time{} })
+	return len(batch) >= uploadBatch, nil
+}
+
+// nextBatch returns the files to copy now, and the index of the last control log record that it has examined.
+func (c *uploadCopier) nextBatch(control Log, status backupstore.LogStatus, active bool) (batch []addedUpload, end uint64, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.retryDue {
+		c.retryDue = false
+		batch = slices.Collect(maps.Values(c.failed)) // in random order
+		batch = batch[:min(len(batch), uploadRetries)]
+	}
+	if !active { // the head says where to continue
+		c.done, c.waiting = 0, time.Time{}
+		clear(c.copied)
+		return batch, 0, nil
+	}
+
+	end = max(c.done, status.Head.FilesCopied())
+	err = control.ReadCommitted(end+1, control.Applied(), func(r replication.Record) bool {
+		end, batch = r.Index, append(batch, c.addedBy(r.Index, r.Data)...)
+		return len(batch) < uploadBatch
 	})
-	if err != nil || len(added) == 0 {
-		return err
+
+	switch base := status.Base; {
+	case !fault.Is(err, fault.Gone):
+		return batch, end, err
+	case base.Files && base.Cut[controlLog] > end:
+		return batch, base.Cut[controlLog], nil
 	}
+	return nil, 0, fault.New(fault.Unavailable, "backup.files", "",
+		"uploaded files are not archived, because this node's log no longer lists those that await their copy; run muster backup write")
+}
+
+// copyBatch first stores an index of the files, so that they do not expire before a segment names them. No segment owns
+// that index, so it expires like that of an unfinished backup.
+func (c *uploadCopier) copyBatch(ctx context.Context, open func() (backupstore.Store, error), batch []addedUpload) error {
 	to, err := open()
 	if err != nil {
 		return err
 	}
 	defer to.Close()
-	return c.copyAll(ctx, to, fmt.Sprintf("early-%x", randomID()), added, &segment{}) // no segment owns this file list, so it expires like that of an unfinished backup
-}
 
-// attach lists in s the uploaded files that the segment's records add. If the files argument is true, it also copies
-// them to the backup store.
-func (c *uploadCopier) attach(ctx context.Context, to backupstore.Store, name backupstore.Segment, s *segment, files bool) error {
-	var added []Upload
-	for _, record := range s.records[controlLog] {
-		added = c.appendAdded(added, record)
-	}
-	if files && len(added) > 0 {
-		return c.copyAll(ctx, to, name.IndexName(), added, s)
-	}
-	for _, u := range added {
-		s.Omitted = append(s.Omitted, poolID(c.key, u))
-	}
-	return nil
-}
-
-// copyAll copies uploaded files to the backup store, and lists each in s.Stored or s.Omitted. It first stores a list of
-// their IDs (the index), so that the retention policy does not delete them as unreferenced.
-func (c *uploadCopier) copyAll(ctx context.Context, to backupstore.Store, index string, all []Upload, s *segment) error {
 	var ids []string
-	for _, u := range all {
-		ids = append(ids, poolID(c.key, u))
-	}
-	if err := backupstore.WriteIndex(ctx, to, PoolOf(c.key).Index(index), ids); err != nil {
-		return err
-	}
-	for _, u := range all {
-		switch stored, err := c.copy(ctx, to, u); {
-		case err != nil:
+	c.update(ctx, func() {
+		for _, u := range batch {
+			if _, named := c.failed[u.id]; !named {
+				ids = append(ids, u.id)
+			}
+		}
+	})
+	if len(ids) > 0 {
+		if err := backupstore.WriteIndex(ctx, to, PoolOf(c.key).Index(fmt.Sprintf("early-%x", randomID())), ids); err != nil {
 			return err
-		case stored:
-			s.Stored = append(s.Stored, poolID(c.key, u))
-		default:
-			s.Omitted = append(s.Omitted, poolID(c.key, u))
+		}
+	}
+
+	for _, u := range batch {
+		if slices.Contains(ids, u.id) {
+			c.update(ctx, func() { c.waiting = u.time })
+		}
+		if err := c.copy(ctx, to, u); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// copy copies an uploaded file to the backup store, unless it is already there. If no node can supply the file or the
-// store refuses it, copy returns false without an error, so that log archiving continues.
-func (c *uploadCopier) copy(ctx context.Context, to backupstore.Store, u Upload) (stored bool, err error) {
-	id := poolID(c.key, u)
-	name := PoolOf(c.key).Object(id)
+// copy copies a file unless the store has it. If no node can supply the file or the store refuses it, it is retried later.
+func (c *uploadCopier) copy(ctx context.Context, to backupstore.Store, u addedUpload) error {
+	name := PoolOf(c.key).Object(u.id)
 	r, size, err := to.Get(ctx, name)
 	if err == nil {
 		r.Close()
 	}
 	if fault.Is(err, fault.NotFound) || err == nil && size != sealedSize(u.Size) {
 		err = backupstore.Write(ctx, to, name, sealedSize(u.Size), func(w io.Writer) error {
-			return sealObject(w, c.key, id, func(w io.Writer) error {
-				_, err := c.open.fetch(ctx, w, u)
+			return sealObject(w, c.key, u.id, func(w io.Writer) error {
+				_, err := c.open.fetch(ctx, w, u.Upload)
 				return err
 			})
 		})
 	}
-	switch {
-	case err == nil, fault.Is(err, fault.Gone):
-		delete(c.failed, id)
-	case ctx.Err() != nil, !unreadable(err) && outside.ClassOf(err) != outside.Refused:
-		return false, err
-	case len(c.failed) < maxFailedUploads:
-		c.failed[id] = u
+	if err != nil && !unreadable(err) && !fault.Is(err, fault.Gone) && outside.ClassOf(err) != outside.Refused {
+		return err
 	}
-	return err == nil, nil
+
+	c.update(ctx, func() {
+		delete(c.failed, u.id)
+		if err == nil {
+			c.copied[u.id] = u.index
+		} else if !fault.Is(err, fault.Gone) && len(c.failed) < maxFailedUploads {
+			c.failed[u.id] = u
+		}
+	})
+	return nil
 }
 
-// retry makes another attempt to back up uploaded files whose copy failed. It picks up to uploadRetries of them at
-// random.
-func (c *uploadCopier) retry(ctx context.Context, to backupstore.Store) error {
-	tried := 0
-	for _, u := range c.failed {
-		if tried++; tried > uploadRetries {
-			break
-		}
-		if _, err := c.copy(ctx, to, u); err != nil {
-			return err
+// name lists the uploaded files in a segment that follows a head. It returns Head.Uncopied for the next head.
+func (c *uploadCopier) name(s *segment, head backupstore.Head, files bool) (uncopied uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, index := range c.copied {
+		if index <= s.End[controlLog] {
+			s.Stored = append(s.Stored, id)
 		}
 	}
-	return nil
+	slices.Sort(s.Stored)
+
+	done := max(c.done, head.FilesCopied())
+	pending := done < head.End[controlLog]
+	for i, record := range s.records[controlLog] {
+		for _, u := range c.addedBy(head.End[controlLog]+1+uint64(i), record) {
+			if _, stored := c.copied[u.id]; !stored {
+				s.Omitted = append(s.Omitted, u.id)
+				pending = pending || u.index > done
+			}
+		}
+	}
+
+	if !files || !pending {
+		return 0
+	}
+	return done + 1
+}
+
+// archived forgets the files that an archived segment lists as stored.
+func (c *uploadCopier) archived(s *segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range s.Stored {
+		delete(c.copied, id)
+	}
+}
+
+// allowRetry lets the next CopyUploads retry some of the failed copies.
+func (c *uploadCopier) allowRetry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retryDue = true
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,7 +35,7 @@ type Log interface {
 // Every node runs an Archiver. While the node that last wrote the head is active, the others stand by. Otherwise
 // another node continues from the head.
 //
-// Archive, CopyUploads, Expect, Retain and Release must be called from a single goroutine.
+// Archive, Expect, Retain and Release must be called from a single goroutine.
 type Archiver struct {
 	logs     [2]Log
 	identity *pki.Identity
@@ -59,14 +60,17 @@ type Archiver struct {
 // reads uploaded files, and is nil if the node has no file store.
 func NewArchiver(control, message Log, identity *pki.Identity, now func() (time.Time, error), uploads Uploads, open OpenUpload) *Archiver {
 	return &Archiver{logs: [2]Log{control, message}, identity: identity, now: now, marking: make(chan struct{}, 1),
-		uploads: uploadCopier{key: identity.ClusterKey, added: uploads.Added, open: open, failed: map[string]Upload{}}}
+		uploads: uploadCopier{key: identity.ClusterKey, added: uploads.Added, open: open, copied: map[string]uint64{}, failed: map[string]addedUpload{}}}
 }
 
 // Status returns the state of the log archive as of the latest call of Archive.
 func (a *Archiver) Status() backupstore.LogStatus {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.status
+	status := a.status
+	a.mu.Unlock()
+
+	status.Unreadable, status.Copying = a.uploads.backlog()
+	return status
 }
 
 func (a *Archiver) update(fn func(*backupstore.LogStatus)) {
@@ -90,10 +94,10 @@ func (a *Archiver) Expect(t backupstore.Timeline) {
 func (a *Archiver) Release() {
 	a.retain(backupstore.Cut{})
 	a.known = ""
-	a.uploads.reset()
 	a.update(func(s *backupstore.LogStatus) {
 		*s = backupstore.LogStatus{Segments: s.Segments, Bytes: s.Bytes, Busy: s.Busy}
 	})
+	a.uploads.reset()
 }
 
 func (a *Archiver) retain(from backupstore.Cut) {
@@ -109,8 +113,7 @@ func (a *Archiver) Fingerprint(passphrase string) uint32 {
 }
 
 // Archive copies the committed records that are not archived yet to the backup store. It leaves that work to another
-// node if that node wrote to the archive within the takeover duration. Uploaded files are copied too if the files
-// argument is true or the latest full backup includes them.
+// node if that node wrote to the archive within the takeover duration. The files argument is that of CopyUploads.
 func (a *Archiver) Archive(ctx context.Context, to backupstore.Store, takeover time.Duration, files bool) error {
 	begun := time.Now()
 	now, err := a.now()
@@ -125,7 +128,7 @@ func (a *Archiver) Archive(ctx context.Context, to backupstore.Store, takeover t
 	}
 	if err == nil {
 		a.stuck = time.Time{}
-		err = a.uploads.retry(ctx, to)
+		a.uploads.allowRetry()
 	}
 	if gap, ok := errors.AsType[gapError](err); ok {
 		if err = r.startTimeline(ctx, gap); err == nil {
@@ -162,7 +165,7 @@ func (r *round) standby() bool {
 // drops their restore points from memory.
 func (r *round) publish() {
 	r.Expect(r.timeline)
-	r.retain(r.head.End)
+	r.retain(backupstore.Cut{controlLog: r.head.FilesCopied(), messageLog: r.head.End[messageLog]})
 	r.pendingPoints(r.head.Point, backupstore.Cut{})
 	var base backupstore.Base
 	if all := r.catalog.BasesOf(r.timeline, r.head); len(all) > 0 {
@@ -170,7 +173,6 @@ func (r *round) publish() {
 	}
 	r.update(func(s *backupstore.LogStatus) {
 		s.Store, s.Timeline, s.Head, s.Base, s.Verification = r.store.String(), r.timeline, r.head, base, r.verified
-		s.Unreadable = int64(len(r.uploads.failed))
 	})
 }
 
@@ -232,15 +234,18 @@ func (r *round) fill(points []backupstore.Point) (*segment, backupstore.Head, er
 	return s, next, nil
 }
 
-// commit adds a segment to the log archive. It stores the segment's uploaded files, then the segment, and finally the
+// commit adds a segment to the log archive. It stores the index of its uploaded files, then the segment, and finally the
 // archive's new end position. It returns false if another node has extended the archive meanwhile.
 func (r *round) commit(ctx context.Context, s *segment, next backupstore.Head, files bool) (won bool, err error) {
 	name := backupstore.Segment{Timeline: r.timeline, Sequence: r.head.Sequence + 1, Start: r.head.End, ID: randomID(), Previous: r.head.ID}
 	if r.head.Sequence > 0 {
 		name.After = r.head.Point.From
 	}
-	if err := r.uploads.attach(ctx, r.store, name, s, files); err != nil {
-		return false, err
+	next.Uncopied = r.uploads.name(s, r.head, files)
+	if ids := slices.Concat(s.Stored, s.Omitted); files && len(ids) > 0 {
+		if err := backupstore.WriteIndex(ctx, r.store, PoolOf(r.identity.ClusterKey).Index(name.IndexName()), ids); err != nil {
+			return false, err
+		}
 	}
 	size, err := s.write(ctx, r.store, r.identity.ClusterKey, name.Name())
 	if err != nil {
@@ -260,6 +265,7 @@ func (r *round) commit(ctx context.Context, s *segment, next backupstore.Head, f
 		return false, err
 	}
 	r.head, r.wrote = next, true
+	r.uploads.archived(s)
 	r.update(func(s *backupstore.LogStatus) { s.Segments, s.Bytes = s.Segments+1, s.Bytes+size })
 	return true, nil
 }

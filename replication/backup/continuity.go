@@ -146,6 +146,7 @@ func (r *round) startTimeline(ctx context.Context, gap gapError) (err error) {
 	if err := r.timeline.WriteHead(ctx, r.store, h); err != nil {
 		return err
 	}
+	r.uploads.reset()
 	if r.head = h; gap == gapDiverged {
 		r.lastForked = now
 	}

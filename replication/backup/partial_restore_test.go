@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"crypto/sha256"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -26,17 +25,6 @@ func (h *pooled) restoreLatest(name string, noMessages bool) (*Report, error) {
 		NoMessages: noMessages,
 	})
 	return r, err
-}
-
-// archiveUpload archives a segment that adds an uploaded file, and returns the file's name in the store.
-func (h *pooled) archiveUpload() string {
-	sum := sha256.Sum256([]byte(content))
-	u := Upload{Name: "later.d", Size: int64(len(content)), Digest: sum[:]}
-	h.a.uploads.open = h.src.OpenUpload
-	h.a.uploads.added = func(*log.Entry) (Upload, bool) { return u, true }
-	h.grow()
-	h.a.uploads.added = nil
-	return PoolOf(h.id.ClusterKey).Object(poolID(h.id.ClusterKey, u))
 }
 
 func TestRestoreOfALiveCopy(t *testing.T) {

@@ -276,6 +276,9 @@ func (r *replayer) noteFiles(ctx context.Context, s *segment) error {
 	for _, id := range s.Omitted {
 		r.omitted[id] = true
 	}
+	for _, id := range s.Stored {
+		delete(r.omitted, id)
+	}
 	if r.files == nil {
 		return nil
 	}

@@ -41,8 +41,8 @@ type segment struct {
 	// Points lists the restore points (times with their log indexes) that this segment's records reach. If the segment
 	// filled up, the last point may lie beyond End. The next segment then lists that point again.
 	Points  []backupstore.Point `json:"points"`
-	Stored  []string            `json:"stored,omitempty"`  // IDs (see poolID) of the uploaded files that these records add and that were backed up
-	Omitted []string            `json:"omitted,omitempty"` // IDs of the uploaded files that these records add but that were not backed up with this segment
+	Stored  []string            `json:"stored,omitempty"`  // IDs (see poolID) of the uploaded files whose copy has ended since the previous segment
+	Omitted []string            `json:"omitted,omitempty"` // IDs of the uploaded files that these records add but that were not copied yet
 
 	records [2][][]byte // the encoded records of each log; an empty element stands for a record without entries
 }

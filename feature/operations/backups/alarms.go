@@ -13,6 +13,9 @@ var (
 	alarmIncomplete = monitor.DeclareAlarm("backup-incomplete", monitor.Warning,
 		"Some uploaded files are missing from the latest backup because no node could supply them. The rest of the backup can be restored.",
 		"Start the nodes that are down, or delete files that are lost, and back up again.")
+	alarmFilesBehind = monitor.DeclareAlarm("backup-files-behind", monitor.Warning,
+		"An uploaded file has waited for more than an hour for its copy to the backup location. Messages and settings are still archived.",
+		"Compare the bandwidth to the backup location with the volume of uploads, and run `muster test backup`.")
 	alarmLogBehind = monitor.DeclareAlarm("backup-log-behind", monitor.Warning,
 		"Continuous backup (log archiving) is behind by more than twice `backup.log_interval`, or this node cannot read the archived log. Service continues, but recent changes may not be restorable from backup.",
 		"Diagnose with `muster test backup` on the node that reports the alarm. Archiving resumes automatically.")
@@ -51,6 +54,7 @@ var (
 	reasonNotPruned   = phrase.New("alarm.backup-failed.retention", "old backups in %s cannot be deleted: %s. Fix the cause, then run muster backup expire")
 	reasonIncomplete  = phrase.New("alarm.backup-incomplete", "the latest backup lacks uploaded files that no node could supply (%d); start the nodes that are down and back up again")
 	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster test backup")
+	reasonFilesBehind = phrase.New("alarm.backup-files-behind", "%s lacks the files that were uploaded since %s, because their copy has not ended. Check the bandwidth, and run muster test backup")
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
 	reasonLost        = phrase.New("alarm.backup-lost", "%s lacks scheduled backups (%d), such as %s, so a restore to an earlier time may be impossible. Copy them back, or accept each loss with muster backup delete")

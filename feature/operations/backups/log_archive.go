@@ -41,7 +41,7 @@ type Archiver interface {
 	Release()
 	MarkPoint(ctx context.Context) error
 	Archive(ctx context.Context, to backupstore.Store, takeover time.Duration, files bool) error
-	CopyUploads(ctx context.Context, open func() (backupstore.Store, error)) error
+	CopyUploads(ctx context.Context, open func() (backupstore.Store, error), files bool) (more bool, err error)
 	Verify(ctx context.Context, s backupstore.Store, passphrase string) error
 	VerifyRest(ctx context.Context, s backupstore.Store, passphrase, written string) error
 	Inspect(ctx context.Context, s backupstore.Store, v *backupstore.Survey, passphrase string) backupstore.Findings
@@ -108,10 +108,19 @@ func (f *Feature) archiveLogs(ctx context.Context) (bool, error) {
 			f.wakeInspect.Send()
 		}
 		return false, err
-	case f.r.Live().Bool(setFiles):
-		_ = f.host.Archiver().CopyUploads(ctx, func() (backupstore.Store, error) { return f.openRepository(ctx, f.identify) }) // the next round repeats it
 	}
 	return false, jobs.ErrSkipped
+}
+
+// copyUploads archives newly uploaded files. While the rounds fail, their alarm covers the files too.
+func (f *Feature) copyUploads(ctx context.Context) (bool, error) {
+	s := f.logState()
+	if s.err != nil || s.location != f.archiveLocation() {
+		return false, jobs.ErrSkipped
+	}
+
+	open := func() (backupstore.Store, error) { return f.openRepository(ctx, f.identify) }
+	return f.host.Archiver().CopyUploads(ctx, open, f.r.Live().Bool(setFiles))
 }
 
 func (f *Feature) archiveLocation() string {

@@ -11,6 +11,7 @@ import (
 
 const (
 	minAlarmLag = 10 * time.Second // for short intervals, so that an election raises no alarm
+	maxFileLag  = time.Hour        // from the upload of a file to the end of its copy
 	gapNotice   = 24 * time.Hour   // for which a gap is reported
 )
 
@@ -48,6 +49,9 @@ func (f *Feature) logAlarms() (all []monitor.Alarm) {
 	}
 	if min(time.Since(archived).Abs(), time.Since(state.since)) > f.allowedLag() && !isMissing(state.err) {
 		raise(alarmLogBehind, archived, reasonLogBehind.Text(f.location(), archived.UTC().Format(time.RFC3339), state.lagCause()))
+	}
+	if !status.Copying.IsZero() && time.Since(status.Copying) > maxFileLag {
+		raise(alarmFilesBehind, status.Copying, reasonFilesBehind.Text(f.location(), status.Copying.UTC().Format(time.RFC3339)))
 	}
 	if h := status.Head; h.Gap != "" && (status.Base.Backup == "" || time.Since(h.Started) < gapNotice) {
 		raise(alarmLogGap, h.Started, reasonLogGap.Text(f.location(), h.Started.UTC().Format(time.RFC3339), h.Gap))

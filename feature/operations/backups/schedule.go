@@ -37,6 +37,7 @@ func (f *Feature) declareJobs(reg *router.Registry) {
 	for _, j := range []router.Job{
 		{Name: "backups", Step: f.writeScheduled, Begin: f.acceptWork, Pause: each(step), Wake: f.wakeSchedule, Tables: settings, FirstRetry: 2 * time.Minute, MaxRetry: time.Hour, OwnAlarm: true},
 		{Name: "backups/log", Step: f.archiveLogs, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: archiveRetry, Event: "backup_log_failed", OwnAlarm: true},
+		{Name: "backups/files", Step: f.copyUploads, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: archiveRetry, Event: "backup_files_failed"},
 		{Name: "backups/restore-points", Step: f.markPoint, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: time.Second},
 		{Name: "backups/verify", Step: f.verifyScheduled, Pause: each(step), Wake: f.wakeVerify, Tables: settings, FirstRetry: 10 * time.Second, MaxRetry: time.Hour},
 		{Name: "backups/expire", Step: f.expireScheduled, Pause: each(time.Minute), FirstRetry: time.Minute, OwnAlarm: true},

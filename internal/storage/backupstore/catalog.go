@@ -175,7 +175,8 @@ type LogStatus struct {
 	Base         Base // the timeline's latest; zero: none
 	Verification Verification
 
-	Unreadable      int64 // uploaded files that this node has not been able to archive
-	Segments, Bytes int64 // that this node has written
+	Unreadable      int64     // uploaded files that this node has not been able to archive
+	Copying         time.Time // when the file that this node is archiving was uploaded; zero: none
+	Segments, Bytes int64     // that this node has written
 	Busy            time.Duration
 }

@@ -93,6 +93,16 @@ type Head struct {
 	Point    Point     `json:"point"`   // the last one that End covers
 	Node     uint32    `json:"node"`    // the writer
 	Written  time.Time `json:"written"`
+
+	Uncopied uint64 `json:"uncopied,omitempty"` // first control log index whose uploaded files may await their copy; 0: none
+}
+
+// FilesCopied returns the control log index up to which no uploaded file awaits its copy.
+func (h Head) FilesCopied() uint64 {
+	if h.Uncopied > 0 {
+		return h.Uncopied - 1
+	}
+	return h.End[0]
 }
 
 // ReadHead reads the timeline's head. Fault: NotFound if it is missing or damaged.
