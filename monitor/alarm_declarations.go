@@ -26,6 +26,12 @@ var (
 	alarmFailed = DeclareAlarm("service-failed/SERVICE", Critical,
 		"The service failed to start or stopped unexpectedly, for example because its port is in use.",
 		"Fix the reported cause. The node retries automatically.")
+	AlarmFailedOver = DeclareAlarm("node-failed-over/NODE", Warning,
+		"The node is up, but its users are served by their backup nodes.",
+		"Wait for automatic fallback, or run `muster ha fallback NODE`.")
+	AlarmDraining = DeclareAlarm("node-draining/NODE", Warning,
+		"The node accepts no new XMPP clients and moves its clients to other nodes, after `muster node drain` or SIGTERM.",
+		"Restart the node, or run `muster node drain --cancel NODE`.")
 	AlarmQuorumLost = DeclareAlarm("majority-lost", Critical,
 		"This node cannot reach a quorum of the cluster. It rejects configuration changes and messages.",
 		"Start the stopped nodes or repair the network. Use `muster cluster recover` only if a majority of the voting nodes is permanently lost.")

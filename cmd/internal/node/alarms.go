@@ -37,14 +37,11 @@ var (
 	alarmAnew = monitor.DeclareAlarm("began-anew/LOG", monitor.Warning,
 		"This node discarded its copy of a Raft log and is resynchronizing from the other nodes. The old copy remains in a directory ending in `.replaced`.",
 		"Delete the `.replaced` directory once the node has caught up.")
-	alarmAway = monitor.DeclareAlarm("node-failed-over/NODE", monitor.Warning,
-		"The node is up, but its users are served by their backup nodes.",
-		"Wait for automatic fallback, or run `muster ha fallback NODE`.")
 	alarmService = monitor.DeclareAlarm("critical-service-down/NODE", monitor.Critical,
 		"A critical service of the node has been down for `ha.critical_service_delay`.",
 		"Run `muster services` on that node and fix the reported cause.")
 	alarmDisk = monitor.DeclareAlarm("disk-space", monitor.Varies,
-		"Free disk space on the node is below `disk.reserve`. The node rejects messages when free space falls to half of that value, and configuration changes at a quarter.",
+		"Free disk space on the node is below twice `disk.reserve` (warning), or below that value (critical). The node rejects messages at half of that value, and configuration changes at a quarter.",
 		"Free some space or extend the volume.")
 	alarmReplication = monitor.DeclareAlarm("replication-unhealthy", monitor.Critical,
 		"Replication of users and settings (the control log) is failing or too slow on this node, often because of its disk.",
@@ -82,9 +79,6 @@ var (
 	alarmSessionCopies = monitor.DeclareAlarm("session-replication/NODE", monitor.Warning,
 		"For at least 15 seconds, this node could not replicate session state to the named node. Some of its clients do not see contacts come online, and may have to log in again if this node fails.",
 		"Check the network between the two nodes and the load on the named node. Recovery is automatic.")
-	alarmDraining = monitor.DeclareAlarm("node-draining/NODE", monitor.Warning,
-		"The node accepts no new XMPP clients and moves its clients to other nodes, after `muster node drain` or SIGTERM.",
-		"Restart the node, or run `muster node drain --cancel NODE`.")
 	alarmRemoved = monitor.DeclareAlarm("node-removed", monitor.Critical,
 		"This node was removed from the cluster and serves no clients.",
 		"Shut the node down. To add it to the cluster again, empty its data directory and use a new join token.")

@@ -243,7 +243,7 @@ func (n *Node) haAlarms() {
 			bad[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.UnhealthySince, Reason: textServiceDown.Text(peer.Name, peer.ServiceFailure)}
 		}
 	}
-	n.keepAlarms(alarmAway, away)
+	n.keepAlarms(monitor.AlarmFailedOver, away)
 	n.keepAlarms(alarmService, bad)
 }
 

@@ -227,5 +227,5 @@ func (n *Node) drainAlarms() {
 			want[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: textDraining.Text(peer.Name, peer.Name)}
 		}
 	}
-	n.keepAlarms(alarmDraining, want)
+	n.keepAlarms(monitor.AlarmDraining, want)
 }

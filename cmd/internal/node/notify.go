@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"muster/cmd/internal/node/operate"
 	"muster/feature/operations/notify"
 	"muster/monitor"
 )
@@ -53,6 +54,9 @@ func (t teller) Alarms(ctx context.Context) (map[string][]monitor.Alarm, []strin
 	all := map[string][]monitor.Alarm{}
 	return all, askAll(ctx, t.n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all[one.Node] = one.named() })
 }
+
+// HAFacts implements notify.Host.
+func (t teller) HAFacts() monitor.HAFacts { return operate.HAFacts(t.n.machine, t.n.liveness()) }
 
 // Quorum implements notify.Host.
 func (t teller) Quorum() (monitor.Quorum, []monitor.Alarm) {

@@ -32,6 +32,7 @@ type machine struct {
 	limit time.Duration // Options.PartitionLimit
 	disk  *slowLog      // of the control log; nil: a file
 
+	release  string
 	features []func() router.Feature // also of the nodes that it admits
 }
 
@@ -45,7 +46,7 @@ func (m *machine) boot() {
 	for _, create := range m.features {
 		features = append(features, create())
 	}
-	o := Options{Config: m.conf, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }}
+	o := Options{Config: m.conf, Release: m.release, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }}
 	if m.disk != nil {
 		o.LogStore, o.StableStore = m.disk, m.disk
 	}

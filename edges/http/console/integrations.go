@@ -275,7 +275,7 @@ var integrations = []integration{
 		name: "alarms", area: "notify", switches: []string{"notify.webhook", "notify.mail_server", "notify.syslog", "notify.snmp"}, alarms: []string{"notify-"},
 		system: "alarm",
 		sections: []section{
-			{"alarms", []string{"notify.severity", "notify.after"}},
+			{"alarms", []string{"notify.severity", "notify.after", "notify.maintenance_time"}},
 			{"email", []string{"notify.mail_server", "notify.mail_to", "notify.mail_from", "notify.mail_user", "notify.mail_token_url", "notify.mail_client_id", "secret.mail"}},
 			{"webhook", []string{"notify.webhook", "secret.webhook"}},
 			{"syslog", []string{"notify.syslog"}},

@@ -39,6 +39,7 @@ type Host interface {
 	Name() string
 	// Alarms returns the active alarms of each node by its name, and the nodes that did not answer.
 	Alarms(ctx context.Context) (all map[string][]monitor.Alarm, silent []string)
+	HAFacts() monitor.HAFacts
 	// Quorum returns which voters of the control log this node reaches, and its own active alarms.
 	Quorum() (monitor.Quorum, []monitor.Alarm)
 }

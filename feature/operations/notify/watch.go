@@ -38,13 +38,26 @@ func (f *Feature) look(ctx context.Context) (bool, error) {
 	}
 	now := time.Now()
 	all, silent := f.host.Alarms(ctx)
-	came, went := f.watch.changes(now, f.r.Live().Duration(setAfter), state.Open(f.r.State()), merge(all), silent)
+	open := state.Open(f.r.State())
+	dropPlanned(all, open, f.host.HAFacts(), f.r.Live().Duration(setMaintenance))
+
+	came, went := f.watch.changes(now, f.r.Live().Duration(setAfter), open, merge(all), silent)
 	if len(came)+len(went) == 0 {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return false, f.r.Propose(ctx, state.NoteEntry(came, went))
+}
+
+// dropPlanned removes the expected effects of planned work. An alarm that was sent stays until it really clears.
+func dropPlanned(byNode map[string][]monitor.Alarm, sent map[string]state.Alarm, facts monitor.HAFacts, allowance time.Duration) {
+	for node, alarms := range byNode {
+		byNode[node] = slices.DeleteFunc(alarms, func(a monitor.Alarm) bool {
+			_, open := sent[a.Name]
+			return !open && facts.Planned(node, a, allowance)
+		})
+	}
 }
 
 // merge makes one alarm of those that several nodes report under one name.

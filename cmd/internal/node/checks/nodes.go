@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/fsm/cluster"
 	"muster/internal/phrase"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -67,7 +66,7 @@ var (
 		Passed: "%s runs the service %s", Failed: "%s does not run the service %s", Problem: "The service is not running.",
 		Fix: "Resolve the cause. The service then starts automatically."})
 	ruleFailedOver = health.Declare(health.Rule{Name: "node-failed-over", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
-		Failed: "%s is failed over", Problem: "Other nodes serve its users.", Fix: "Unless fallback is automatic or under way, run muster ha fallback %s."})
+		Passed: "%s is back in service, and its users return on schedule", Failed: "%s is failed over", Problem: "Other nodes serve its users.", Fix: "Unless fallback is automatic or under way, run muster ha fallback %s."})
 	textStartService = phrase.New("check.service.start", "An administrator stopped the service. Start it with muster services start %s --node %s.")
 	ruleCertificate  = health.Declare(health.Rule{Name: "certificate", Group: health.Certificates, Severity: health.Warning, Page: "certificates",
 		Passed: "%s: the certificate for %s is valid until %s", Failed: "%s: the certificate for %s needs attention",
@@ -117,12 +116,13 @@ func Nodes(s *adminapi.Snapshot, alarms map[string][]monitor.Alarm) (all []healt
 }
 
 // Failovers reports the running nodes that are failed over. It reads the state, because the alarm follows with a delay.
-func Failovers(nodes []cluster.Node, states []monitor.NodeAvailability) (all []health.Result) {
-	for _, n := range nodes {
+func Failovers(f monitor.HAFacts, states []monitor.NodeAvailability) (all []health.Result) {
+	for _, n := range f.Nodes {
 		if !n.Up || n.Failover == nil {
 			continue
 		}
-		result := ruleFailedOver.Result(false, n.Name).Explaining("node-failed-over/" + n.Name)
+
+		result := ruleFailedOver.Result(f.FallsBackOnSchedule(n.Name), n.Name).Explaining(monitor.AlarmFailedOver + n.Name)
 		if i := slices.IndexFunc(states, func(s monitor.NodeAvailability) bool { return s.Node == n.Name }); i >= 0 {
 			result = result.Because(states[i].Reason)
 		}

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"muster/cmd/internal/node/checks"
 	"muster/edges/http/adminapi"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -61,7 +62,8 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 		return health.Report{}, err
 	}
 	results, list := checks.Redundancy(s), []health.Check{checks.Users(o.p.State, o.p.Directory)}
-	results = slices.Concat(results, checks.Failovers(cluster.Nodes(o.p.State), s.HA.Nodes), checks.Authorities(o.p.State, time.Now()), checks.DomainSettings(o.p.State))
+	facts := HAFacts(o.p.State, o.p.Liveness())
+	results = slices.Concat(results, checks.Failovers(facts, s.HA.Nodes), checks.Rating(s.HA.Nodes), checks.Authorities(o.p.State, time.Now()), checks.DomainSettings(o.p.State))
 	if o.p.CheckNetwork {
 		list = append(list, checks.Network(s.Nodes, s.Status.Domains)...)
 		if !user.IsZero() {
@@ -84,6 +86,13 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 
 	alarms := o.p.NodeAlarms(ctx) // last, to include those raised meanwhile
 	alarms[o.p.Name] = o.p.Alarms.Active()
+	for node, raised := range alarms { // this alarm lags behind the state, which checks.Failovers has judged
+		alarms[node] = slices.DeleteFunc(raised, func(a monitor.Alarm) bool {
+			name, failedOver := strings.CutPrefix(a.Name, monitor.AlarmFailedOver)
+			return failedOver && !slices.ContainsFunc(results, func(r health.Result) bool { return r.Subject == name && r.Status.Bad() })
+		})
+	}
+
 	report := health.NewReport(o.p.Name, append(checks.Nodes(s, alarms), results...), alarms)
 	listing.Wait()
 	report.Checklist = items
