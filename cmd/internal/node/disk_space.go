@@ -138,9 +138,9 @@ func (n *Node) spaceAlarm() {
 	case disk.Plenty:
 		n.alarms.Clear(alarmDisk)
 	case disk.Low:
-		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Warning, Since: s.Since, Reason: s.Reason()})
+		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Warning, Since: s.Since, Reason: n.reclaim.explain(s.Reason())})
 	default:
-		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Critical, Since: s.Since, Reason: s.Reason()})
+		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Critical, Since: s.Since, Reason: n.reclaim.explain(s.Reason())})
 	}
 }
 

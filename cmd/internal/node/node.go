@@ -93,6 +93,7 @@ type Node struct {
 	recoverer *replication.Recoverer
 
 	messageState   *store.DB
+	reclaim        reclaimer // of messageState
 	messageMachine *fsm.Machine
 	messages       *replication.Group
 
@@ -271,6 +272,7 @@ func (n *Node) start() (err error) {
 		return err
 	}
 	n.router.Jobs().Add(n.scrubJob())
+	n.router.Jobs().Add(n.reclaimJob())
 	if err = n.openGroups(); err != nil {
 		return err
 	}

@@ -7,6 +7,9 @@ import (
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
+	textReclaiming                = phrase.New("disk.reclaiming", "the node is freeing about %d MB of deleted messages")
+	textReclaimBlocked            = phrase.New("disk.reclaim-blocked", "deleted messages take about %d MB, and freeing them needs %d MB more free space")
+	textWithProgress              = phrase.New("disk.with-progress", "%s. Meanwhile, %s")
 	textBehindCopying             = phrase.New("behind.copying", "the %s log is being resynchronized (%s)")
 	textLogBudget                 = phrase.New("alarm.replication-log-budget", "old entries of the %s replication log were deleted for lack of space, so a full copy of the data is needed for %s; raise replication.log_budget or extend the volume")
 	textTransferSuspended         = phrase.New("alarm.replication-transfer", "the snapshot of the %s log cannot be received: %s")

@@ -73,6 +73,9 @@ func (s State) Reason() string {
 }
 
 func (s State) room() string {
+	if s.Free >= s.Reserve {
+		return textDiskNear.Text(s.Free>>20, s.Dir, s.Reserve>>20)
+	}
 	return textDiskFree.Text(s.Free>>20, s.Dir, s.Reserve>>20)
 }
 

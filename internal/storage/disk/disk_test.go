@@ -230,7 +230,7 @@ func TestReserveNeedsRoom(t *testing.T) {
 }
 
 func TestReasons(t *testing.T) {
-	for free, want := range map[int64]string{600 * mb: "", 300 * mb: "disk nearly full: free 300 MB in data", 12 * mb: "disk full: free 12 MB in data, below the reserve of 256 MB"} {
+	for free, want := range map[int64]string{600 * mb: "", 300 * mb: "disk nearly full: free 300 MB in data, with a reserve of 256 MB", 12 * mb: "disk full: free 12 MB in data, below the reserve of 256 MB"} {
 		if got := guard(t, newVolume(free), 256*mb).State().Reason(); !strings.HasPrefix(got, want) || (got == "") != (want == "") {
 			t.Errorf("%d MB free: %q, want %q", free/mb, got, want)
 		}
