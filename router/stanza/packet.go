@@ -12,6 +12,7 @@ package stanza
 import (
 	"muster/internal/jid"
 	"muster/router/xmltok"
+	"slices"
 )
 
 // Kind is the stanza kind: message, presence or IQ.
@@ -216,6 +217,15 @@ func (p *Packet) ErrorReply(e *Error) *Packet {
 		return nil
 	}
 	return WithInner(p.Kind, TypeError, p.ID, p.To, p.From, e.Append(nil))
+}
+
+// ErrorReplyWithRequest is ErrorReply with the stanza's children before the <error/> (RFC 6120 section 8.3.1).
+func (p *Packet) ErrorReplyWithRequest(e *Error) *Packet {
+	reply := p.ErrorReply(e)
+	if reply == nil {
+		return nil
+	}
+	return WithInner(p.Kind, TypeError, p.ID, p.To, p.From, slices.Concat(p.Inner, reply.Inner))
 }
 
 // IsBounce reports whether the stanza is an error reply to a message.

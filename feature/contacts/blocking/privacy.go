@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
@@ -34,8 +35,14 @@ func noList() *stanza.Error {
 	return stanza.NewError(stanza.ItemNotFound, "there is no such privacy list")
 }
 
+// privacy repeats the query in item-not-found, as the examples of XEP-0016 do. Cisco's client library reads the
+// list's name from it.
 func (f *Feature) privacy(c *router.Ctx, iq *stanza.Packet) {
-	if refusal := f.servePrivacy(c, iq); refusal != nil {
+	switch refusal := f.servePrivacy(c, iq); {
+	case refusal == nil:
+	case refusal.Condition == stanza.ItemNotFound:
+		c.Reply(iq.ErrorReplyWithRequest(refusal))
+	default:
 		c.Reply(iq.ErrorReply(refusal))
 	}
 }
@@ -206,7 +213,7 @@ func parseItem(el *stanza.Element) (item state.Item, refusal *stanza.Error) {
 	item = state.Item{Order: uint32(order), Type: el.Attr("type"), Value: el.Attr("value"), Deny: action == "deny"}
 	if item.Type == state.ByJID {
 		j, err := jid.Parse(item.Value)
-		if err != nil {
+		if err != nil || hasOverlongLabel(j.Domain) {
 			return item, stanza.NewError(stanza.JIDMalformed, "an item's value is not a JID")
 		}
 		item.Value = j.String()
@@ -221,6 +228,14 @@ func parseItem(el *stanza.Element) (item state.Item, refusal *stanza.Error) {
 		return item, badRequest("an item may contain only iq, message, presence-in and presence-out")
 	}
 	return item, nil
+}
+
+// maxLabel is the length of a DNS label, in bytes. It applies to a domainpart (RFC 7622 section 3.2).
+const maxLabel = 63
+
+func hasOverlongLabel(domain string) bool {
+	labels := strings.Split(jid.ASCIIDomain(domain), ".")
+	return slices.ContainsFunc(labels, func(label string) bool { return len(label) > maxLabel })
 }
 
 func renderNames(lists *state.Privacy, active uint64) []byte {
