@@ -31,12 +31,19 @@ func (f *Feature) direct(c *router.Ctx, p *stanza.Packet) {
 		return
 	}
 
-	n, first := directed(c.Session), c.Session.Attr(key) == ""
-	if first && int64(*n) >= c.Router().Live().Int(MaxDirected) {
+	before := c.Session.Attr(key)
+	n, first := directed(c.Session), before == ""
+	if first && !f.hasRoomForDirected(c) {
 		c.Reply(p.ErrorReply(stanza.NewError(stanza.PolicyViolation, "directed presence to too many JIDs")))
 		return
 	}
-	if err := c.SetAttr(c.Session, key, directedValue(c, p, *n)); err != nil {
+
+	value := directedValue(c, p, *n)
+	startsLookUp := first && f.follows(c.Session, p.To)
+	if startsLookUp || isLookUp(before) {
+		value = lookUpPrefix + value
+	}
+	if err := c.SetAttr(c.Session, key, value); err != nil {
 		c.Reply(p.ErrorReply(stanza.FromFault(err)))
 		return
 	}
@@ -78,12 +85,15 @@ func directed(at *router.Attached) *int {
 // except where the row's end says it already. p is the client's own stanza, or nil.
 func (f *Feature) partDirected(c *router.Ctx, p *stanza.Packet) {
 	c.Session.SetData(directedKey{}, nil)
-	c.Session.Attrs(directedAttr, func(key, _ string) {
-		_ = c.SetAttr(c.Session, key, "") // removing a mark cannot fail
-		if to, err := jid.Parse(key[len(directedAttr):]); err == nil && !(c.Session.Available() && f.watches(c, to)) {
-			c.Route(farewell(p, c.Session.JID, to))
-		}
-	})
+	c.Session.Attrs(directedAttr, func(key, _ string) { f.part(c, key, p) })
+}
+
+// part ends the directed presence of one session attribute.
+func (f *Feature) part(c *router.Ctx, key string, p *stanza.Packet) {
+	_ = c.SetAttr(c.Session, key, "") // removing a mark cannot fail
+	if to, err := jid.Parse(key[len(directedAttr):]); err == nil && !(c.Session.Available() && f.watches(c, to)) {
+		c.Route(farewell(p, c.Session.JID, to))
+	}
 }
 
 func farewell(p *stanza.Packet, from, to jid.JID) *stanza.Packet {

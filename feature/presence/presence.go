@@ -45,6 +45,7 @@ type Feature struct {
 	complete  []Completer
 	reg       *router.Registry
 	absences  *absence.Feature
+	temporary TemporarySubscriptions
 	audience  *audience
 	concealed concealments
 	approvals approvals

@@ -141,6 +141,7 @@ func Features(release string) []router.Feature {
 	rules.OnRules(availability.ApplyRules)
 	adHoc := temporary.New(presences, nodes)
 	rules.OnRules(adHoc.ApplyRules)
+	availability.UseTemporarySubscriptions(adHoc)
 	relayed := relay.New(peers, queue, groups, availability, presences)
 	accounts := migration.New(groups, uploads).UseExternal(database)
 	presences.UsePeers(relayed)

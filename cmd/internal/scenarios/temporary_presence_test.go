@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -111,6 +112,54 @@ func TestTemporaryPresenceOfJabber(t *testing.T) {
 		alice.wantTemporary("Available")
 		w.step("close bob/pad")
 		alice.wantTemporary("unavailable")
+	})
+}
+
+// TestEndedLookUpsFreeTheirPlaces: Cisco's library ends a temporary subscription with available presence.
+func TestEndedLookUpsFreeTheirPlaces(t *testing.T) {
+	temporaryWorld(t, func(w *world, alice, bob *client) {
+		features := []string{stanza.NSCaps, temporaryNode + "+notify"}
+		caps := "<c xmlns='" + stanza.NSCaps + "' hash='sha-1' node='urn:test' ver='" + verOf(features) + "'/>"
+		presences := func(c *client) (types []string) {
+			w.settle()
+			for _, p := range c.take() {
+				if p.Kind == stanza.KindPresence {
+					types = append(types, p.Type)
+				}
+			}
+			return types
+		}
+		for _, line := range []string{"set presence.max_directed 10", "users carol dave", "online carol/pad 3", "online dave/pad 3"} {
+			w.step(line)
+		}
+		carol, dave := w.client("carol/pad"), w.client("dave/pad")
+
+		alice.send("<presence to='bob@example.com'>" + caps + "</presence>")
+		alice.explain(alice.take()[0], features)
+		alice.send("<presence to='bob@example.com'/>")
+		alice.send("<presence to='carol@example.com'/>")                      // ordinary directed presence
+		alice.send("<presence to='dave@example.com'>" + caps + "</presence>") // a subscription that goes on
+		w.step("kill 2")
+		w.step("wait 10s")
+		for _, c := range []*client{alice, bob, carol, dave} {
+			presences(c)
+		}
+
+		for i := range 30 {
+			name := "colleague" + strconv.Itoa(i)
+			w.step("users " + name)
+			alice.send("<presence to='" + name + "@example.com'>" + caps + "</presence>")
+			alice.send("<presence to='" + name + "@example.com'/>")
+		}
+		if got := presences(alice); len(got) > 0 {
+			t.Errorf("the look-ups drew presence of the types %q", got)
+		}
+		if got := presences(bob); !slices.Equal(got, []string{stanza.TypeUnavailable}) {
+			t.Errorf("the user whose place was freed got %q, want unavailable", got)
+		}
+		if got := slices.Concat(presences(carol), presences(dave)); len(got) > 0 {
+			t.Errorf("directed presence that is in use was withdrawn: %q", got)
+		}
 	})
 }
 

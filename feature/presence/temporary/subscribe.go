@@ -72,6 +72,12 @@ func pendingOf(at *router.Attached) []*stanza.Packet {
 	return pending
 }
 
+// Follows implements presence.TemporarySubscriptions.
+func (*Feature) Follows(at *router.Attached, subject jid.JID) bool {
+	_, subscribed := sentTo(at)[subject]
+	return subscribed || slices.ContainsFunc(pendingOf(at), func(p *stanza.Packet) bool { return p.To == subject })
+}
+
 // directed subscribes if directed presence advertises the node with +notify, and unsubscribes otherwise.
 func (f *Feature) directed(c *router.Ctx, p *stanza.Packet) (handled bool) {
 	switch {
