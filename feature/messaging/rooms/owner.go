@@ -99,6 +99,10 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	if t := form.Value("FORM_TYPE"); t != "" && t != nsRoomConfig {
 		return ch, stanza.NewError(stanza.BadRequest, "the form is not a room configuration form")
 	}
+	if form, refusal = inStandardNames(form); refusal != nil {
+		return ch, refusal
+	}
+
 	cfg := proto.Clone(r.config).(*state.Config)
 	ch.Config, ch.By = cfg, by.Bare().String()
 	if refusal := readTexts(cfg, form); refusal != nil {

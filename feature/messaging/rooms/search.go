@@ -54,6 +54,7 @@ type found struct {
 type wish struct {
 	words                      []string // in small letters; all must be there
 	name, description, address bool     // where
+	kind                       string   // "persistent" or "ad-hoc"; anything else: both
 	least                      int      // people in the room
 	own                        bool     // the requester's rooms, listed or not
 	byAddress                  bool     // else the fullest rooms come first
@@ -99,6 +100,11 @@ func readWish(form stanza.Form) (w wish, refusal *stanza.Error) {
 }
 
 func (w *wish) fits(r *state.Room) bool {
+	byKind := w.kind == "persistent" || w.kind == "ad-hoc"
+	if byKind && r.Config.Persistent != (w.kind == "persistent") {
+		return false
+	}
+
 	var text []string
 	if w.name {
 		text = append(text, strings.ToLower(title(r)))
@@ -229,8 +235,10 @@ func (f *Feature) oldSearch(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(b.Bytes()))
 		return
 	}
-	words, refusal := searchWords(stanza.ReadForm(x).Trim().Value("q"))
-	w := wish{words: words, name: true, description: true, address: true}
+
+	form := stanza.ReadForm(x).Trim() // room-name and room-type are the fields of Cisco's clients
+	words, refusal := searchWords(cmp.Or(form.Value("q"), strings.ReplaceAll(form.Value("room-name"), `\20`, " ")))
+	w := wish{words: words, name: true, description: true, address: true, kind: form.Value("room-type")}
 	if refusal != nil {
 		c.Reply(iq.ErrorReply(refusal))
 		return

@@ -3,104 +3,88 @@ package cisco
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"muster/internal/format/roomform"
 	"muster/internal/format/xmltree"
 	"muster/internal/migrate"
 )
 
 var packetLimits = xmltree.Options{MaxDepth: 20, MaxElements: 50_000, MaxAttrs: 50}
 
-// roomField is an option of tc_rooms.config. IM&P has names of its own; later Jabber releases add those of XEP-0045.
+type values = roomform.Values
+
+// roomField is an option of tc_rooms.config.
 type roomField struct {
-	cisco    string
-	standard string                        // without prefix; separated by spaces
-	apply    func(c *roomConfig, v values) // nil: the option has no effect here
+	option roomform.Option
+	apply  func(c *roomConfig, v values)
 }
 
 // roomFields is applied in order, to the fields that a form has.
 var roomFields = []roomField{
-	{"members-only", "membersonly inviteonly", func(c *roomConfig, v values) {
-		c.MembersOnly = c.restricts("members-only", v, no, yes)
+	{roomform.MembersOnly, func(c *roomConfig, v values) {
+		c.MembersOnly = c.restricts("members-only", roomform.MembersOnly.IsOff(v), roomform.MembersOnly.IsOn(v))
 		c.Hidden, c.readable = c.MembersOnly, true
 	}},
-	{"", "publicroom public", func(c *roomConfig, v values) {
-		c.Hidden = c.restricts("hidden", v, yes, no)
+	{roomform.Public, func(c *roomConfig, v values) {
+		c.Hidden = c.restricts("hidden", roomform.Public.IsOn(v), roomform.Public.IsOff(v))
 		c.misread.Hidden = c.Hidden
 	}},
-	{"moderated-room", "moderated", func(c *roomConfig, v values) { c.Moderated = c.restricts("moderated", v, no, yes) }},
-	{"anonymous", "whois", func(c *roomConfig, v values) {
-		c.Anonymous = c.restricts("anonymous", v, no+" anyone", yes+" moderators admins none")
+	{roomform.Moderated, func(c *roomConfig, v values) {
+		c.Moderated = c.restricts("moderated", roomform.Moderated.IsOff(v), roomform.Moderated.IsOn(v))
 	}},
-	{"secret", "roomsecret", func(c *roomConfig, v values) { c.Password = cmp.Or(v...) }},
-	{"password", "passwordprotectedroom", func(c *roomConfig, v values) {
-		if v.are(no) {
+	{roomform.Anonymous, func(c *roomConfig, v values) {
+		c.Anonymous = c.restricts("anonymous", roomform.Anonymous.IsOff(v), roomform.Anonymous.IsOn(v))
+	}},
+	{roomform.Password, func(c *roomConfig, v values) { c.Password = cmp.Or(v...) }},
+	{roomform.Protected, func(c *roomConfig, v values) {
+		if roomform.Protected.IsOff(v) {
 			c.Password = ""
-		} else if c.RandomPassword = c.Password == "" && v.word() != ""; c.RandomPassword {
+		} else if c.RandomPassword = c.Password == "" && v.Word() != ""; c.RandomPassword {
 			c.warnings = append(c.warnings, "the room's password is unknown, so it gets a random one: have an owner change it")
 		}
 	}},
-	{"subject-acl", "changesubject", func(c *roomConfig, v values) { c.OpenSubject = v.are(yes + " participant visitor") }},
-	{"invite-role", "allowinvites", func(c *roomConfig, v values) { c.OpenInvites = v.are(yes + " participant visitor") }},
-	{"max-persistent-history", "", func(c *roomConfig, v values) { c.History = v.number() }},
-	{"", "maxhistoryfetch", func(c *roomConfig, v values) { c.NoArchive = v.are("0") }},
-	{"", "roomname", func(c *roomConfig, v values) { c.Name = cmp.Or(v...) }},
-	{"", "roomdesc", func(c *roomConfig, v values) { c.Description = strings.Join(v, "\n") }},
-	{"", "lang", func(c *roomConfig, v values) { c.Lang = cmp.Or(v...) }},
-	{"", "maxusers", func(c *roomConfig, v values) { c.MaxOccupants = *cmp.Or(v.number(), new(uint32)) }},
-	{"", "allowpm", func(c *roomConfig, v values) {
-		if v.are("participants") || v.are("moderators") {
-			c.PrivateMessages = v.word()
-		} else if !v.are(yes + " anyone") {
+	{roomform.OpenSubject, func(c *roomConfig, v values) { c.OpenSubject = roomform.OpenSubject.IsOn(v) }},
+	{roomform.OpenInvites, func(c *roomConfig, v values) { c.OpenInvites = roomform.OpenInvites.IsOn(v) }},
+	{roomform.History, func(c *roomConfig, v values) { c.History = number(v) }},
+	{roomform.Named("maxhistoryfetch"), func(c *roomConfig, v values) { c.NoArchive = v.Are("0") }},
+	{roomform.Named("roomname"), func(c *roomConfig, v values) { c.Name = cmp.Or(v...) }},
+	{roomform.Named("roomdesc"), func(c *roomConfig, v values) { c.Description = strings.Join(v, "\n") }},
+	{roomform.Named("lang"), func(c *roomConfig, v values) { c.Lang = cmp.Or(v...) }},
+	{roomform.Named("maxusers"), func(c *roomConfig, v values) { c.MaxOccupants = *cmp.Or(number(v), new(uint32)) }},
+	{roomform.Named("allowpm"), func(c *roomConfig, v values) {
+		if v.Are("participants") || v.Are("moderators") {
+			c.PrivateMessages = v.Word()
+		} else if !v.Are("1 true anyone") {
 			c.PrivateMessages = "none"
 		}
 	}},
-	{"persistent", "persistentroom", nil}, // tc_rooms.type decides
-	{"open-membership", "", nil},          // the opposite of members-only
-	{"show-unavailable", "", nil},
-	{"allow-gc", "", nil},
-	{"strip-xhtml", "", nil},
-	{"", "FORM_TYPE roomowners roomadmins", nil}, // tc_users has the affiliations
 }
 
-const (
-	yes = "1 true"
-	no  = "0 false"
-)
-
-// values are those of one field.
-type values []string
-
-// are reports whether every value is one of the words.
-func (v values) are(words string) bool {
-	return !slices.ContainsFunc(v, func(one string) bool { return !slices.Contains(strings.Fields(words), values{one}.word()) })
+// withoutEffect are the known options that are not imported.
+var withoutEffect = []roomform.Option{
+	roomform.Persistent,     // tc_rooms.type decides
+	roomform.OpenMembership, // the opposite of members-only
+	roomform.StripXHTML, roomform.Named("show-unavailable"), roomform.Named("allow-gc"), roomform.Named("FORM_TYPE"),
+	roomform.Named("roomowners"), roomform.Named("roomadmins"), // tc_users has the affiliations
 }
 
-func (v values) word() string { return strings.ToLower(strings.TrimSpace(cmp.Or(v...))) }
-
-func (v values) number() *uint32 {
-	n, err := strconv.ParseUint(v.word(), 10, 32)
+func number(v values) *uint32 {
+	n, err := strconv.ParseUint(v.Word(), 10, 32)
 	if err != nil {
 		return nil
 	}
 	return new(uint32(n))
 }
 
-// form has the values of a configuration form by fieldKey.
-type form map[string]values
-
-// fieldDecoration matches punctuation and the prefixes of XEP-0045, current and early.
-var fieldDecoration = regexp.MustCompile(`^muc#(roomconfig_|owner_)?|[-_]`)
-
-func fieldKey(name string) string { return fieldDecoration.ReplaceAllString(strings.ToLower(name), "") }
+type form struct{ roomform.Form }
 
 func (f form) collect(e *xmltree.Element) {
-	if key := fieldKey(e.Attr("var")); e.Name == "field" && key != "" {
+	if e.Name == "field" {
 		for _, v := range e.All("value") {
-			f[key] = append(f[key], v.Text)
+			f.Add(e.Attr("var"), v.Text)
 		}
 	}
 	for _, child := range e.Children {
@@ -108,18 +92,9 @@ func (f form) collect(e *xmltree.Element) {
 	}
 }
 
-// take removes a field under all its names.
-func (f form) take(field roomField) (v values) {
-	for name := range strings.FieldsSeq(field.cisco + " " + field.standard) {
-		v = append(v, f[fieldKey(name)]...)
-		delete(f, fieldKey(name))
-	}
-	return v
-}
-
 func (f form) isSet(name string) bool {
-	v := f[fieldKey(name)]
-	return v.word() != "" && !v.are(no)
+	v := f.Form[roomform.Key(name)]
+	return v.Word() != "" && !roomform.Named(name).IsOff(v)
 }
 
 // roomConfig is a form that is being converted.
@@ -131,20 +106,20 @@ type roomConfig struct {
 }
 
 // restricts reads an access option. One with an unreadable or contradictory value applies.
-func (c *roomConfig) restricts(effect string, v values, open, closed string) bool {
-	if !v.are(open) && !v.are(closed) {
+func (c *roomConfig) restricts(effect string, open, closed bool) bool {
+	if !open && !closed {
 		c.warnings = append(c.warnings, "the configuration does not say whether the room is "+effect+", so it becomes "+effect)
 	}
-	return !v.are(open)
+	return !open
 }
 
 // readConfig converts tc_rooms.config: a data form, alone or within its packet. A form without members-only counts as unreadable.
 func readConfig(config string) (migrate.Room, []string) {
-	f := form{}
+	f := form{roomform.Form{}}
 	if root, err := xmltree.Parse([]byte(config), packetLimits); err == nil {
 		f.collect(root)
 	}
-	if len(f) == 0 {
+	if len(f.Form) == 0 {
 		return migrate.Room{MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true, RandomPassword: true, PrivateMessages: "none"},
 			[]string{"the configuration cannot be read, so the room becomes members-only, hidden, moderated and anonymous, with a random password: have an owner configure it"}
 	}
@@ -153,19 +128,23 @@ func readConfig(config string) (migrate.Room, []string) {
 		c.Misread = &c.misread
 	}
 	for _, field := range roomFields {
-		if v := f.take(field); len(v) > 0 && field.apply != nil {
+		if v := f.Take(field.option); len(v) > 0 {
 			field.apply(c, v)
 		}
 	}
+	for _, option := range withoutEffect {
+		f.Take(option)
+	}
+
 	if c.misread.Name = c.Name; !c.readable {
 		c.MembersOnly, c.Hidden, c.Moderated, c.OpenInvites = true, true, true, false
 		c.warnings = append(c.warnings, "the configuration has no members-only field, so the room becomes members-only, hidden and moderated: have an owner configure it")
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Keys(f)), f.isSet) { // release 1.6 may have been right
+	if slices.ContainsFunc(slices.Collect(maps.Keys(f.Form)), f.isSet) { // release 1.6 may have been right
 		c.Misread = nil
 	}
-	if len(f) > 0 {
-		c.warnings = append(c.warnings, "these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f)), ", "))
+	if len(f.Form) > 0 {
+		c.warnings = append(c.warnings, "these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f.Form)), ", "))
 	}
 	return c.Room, c.warnings
 }
