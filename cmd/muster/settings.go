@@ -210,6 +210,9 @@ func (c *domainListCmd) Run(a *app) error {
 			return err
 		}
 		for _, r := range all.Records {
+			if r.Note != "" {
+				fmt.Fprintln(a.out, ";", r.Note)
+			}
 			fmt.Fprintln(a.out, r.Record)
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/monitor"
 )
 
@@ -220,6 +221,7 @@ type Records struct {
 // Record is a line of a DNS zone.
 type Record struct {
 	Record string `json:"record"`
+	Note   string `json:"note,omitempty"` // about this record and those of the same name that follow it
 
 	name, host, port string // of an address record: host is the IP address, and port is empty
 }
@@ -297,13 +299,25 @@ func (f *Feature) nodeRecords(nodes []cluster.Node) []Record {
 	domains, ofUsers := f.publicDomains()
 	var more []srvService
 	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
-		more = []srvService{{"_cuplogin", "https", nil}}
+		more = []srvService{{cupLogin, "https", nil}}
 	}
 	if partners, _, _ := config.Effective(f.r.State(), "sipfederation.domains", 0); partners != "" {
 		more = append(more, srvService{"_sipfederationtls", "sip_federation", ofUsers})
 	}
-	return records(domains, f.r.IsLocalDomain, nodes, more...)
+
+	all := records(domains, f.r.IsLocalDomain, nodes, more...)
+	for i, r := range all {
+		first := i == 0 || all[i-1].name != r.name
+		if first && strings.HasPrefix(r.name, cupLogin) {
+			all[i].Note = textCupLogin.Text()
+		}
+	}
+	return all
 }
+
+const cupLogin = "_cuplogin"
+
+var textCupLogin = phrase.New("dns.cuplogin", "_cuplogin is only for Cisco Jabber before 12.9. Later versions need _cisco-uds, which points to CUCM.")
 
 // srvService is the name of an SRV record, with the listener that it points to.
 type srvService struct {
@@ -343,7 +357,7 @@ func records(domains []string, clients func(domain string) bool, nodes []cluster
 				}
 
 				name, host := s.name+"._tcp."+jid.ASCIIDomain(domain), strings.TrimSuffix(host, ".")
-				out = append(out, Record{name + ". 3600 IN SRV 10 10 " + port + " " + host + ".", name, strings.ToLower(host), port})
+				out = append(out, Record{Record: name + ". 3600 IN SRV 10 10 " + port + " " + host + ".", name: name, host: strings.ToLower(host), port: port})
 			}
 		}
 	}

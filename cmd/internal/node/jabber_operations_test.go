@@ -118,6 +118,13 @@ func testJabberConfiguration(t *testing.T) {
 	l.contains("a local profile", received(), `"CCMCIP.Host">a.x.test<`, `"CCMCIP.Host.Backup">b.x.test<`, `"TFTP.Primary">t.x.test<`,
 		`"AdhocSubscriptions.Enabled">TRUE<`, `"AdhocSubscriptions.MaxNum">200<`)
 
+	l.contains("the default policies", received(), `"IM.AllowLocalTranscript">TRUE<`, `"IM.AllowCutAndPaste">TRUE<`,
+		`"CUP.SRM.LowerFailoverLoginRetryLimit">5<`, `"CUP.SRM.UpperFailoverLoginRetryLimit">10<`)
+	l.set("jabber.local_history", "false")
+	l.contains("no history", received(), `"IM.AllowLocalTranscript">FALSE<`, `"IM.AllowCutAndPaste">TRUE<`)
+	l.set("jabber.cut_and_paste", "false")
+	l.contains("no cut and paste", received(), `"IM.AllowCutAndPaste">FALSE<`)
+
 	l.contains("without calendars", l.epas(key, "<set-calendaring>true</set-calendaring>"), "Fault", "calendar.kind")
 	l.set("calendar.kind", "exchange")
 	for _, value := range []string{"false", "true"} {

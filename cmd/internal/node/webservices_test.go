@@ -140,7 +140,7 @@ func testJabberLogin(t *testing.T) {
 		features := l.dial(l.o.Config.ClientTLSListen, 1, true).exchange(streamHeader("client", "to='x.test' from='"+name+"@x.test'"), "<mechanisms.*</mechanisms>")
 		l.contains("features for "+name, features, "CISCO-VTG-TOKEN", "<hostname xmlns='urn:xmpp:domain-based-name:0'>")
 	}
-	l.contains("DNS", l.admin("POST", "/operations/federation.dns", "{}"), "_cuplogin._tcp.x.test.")
+	l.contains("DNS", l.admin("POST", "/operations/federation.dns", "{}"), "_cuplogin._tcp.x.test.", "only for Cisco Jabber before 12.9")
 
 	key := l.jabberKey("LEA@X.test", "")
 	again := l.jabberKey("lea", `force="false"`)

@@ -18,7 +18,7 @@ type checksPage struct {
 	Hardening              bool
 	Skipped, Attested      []string
 	Passed, Warned, Failed int
-	Records                []struct{ Record string } // for the DNS zone
+	Records                []struct{ Record, Note string } // for the DNS zone
 }
 
 // finding is a result that needs attention.
@@ -64,7 +64,7 @@ func checkLogin(q *request) error {
 
 func (q *request) showHealth(r health.Report) error {
 	page := q.resultsOf(r)
-	var dns struct{ Records []struct{ Record string } }
+	var dns struct{ Records []struct{ Record, Note string } }
 	_ = q.call("federation.dns", nil, &dns) // the checks are useful without them
 	page.Records = dns.Records
 	return q.page("checks", page)

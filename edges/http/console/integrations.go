@@ -104,7 +104,7 @@ var integrations = []integration{
 	},
 	{
 		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
-		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.cucm_tokens", "jabber.default_profile", "jabber.min_versions"}}},
+		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.cucm_tokens", "jabber.default_profile", "jabber.min_versions", "jabber.local_history", "jabber.cut_and_paste"}}},
 		system:   "uds",
 		status:   "jabber.status",
 		tasks:    []string{"profile.create", "jabber.user", "jabber.check", "federation.dns"},

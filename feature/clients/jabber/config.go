@@ -91,6 +91,13 @@ func (q *request) policyConfig() (p properties) {
 	p.addFlag("IM.enable", account.IM)
 	p.addFlag("Presence.enableGlobal", account.Presence)
 	p.addFlag("OfflineIM.suppress", q.setting("offline.enabled") == "false")
+	p.addFlag("IM.AllowLocalTranscript", q.router.Live().Bool(setLocalHistory))
+	p.addFlag("IM.AllowCutAndPaste", q.router.Live().Bool(setCutAndPaste))
+
+	home, _ := q.router.HomeOf(q.user)
+	lower, upper := reloginLimits(cluster.Counts(q.router.State())[home.Node])
+	p.add("CUP.SRM.LowerFailoverLoginRetryLimit", strconv.Itoa(lower))
+	p.add("CUP.SRM.UpperFailoverLoginRetryLimit", strconv.Itoa(upper))
 
 	p.addFlag("AdhocSubscriptions.Enabled", q.router.Live().Bool(reach.AutoApprove))
 	p.add("AdhocSubscriptions.MaxNum", strconv.Itoa(temporary.MaxSubjects))

@@ -2,10 +2,14 @@ package jabber
 
 import (
 	"context"
+	"slices"
+	"strings"
+
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/monitor/health"
-	"slices"
 )
 
 var (
@@ -14,11 +18,11 @@ var (
 		Problem: "Users who cannot control a desk phone from Jabber: %d.",
 		Fix:     "Add a CTI server to the service profile. In CUCM, set the user's primary extension and allow CTI control of it. For a local user, set the line with muster phone line."})
 	ruleDiscovery = health.Declare(health.Rule{Name: "jabber-dns", Group: health.Network, Severity: health.Warning,
-		Passed: "Jabber's discovery records for %s exist: %s. A _cisco-uds record takes precedence over _cuplogin: CUCM's service profile must then name this cluster's nodes, " +
+		Passed: "Jabber's discovery record _cisco-uds for %s exists: %s. CUCM's service profile must name this cluster's nodes, " +
 			"and CUCM's OAuth logins need jabber.cucm_tokens. Neither is checked here",
-		Failed:  "No _cuplogin or _cisco-uds DNS record found for %s",
-		Problem: "Users must enter the server's host name in their clients.",
-		Fix: "Add the _cuplogin records that muster domain list --dns prints to your DNS zone. Alternatively, point _cisco-uds to CUCM and name this cluster's nodes in its service profile. " +
+		Failed:  "No usable _cisco-uds DNS record found for %s",
+		Problem: "Jabber 12.9 and later ignore _cuplogin, so their users must enter the server's host name.",
+		Fix: "Point _cisco-uds to CUCM, not to Muster, and name this cluster's nodes in CUCM's service profile. " +
 			"Sites that use CUCM's OAuth logins also need jabber.cucm_tokens."})
 )
 
@@ -30,12 +34,27 @@ func (f *Feature) Checks() []health.Check {
 	all := []health.Check{{Name: "jabber-lines", Role: operation.HelpDesk, Run: f.checkLines}}
 	for _, domain := range slices.DeleteFunc(slices.Clone(config.Domains(f.router.State())), health.IsTestDomain) {
 		all = append(all, health.Check{Name: "jabber-dns/" + domain, Run: func(ctx context.Context) ([]health.Result, error) {
-			targets, err := health.LookupSRV(ctx, domain, "cisco-uds", "cuplogin")
-			return []health.Result{ruleDiscovery.Result(len(targets) > 0, domain, health.List(targets)).Because(health.Reason(err))}, nil
+			return []health.Result{checkDiscovery(ctx, health.LookupSRV, domain, cluster.Nodes(f.router.State()))}, nil
 		}})
 	}
 	return all
 }
+
+// srvLookup is health.LookupSRV.
+type srvLookup func(ctx context.Context, domain string, services ...string) (targets []string, failure error)
+
+// checkDiscovery passes if _cisco-uds exists and names no node. Muster does not serve UDS.
+func checkDiscovery(ctx context.Context, lookup srvLookup, domain string, nodes []cluster.Node) health.Result {
+	targets, err := lookup(ctx, domain, "cisco-uds")
+	for _, n := range nodes {
+		if slices.Contains(targets, strings.ToLower(n.Addrs["https"])) {
+			return ruleDiscovery.Result(false, domain, health.List(targets)).Because(textUDSIsNode.Text(n.Name))
+		}
+	}
+	return ruleDiscovery.Result(len(targets) > 0, domain, health.List(targets)).Because(health.Reason(err))
+}
+
+var textUDSIsNode = phrase.New("jabber.uds-is-node", "the record points to the node %s")
 
 func (f *Feature) checkLines(ctx context.Context) ([]health.Result, error) {
 	problems, err := f.check(ctx, nil)

@@ -1,0 +1,22 @@
+package jabber
+
+import "muster/fsm/config"
+
+var (
+	setLocalHistory = config.Bool("jabber.local_history", true, config.Cluster,
+		"Allow Cisco Jabber to store chat history on the user's device. By Cisco's guides, Jabber offers persistent chat rooms only if this is on. Jabber reads it at login.")
+	setCutAndPaste = config.Bool("jabber.cut_and_paste", true, config.Cluster,
+		"Allow users to cut and paste text in Cisco Jabber's chats. Jabber reads it at login.")
+)
+
+const (
+	failoverSeconds = 5   // after which a failed node's users can log in elsewhere; see docs/ARCHITECTURE.md
+	loginsPerSecond = 100 // by Jabber, that two cores handle; see docs/bench.md
+	leastSpread     = 5   // seconds between the limits, so that a random wait exists
+)
+
+// reloginLimits returns the range in which Jabber picks a random wait before it logs in again after a node failure, in
+// seconds. users is the number of users of the failed node.
+func reloginLimits(users int) (lower, upper int) {
+	return failoverSeconds, failoverSeconds + max(leastSpread, users/loginsPerSecond)
+}
