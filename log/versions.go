@@ -148,7 +148,8 @@ var (
 var (
 	RoomRepeats = gate(9, "A MUC room recognizes a message that a client sends again after logging in with another resource.")
 
-	DeferredWrites = gate(9, "Receipts, chat markers and read positions share a commit with other writes, and wait up to 100 ms for that.")
+	DeferredWrites  = gate(9, "Receipts, chat markers and read positions share a commit with other writes, and wait up to 100 ms for that.")
+	FormerNodeNames = gate(9, "Audit entries keep their node's name after the node is removed or the cluster is restored.")
 )
 
 // LagInHeartbeats is the NewestVersion of the first release whose leader reads a node's replication lag from its

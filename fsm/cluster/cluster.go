@@ -69,7 +69,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name: "fsm/cluster",
 		Tables: []*fsm.Table{InfoTable, NodeTable, TokenTable, GroupTable, AssignmentTable,
-			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable},
+			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable, formerTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.ClusterInit:       fsm.Handle(initCluster),
 			log.ClusterVersionSet: setVersion,

@@ -29,6 +29,7 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 		return err
 	}
 	var row clusterpb.InfoRow
+	former := Nodes(tx)
 	if fsm.Load(tx, InfoTable, nil, &row) {
 		deleteAllNodes(tx)
 	} else {
@@ -39,6 +40,7 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 	row.LastNode++
 	row.Publisher = row.LastNode
 	putVersion(tx, &row, body.Version)
+	rememberNames(tx, log.ClusterVersion(body.Version), former...)
 	tx.ForgetJumps() // a restore has its own grace period
 	addMember(tx, row.LastNode, body.Node)
 	assignAllUsers(tx) // no call to reconcileFailovers is needed: no node has started yet, so there are no failovers
@@ -295,6 +297,7 @@ func removeNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Remove) error {
 		return fault.New(fault.NotAllowed, "node.remove", n.Name, "the publisher cannot be removed; run `muster publisher move` first")
 	}
 	retire(tx, n.ID, e.Actor)
+	rememberNames(tx, tx.Version(), n)
 	tx.Delete(NodeTable, nodeKey(n.ID))
 	tx.Delete(OverrideTable, nodeKey(n.ID))
 	for _, k := range keys(tx, StoppedTable, nodeKey(n.ID)) {

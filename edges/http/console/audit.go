@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/fsm/audit"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 )
 
@@ -21,7 +22,7 @@ func showAudit(q *request) error { return q.page("audit", q.auditEntries("")) }
 
 // auditEntries returns the requested page of one operation's entries, or of all if operation is "".
 func (q *request) auditEntries(operation string) auditPage {
-	page := auditPage{Nodes: q.nodeNames()}
+	page := auditPage{Nodes: cluster.NamesEver(q.c.o.State)}
 	before, _ := strconv.ParseUint(q.FormValue("before"), 10, 64) // 0: from the latest
 	wanted := q.search()
 	audit.ScanAll(q.c.o.State, before, func(n audit.Event) bool {

@@ -77,10 +77,7 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 		limit = defaultLimit
 	}
 	limit = min(limit, maxLimit)
-	names := map[uint32]string{}
-	for _, n := range cluster.Nodes(f.router.State()) {
-		names[n.ID] = n.Name
-	}
+	names := cluster.NamesEver(f.router.State())
 	out := &List{Notes: []Note{}}
 	audit.ScanAll(f.router.State(), 0, func(n audit.Event) bool {
 		if n.Time.Before(since) {

@@ -58,11 +58,7 @@ type origin struct {
 
 func originOf(r fsm.Reader) origin {
 	info, _ := cluster.Get(r)
-	o := origin{info.ID, map[uint32]string{}}
-	for _, n := range cluster.Nodes(r) {
-		o.nodes[n.ID] = n.Name
-	}
-	return o
+	return origin{info.ID, cluster.NamesEver(r)}
 }
 
 // appendFrame appends an event as an RFC 5424 message with octet counting. The counted message ends with a line
