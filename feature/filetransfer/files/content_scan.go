@@ -19,6 +19,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/panics"
 	"muster/internal/security/tlspolicy"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -211,18 +212,48 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 	return nil
 }
 
-// overdue asks about files whose node may have died over them, and drops those that were refused long ago.
-func (f *Feature) overdue(ctx context.Context, peers *claims) error {
+// scheduleRescans declares the job that scans the files whose node may have died during their scan. A scan can take
+// minutes, so it does not share a job with the expiry.
+func (f *Feature) scheduleRescans(reg *router.Registry) {
+	var searching time.Duration // the latest search of all rows took
+	reg.Schedule(router.Job{Name: "files/rescan", Every: tendEvery,
+		Pause: func(time.Duration) time.Duration { return max(tendEvery, tendShare*searching) },
+		Step: func(ctx context.Context) (bool, error) {
+			begun := time.Now()
+			abandoned := f.abandonedScans(ctx)
+			searching = time.Since(begun)
+
+			for _, file := range abandoned {
+				file.Time = time.Now()
+				if v, err := f.judge(ctx, file); err == nil {
+					f.tell(file, v)
+				}
+			}
+			return false, nil
+		}})
+}
+
+func (f *Feature) abandonedScans(ctx context.Context) (all []state.File) {
+	if !state.Usable(f.r.State()) {
+		return nil
+	}
+
+	after := leftAlone + f.r.Live().Duration(checkTime)
+	state.Each(f.r.State(), "", func(file state.File) bool {
+		if file.Verdict == state.Awaited && time.Since(file.Time).Abs() > after {
+			all = append(all, file)
+		}
+		return ctx.Err() == nil
+	})
+	return all
+}
+
+// dropRefused deletes the files that were refused long ago.
+func (f *Feature) dropRefused(ctx context.Context, peers *claims) error {
 	old := f.newDeletion()
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		switch {
-		case file.Verdict == state.Refused && old.guard.Now().Sub(file.Time) > refusedTime && !file.Orphan:
+		if file.Verdict == state.Refused && old.guard.Now().Sub(file.Time) > refusedTime && !file.Orphan {
 			old.add(file, compliance.Removal)
-		case file.Verdict == state.Awaited && time.Since(file.Time).Abs() > leftAlone+f.r.Live().Duration(checkTime):
-			file.Time = time.Now()
-			if v, err := f.judge(ctx, file); err == nil {
-				f.tell(file, v)
-			}
 		}
 		return ctx.Err() == nil
 	})

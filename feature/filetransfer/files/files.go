@@ -173,6 +173,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(scrubQuery, f.answerScrub)
 	reg.OnCallNode(whoseQuery, f.answerWho)
 	f.scheduleExpiry(reg)
+	f.scheduleRescans(reg)
 	f.scheduleRetractions(reg)
 	f.scheduleWalledRetractions(reg)
 	f.scheduleReplicas(reg)

@@ -68,7 +68,7 @@ func (f *Feature) scheduleExpiry(reg *router.Registry) {
 				return false, nil
 			}
 			peers.nextRound()
-			return false, cmp.Or(f.expire(ctx, peers), f.overdue(ctx, peers), f.forget(ctx))
+			return false, cmp.Or(f.expire(ctx, peers), f.dropRefused(ctx, peers), f.forget(ctx))
 		}})
 }
 

@@ -36,7 +36,7 @@ var setMatchByName = config.Bool("directory.match_by_name", false, config.Cluste
 // Limits of account polling.
 const (
 	pollStep       = time.Second     // between checks of the interval
-	pollTimeout    = 5 * time.Minute // for one poll
+	pollTimeout    = 5 * time.Minute // for one poll of a small cluster
 	observeTimeout = 2 * time.Second // for recording an account's state during a login
 	recordBatch    = 500             // users per log record
 )
@@ -154,7 +154,7 @@ func (f *Feature) syncFirst() bool {
 // are missing, which suggests a wrong search base or lost permissions, those users keep their access unless confirmed.
 // If users have lost their entry and postpone, which may be nil, returns true, they are left alone and the report is nil.
 func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, postpone func() bool) (*AccountReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeoutFor(user.Count(f.router.State())))
 	defer cancel()
 	domains := f.polledDomains()
 	addressing := user.Scheme.Get(f.router.State(), 0)
@@ -192,6 +192,12 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 	f.announceIDs(ctx, users, states) // after replaced entries are recorded
 	problem := describeUnknown(names, users, states, f.router.Live().Bool(setMatchByName))
 	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: markUnreadable(f.suspended(), states)}, nil
+}
+
+// pollTimeoutFor grows with the cluster, because a poll that cannot finish revokes nobody's access.
+func pollTimeoutFor(users int) time.Duration {
+	const usersPerTimeout = 10_000
+	return pollTimeout * time.Duration(1+users/usersPerTimeout)
 }
 
 func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {

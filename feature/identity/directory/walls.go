@@ -49,6 +49,11 @@ func (f *Feature) PrepareAccounts(ctx context.Context, names ...string) error {
 	return f.prepareWalls(ctx, operationPace, names...)
 }
 
+// PrepareSynchronized is PrepareAccounts for a background synchronization, which can wait until all groups are read.
+func (f *Feature) PrepareSynchronized(ctx context.Context, names ...string) error {
+	return f.prepareWalls(ctx, syncPace, names...)
+}
+
 // PrepareImport is PrepareAccounts for one of a long series of accounts.
 func (f *Feature) PrepareImport(ctx context.Context, name string) error {
 	return f.prepareWalls(ctx, importPace, name)

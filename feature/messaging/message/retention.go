@@ -125,7 +125,7 @@ func (t *Retention) Job() router.Job {
 				return false, nil
 			}
 			t.trimmed = time.Time{} // the next round repeats what was interrupted
-			if err == errEvictionDue {
+			if err == errEvictionDue || err == errTurnOver {
 				return true, nil
 			}
 			return false, err
@@ -380,7 +380,17 @@ func (t *Retention) trim(ctx context.Context, why string, ask question, before u
 	if !ok || oldest.Number >= before {
 		return nil
 	}
-	err := t.remove(ctx, ask, func() *log.Entry { return state.TrimEntry(before) })
+
+	var turnOver error
+	end := time.Now().Add(trimTurn)
+	err := t.remove(ctx, ask, func() *log.Entry {
+		if time.Now().After(end) {
+			turnOver = errTurnOver
+			return nil
+		}
+		return state.TrimEntry(before)
+	})
+	err = cmp.Or(err, turnOver)
 	t.Logger.Info("messages_trimmed", "reason", why, "before", before, "complete", err == nil)
 	return err
 }
@@ -388,6 +398,11 @@ func (t *Retention) trim(ctx context.Context, why string, ask question, before u
 var errSuspended error = fault.New(fault.Unavailable, "message.retention", "", "the deletion of expired messages is postponed, because a legal hold, an export or a grace period still protects them")
 
 var errEvictionDue error = fault.New(fault.Unavailable, "message.retention", "", "the deletion of expired messages is postponed while exported messages are removed from the nodes; it resumes automatically")
+
+// trimTurn is how long a trim runs before renames and purges get their turn. Trimming years of messages takes hours.
+const trimTurn = time.Minute
+
+var errTurnOver error = fault.New(fault.Unavailable, "message.retention", "", "the deletion of expired messages pauses for renamed and deleted users; it resumes automatically")
 
 func (t *Retention) guard() *compliance.Guard {
 	return compliance.NewGuard(t.Control, t.Messages, time.Now())

@@ -34,6 +34,7 @@ type keeping struct {
 	usage             atomic.Uint64
 	proposals         atomic.Int64
 	failing           atomic.Bool
+	latency           atomic.Int64 // of a proposal, in nanoseconds
 	bounced           atomic.Int64
 	unknown           map[string]bool // users that Holder does not know before CatchUp
 	ctx               context.Context
@@ -108,6 +109,7 @@ func (k *keeping) must(entries ...*log.Entry) {
 
 // Propose implements router.Proposer.
 func (k *keeping) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	time.Sleep(time.Duration(k.latency.Load()))
 	if k.failing.Load() {
 		return nil, fault.New(fault.NoQuorum, "test", "", "")
 	}
@@ -476,6 +478,31 @@ func TestInterruptedPurgeGoesOn(t *testing.T) {
 		k.wait(time.Minute)
 		k.failing.Store(false)
 		k.wait(time.Minute)
+		k.want("bob")
+	})
+}
+
+// TestPurgeDoesNotWaitForALongTrim: each step of this trim takes seconds, as if the archive were large.
+func TestPurgeDoesNotWaitForALongTrim(t *testing.T) {
+	keep(t, func(k *keeping) {
+		k.users("alice", "bob", "carol")
+		k.put(5000, "bob@example.com")
+		time.Sleep(48 * time.Hour)
+		k.put(3, "carol@example.com")
+
+		k.latency.Store(int64(stepTry / 2))
+		k.must(config.SetEntry("archive.max_age", "36h", 0))
+		for len(k.archive("bob")) == 5000 {
+			k.wait(time.Second)
+		}
+		k.must(user.EraseEntry("carol@example.com"))
+		k.wait(trimTurn + 2*stepTry)
+
+		k.want("carol")
+		if len(k.archive("bob")) == 0 {
+			t.Fatal("the trim has ended, so the purge may have waited for it")
+		}
+		k.wait(time.Hour)
 		k.want("bob")
 	})
 }

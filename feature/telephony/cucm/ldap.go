@@ -8,8 +8,8 @@ import (
 
 // LDAP is the directory that may also govern the synchronized accounts.
 type LDAP interface {
-	// PrepareAccounts puts the JIDs of future accounts behind the ethical walls that use LDAP groups.
-	PrepareAccounts(ctx context.Context, names ...string) error
+	// PrepareSynchronized puts the JIDs of future accounts behind the ethical walls that use LDAP groups.
+	PrepareSynchronized(ctx context.Context, names ...string) error
 	// CheckNewJID refuses a JID that would detach an account from its LDAP entry.
 	CheckNewJID(u user.User, to string) error
 }

@@ -102,7 +102,7 @@ func (f *follower) prepareWalls(ctx context.Context, src Source, pl *plan) {
 
 	var err error
 	if f.ldap != nil {
-		err = f.ldap.PrepareAccounts(ctx, all...)
+		err = f.ldap.PrepareSynchronized(ctx, all...)
 	}
 	if err == nil && walled[f.name] && len(own) > 0 {
 		err = f.restrictNewcomers(ctx, src, own)
