@@ -4,8 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/operation"
+	"muster/log"
 	"muster/monitor/health"
 )
 
@@ -25,7 +27,7 @@ var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: he
 var ruleUntied = health.Declare(health.Rule{Name: "ldap-help-desk-passwords", Group: health.Integrations, Severity: health.Warning, Page: "users",
 	Failed:  "LDAP directory: passwords from help desk outlive the LDAP entry",
 	Problem: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
-	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set once there is a search account (ldap.bind_dn) end with the entry."})
+	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) and cluster version 8 end with the entry."})
 
 // usersCheck returns a check that fails with the active users that match.
 func (f *Feature) usersCheck(rule health.Rule, matches func(user.User) bool) health.Check {
@@ -62,10 +64,18 @@ func (f *Feature) Checks() []health.Check {
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
 	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
-		checks = append(checks, f.usersCheck(ruleUntied, func(u user.User) bool { return u.Directory.Attached && f.bindOnly(domainOf(u.Name)) }))
 		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
 			return []health.Result{ruleRevocation.Result(false)}, nil
 		}})
+	}
+	early := !cluster.AtLeast(f.router.State(), log.AttachedAccounts) // who set a password is not stored yet
+	if early || slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
+		checks = append(checks, f.usersCheck(ruleUntied, func(u user.User) bool {
+			if early {
+				return u.HasPassword() && u.Directory.ID != ""
+			}
+			return u.Directory.Attached && f.bindOnly(domainOf(u.Name))
+		}))
 	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.uncovered) {
 		checks = append(checks, f.usersCheck(ruleUncovered, func(u user.User) bool { return isAttached(u) && f.uncovered(domainOf(u.Name)) }))
