@@ -17,6 +17,8 @@ export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env
 # The compiler and the tests are faster with fewer garbage collections. Not for targets that run musterd, which paces them itself.
 GOGC_TOOLS := GOGC=$(or $(GOGC),400)
 CPUS := $(shell getconf _NPROCESSORS_ONLN)
+# Installs the Debian packages that follow it, if they are missing.
+PACKAGES := bash -c 'fail() { echo "$$*" >&2; exit 1; }; . testdata/packages.sh; packages "$$@"' -
 NODES   ?= 3
 USERS   ?= 0
 DOMAIN  ?= example.test
@@ -134,7 +136,8 @@ systemd-test: build ## Install, upgrade, restart and reboot the package in three
 keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
 	SSO=keycloak testdata/browser/run.sh
 
-crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL and Exim)
+crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL, Exim and slapd)
+	$(PACKAGES) slapd
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
 
 destinations: build ## Back up to and restore from MinIO and OpenSSH, with connections cut (installs both; needs micromamba or conda)
@@ -171,11 +174,11 @@ bench-chat: build ## Main-thread time of the web chat with 500 contacts and 50,0
 	DEMO_NODES=1 ONLY=chat-bench testdata/browser/run.sh
 
 bench-turn: build ## CPU per Mbit/s of the TURN relay, beside coturn (installs it)
-	bash -c 'fail() { echo "$$*" >&2; exit 1; }; . testdata/packages.sh; packages coturn'
+	$(PACKAGES) coturn
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -run '^$$' -bench Coturn -benchtime 1x ./edges/turn/relay
 
 bench-softphone: ## CPU and memory per call of the softphone's media bridge, beside rtpengine (installs it)
-	bash -c 'fail() { echo "$$*" >&2; exit 1; }; . testdata/packages.sh; packages rtpengine-daemon'
+	$(PACKAGES) rtpengine-daemon
 	MUSTER_BENCH_SOFTPHONE=1 $(GO) test -vet=off -run '^$$' -bench Calls -benchtime 1x ./internal/sip/media
 
 bench-peers: build ## Compare with ejabberd and Prosody, which are installed as packages
@@ -212,8 +215,8 @@ scale: build ## Logins, an all-hands room, failover and rolling restart at the r
 
 ##@ Generation
 
-reference: ## Regenerate docs/reference, sort the translations and list the missing ones
-	$(GO) test -vet=off ./cmd/muster -run '^TestReference$$' -args -update-reference
+reference: ## Regenerate docs/reference, record additions to the interfaces, sort the translations and list the missing ones
+	$(GO) test -vet=off ./cmd/muster -run '^Test(Reference|InterfacesOnlyGrow)$$' -args -update-reference
 	$(GO) test -vet=off -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
 
 chat-bundle: ## Regenerate the web chat's scripts in edges/http/chat/dist
