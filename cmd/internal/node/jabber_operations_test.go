@@ -124,6 +124,10 @@ func testJabberConfiguration(t *testing.T) {
 	l.contains("no history", received(), `"IM.AllowLocalTranscript">FALSE<`, `"IM.AllowCutAndPaste">TRUE<`)
 	l.set("jabber.cut_and_paste", "false")
 	l.contains("no cut and paste", received(), `"IM.AllowCutAndPaste">FALSE<`)
+	l.epas(key, `<set-user-config><property name="IM.AllowCutAndPaste">true</property></set-user-config>`)
+	if all := l.epas(key, "<get-all-config/>"); strings.Count(all, "IM.AllowCutAndPaste") != 1 {
+		t.Errorf("a user's own value contradicts the policy: %s", all)
+	}
 
 	l.contains("without calendars", l.epas(key, "<set-calendaring>true</set-calendaring>"), "Fault", "calendar.kind")
 	l.set("calendar.kind", "exchange")

@@ -91,8 +91,9 @@ func (q *request) policyConfig() (p properties) {
 	p.addFlag("IM.enable", account.IM)
 	p.addFlag("Presence.enableGlobal", account.Presence)
 	p.addFlag("OfflineIM.suppress", q.setting("offline.enabled") == "false")
-	p.addFlag("IM.AllowLocalTranscript", q.router.Live().Bool(setLocalHistory))
-	p.addFlag("IM.AllowCutAndPaste", q.router.Live().Bool(setCutAndPaste))
+	for _, policy := range policies {
+		p.addFlag(policy.property, q.router.Live().Bool(policy.setting))
+	}
 
 	home, _ := q.router.HomeOf(q.user)
 	lower, upper := reloginLimits(cluster.Counts(q.router.State())[home.Node])
@@ -159,7 +160,9 @@ func (q *request) serverConfig() properties {
 func (q *request) userConfig(*xmltree.Element) content {
 	p := q.accountConfig()
 	for _, stored := range state.UserConfig(q.router.State(), q.user.String()) {
-		p.add(stored.Name, stored.Value)
+		if !q.forbidden(stored.Name) {
+			p.add(stored.Name, stored.Value)
+		}
 	}
 
 	for _, e := range p {

@@ -1,6 +1,11 @@
 package jabber
 
-import "muster/fsm/config"
+import (
+	"slices"
+	"strings"
+
+	"muster/fsm/config"
+)
 
 var (
 	setLocalHistory = config.Bool("jabber.local_history", true, config.Cluster,
@@ -8,6 +13,20 @@ var (
 	setCutAndPaste = config.Bool("jabber.cut_and_paste", true, config.Cluster,
 		"Allow users to cut and paste text in Cisco Jabber's chats. Jabber reads it at login.")
 )
+
+type policy struct {
+	property string
+	setting  *config.BoolSetting
+}
+
+var policies = []policy{{"IM.AllowLocalTranscript", setLocalHistory}, {"IM.AllowCutAndPaste", setCutAndPaste}}
+
+// forbidden reports whether a property is a policy that is off. A value that the user has stored must not contradict it.
+func (q *request) forbidden(property string) bool {
+	return slices.ContainsFunc(policies, func(p policy) bool {
+		return strings.EqualFold(p.property, property) && !q.router.Live().Bool(p.setting)
+	})
+}
 
 const (
 	failoverSeconds = 5   // after which a failed node's users can log in elsewhere; see docs/ARCHITECTURE.md

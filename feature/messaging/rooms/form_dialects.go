@@ -42,7 +42,7 @@ func inStandardNames(submitted stanza.Form) (stanza.Form, *stanza.Error) {
 		case s.option.IsOff(v):
 			set(s.option.Standard, s.off)
 		default:
-			return nil, stanza.NewError(stanza.NotAcceptable, prefix+s.option.Standard+" must be "+s.on+" or "+s.off)
+			return nil, stanza.NewError(stanza.NotAcceptable, "the option "+s.option.String()+" has unreadable or contradictory values: "+strings.Join(v, ", "))
 		}
 	}
 
@@ -54,7 +54,10 @@ func inStandardNames(submitted stanza.Form) (stanza.Form, *stanza.Error) {
 	}
 
 	membersOnly := prefix + roomform.MembersOnly.Standard
-	if v := given.Take(roomform.OpenMembership); !roomform.OpenMembership.IsOn(v) && form.Value(membersOnly) == "" {
+	if v := given.Take(roomform.OpenMembership); !roomform.OpenMembership.IsOn(v) {
+		if form.Value(membersOnly) == "0" {
+			return nil, stanza.NewError(stanza.NotAcceptable, "open-membership restricts the room, but members-only opens it; submit one of them")
+		}
 		set(roomform.MembersOnly.Standard, "1")
 	}
 

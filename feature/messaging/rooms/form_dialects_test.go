@@ -23,6 +23,7 @@ func TestFormDialects(t *testing.T) {
 		{"unreadable", "members-only=yes", ""},
 		{"unreadable password switch", "muc#roomconfig_passwordprotectedroom=on", ""},
 		{"contradictory", "members-only=1 muc#roomconfig_membersonly=0", ""},
+		{"closed and open", "members-only=0 open-membership=0", ""},
 		{"unsupported", "strip-xhtml=1", ""},
 	} {
 		var form stanza.Form

@@ -43,6 +43,9 @@ var (
 // Named returns an option that has no other name.
 func Named(name string) Option { return Option{Standard: name, off: no, on: yes} }
 
+// String returns the option's names, for a message.
+func (o Option) String() string { return strings.Join(strings.Fields(o.Standard+" "+o.others), " or ") }
+
 // IsOn reports whether every value turns the option on.
 func (o Option) IsOn(v Values) bool { return v.Are(o.on) }
 
