@@ -60,12 +60,16 @@ func (p *person) full() string { return p.user.JID() + "/" + p.resource }
 
 // login logs in once at n, by direct TLS.
 func login(n *node, user target.User, resource string) (*client.Conn, error) {
+	return loginWith(n, user, resource, "SCRAM-SHA-1")
+}
+
+func loginWith(n *node, user target.User, resource, mechanism string) (*client.Conn, error) {
 	conf, err := client.TLSConfig(n.cluster.caFile, domain, client.Direct, false)
 	if err != nil {
 		return nil, err
 	}
 	return client.Login(context.Background(), client.Options{
-		Address: n.tlsAddr, Transport: client.Direct, TLS: conf, Mechanism: "SCRAM-SHA-1", Resource: resource, Timeout: loginTime,
+		Address: n.tlsAddr, Transport: client.Direct, TLS: conf, Mechanism: mechanism, Resource: resource, Timeout: loginTime,
 	}, user)
 }
 
