@@ -17,6 +17,7 @@ const (
 	reclaimPoll   = 10 * time.Second
 	reclaimPause  = 200 * time.Millisecond // before a step, so that Pebble has the statistics of new tables
 	reclaimBelow  = 1 << 30                // free bytes; the remedy for a full disk lowers disk.reserve, which must not end the shortage
+	reclaimAfter  = time.Hour              // for which it goes on after a shortage, because the remedy may still be deleting messages
 	reclaimUnlink = 16 << 20               // bytes by which the store must shrink to be worth a snapshot
 )
 
@@ -24,8 +25,9 @@ const (
 type reclaimer struct {
 	node *Node
 
-	linked  int64 // the store's greatest size since the latest snapshot, in bytes
-	flushed bool  // this round has moved the latest deletions into a table
+	short   time.Time // when the disk was last short
+	linked  int64     // the store's greatest size since the latest snapshot, in bytes
+	flushed bool      // this round has moved the latest deletions into a table
 
 	status atomic.Pointer[string] // for the alarm; nil while there is nothing to free
 }
@@ -37,7 +39,10 @@ func (n *Node) reclaimJob() jobs.Job {
 }
 
 func (r *reclaimer) step(ctx context.Context) (more bool, err error) {
-	if begun := r.status.Load() != nil; !begun && !isShort(r.node.space.State()) {
+	if isShort(r.node.space.State()) {
+		r.short = time.Now()
+	}
+	if begun := r.status.Load() != nil; !begun && time.Since(r.short) > reclaimAfter {
 		r.linked = math.MaxInt64
 		return false, nil
 	}
@@ -68,6 +73,7 @@ func (r *reclaimer) step(ctx context.Context) (more bool, err error) {
 		return false, nil
 	default:
 		r.status.Store(new(textReclaiming.Text(garbage.Bytes >> 20)))
+		r.node.logger.Info("disk_reclaim_progress", "remaining_bytes", garbage.Bytes, "free", space.Free)
 	}
 	return true, r.node.messageState.Reclaim(ctx, garbage)
 }

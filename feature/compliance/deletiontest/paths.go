@@ -49,7 +49,7 @@ func Paths() []Path {
 		{Nodes, "destroying all rooms", "messaging/rooms/destroy.go:purge messaging/rooms/destroy.go:sweep messaging/rooms/group_chats.go:expired"},
 		{Nodes, "files.expiry", "filetransfer/files/deletion.go:expire filetransfer/files/deletion.go:newDeletion filetransfer/files/deletion.go:add filetransfer/files/deletion.go:decide filetransfer/files/deletion.go:commit filetransfer/files/peer_claims.go:answerClaims"},
 		{Nodes, "deleting all files", "filetransfer/files/operations.go:opDelete"},
-		{Nodes, "the end of a quarantine", "filetransfer/files/content_scan.go:overdue"},
+		{Nodes, "the end of a quarantine", "filetransfer/files/content_scan.go:dropRefused"},
 		{Nodes, "orphans on disk", "filetransfer/files/repair.go:expireOrphans filetransfer/files/deletion.go:keptCopies"},
 		{Nodes, "the bucket sweep", "filetransfer/files/bucket.go:sweepOnce filetransfer/files/bucket.go:strayObjects"},
 		{Database, "archive.max_age", sweep},
