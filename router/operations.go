@@ -22,7 +22,8 @@ type AuditSpool interface{ SpoolAudit(audit.Event) }
 // newExecutor returns the executor for the features' administrative operations. It writes its audit entries to the
 // control log.
 func (r *Router) newExecutor(features []Feature) *operation.Executor {
-	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, Record: r.recordAudit, Logger: r.logger}
+	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, IsUser: r.IsMeshUser,
+		Record: r.recordAudit, Logger: r.logger}
 	x.PeerOf = func(user jid.JID) string {
 		if !r.IsMeshUser(user) {
 			return ""

@@ -240,7 +240,7 @@ func TestEveryOutputPrints(t *testing.T) {
 		v := reflect.New(o.Output()).Elem()
 		populate(v)
 		var out bytes.Buffer
-		if err := (&app{out: &out}).printResult(v); err != nil || strings.Count(out.String(), "sample") < strings.Count(fmt.Sprint(v), "sample") {
+		if err := (&app{out: &out}).printResult(v.Interface()); err != nil || strings.Count(out.String(), "sample") < strings.Count(fmt.Sprint(v), "sample") {
 			t.Errorf("%s: %q, %v", o.Name, out.String(), err)
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"reflect"
 	"strings"
 
 	"muster/feature/messaging/bots"
@@ -36,7 +35,7 @@ func (c *messageSendCmd) Run(a *app) error {
 	if c.JSON {
 		return printJSON(a.out, receipt)
 	}
-	return a.printResult(reflect.ValueOf(receipt))
+	return a.printResult(receipt)
 }
 
 func readMessageText(in io.Reader) (string, error) {

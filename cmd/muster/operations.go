@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/alecthomas/kong"
 
@@ -153,42 +152,59 @@ func commandsOf(all []operation.Operation, written []string) reflect.Type {
 	return reflect.StructOf(fields)
 }
 
-// flagsOf returns a struct with the arguments and flags of an operation, in the order of its fields. A secret is
-// no argument, since others can read those: it is asked for, always or where its flag says so.
+// flagsOf returns a struct with the arguments and flags of an operation, in the order of its fields.
 func flagsOf(o operation.Operation) reflect.Type {
-	in := o.Input()
 	var fields []reflect.StructField
 	for i, f := range o.Fields() {
-		help := f.Help
-		if f.Values != nil {
-			help += " (" + strings.Join(f.Values, ", ") + ")"
+		goType, tag := fieldFlag(f)
+		if o.Custom && f.Values != nil { // the node does not check its fields
+			tag += fmt.Sprintf(` enum:%q`, strings.Join(f.Values, ","))
 		}
-		tag := fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help)
-		if fileHelp := in.Field(i).Tag.Get("file"); fileHelp != "" { // the command line names a file, and sends its content
-			tag = fmt.Sprintf(`name:"file" help:%q`, fileHelp)
-		}
-		if f.Secret {
-			if tag = `kong:"-"`; f.Optional {
-				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" Prompted for, or read from the first line of standard input. The flag itself takes no value.")
-			}
-			fields = append(fields, reflect.StructField{Name: in.Field(i).Name, Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(tag)})
-			continue
-		}
-		switch {
-		case f.Positional && f.Optional:
-			tag += ` arg:"" optional:""`
-		case f.Positional:
-			tag += ` arg:""`
-		case !f.Optional && f.Type != "boolean":
-			tag += ` required:""`
-		}
-		fields = append(fields, reflect.StructField{Name: in.Field(i).Name, Type: in.Field(i).Type, Tag: reflect.StructTag(tag)})
+		fields = append(fields, reflect.StructField{Name: fmt.Sprint("Field", i), Type: goType, Tag: reflect.StructTag(tag)})
 	}
-	if reflect.PointerTo(in).Implements(reflect.TypeFor[retentionInput]()) {
+
+	if reflect.PointerTo(o.Input()).Implements(reflect.TypeFor[retentionInput]()) {
 		fields = append(fields, reflect.StructField{Name: "Yes", Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(fmt.Sprintf(`short:"y" help:%q`, yesHelp))})
 	}
 	fields = append(fields, reflect.StructField{Name: "AsJSON", Type: reflect.TypeFor[bool](), Tag: `name:"json" help:"Print JSON."`})
 	return reflect.StructOf(fields)
+}
+
+// fieldFlag returns the type and the tag of a field's argument or flag. A secret is no argument, since others can read
+// those: it is asked for, always or where its flag says so.
+func fieldFlag(f operation.Field) (reflect.Type, string) {
+	name, help := strings.ReplaceAll(f.Name, "_", "-"), f.Help
+	if f.Values != nil {
+		help += " (" + strings.Join(f.Values, ", ") + ")"
+	}
+
+	switch {
+	case f.Secret && !f.Optional:
+		return reflect.TypeFor[bool](), `kong:"-"`
+	case f.Secret:
+		help += " Prompted for, or read from the first line of standard input. The flag itself takes no value."
+		return reflect.TypeFor[bool](), fmt.Sprintf(`name:%q help:%q`, name, help)
+	case f.FileHelp != "": // the command line names a file, and sends its content
+		name, help = "file", f.FileHelp
+	}
+
+	tag := fmt.Sprintf(`name:%q help:%q`, name, help)
+	switch {
+	case f.Positional && f.Optional:
+		tag += ` arg:"" optional:""`
+	case f.Positional:
+		tag += ` arg:""`
+	case f.Required():
+		tag += ` required:""`
+	case f.Type == "boolean":
+		tag += ` type:"` + boolFlag + `"`
+	case f.IsSwitch():
+		tag += ` type:"` + switchFlag + `"`
+	}
+	if f.Type == "string" && !f.Positional {
+		tag += ` placeholder:"STRING"` // not the name of a Go type
+	}
+	return f.GoType(), tag
 }
 
 // selectedOperation returns the operation that the command line chose; false for a command that is written by hand.
@@ -215,46 +231,57 @@ func (a *app) operate(ctx context.Context, name string, in, out any) error {
 
 // do runs an operation on the node and prints what comes of it.
 func (a *app) do(o operation.Operation, flags reflect.Value) error {
-	in, span := reflect.New(o.Input()), timeRange{zone: time.Local}
-	for i, f := range o.Fields() {
-		if o.Input().Field(i).Tag.Get("file") != "" && !flags.Field(i).IsZero() {
-			content, err := readTextFile(flags.Field(i).String())
-			if err != nil {
-				return &fault.Error{Code: fault.BadRequest, Op: o.Name, Text: "cannot read the file: " + err.Error(), Err: err}
-			}
-			in.Elem().Field(i).SetString(content)
-		} else if edge := o.Input().Field(i).Tag.Get("time"); edge != "" { // read in the zone in which times are printed
-			in.Elem().Field(i).SetString(span.resolve(flags.Field(i).String(), edge == "end"))
-		} else if !f.Secret {
-			in.Elem().Field(i).Set(flags.Field(i))
-		} else if !f.Optional || flags.Field(i).Bool() {
-			secret, err := a.readSecret(strings.ReplaceAll(f.Name, "_", " "))
-			if err != nil {
-				return err
-			}
-			in.Elem().Field(i).SetString(secret)
-		}
+	span := timeRange{zone: time.Local}
+	in, err := a.inputOf(o, flags, &span)
+	if err != nil {
+		return err
 	}
-	if change, ok := in.Interface().(retentionInput); ok {
+	if change, ok := in.(retentionInput); ok {
 		if err := a.confirmRetention(change.Proposal(), flags.FieldByName("Yes").Bool()); err != nil {
 			return err
 		}
 	}
-	out := reflect.New(o.Output())
-	if err := a.operate(a.ctx, o.Name, in.Interface(), out.Interface()); err != nil {
+
+	out := reflect.New(o.Output()).Interface()
+	if err := a.node.Run(a.ctx, o, in, out); err != nil {
 		return err
 	}
 	fmt.Fprint(a.errs, span.notice())
+
+	var p printer = textPrinter{a, o.Confirmation(in)}
 	if flags.FieldByName("AsJSON").Bool() {
-		if err := printJSON(a.out, out.Interface()); err != nil {
-			return err
-		}
-		return failed(out.Elem())
+		p = jsonPrinter{a.out}
 	}
-	if err := a.printResult(out.Elem()); err != nil {
+	if err := p.print(out); err != nil {
 		return err
 	}
-	return failed(out.Elem())
+	return failed(out)
+}
+
+// inputOf returns a pointer to the input that the command line describes. It reads files and prompts for secrets.
+func (a *app) inputOf(o operation.Operation, flags reflect.Value, span *timeRange) (any, error) {
+	in := reflect.New(o.Input()).Interface()
+	for i, f := range o.Fields() {
+		switch flag := flags.Field(i); {
+		case f.FileHelp != "" && !flag.IsZero():
+			content, err := readTextFile(flag.String())
+			if err != nil {
+				return nil, &fault.Error{Code: fault.BadRequest, Op: o.Name, Text: "cannot read the file: " + err.Error(), Err: err}
+			}
+			f.Of(in).SetString(content)
+		case f.TimeEdge != "": // read in the zone in which times are printed
+			f.Of(in).SetString(span.resolve(flag.String(), f.TimeEdge == "end"))
+		case !f.Secret:
+			f.Of(in).Set(flag)
+		case !f.Optional || flag.Bool():
+			secret, err := a.readSecret(strings.ReplaceAll(f.Name, "_", " "))
+			if err != nil {
+				return nil, err
+			}
+			f.Of(in).SetString(secret)
+		}
+	}
+	return in, nil
 }
 
 func readTextFile(path string) (string, error) {
@@ -264,144 +291,4 @@ func readTextFile(path string) (string, error) {
 	}
 	content, _, err := text.Decode(raw, "")
 	return content, err
-}
-
-// failed is the exit status of a trial that did not work.
-func failed(result reflect.Value) error {
-	if f := result.FieldByName("Failed"); f.IsValid() && f.Kind() == reflect.Bool && f.Bool() {
-		return &outcome{failedStatus, "a check failed; see the output above"}
-	}
-	return nil
-}
-
-// printResult shows a struct for people: texts and numbers with their names, lists as tables.
-func (a *app) printResult(v reflect.Value) error {
-	t := newTable(a.out)
-	var lists []reflect.Value
-	more, explained := false, false
-	for _, f := range shownFields(v.Type()) {
-		value := v.FieldByIndex(f.Index)
-		switch {
-		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
-			if !value.IsNil() || !strings.HasSuffix(f.Tag.Get("json"), ",omitzero") {
-				lists = append(lists, value)
-			}
-		case f.Name == "Text":
-			if explained = value.String() != ""; explained {
-				t.row(value.String())
-			}
-		case f.Name == "More" && value.Kind() == reflect.Bool:
-			more = value.Bool()
-		case f.Name == "Failed" && value.Kind() == reflect.Bool: // the text says so, and the exit status
-		case !value.IsZero() || value.Kind() == reflect.Bool:
-			t.row(label(f), cell(value))
-		case v.IsZero() && isCount(f): // "online 0" is the whole answer
-			t.row(label(f), cell(value))
-		}
-	}
-	if err := t.flush(); err != nil {
-		return err
-	}
-	for _, list := range lists {
-		if explained && list.Len() == 0 {
-			continue
-		}
-		if err := a.printList(list); err != nil {
-			return err
-		}
-	}
-	if more {
-		fmt.Fprintln(a.out, "The list is incomplete. To see more, narrow the query or raise its limit (see --help).")
-	}
-	return nil
-}
-
-// isCount reports whether a field is a number that the JSON has even when it is zero.
-func isCount(f reflect.StructField) bool {
-	return f.Type == reflect.TypeFor[int]() && !strings.Contains(f.Tag.Get("json"), ",omit")
-}
-
-func (a *app) printList(list reflect.Value) error {
-	fields := shownFields(list.Type().Elem())
-	var head []string
-	for _, f := range fields {
-		head = append(head, strings.ToUpper(label(f)))
-	}
-	t := newTable(a.out, head...)
-	for i := range list.Len() {
-		var cells []string
-		for _, f := range fields {
-			cells = append(cells, orDash(cell(list.Index(i).FieldByIndex(f.Index))))
-		}
-		t.row(cells...)
-	}
-	return t.flush()
-}
-
-// shownFields returns the fields of a struct that its JSON has.
-func shownFields(t reflect.Type) []reflect.StructField {
-	return slices.DeleteFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return !f.IsExported() || f.Tag.Get("json") == "-" })
-}
-
-func label(f reflect.StructField) string {
-	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-	return strings.ReplaceAll(name, "_", " ")
-}
-
-// cell renders one value in a line, and what is inside it: what people wrote stays on its line.
-func cell(v reflect.Value) string {
-	switch x := v.Interface().(type) {
-	case time.Time:
-		return clock(x)
-	case bool:
-		return yes(x)
-	case []string:
-		return oneLine(strings.Join(x, ", "))
-	case string:
-		return oneLine(x)
-	}
-	var parts []string
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		if v.IsNil() {
-			return ""
-		}
-		return cell(v.Elem())
-	case reflect.Struct:
-		for i := range v.NumField() {
-			f := v.Type().Field(i)
-			if !f.IsExported() || v.Field(i).IsZero() {
-				continue
-			}
-			if text := cell(v.Field(i)); text != "" {
-				parts = append(parts, strings.TrimSpace(label(f)+" "+text))
-			}
-		}
-		return strings.Join(parts, ", ")
-	case reflect.Slice, reflect.Array:
-		for i := range v.Len() {
-			parts = append(parts, cell(v.Index(i)))
-		}
-		if of := v.Type().Elem().Kind(); of == reflect.Struct || of == reflect.Slice || of == reflect.Map || of == reflect.Pointer {
-			return strings.Join(parts, "; ")
-		}
-		return strings.Join(parts, ", ")
-	case reflect.Map:
-		for _, k := range v.MapKeys() {
-			parts = append(parts, cell(k)+" "+cell(v.MapIndex(k)))
-		}
-		slices.Sort(parts)
-		return strings.Join(parts, ", ")
-	}
-	return oneLine(fmt.Sprint(v.Interface()))
-}
-
-// oneLine replaces what would break a table, or steer the terminal.
-func oneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
-			return ' '
-		}
-		return r
-	}, s)
 }

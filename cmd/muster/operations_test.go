@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/announcements"
+	"muster/internal/operation"
 )
 
 // TestCells: what an operation answers is read by people, however deep it is.
@@ -42,24 +43,25 @@ func TestCells(t *testing.T) {
 // TestTrialThatFails: scripts learn from the exit status that what was tried does not work; people read it in the text.
 func TestTrialThatFails(t *testing.T) {
 	type report struct {
-		Text   string `json:"text"`
-		Failed bool   `json:"failed"`
+		operation.Sentence
+		operation.Verdict
 	}
+	failure := report{operation.Sentence{Text: "The LDAP test failed."}, operation.Verdict{Failed: true}}
 	for _, tt := range []struct {
 		result any
 		status int
 	}{
-		{report{"It works.", false}, 0},
-		{report{"The LDAP test failed.", true}, failedStatus},
-		{struct{ Failed time.Time }{time.Now()}, 0},
+		{report{Sentence: operation.Sentence{Text: "It works."}}, 0},
+		{failure, failedStatus},
+		{struct{ Failed bool }{true}, 0},
 	} {
-		if got := exitStatus(failed(reflect.ValueOf(tt.result))); got != tt.status {
+		if got := exitStatus(failed(tt.result)); got != tt.status {
 			t.Errorf("%+v: exit status %d, want %d", tt.result, got, tt.status)
 		}
 	}
 	var out bytes.Buffer
 	a := &app{out: &out}
-	if err := a.printResult(reflect.ValueOf(report{"The LDAP test failed.", true})); err != nil || strings.TrimSpace(out.String()) != "The LDAP test failed." {
+	if err := a.printResult(failure); err != nil || strings.TrimSpace(out.String()) != "The LDAP test failed." {
 		t.Errorf("%q %v", out.String(), err)
 	}
 }
@@ -74,7 +76,7 @@ func TestZeroCountIsPrintedWhenItIsTheWholeResult(t *testing.T) {
 		{announcements.Sent{ID: 1}, "id  1"},
 	} {
 		var out bytes.Buffer
-		err := (&app{out: &out}).printResult(reflect.ValueOf(tt.result))
+		err := (&app{out: &out}).printResult(tt.result)
 
 		if got := strings.TrimSpace(out.String()); err != nil || got != tt.want {
 			t.Errorf("%+v: %q, %v; want %q", tt.result, got, err, tt.want)

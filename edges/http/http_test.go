@@ -150,9 +150,9 @@ type operator struct {
 }
 
 func routed[In any](route, name string, run func(context.Context, *In) error) operation.Operation {
-	o := operation.Custom(name, operation.Administrator, "Test a route.", func(ctx context.Context, in *In) (*adminapi.Done, error) {
+	o := operation.New(name, operation.Administrator, "Test a route.", func(ctx context.Context, in *In) (*adminapi.Done, error) {
 		return &adminapi.Done{}, run(ctx, in)
-	})
+	}, operation.Custom)
 	o.Route = route
 	return o
 }

@@ -7,20 +7,21 @@ import (
 	"time"
 
 	"muster/fsm/audit"
+	"muster/internal/operation"
 )
 
 const auditPage = 100
 
 // AuditQuery is the input of compliance.audit.
 type AuditQuery struct {
-	Before int `json:"before" help:"Paging token for more results: the field next of the previous result."`
+	Before int `json:"before" label:"Continue before" help:"Paging token for more results: the field next of the previous result."`
 }
 
 // AuditList is the compliance entries of the audit log, newest first.
 type AuditList struct {
 	Entries []AuditLine `json:"entries"`
 	Next    uint64      `json:"next,omitempty"`
-	More    bool        `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // AuditLine is one of them.

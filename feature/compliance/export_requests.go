@@ -40,22 +40,22 @@ var (
 
 // NewExport is the input of compliance.export.
 type NewExport struct {
-	Format      string   `json:"format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
-	Participant string   `json:"participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" help:"JID of a MUC room."`
-	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
-	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
-	Reason      string   `json:"reason" help:"Reason for the export, shown to the approver."`
+	Format      string   `json:"format" label:"Format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
+	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
+	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
+	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
+	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
+	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
+	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Files       bool     `json:"files" label:"Include uploaded files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
+	Reason      string   `json:"reason" label:"Reason" help:"Reason for the export, shown to the approver."`
 }
 
 // Requested is the result of compliance.export.
 type Requested struct {
-	Text   string    `json:"text"`
+	operation.Sentence
 	ID     uint64    `json:"id"`
 	Status string    `json:"status"`
 	Gaps   []GapLine `json:"gaps,omitzero"`
@@ -83,7 +83,7 @@ func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested,
 		return nil, err
 	}
 	id := state.RequestID(results[0].Value)
-	return &Requested{text.Text(id), id, x.Status, f.knownGaps(ctx).within(&q)}, nil
+	return &Requested{operation.Sentence{Text: text.Text(id)}, id, x.Status, f.knownGaps(ctx).within(&q)}, nil
 }
 
 // rangeOf returns the time range of an export. An approval does not cover later messages.
@@ -103,12 +103,12 @@ func criteriaOf(x *state.Export) (c criteria) {
 
 // Decision is the input of compliance.approve and compliance.reject.
 type Decision struct {
-	ID int `json:"id" arg:"" help:"ID of the export request."`
+	ID int `json:"id" label:"ID" arg:"" help:"ID of the export request."`
 }
 
 // Decided is their result.
 type Decided struct {
-	Text     string `json:"text"`
+	operation.Sentence
 	Criteria string `json:"criteria"`
 }
 
@@ -136,7 +136,7 @@ func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*
 		return nil, err
 	}
 	x, _ := state.ExportByID(f.r.State(), id)
-	return &Decided{text, criteriaOf(&x).String()}, nil
+	return &Decided{operation.Sentence{Text: text}, criteriaOf(&x).String()}, nil
 }
 
 // statusOf returns an export's status now.
@@ -149,8 +149,8 @@ func statusOf(x *state.Export) string {
 
 // ExportList is the result of compliance.exports.
 type ExportList struct {
-	Text    string       `json:"text,omitempty"` // why downloads are incomplete
-	Exports []ExportLine `json:"exports"`
+	operation.Remark              // why downloads are incomplete
+	Exports          []ExportLine `json:"exports"`
 }
 
 // ExportLine is an export request.

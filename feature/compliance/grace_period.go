@@ -34,7 +34,7 @@ func (f *Feature) retentionOperations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("retention.preview", officer, "Show how much existing data a retention change would delete, without making the change.", f.preview),
 		operation.New("retention.pending", officer, "List the retention changes whose deletions have not started yet (retention.grace), and the data that each will delete.", f.listPending),
-		operation.Change("retention.cancel", officer, "Cancel a pending deletion by restoring the previous retention setting or rule.", f.cancelPending),
+		operation.New("retention.cancel", officer, "Cancel a pending deletion by restoring the previous retention setting or rule.", f.cancelPending, operation.Changes),
 	}
 }
 
@@ -156,18 +156,18 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *Deletions {
 
 // Cancellation is the input of retention.cancel.
 type Cancellation struct {
-	Name string `json:"name" arg:"" help:"Name of the pending change, as muster retention pending lists it."`
+	Name string `json:"name" label:"Setting or rule" arg:"" help:"Name of the pending change, as muster retention pending lists it."`
 }
 
 func (f *Feature) cancelPending(ctx context.Context, in *Cancellation) (*Done, error) {
 	for _, l := range state.Limits(f.r.State(), time.Now()) {
 		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) && (waits(l) || state.HasGuard(f.r.State())) {
-			return &Done{textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}, f.r.Propose(ctx, revert(l))
+			return &Done{operation.Sentence{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}}, f.r.Propose(ctx, revert(l))
 		}
 	}
 	for _, n := range f.waitingMembers() {
 		if strings.EqualFold(n.name(), strings.TrimSpace(in.Name)) {
-			return &Done{textMembersCanceled.Text(n.title())}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
+			return &Done{operation.Sentence{Text: textMembersCanceled.Text(n.title())}}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
 		}
 	}
 	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")

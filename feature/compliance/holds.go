@@ -28,7 +28,7 @@ type None struct{}
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // actor returns who is responsible for a call: the caller, or the owner of the caller's API token.
@@ -48,10 +48,10 @@ func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
 
 // NewHold is the input of compliance.hold.
 type NewHold struct {
-	Name   string   `json:"name" arg:"" help:"Name of the hold, such as a case number."`
-	JIDs   []string `json:"jids" arg:"" optional:"" help:"JIDs of the users and MUC rooms."`
-	Group  string   `json:"group" help:"Name or ID of a user group whose present and future members the hold covers."`
-	Reason string   `json:"reason" help:"Reason for the hold."`
+	Name   string   `json:"name" label:"Name" arg:"" help:"Name of the hold, such as a case number."`
+	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" help:"JIDs of the users and MUC rooms."`
+	Group  string   `json:"group" label:"User group" help:"Name or ID of a user group whose present and future members the hold covers."`
+	Reason string   `json:"reason" label:"Reason" help:"Reason for the hold."`
 }
 
 // AuditSubject implements operation.Described.
@@ -96,9 +96,9 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 		}
 	}
 	if len(unknown) > 0 {
-		return &Done{textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}, nil
+		return &Done{operation.Sentence{Text: textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}}, nil
 	}
-	return &Done{textHeld.Text(in.Name)}, nil
+	return &Done{operation.Sentence{Text: textHeld.Text(in.Name)}}, nil
 }
 
 func (f *Feature) heldGroup(name string) (groups.Group, error) {
@@ -115,8 +115,8 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 
 // Release is the input of compliance.release.
 type Release struct {
-	Name   string `json:"name" arg:"" help:"Name of the hold."`
-	Reason string `json:"reason" required:"" help:"Reason for the release, for the audit log."`
+	Name   string `json:"name" label:"Name" arg:"" help:"Name of the hold."`
+	Reason string `json:"reason" label:"Reason" required:"" help:"Reason for the release, for the audit log."`
 }
 
 func (f *Feature) releaseHold(ctx context.Context, in *Release) (*Done, error) {
@@ -124,7 +124,7 @@ func (f *Feature) releaseHold(ctx context.Context, in *Release) (*Done, error) {
 	if slices.ContainsFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Name == in.Name && slices.Contains(h.JIDs, by) }) {
 		return nil, fault.New(fault.Forbidden, "compliance.release", in.Name, "this hold covers your own account; another compliance officer must release it")
 	}
-	return &Done{textReleased.Text(in.Name)}, f.r.Propose(ctx, state.ReleaseEntry(in.Name))
+	return &Done{operation.Sentence{Text: textReleased.Text(in.Name)}}, f.r.Propose(ctx, state.ReleaseEntry(in.Name))
 }
 
 // HoldList is the result of compliance.holds.

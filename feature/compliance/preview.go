@@ -15,6 +15,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/timetext"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -48,8 +49,8 @@ type ArchiveMeter interface {
 
 // Proposal is the input of retention.preview.
 type Proposal struct {
-	Name  string `json:"name" arg:"" help:"A retention setting such as archive.max_age, or a rule as domain:NAME or group:NAME."`
-	Value string `json:"value" arg:"" help:"Retention value to preview, such as 90d, or default."`
+	Name  string `json:"name" label:"Setting or rule" arg:"" help:"A retention setting such as archive.max_age, or a rule as domain:NAME or group:NAME."`
+	Value string `json:"value" label:"New value" arg:"" help:"Retention value to preview, such as 90d, or default."`
 }
 
 // Proposal returns the change for a preview.
@@ -62,7 +63,7 @@ func Previews(setting string) bool {
 
 // Deletions is the result of retention.preview and retention.pending.
 type Deletions struct {
-	Text      string     `json:"text,omitempty"`
+	operation.Remark
 	Deletions []Deletion `json:"deletions"`
 }
 

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -28,9 +29,9 @@ var (
 
 // NewRule is the input of compliance.retain.
 type NewRule struct {
-	Scope  string `json:"scope" arg:"" enum:"domain,group" help:"Kind of rule."`
-	Name   string `json:"name" arg:"" help:"The domain, or the name or ID of the user group."`
-	Period string `json:"period" arg:"" help:"Period such as 90d, 6mo or 7y, forever, or default to remove the rule."`
+	Scope  string `json:"scope" label:"Kind of rule" arg:"" enum:"domain,group" help:"Kind of rule."`
+	Name   string `json:"name" label:"Name" arg:"" help:"The domain, or the name or ID of the user group."`
+	Period string `json:"period" label:"Retention period" arg:"" help:"Period such as 90d, 6mo or 7y, forever, or default to remove the rule."`
 }
 
 func (f *Feature) retain(ctx context.Context, in *NewRule) (*Done, error) {
@@ -40,12 +41,12 @@ func (f *Feature) retain(ctx context.Context, in *NewRule) (*Done, error) {
 	}
 	period := strings.ToLower(strings.TrimSpace(in.Period))
 	if period == "default" {
-		return &Done{textRuleRemoved.Text(rule.Title)}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
+		return &Done{operation.Sentence{Text: textRuleRemoved.Text(rule.Title)}}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
 	}
 	if rule.Period, err = parsePeriod(period); err != nil {
 		return nil, err
 	}
-	return &Done{textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}, f.r.Propose(ctx, state.RuleEntry(rule))
+	return &Done{operation.Sentence{Text: textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}}, f.r.Propose(ctx, state.RuleEntry(rule))
 }
 
 // ruleFor finds a domain, or a group by name or ID. The rule of a deleted group can still be changed.

@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/records/state"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -31,16 +32,16 @@ var (
 
 // Search is the input of compliance.search.
 type Search struct {
-	Participant string   `json:"participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" help:"JID of a MUC room."`
-	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
-	Limit       int      `json:"limit" help:"Maximum number of records, up to 1000 (default: 50)."`
-	After       string   `json:"after" help:"Paging token for more results: the field next of the previous result."`
+	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
+	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
+	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
+	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
+	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
+	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Limit       int      `json:"limit" label:"Maximum number" help:"Maximum number of records, up to 1000 (default: 50)."`
+	After       string   `json:"after" label:"Continue after" help:"Paging token for more results: the field next of the previous result."`
 }
 
 // Line is a record as searches show it.
@@ -83,11 +84,11 @@ func linesOf(records []state.Record) []Line {
 
 // Found is a page of a search.
 type Found struct {
-	Text    string    `json:"text"`
+	operation.Sentence
 	Gaps    []GapLine `json:"gaps,omitzero"`
 	Records []Line    `json:"records"`
 	Next    string    `json:"next,omitempty"`
-	More    bool      `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // AuditOutcome implements operation.Batch.
@@ -112,7 +113,7 @@ func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
+	out := &Found{Sentence: operation.Sentence{Text: page.warning}, Gaps: page.gaps, Records: linesOf(page.Records), Overflow: operation.Overflow{More: !page.Next.IsZero()}}
 	if out.More {
 		out.Next = page.Next.ID()
 	}
@@ -164,13 +165,13 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 
 // Around is the input of compliance.context.
 type Around struct {
-	ID    string `json:"id" arg:"" help:"ID of a record from a search result."`
-	Count int    `json:"count" help:"Number of records to show before and after the selected record, up to 100 (default: 10)."`
+	ID    string `json:"id" label:"ID" arg:"" help:"ID of a record from a search result."`
+	Count int    `json:"count" label:"Number of surrounding records to show" help:"Number of records to show before and after the selected record, up to 100 (default: 10)."`
 }
 
 // Conversation is a record in its context, oldest first.
 type Conversation struct {
-	Text    string    `json:"text"`
+	operation.Sentence
 	Stanza  string    `json:"stanza"`
 	Gaps    []GapLine `json:"gaps,omitzero"`
 	Records []Line    `json:"records"`
@@ -210,7 +211,7 @@ func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error
 	}
 	slices.Reverse(earlier.Records)
 	all := slices.Concat(earlier.Records, page.Records, later.Records)
-	out := &Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(all), parties: r.Parties()}
+	out := &Conversation{Sentence: operation.Sentence{Text: cmp.Or(page.warning, earlier.warning, later.warning)}, Stanza: string(r.XML), Records: linesOf(all), parties: r.Parties()}
 	out.Gaps = gapsOf(f.r.State(), f.source(), page.Gaps...).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
 	if out.Text == "" && len(out.Gaps) > 0 {
 		out.Text = textGaps.Text()

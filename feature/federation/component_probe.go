@@ -12,8 +12,8 @@ import (
 
 // ComponentReport is the output of component.test. Unlike component.list it reveals no secrets.
 type ComponentReport struct {
-	Text       string           `json:"text"`
-	Failed     bool             `json:"failed"`
+	operation.Sentence
+	operation.Verdict
 	Components []ComponentState `json:"components"`
 }
 
@@ -37,7 +37,7 @@ func (f *Feature) opComponentTest(ctx context.Context, _ *operation.None) (*Comp
 		}
 	}
 	connected := f.connected(ctx)
-	out := &ComponentReport{Text: textComponentListeners.Text(strings.Join(listeners, ", ")), Components: []ComponentState{}}
+	out := &ComponentReport{Sentence: operation.Sentence{Text: textComponentListeners.Text(strings.Join(listeners, ", "))}, Components: []ComponentState{}}
 	for entry := range strings.FieldsSeq(f.r.Live().With(draft.Settings(ctx)).String(componentDomains)) {
 		name, _, _ := strings.Cut(entry, "#")
 		domain := normalDomain(name)

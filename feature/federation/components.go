@@ -161,7 +161,7 @@ type ComponentList struct {
 }
 
 func (f *Feature) componentList() operation.Operation {
-	return operation.Sensitive("component.list", operation.Administrator, "List external components (components.domains) with their secrets and connections.", f.opComponents)
+	return operation.New("component.list", operation.Administrator, "List external components (components.domains) with their secrets and connections.", f.opComponents, operation.Sensitive)
 }
 
 func (f *Feature) opComponents(ctx context.Context, _ *operation.None) (*ComponentList, error) {

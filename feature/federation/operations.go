@@ -102,13 +102,13 @@ func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, err
 
 // Domain names another server.
 type Domain struct {
-	Domain string `json:"domain" arg:"" help:"Remote domain, such as partner.example."`
+	Domain string `json:"domain" label:"Remote domain" arg:"" help:"Remote domain, such as partner.example."`
 }
 
 // Steps are what was tried.
 type Steps struct {
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
+	operation.Verdict
+	Steps []Step `json:"steps"`
 }
 
 // Step is an operation.Step under the JSON names of federation.test.
@@ -124,7 +124,7 @@ func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Steps{Failed: report.Failed}
+	out := &Steps{Verdict: operation.Verdict{Failed: report.Failed}}
 	for _, s := range report.Steps {
 		out.Steps = append(out.Steps, Step{s.Step, s.OK, s.Milliseconds, s.Result})
 	}
@@ -138,7 +138,7 @@ func (f *Feature) testDomain(ctx context.Context, in *Domain) (*operation.TestRe
 	}
 	domain := other.Domain
 	live := f.r.Live().With(draft.Settings(ctx))
-	out := &operation.TestReport{Failed: !f.talksWith(live, domain)}
+	out := &operation.TestReport{Verdict: operation.Verdict{Failed: !f.talksWith(live, domain)}}
 	allowed := operation.Step{Step: "the settings allow " + domain, OK: !out.Failed}
 	if !allowed.OK {
 		allowed.Result = f.silence(live, domain)

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/cluster/clusterpb"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/router"
 	"muster/router/jobs"
@@ -123,7 +124,7 @@ func (f *Feature) awaitDeparture(ctx context.Context, removed []uint32) error {
 
 // Rotated is the result of peer.rotate-ca.
 type Rotated struct {
-	Text  string     `json:"text"`
+	operation.Sentence
 	Peers []PinnedCA `json:"peers"`
 }
 
@@ -153,7 +154,7 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	peers, self := f.Peers(), fsm.Encode(f.describe())
-	out := &Rotated{Text: textCARotated.Text(), Peers: make([]PinnedCA, len(peers))}
+	out := &Rotated{Sentence: operation.Sentence{Text: textCARotated.Text()}, Peers: make([]PinnedCA, len(peers))}
 	var calls sync.WaitGroup
 	for i, p := range peers {
 		calls.Go(func() {

@@ -6,6 +6,7 @@ import (
 
 	"muster/feature/identity/peers/state"
 	"muster/fsm/user"
+	"muster/internal/operation"
 )
 
 // maxListed is the number of duplicates on one page.
@@ -13,14 +14,14 @@ const maxListed = 500
 
 // DuplicateQuery is the input of peer.duplicates.
 type DuplicateQuery struct {
-	After string `json:"after" optional:"" help:"List only the JIDs after this one, to get the next 500."`
+	After string `json:"after" label:"After JID" optional:"" help:"List only the JIDs after this one, to get the next 500."`
 }
 
 // Duplicates is the result of peer.duplicates.
 type Duplicates struct {
 	Duplicates int         `json:"duplicates"`
 	Users      []Duplicate `json:"users"`
-	More       bool        `json:"more"`
+	operation.Cutoff
 }
 
 // Duplicate is a JID that has an account on several clusters.

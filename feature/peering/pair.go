@@ -28,8 +28,8 @@ const (
 
 // Invite is the input of peer.invite.
 type Invite struct {
-	LocalName string `json:"local_name" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
-	Minutes   int    `json:"minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. 0 or omitted: 60."`
+	LocalName string `json:"local_name" label:"Name of this cluster" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
+	Minutes   int    `json:"minutes" label:"Validity in minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. 0 or omitted: 60."`
 }
 
 // Invitation is the result of peer.invite.
@@ -43,9 +43,9 @@ type Invitation struct {
 
 // Add is the input of peer.add.
 type Add struct {
-	Address   string `json:"address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
-	Token     string `json:"token" required:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
-	LocalName string `json:"local_name" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
+	Address   string `json:"address" label:"Address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
+	Token     string `json:"token" label:"Token" required:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
+	LocalName string `json:"local_name" label:"Name of this cluster" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
 }
 
 // Added is the result of peer.add.
@@ -213,7 +213,7 @@ func (f *Feature) servePair(c *conn, payload []byte) (reply []byte, err error) {
 
 // Named is the input of operations on one peer.
 type Named struct {
-	Peer string `json:"peer" arg:"" help:"Name of the peer."`
+	Peer string `json:"peer" label:"Peer" arg:"" help:"Name of the peer."`
 }
 
 func (f *Feature) find(name string) (Peer, error) {
@@ -226,7 +226,7 @@ func (f *Feature) find(name string) (Peer, error) {
 
 // Removed is the result of peer.remove.
 type Removed struct {
-	Text string `json:"text"`
+	operation.Sentence
 	Peer string `json:"peer"`
 }
 
@@ -234,8 +234,8 @@ var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this clust
 
 // Removal is the input of peer.remove.
 type Removal struct {
-	Peer           string `json:"peer" arg:"" help:"Name of the peer."`
-	AcceptFileLoss bool   `json:"accept_file_loss" help:"Remove the peer even if that deletes files which its compliance records or legal holds require."`
+	Peer           string `json:"peer" label:"Peer" arg:"" help:"Name of the peer."`
+	AcceptFileLoss bool   `json:"accept_file_loss" label:"Remove the peer even if this deletes files that the peer's compliance records or legal holds require" help:"Remove the peer even if that deletes files which its compliance records or legal holds require."`
 }
 
 // BeforeRemove registers fn to refuse the removal of a peer that would lose files. Call it before the router starts.
@@ -252,5 +252,5 @@ func (f *Feature) remove(ctx context.Context, in *Removal) (*Removed, error) {
 		return nil, err
 	}
 	defer f.refresh()
-	return &Removed{textRemoved.Text(p.Name), p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
+	return &Removed{operation.Sentence{Text: textRemoved.Text(p.Name)}, p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
 }

@@ -8,17 +8,18 @@ import (
 	"muster/feature/identity/peers/state"
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
+	"muster/internal/operation"
 )
 
 // Test is the input of peer.test.
 type Test struct {
-	Peer string `json:"peer" arg:"" optional:"" help:"Name of the peer. Default: all peers."`
+	Peer string `json:"peer" label:"Peer" arg:"" optional:"" help:"Name of the peer. Default: all peers."`
 }
 
 // Tested is the result of peer.test.
 type Tested struct {
-	Text   string  `json:"text,omitempty"`
-	Failed bool    `json:"failed"`
+	operation.Remark
+	operation.Verdict
 	Probes []Probe `json:"probes"`
 }
 

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/router"
 )
@@ -39,12 +40,12 @@ var (
 
 // Status is the result of peer.status.
 type Status struct {
-	Text       string       `json:"text,omitempty"`
-	LocalName  string       `json:"local_name"`
-	SyncAgent  string       `json:"sync_agent"` // the node that runs it
-	Duplicates int          `json:"duplicates"`
-	Failed     bool         `json:"failed"`
-	Peers      []PeerStatus `json:"peers"`
+	operation.Remark
+	LocalName  string `json:"local_name"`
+	SyncAgent  string `json:"sync_agent"` // the node that runs it
+	Duplicates int    `json:"duplicates"`
+	operation.Verdict
+	Peers []PeerStatus `json:"peers"`
 }
 
 // PeerStatus summarizes the connections from all nodes to all nodes of a peer, and the directory sync.

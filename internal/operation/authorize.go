@@ -26,31 +26,42 @@ const (
 	targetJID  = ""      // a JID
 	targetOrIP = "or-ip" // a JID or an IP address
 	targetAny  = "any"   // a JID that needs no protection: the operation cannot affect access to the account
+
+	// targetOrDomain is targetAny or a domain. A name that a user has means the user, unless it ends with a dot.
+	targetOrDomain = "or-domain"
+
+	targetRoom = "room" // for the tag `room`
 )
 
 type targetField struct {
-	index int
+	index []int
 	kind  string
 }
 
+func (f targetField) protected() bool { return f.kind == targetJID || f.kind == targetOrIP }
+
 func targetFields(name string, in reflect.Type) (all []targetField) {
-	for i := range in.NumField() {
-		f := in.Field(i)
+	for _, f := range reflect.VisibleFields(in) {
 		kind, ok := f.Tag.Lookup("account")
-		if !ok {
+		if _, isRoom := f.Tag.Lookup("room"); isRoom {
+			kind = targetRoom
+		} else if !ok {
 			continue
 		}
-		if !slices.Contains([]string{targetJID, targetOrIP, targetAny}, kind) || f.Type != reflect.TypeFor[string]() && f.Type != reflect.TypeFor[[]string]() {
+
+		known := slices.Contains([]string{targetJID, targetOrIP, targetAny, targetOrDomain, targetRoom}, kind)
+		isText := f.Type == reflect.TypeFor[string]() || f.Type == reflect.TypeFor[[]string]()
+		if !known || !isText {
 			panic("operation: bad account tag on " + f.Name + " of " + name)
 		}
-		all = append(all, targetField{i, kind})
+		all = append(all, targetField{f.Index, kind})
 	}
 	return all
 }
 
 // ProtectsTarget reports whether only administrators may run the operation on another privileged account.
 func (o Operation) ProtectsTarget() bool {
-	return (o.Changes || o.Sensitive) && slices.ContainsFunc(o.targets, func(f targetField) bool { return f.kind != targetAny })
+	return (o.Changes || o.Sensitive) && slices.ContainsFunc(o.targets, targetField.protected)
 }
 
 func requireRole(by Caller, need Role) error {
@@ -78,6 +89,9 @@ func (x *Executor) authorize(ctx context.Context, o Operation, in any) error {
 		if err := requireRole(by, r.RequiredRole()); err != nil {
 			return err
 		}
+	}
+	if err := x.completeNames(o, in); err != nil {
+		return err
 	}
 	if !o.ProtectsTarget() || by.May(Administrator) {
 		return nil
@@ -130,7 +144,10 @@ func (x *Executor) normalize(o Operation, in any) (accounts []jid.JID, malformed
 		}
 	}
 	for _, f := range o.targets {
-		v := reflect.ValueOf(in).Elem().Field(f.index)
+		if f.kind == targetOrDomain || f.kind == targetRoom {
+			continue // see completeNames
+		}
+		v := reflect.ValueOf(in).Elem().FieldByIndex(f.index)
 		if v.Kind() == reflect.String {
 			one(v, f.kind)
 			continue

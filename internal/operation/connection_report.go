@@ -3,14 +3,15 @@ package operation
 import (
 	"slices"
 	"strings"
+
 )
 
 // TestReport is the output of a connection test.
 type TestReport struct {
-	Text    string `json:"text"`
+	Sentence
 	Warning string `json:"warning,omitempty"` // what the test could not verify
-	Failed  bool   `json:"failed"`
-	Steps   []Step `json:"steps"`
+	Verdict
+	Steps []Step `json:"steps"`
 }
 
 // Step is one step of a connection test, such as DNS, TLS or authentication.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -25,6 +26,10 @@ type Executor struct {
 	Grantors []Grantor
 	// Domains returns the cluster's IM domains.
 	Domains func() []string
+	// RoomDomains returns the MUC domain of each IM domain. Nil if there are no rooms.
+	RoomDomains func() []string
+	// IsUser reports whether this cluster or a peer has an account.
+	IsUser func(user jid.JID) bool
 	// Barrier waits until this node has applied every committed change. Nil if it never lags.
 	Barrier func(ctx context.Context) error
 	// Record appends an entry to the audit log in the name of the context's caller.
@@ -185,8 +190,21 @@ func (x *Executor) Follow(ctx context.Context, o Operation, in any) (Follower, e
 	return o.Follow(ctx, in)
 }
 
-// Call runs the named operation for a package that cannot import its types: in and out are
-// converted through JSON. out may be nil.
+// Run implements Runner.
+func (x *Executor) Run(ctx context.Context, declared Operation, in, out any) error {
+	o, err := x.Lookup(declared.Name)
+	if err != nil {
+		return err
+	}
+
+	result, err := x.Do(ctx, o, in)
+	if err == nil {
+		reflect.ValueOf(out).Elem().Set(reflect.ValueOf(result).Elem())
+	}
+	return err
+}
+
+// Call runs an operation whose name is only known at run time: in and out are converted through JSON. out may be nil.
 func (x *Executor) Call(ctx context.Context, name string, in, out any) error {
 	o, err := x.Lookup(name)
 	if err != nil {

@@ -14,7 +14,7 @@ type privileged map[string]bool
 func (p privileged) Privileged(account jid.JID) bool { return p[account.String()] }
 
 type targets struct {
-	Users []string `json:"users" arg:"" account:"" help:"Users."`
+	Users []string `json:"users" label:"Users" arg:"" account:"" help:"Users."`
 }
 
 // TestExecutorUnderFailures covers what a healthy node cannot show: lag, lost quorum and panics.
@@ -40,12 +40,12 @@ func TestExecutorUnderFailures(t *testing.T) {
 			x := &Executor{Grantors: []Grantor{staff}, Logger: slog.New(slog.DiscardHandler),
 				Barrier: func(context.Context) error { staff["bob@x.test"] = tt.promoted; return tt.barrier },
 				Record:  func(_ context.Context, _, subject string, _ error) error { audited += subject; return tt.record }}
-			o := Sensitive("test.read", HelpDesk, "Read.", func(_ context.Context, in *targets) (*targets, error) {
+			o := New("test.read", HelpDesk, "Read.", func(_ context.Context, in *targets) (*targets, error) {
 				if tt.panics {
 					panic("test")
 				}
 				return in, nil
-			})
+			}, Sensitive)
 			out, err := x.Do(As(t.Context(), Caller{Role: tt.role}), o, &targets{[]string{"alice@x.test", "Bob@X.test"}})
 			if fault.CodeOf(err) != tt.want || (out == nil) != (err != nil) || audited != "[alice@x.test bob@x.test]" {
 				t.Errorf("got %v, %v; audited %q", out, err, audited)

@@ -15,7 +15,8 @@ import (
 )
 
 // DecodeJSON reads a request body into the pointer v. Unknown fields are refused. A number or a boolean is
-// accepted for a string. Errors describe the JSON, never the Go types; that of an empty body wraps io.EOF,
+// accepted for a string, and "true" or "false" for a boolean.
+// Errors describe the JSON, never the Go types; that of an empty body wraps io.EOF,
 // and a read error is wrapped too.
 func DecodeJSON(op string, r io.Reader, v any) error {
 	text, err := io.ReadAll(r)
@@ -44,12 +45,16 @@ func decodeStrictly(text []byte, v any) error {
 	return dec.Decode(v)
 }
 
-// quoteScalars turns the numbers and booleans of a decoded value into strings where t has strings.
+// quoteScalars turns the numbers and booleans of a decoded value into strings where t has strings, and back for booleans.
 func quoteScalars(v any, t reflect.Type) any {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch v := v.(type) {
+	case string:
+		if t.Kind() == reflect.Bool && (v == "true" || v == "false") {
+			return v == "true"
+		}
 	case json.Number, bool:
 		if t.Kind() == reflect.String {
 			return fmt.Sprint(v)

@@ -1,31 +1,23 @@
-// Package operation declares and executes administrative operations. A feature declares each operation once: its name,
-// its input and output with a description of each field, the required role, and whether it changes state. The CLI, the
-// REST API, the XMPP ad-hoc commands and the audit log are derived from that declaration.
+// Package operation declares and executes administrative operations. Each operation is declared once: its name, its
+// input and result, the required role, and its traits, such as whether it changes state. The CLI, the REST API, the
+// console's forms, the XMPP ad-hoc commands and the audit log are derived from that declaration.
 //
-// Three output fields are special. Text is a one-sentence result. Failed (a bool) means that the attempted action or
-// test failed, and sets the CLI's exit status. More (a bool) means that a list was truncated.
-//
-// Callers: features declare operations (New), package node binds them to a running node, and the interfaces read Fields
-// and call the Executor. Invariants: a declaration is complete without a running node, so that the CLI can show it;
-// operation names and JSON field names never change.
+// Callers: features declare operations with New, or with Declare in a package of internal/admin if other packages call
+// them. Package node adds them to an Executor, and the interfaces read Fields and call the Executor.
+// Invariants: a declaration is complete without a running node, so that the CLI can show it; operation names and JSON
+// field names never change.
 package operation
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"muster/internal/fault"
-	"muster/internal/phrase"
 )
 
 // Role is what an administrator has to be to do something.
@@ -54,10 +46,14 @@ type Operation struct {
 
 	Sensitive bool   // it reveals content, credentials or who communicated, so every call is audited
 	AuditName string // its name in the audit log, if that is not Name
-	Custom    bool   // it has no Fields: each interface that offers it has its own presentation
+	Custom    bool   // no form is generated: each interface that offers it has its own presentation
 	Route     string // of a custom operation in the REST API, such as "PATCH /users/{user}"; "": none
 	MediaType string // of the route's response, if that is not JSON
 
+	Command bool // the CLI generates its command although it is Custom
+
+	confirmation   string
+	fields         []Field
 	targets        []targetField
 	in, out, event reflect.Type
 	run            func(ctx context.Context, in any) (any, error)
@@ -75,89 +71,8 @@ type Follower interface {
 	Close()
 }
 
-var namePattern = regexp.MustCompile(`^[a-z][a-z-]*\.[a-z][a-z-]*$`)
-
-// New declares an operation that changes nothing. In and Out are structs. A
-// field of In has a JSON name and a help tag; arg:"" makes it a positional
-// argument of the command line, optional:"" lets it be left out, enum:"a,b"
-// lists its values, secret:"" keeps it out of the audit log, account:"" marks
-// the target account (see authorize.go). It panics if the
-// declaration is wrong: every start of every program checks it.
-func New[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	return NewFor(name, role, help, reflect.TypeFor[In](), typed(run))
-}
-
-// NewFor is New for an input type that is built at run time. run receives a pointer to that type.
-func NewFor[Out any](name string, role Role, help string, in reflect.Type, run func(ctx context.Context, in any) (*Out, error)) Operation {
-	o := custom(name, role, help, in, run)
-	if o.out.Kind() != reflect.Struct {
-		panic("operation: bad declaration of " + name)
-	}
-	o.Custom = false
-	phrase.Register("operation."+name, help)
-	for _, f := range o.Fields() {
-		phrase.Register("field."+name+"."+f.Name, f.Help)
-	}
-	return o
-}
-
-// Custom declares an operation for which no command or form is generated, so In may be any struct
-// and Out any type. If it is audited, In should implement Described.
-func Custom[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	return custom(name, role, help, reflect.TypeFor[In](), typed(run))
-}
-
-func typed[In, Out any](run func(context.Context, *In) (*Out, error)) func(context.Context, any) (*Out, error) {
-	return func(ctx context.Context, in any) (*Out, error) { return run(ctx, in.(*In)) }
-}
-
-func custom[Out any](name string, role Role, help string, in reflect.Type, run func(context.Context, any) (*Out, error)) Operation {
-	o := Operation{Name: name, Help: help, Role: role, Custom: true, in: in, out: reflect.TypeFor[Out](),
-		run: func(ctx context.Context, in any) (any, error) {
-			out, err := run(ctx, in)
-			if err != nil {
-				return nil, err // not a nil *Out
-			}
-			return out, nil
-		}}
-	if !namePattern.MatchString(name) || help == "" || o.in.Kind() != reflect.Struct {
-		panic("operation: bad declaration of " + name)
-	}
-	o.targets = targetFields(name, o.in)
-	return o
-}
-
-// Sensitive declares a read that reveals content, credentials or who communicated with whom.
-func Sensitive[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := New(name, role, help, run)
-	o.Sensitive = true
-	return o
-}
-
 // Audited reports whether every call is written to the audit log.
 func (o Operation) Audited() bool { return o.Changes && !o.Often || o.Sensitive }
-
-// Change declares an operation that changes something in any number of steps. Its start and its outcome are audited.
-func Change[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := New(name, role, help, run)
-	o.Changes = true
-	return o
-}
-
-// Commit declares a change that consists of one proposal to the control log, made with the context that run receives.
-// Its audit entry is part of that proposal.
-func Commit[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := Change(name, role, help, run)
-	o.Form = Single
-	return o
-}
-
-// Frequent declares a change that programs make all the time, such as one that lasts a few minutes. The feature notes the rest by Router.Note.
-func Frequent[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := Change(name, role, help, run)
-	o.Often = true
-	return o
-}
 
 // Followed lets an operation's answer be followed, as events of a type.
 func Followed[In, Event any](o Operation, follow func(ctx context.Context, in *In) (Follower, error)) Operation {
@@ -172,64 +87,6 @@ func Followed[In, Event any](o Operation, follow func(ctx context.Context, in *I
 func (o Operation) WithHandler(run func(ctx context.Context, in any) (any, error)) Operation {
 	o.run = run
 	return o
-}
-
-// Field is one value that goes into an operation.
-type Field struct {
-	Name       string // in JSON
-	Help       string
-	Type       string   // "string", "integer", "boolean", "list"
-	Values     []string // that it may have; nil: any
-	Positional bool
-	Optional   bool
-	Secret     bool
-	index      int
-}
-
-var fieldsByInput sync.Map // reflect.Type → []Field
-
-// Fields returns what goes in, in the order of the declaration. The caller must not modify it.
-func (o Operation) Fields() []Field {
-	if o.Custom {
-		return nil
-	}
-
-	all, ok := fieldsByInput.Load(o.in)
-	if !ok {
-		all, _ = fieldsByInput.LoadOrStore(o.in, slices.Clip(o.parseFields()))
-	}
-	return all.([]Field)
-}
-
-func (o Operation) parseFields() []Field {
-	var all []Field
-	for i := range o.in.NumField() {
-		f := o.in.Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		out := Field{Name: name, Help: f.Tag.Get("help"), index: i}
-		_, out.Positional = f.Tag.Lookup("arg")
-		_, out.Secret = f.Tag.Lookup("secret")
-		_, out.Optional = f.Tag.Lookup("optional")
-		out.Optional = out.Optional || !out.Positional && !strings.Contains(string(f.Tag), "required:")
-		if v := f.Tag.Get("enum"); v != "" {
-			out.Values = strings.Split(v, ",")
-		}
-		switch f.Type.Kind() {
-		case reflect.String:
-			out.Type = "string"
-		case reflect.Int:
-			out.Type = "integer"
-		case reflect.Bool:
-			out.Type = "boolean"
-		case reflect.Slice:
-			out.Type = "list"
-		}
-		if name == "" || out.Help == "" || out.Type == "" || out.Type == "list" && f.Type.Elem().Kind() != reflect.String {
-			panic(fmt.Sprintf("operation: the field %s of %s needs a JSON name, a help text, and a type that every surface can show", f.Name, o.Name))
-		}
-		all = append(all, out)
-	}
-	return all
 }
 
 // Input returns the type of what goes in.
@@ -257,21 +114,6 @@ func (o Operation) Do(ctx context.Context, in any) (any, error) {
 	return o.run(ctx, in)
 }
 
-// check holds the input to its declaration, whichever surface it came by.
-func (o Operation) check(in any) error {
-	v := reflect.ValueOf(in).Elem()
-	for _, f := range o.Fields() {
-		value := v.Field(f.index)
-		switch {
-		case value.IsZero() && !f.Optional && f.Type != "boolean":
-			return fault.New(fault.BadRequest, o.Name, f.Name, f.Name+" is missing: "+f.Help)
-		case f.Type == "string" && !value.IsZero() && f.Values != nil && !slices.Contains(f.Values, value.String()):
-			return fault.New(fault.BadRequest, o.Name, f.Name, f.Name+" must be one of "+strings.Join(f.Values, ", "))
-		}
-	}
-	return nil
-}
-
 // Read decodes JSON input; unknown fields are refused. No input at all is that of an operation without fields.
 func (o Operation) Read(r io.Reader) (any, error) {
 	in := reflect.New(o.in).Interface()
@@ -281,31 +123,6 @@ func (o Operation) Read(r io.Reader) (any, error) {
 	return in, nil
 }
 
-// Fill sets the input's fields from texts, as forms have them.
-func (o Operation) Fill(values map[string][]string) (any, error) {
-	in := reflect.New(o.in)
-	for _, f := range o.Fields() {
-		list, ok := values[f.Name]
-		if !ok || len(list) == 0 || len(list) == 1 && list[0] == "" {
-			continue
-		}
-		v := in.Elem().Field(f.index)
-		switch f.Type {
-		case "string":
-			v.SetString(strings.Join(list, "\n"))
-		case "list":
-			v.Set(reflect.ValueOf(list))
-		case "boolean":
-			v.SetBool(list[0] == "true" || list[0] == "1")
-		case "integer":
-			if err := json.Unmarshal([]byte(list[0]), v.Addr().Interface()); err != nil {
-				return nil, fault.New(fault.BadRequest, o.Name, f.Name, f.Name+" must be a whole number")
-			}
-		}
-	}
-	return in.Interface(), nil
-}
-
 // isBulk reports whether an input's subject lists targets.
 func (o Operation) isBulk(in any) bool {
 	if _, ok := in.(Described); ok {
@@ -313,7 +130,7 @@ func (o Operation) isBulk(in any) bool {
 		return ok && b.ListsTargets()
 	}
 	return slices.ContainsFunc(o.Fields(), func(f Field) bool {
-		return f.Type == "list" && !f.Secret && reflect.ValueOf(in).Elem().Field(f.index).Len() > 0
+		return f.Type == "list" && !f.Secret && f.Of(in).Len() > 0
 	})
 }
 
@@ -326,9 +143,8 @@ func (o Operation) Subject(in any) string {
 		return d.AuditSubject()
 	}
 	var parts []string
-	v := reflect.ValueOf(in).Elem()
 	for _, f := range o.Fields() {
-		value := v.Field(f.index)
+		value := f.Of(in)
 		switch {
 		case value.IsZero():
 		case f.Secret:

@@ -25,7 +25,8 @@ func Refer[In, Out any](name string) Ref[In, Out] {
 }
 
 // Do runs the operation as the context's caller.
-func (r Ref[In, Out]) Do(ctx context.Context, x *Executor, in In) (zero Out, err error) {
+func (r Ref[In, Out]) Do(ctx context.Context, runner Runner, in In) (zero Out, err error) {
+	x := runner.(*Executor)
 	o, err := x.Lookup(r.Name)
 	if err != nil {
 		return zero, err

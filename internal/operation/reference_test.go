@@ -8,7 +8,7 @@ import (
 func TestCheckReferences(t *testing.T) {
 	defer func(saved []reference) { references = saved }(references)
 	x := &Executor{}
-	x.Add(Custom("thing.count", Reader, "Count things.", func(context.Context, *None) (*int, error) { return new(7), nil }))
+	x.Add(New("thing.count", Reader, "Count things.", func(context.Context, *None) (*int, error) { return new(7), nil }, Custom))
 	for name, tt := range map[string]struct {
 		refer func()
 		valid bool

@@ -19,6 +19,8 @@ import (
 type Phrase struct {
 	Key string // "alarm.node-down", "setting.c2s.byte_rate"
 	Pattern
+
+	isLabel bool
 }
 
 var (
@@ -28,7 +30,7 @@ var (
 
 // New declares a message whose format has the verbs of package fmt. It panics on a duplicate key.
 func New(key, format string) Phrase {
-	p := Phrase{key, Compile(format)}
+	p := Phrase{Key: key, Pattern: Compile(format)}
 	mu.Lock()
 	defer mu.Unlock()
 	if _, ok := registry[key]; ok {
@@ -42,7 +44,21 @@ func New(key, format string) Phrase {
 func Register(key, text string) {
 	mu.Lock()
 	defer mu.Unlock()
-	registry[key] = Phrase{key, Pattern{text, []string{text}}}
+	registry[key] = Phrase{Key: key, Pattern: Pattern{text, []string{text}}}
+}
+
+// RegisterLabel is Register for a label. Find ignores it, because a user's own text can be the same word.
+func RegisterLabel(key, text string) {
+	mu.Lock()
+	defer mu.Unlock()
+	registry[key] = Phrase{Key: key, Pattern: Pattern{text, []string{text}}, isLabel: true}
+}
+
+// Label returns the English text of RegisterLabel; "" if the key has none.
+func Label(key string) string {
+	mu.RLock()
+	defer mu.RUnlock()
+	return registry[key].format
 }
 
 // All returns every phrase, ordered by key.
@@ -61,7 +77,7 @@ func All() []Phrase {
 func Find(text string) (found []Phrase) {
 	mu.RLock()
 	for _, p := range registry {
-		if _, ok := p.Match(text); ok {
+		if _, ok := p.Match(text); ok && !p.isLabel {
 			found = append(found, p)
 		}
 	}

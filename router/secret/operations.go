@@ -24,20 +24,16 @@ type Owner struct {
 	After func()
 }
 
-type result = struct {
-	Text string `json:"text"`
-}
+type result = struct{ operation.Sentence }
 
 // Operations returns the operations of a declaration. Out is the feature's own result type, because it names the
 // OpenAPI schema. owner is called for each request, with the value of the field "of" or of the instance field.
 func Operations[Out ~result](d *Declaration, owner func(which string) Owner) []operation.Operation {
 	change := func(a Action, fields []reflect.StructField, run func(context.Context, Owner, request) error) operation.Operation {
-		o := operation.NewFor(a.Operation, operation.Administrator, a.Help, reflect.StructOf(fields), func(ctx context.Context, in any) (*Out, error) {
+		return operation.NewFor(a.Operation, operation.Administrator, a.Help, reflect.StructOf(fields), func(ctx context.Context, in any) (*Out, error) {
 			r := d.request(in)
-			return new(Out(result{a.Done})), run(ctx, owner(r.which), r)
-		})
-		o.Changes, o.Form = true, operation.Single
-		return o
+			return new(Out(result{operation.Sentence{Text: a.Done}})), run(ctx, owner(r.which), r)
+		}, operation.Commits)
 	}
 	ops := []operation.Operation{change(d.Set, d.setFields(), store)}
 	if d.Delete.Operation != "" {
@@ -81,13 +77,13 @@ func (d *Declaration) selector(a Action) []reflect.StructField {
 	for _, s := range d.Secrets {
 		values = append(values, s.Of)
 	}
-	return []reflect.StructField{field("Of", `json:"of" arg:"" enum:%q help:%q`, strings.Join(values, ","), a.OfHelp)}
+	return []reflect.StructField{field("Of", `json:"of" label:%q arg:"" enum:%q help:%q`, d.OfLabel, strings.Join(values, ","), a.OfHelp)}
 }
 
 func (d *Declaration) setFields() []reflect.StructField {
-	fields := append(d.selector(d.Set), field("Value", `json:%q secret:"" required:"" help:%q`, d.Field, d.FieldHelp))
+	fields := append(d.selector(d.Set), field("Value", `json:%q label:%q secret:"" required:"" help:%q`, d.Field, d.FieldLabel, d.FieldHelp))
 	if d.Instance != "" {
-		fields = append(fields, field("Instance", `json:%q help:%q`, d.Instance, d.InstanceHelp))
+		fields = append(fields, field("Instance", `json:%q label:%q help:%q`, d.Instance, d.InstanceLabel, d.InstanceHelp))
 	}
 	return fields
 }

@@ -16,11 +16,13 @@ import (
 type Declaration struct {
 	Secrets []Secret
 
-	Field, FieldHelp string // the input field for the value, such as "password"
+	OfLabel string // of the input field that selects one of several secrets
+
+	Field, FieldLabel, FieldHelp string // the input field for the value, such as "password"
 
 	// Instance names an optional input field that selects a further system of the same kind.
 	// That system's secret is stored as NAME.INSTANCE.
-	Instance, InstanceHelp string
+	Instance, InstanceLabel, InstanceHelp string
 
 	Set    Action
 	Delete Action // zero: the secret can only be replaced

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"muster/feature/identity/groups"
@@ -54,7 +53,7 @@ func setRostered(ctx context.Context, s *session, id string, rostered bool) erro
 	if g, exists := state.Get(s.State, id); !exists || g.Rostered == rostered {
 		return nil
 	}
-	return s.Executor.Call(ctx, "usergroup.set", groups.Properties{Group: id, Rosters: strconv.FormatBool(rostered)}, nil)
+	return s.Executor.Call(ctx, "usergroup.set", groups.Properties{Group: id, Rosters: operation.SwitchOf(rostered)}, nil)
 }
 
 func localGroups(s *session, wanted func(state.Group) bool) map[string][]string {
@@ -141,6 +140,6 @@ func uniqueName(s *session, g state.Group) string {
 }
 
 func setRights(ctx context.Context, s *session, name string, _, r rights) error {
-	in := groups.Properties{Group: name, Role: cmp.Or(r.Role, "none"), CreateRooms: strconv.FormatBool(r.CreateRooms)}
+	in := groups.Properties{Group: name, Role: cmp.Or(r.Role, "none"), CreateRooms: operation.SwitchOf(r.CreateRooms)}
 	return s.Executor.Call(ctx, "usergroup.set", in, nil)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/messaging/rooms"
 	"muster/feature/presence/endpoints"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
 	"muster/monitor"
@@ -124,7 +124,7 @@ func (c *Cluster) createRosters(ctx context.Context) error {
 // createRooms also adds the members. They get bookmarks, so the visitor's client joins her rooms.
 func (c *Cluster) createRooms(ctx context.Context) error {
 	for _, r := range companyRooms {
-		create := rooms.RoomNew{Room: r.jid(c.Domain), Owner: r.host + "@" + c.Domain, Name: r.name, Description: r.about}
+		create := roomsapi.RoomNew{Room: r.jid(c.Domain), Owner: r.host + "@" + c.Domain, Name: r.name, Description: r.about}
 		if err := c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}
@@ -133,7 +133,7 @@ func (c *Cluster) createRooms(ctx context.Context) error {
 			if p.local() == r.host {
 				continue
 			}
-			member := rooms.RoomAffiliation{Room: create.Room, JID: p.jid(c.Domain), Affiliation: "member"}
+			member := roomsapi.RoomAffiliation{Room: create.Room, JID: p.jid(c.Domain), Affiliation: "member"}
 			if err := c.Nodes[0].operate(ctx, "room.affiliation", member, nil); err != nil {
 				return err
 			}

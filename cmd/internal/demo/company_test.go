@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/messaging/rooms"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/network/xmppclient"
 )
@@ -256,7 +256,7 @@ func (v visit) checkCall() {
 func (v visit) checkInvitation() {
 	jid, _, _ := v.address("launch")
 	v.do("an invitation", func(ctx context.Context, s *session) error {
-		create := rooms.RoomNew{Room: jid, Owner: s.user}
+		create := roomsapi.RoomNew{Room: jid, Owner: s.user}
 		if err := v.c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}

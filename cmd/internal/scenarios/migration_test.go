@@ -12,11 +12,11 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
-	"muster/feature/messaging/rooms"
 	"muster/feature/operations/migration"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
@@ -111,7 +111,7 @@ func TestMigration(t *testing.T) {
 				if _, last, _ := message.Ends(messages, room); last.From != anna.String() || strings.Contains(string(last.XML), anna.String()) {
 					t.Errorf("the author belongs beside the message, not in it: %s, %s", last.From, last.XML)
 				}
-				operate[rooms.Done](w, "room.destroy", &rooms.RoomName{Room: room})
+				operate[roomsapi.Done](w, "room.destroy", &roomsapi.RoomName{Room: room})
 				w.settle()
 				if message.HasPast(messages, room) {
 					t.Error("the imported history outlives the room")

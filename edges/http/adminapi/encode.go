@@ -4,20 +4,29 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"muster/internal/operation"
 	"net/url"
 	"reflect"
 	"strings"
 )
 
-// Run calls an operation at its route, such as "PATCH /users/{user}". in is the operation's input or a pointer to it.
-func (c *Client) Run(ctx context.Context, route string, in, out any) error {
-	method, path, body := encode(route, in)
+// Run implements operation.Runner.
+func (c *Client) Run(ctx context.Context, o operation.Operation, in, out any) error {
+	if o.Route == "" {
+		return c.Operate(ctx, o.Name, in, out)
+	}
+	method, path, body := encode(o.Route, in)
 	return c.Call(ctx, method, path, body, out)
 }
 
+// Operate runs an operation that has no route of its own by its name. out may be nil.
+func (c *Client) Operate(ctx context.Context, name string, in, out any) error {
+	return c.Call(ctx, "POST", "/operations/"+name, in, out)
+}
+
 // Download is Run for an operation that produces a file; see Stream.
-func (c *Client) Download(ctx context.Context, route string, in any) (file io.ReadCloser, size int64, err error) {
-	method, path, body := encode(route, in)
+func (c *Client) Download(ctx context.Context, o operation.Operation, in any) (file io.ReadCloser, size int64, err error) {
+	method, path, body := encode(o.Route, in)
 	return c.Stream(ctx, method, path, body)
 }
 

@@ -27,9 +27,9 @@ func (in *backupInput) AuditSubject() string { return in.name }
 
 func backupOperations(b Backups) []operation.Operation {
 	declare := func(name, help string, run func(context.Context, *backupInput) error) operation.Operation {
-		return operation.Custom(name, operation.Administrator, help, func(ctx context.Context, in *backupInput) (*operation.None, error) {
+		return operation.New(name, operation.Administrator, help, func(ctx context.Context, in *backupInput) (*operation.None, error) {
 			return &operation.None{}, run(ctx, in)
-		})
+		}, operation.Custom)
 	}
 	check := declare(backupStartCheck.Name, "Start verifying a stored backup.", func(ctx context.Context, in *backupInput) error {
 		return b.Check(ctx, in.node, in.name, in.passphrase)

@@ -64,7 +64,9 @@ func checkLogin(q *request) error {
 
 func (q *request) showHealth(r health.Report) error {
 	page := q.resultsOf(r)
-	var dns struct{ Records []struct{ Record, Note string } }
+	var dns struct {
+		Records []struct{ Record, Note string }
+	}
 	_ = q.call("federation.dns", nil, &dns) // the checks are useful without them
 	page.Records = dns.Records
 	return q.page("checks", page)

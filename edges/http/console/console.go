@@ -215,8 +215,10 @@ func (q *request) done(to, what string, args ...any) error {
 	return q.leave(to)
 }
 
-// execute runs a built-in operation as the logged-in user.
-func execute[In, Out any](q *request, o operation.Ref[In, Out], in In) (Out, error) {
+// execute runs an operation as the logged-in user.
+func execute[In, Out any](q *request, o interface {
+	Do(context.Context, operation.Runner, In) (Out, error)
+}, in In) (Out, error) {
 	return o.Do(q.Context(), q.c.o.Executor, in)
 }
 

@@ -313,11 +313,15 @@ func (q *request) runView(ctx context.Context, v *operationView, values map[stri
 	if err != nil {
 		return err
 	}
-	var flags struct{ Failed, More, State any }
-	_ = convert(out, &flags) // an output that is no object has none
-	v.Out, v.Ran, v.Failed, v.More = q.blocks(out, v.Operation), true, flags.Failed == true || flags.State == "failing", flags.More == true
+
+	v.Out, v.Ran, v.More = q.blocks(out, v.Operation), true, operation.IsCutOff(out)
+	status, isStatus := out.(failingStatus)
+	v.Failed = operation.HasFailed(out) || isStatus && status.IsFailing()
 	return nil
 }
+
+// failingStatus is a status that can say that its system fails. Unlike operation.Judged, the request itself succeeded.
+type failingStatus interface{ IsFailing() bool }
 
 // block is a part of an operation's answer: a sentence, a table, or values with their names.
 type block struct {
@@ -342,10 +346,19 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 	if err != nil {
 		return nil
 	}
-	pairs := pairsOf(text)
+
 	single := block{}
 	var lead, tables []block
-	for _, p := range pairs {
+	if summary := operation.SummaryOf(out); summary != "" {
+		lead = append(lead, block{Lead: q.texts.explain(summary)})
+	}
+
+	fields := operation.JSONFields(o.Output())
+	for _, p := range pairsOf(text) {
+		if slices.ContainsFunc(fields, func(f operation.JSONField) bool { return f.JSON == p.name && !f.IsData }) {
+			continue // shown as the lead, a verdict or a note
+		}
+
 		var rows []json.RawMessage
 		if json.Unmarshal(p.value, &rows) == nil && rows != nil {
 			if p.name != "call_managers" || len(rows) > 1 { // a single CUCM cluster would repeat the totals
@@ -353,13 +366,7 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 			}
 			continue
 		}
-		c := q.cell(p)
-		switch {
-		case c.Text == "" || c.Text == "-" || c.Text == "–": // nothing to say
-		case (p.name == "failed" || p.name == "more") && json.Unmarshal(p.value, new(bool)) == nil: // shown as a verdict or a note
-		case p.name == "text":
-			lead = append(lead, block{Lead: q.texts.explain(c.Text)})
-		default:
+		if c := q.cell(p); c.Text != "" && c.Text != "-" && c.Text != "–" {
 			single.Rows = append(single.Rows, []cell{{Text: q.texts.field(o.Name, p.name)}, c})
 		}
 	}
@@ -408,21 +415,6 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 	}
 	return b
 }
-
-// field is the label of a field of an operation or report. path is the field's name, or LIST.NAME for a column.
-func (t *texts) field(operation, path string) string {
-	return cmp.Or(t.fieldLabel(operation, path), titleOf(path[strings.LastIndex(path, ".")+1:]))
-}
-
-// fieldLabel returns the most specific label in the section "field"; "" if there is none.
-func (t *texts) fieldLabel(operation, path string) string {
-	group, _, _ := strings.Cut(operation, ".")
-	name := path[strings.LastIndex(path, ".")+1:]
-	return cmp.Or(t.lines["field."+operation+"."+path], t.lines["field."+operation+"."+name], t.lines["field."+group+"."+name], t.lines["field."+name])
-}
-
-// HasLabel reports whether the console has a label for a field of an operation, or for a column of "report.KIND".
-func HasLabel(operation, path string) bool { return languages["en"].fieldLabel(operation, path) != "" }
 
 func (q *request) cell(p pair) cell {
 	var v any

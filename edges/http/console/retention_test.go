@@ -14,8 +14,8 @@ import (
 // TestFailedPreviewStillAsks: a change is saved without confirmation only if it is known to delete nothing, or is refused anyway.
 func TestFailedPreviewStillAsks(t *testing.T) {
 	type proposal struct {
-		Name  string `json:"name" help:"Setting."`
-		Value string `json:"value" help:"Value."`
+		Name  string `json:"name" label:"Name" help:"Setting."`
+		Value string `json:"value" label:"Value" help:"Value."`
 	}
 	for code, asks := range map[fault.Code]bool{fault.Internal: true, fault.Timeout: true, fault.Unavailable: true, fault.NotFound: false, fault.NotAcceptable: false} {
 		x := &operation.Executor{}

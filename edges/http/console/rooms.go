@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 // Rows on one page.
@@ -20,23 +21,14 @@ const (
 	membersPerPage = 100
 )
 
-type roomsPage struct {
-	Rooms []struct {
-		Room, Name string
-		Persistent bool
-		Occupants  int
-	}
-	Next string
-}
-
 func roomURL(room string) string { return Root + "rooms/" + url.PathEscape(room) }
 
 // RoomURL is the page of a room.
 func (v *view) RoomURL(room string) string { return roomURL(room) }
 
 func listRooms(q *request) error {
-	var page roomsPage
-	if err := q.call("room.list", map[string]any{"search": q.search(), "after": q.FormValue("after"), "limit": roomsPerPage}, &page); err != nil {
+	page, err := execute(q, roomsapi.OpList, roomsapi.RoomQuery{Search: q.search(), After: q.FormValue("after"), Limit: roomsPerPage})
+	if err != nil {
 		return err
 	}
 	return q.page("rooms", page)
@@ -61,66 +53,63 @@ func newRoom(q *request) error { return q.page("newroom", q.roomService()) }
 
 func createRoom(q *request) error {
 	room := withDomain(q.PostFormValue("room"), q.roomService())
-	err := q.call("room.create", map[string]any{"room": room, "owner": withDomain(q.PostFormValue("owner"), q.domain()), "name": q.PostFormValue("name"),
-		"description": q.PostFormValue("description"), "members_only": q.PostForm.Has("members_only"), "hidden": q.PostForm.Has("hidden")}, nil)
-	if err != nil {
+	in := roomsapi.RoomNew{
+		Room:        room,
+		Owner:       withDomain(q.PostFormValue("owner"), q.domain()),
+		Name:        q.PostFormValue("name"),
+		Description: q.PostFormValue("description"),
+		MembersOnly: q.PostForm.Has("members_only"),
+		Hidden:      q.PostForm.Has("hidden"),
+	}
+	if _, err := execute(q, roomsapi.OpCreate, in); err != nil {
 		return q.again(newRoom, err)
 	}
 	return q.done(roomURL(room), "rooms.created", room)
 }
 
-type roomMember struct{ JID, Affiliation, Nickname string }
-
 type roomPage struct {
-	Room, Name, Subject string
-	Created             time.Time
-	Password            bool
-	Federated           bool
-	Groups              []string
-	Affiliations        []roomMember // of this page
+	roomsapi.RoomDetails // with the affiliations of this page
+	roomsapi.RoomOccupants
 
-	Options        []roomOption `json:"-"`
-	Members        int          `json:"-"` // that match the search
-	Search         string       `json:"-"`
-	From, To       int          `json:"-"` // the rows of this page, from 1
-	Previous, Next string       `json:"-"` // URLs
-	Kinds          []string     `json:"-"`
-	Occupants      []struct{ Nickname, JID, Role string }
+	Form           []roomOption
+	Members        int // that match the search
+	Search         string
+	From, To       int    // the rows of this page, from 1
+	Previous, Next string // URLs
+	Kinds          []string
 }
 
 // roomOption is a field of room.configure with the room's value.
 type roomOption struct {
-	Name, Help, Shown, Edited string
-	Values                    []string
-	Conflict                  bool
+	operation.Field
+	Shown, Edited string
+	Conflict      bool
 }
 
 // Was is the fingerprint of the stored value.
 func (o roomOption) Was() string { return fingerprint(o.Shown) }
 
-// roomOptions returns the options that both room.show and room.configure know, with the edits of a posted form.
-func (q *request) roomOptions(shown map[string]any) (all []roomOption) {
-	o, _ := q.c.o.Executor.Lookup("room.configure") // part of every release with this page
-	for _, f := range o.Fields() {
-		if value, ok := shown[f.Name]; ok && !f.Positional && !f.Secret {
-			one := roomOption{Name: f.Name, Help: f.Help, Values: f.Values, Shown: fmt.Sprint(value)}
-			if n, ok := value.(float64); ok {
-				one.Shown = strconv.Itoa(int(n))
-			}
-			one.Edited, one.Conflict = q.edit(f.Name, one.Shown)
-			all = append(all, one)
+// roomOptions returns the options of a room, with the edits of a posted form.
+func (q *request) roomOptions(shown roomsapi.Options[bool, int]) (all []roomOption) {
+	for _, f := range roomsapi.OpConfigure.Fields() {
+		value, isOption := operation.ValueOf(shown, f.Name)
+		if !isOption {
+			continue
 		}
+
+		one := roomOption{Field: f, Shown: fmt.Sprint(value)}
+		one.Edited, one.Conflict = q.edit(f.Name, one.Shown)
+		all = append(all, one)
 	}
 	return all
 }
 
 func (q *request) room() (*roomPage, error) {
-	var shown map[string]any
-	if err := q.call("room.show", map[string]any{"room": q.PathValue("room")}, &shown); err != nil {
+	room, err := execute(q, roomsapi.OpShow, roomsapi.RoomName{Room: q.PathValue("room")})
+	if err != nil {
 		return nil, err
 	}
-	page := &roomPage{Options: q.roomOptions(shown), Kinds: []string{"owner", "admin", "member", "outcast"}}
-	return page, convert(shown, page)
+	return &roomPage{RoomDetails: room, Form: q.roomOptions(room.Options), Kinds: []string{"owner", "admin", "member", "outcast"}}, nil
 }
 
 func showRoom(q *request) error {
@@ -128,10 +117,10 @@ func showRoom(q *request) error {
 	if err != nil {
 		return err
 	}
-	_ = q.call("room.occupants", map[string]any{"room": page.Room}, page) // its node may be failing over; the rest is still useful
+	page.RoomOccupants, _ = execute(q, roomsapi.OpOccupants, roomsapi.RoomName{Room: page.Room}) // its node may be failing over; the rest is still useful
 	page.Search = strings.TrimSpace(q.URL.Query().Get("search"))
-	members := slices.DeleteFunc(page.Affiliations, func(m roomMember) bool { return !hasWords(page.Search, m.JID, m.Nickname, m.Affiliation) })
-	slices.SortStableFunc(members, func(a, b roomMember) int {
+	members := slices.DeleteFunc(page.Affiliations, func(m roomsapi.RoomPerson) bool { return !hasWords(page.Search, m.JID, m.Nickname, m.Affiliation) })
+	slices.SortStableFunc(members, func(a, b roomsapi.RoomPerson) int {
 		return slices.Index(page.Kinds, a.Affiliation) - slices.Index(page.Kinds, b.Affiliation)
 	})
 	start, _ := strconv.Atoi(q.URL.Query().Get("start")) // none: the first page
@@ -159,33 +148,35 @@ func configureRoom(q *request) error {
 	if err != nil {
 		return err
 	}
-	in, clear := map[string]any{"room": q.PathValue("room")}, []string{}
-	for _, o := range page.Options {
+
+	in, edited := roomsapi.RoomConfigure{Room: q.PathValue("room"), Password: q.PostForm.Get("password")}, false
+	for _, o := range page.Form {
 		switch {
 		case o.Conflict:
-			return q.again(showRoom, fault.New(fault.Stale, "room.configure", page.Room, q.texts.say("settings.conflict", q.texts.word("roomoption", o.Name))))
+			label := q.texts.inputLabel(roomsapi.OpConfigure.Name, o.Field)
+			return q.again(showRoom, fault.New(fault.Stale, "room.configure", page.Room, q.texts.say("settings.conflict", label)))
 		case o.Edited == o.Shown:
+			continue
 		case o.Edited != "":
-			in[o.Name] = o.Edited
-		case o.Name == "max_occupants":
-			in[o.Name] = "0"
+			o.Of(&in).SetString(o.Edited)
+		case o.IsNumber():
+			o.Of(&in).SetString("0")
 		default:
-			clear = append(clear, o.Name)
+			in.Clear = append(in.Clear, o.Name)
 		}
+		edited = true
 	}
-	if password := q.PostForm.Get("password"); password != "" {
-		in["password"] = password
-	} else if q.PostForm.Has("remove:password") {
-		clear = append(clear, "password")
+	if in.Password == "" && q.PostForm.Has("remove:password") {
+		in.Clear = append(in.Clear, "password")
 	}
-	if len(in) == 1 && len(clear) == 0 {
+
+	if !edited && in.Password == "" && in.Clear == nil {
 		return q.done(roomURL(page.Room), "settings.unchanged")
 	}
-	in["clear"] = clear
-	if err := q.call("room.configure", in, nil); err != nil {
+	if _, err := execute(q, roomsapi.OpConfigure, in); err != nil {
 		return q.again(showRoom, err)
 	}
-	if in["persistent"] == "false" { // an empty room is gone now
+	if in.Persistent == operation.Off { // an empty room is gone now
 		return q.done(Root+"rooms", "rooms.saved")
 	}
 	return q.done(roomURL(page.Room), "rooms.saved")
@@ -213,7 +204,11 @@ func setMembers(q *request) error {
 		return q.again(showRoom, fault.New(fault.NotFound, "room.affiliation", room, q.texts.say("rooms.unknown", strings.Join(unknown, ", "))))
 	}
 	for _, who := range all {
-		if err := q.call("room.affiliation", map[string]any{"room": room, "jid": who, "affiliation": q.PostFormValue("affiliation")}, nil); err != nil {
+		in := roomsapi.RoomAffiliation{Room: room, JID: who, Affiliation: q.PostFormValue("affiliation")}
+		if !strings.Contains(who, "@") {
+			in.JID += "." // the domain, even if a user has that name
+		}
+		if _, err := execute(q, roomsapi.OpAffiliation, in); err != nil {
 			return q.again(showRoom, fault.New(fault.CodeOf(err), "room.affiliation", who, who+": "+fault.Public(err)))
 		}
 	}
@@ -229,7 +224,7 @@ func confirmRoomDeletion(q *request) error {
 }
 
 func deleteRoom(q *request) error {
-	if err := q.call("room.destroy", map[string]any{"room": q.PathValue("room")}, nil); err != nil {
+	if _, err := execute(q, roomsapi.OpDestroy, roomsapi.RoomName{Room: q.PathValue("room")}); err != nil {
 		return q.again(confirmRoomDeletion, err)
 	}
 	return q.done(Root+"rooms", "rooms.deleted", q.PathValue("room"))

@@ -19,11 +19,11 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("profile.list", operation.Reader, "List the local service profiles. For those from CUCM, see muster cucm config.", f.listProfiles),
 		operation.New("profile.show", operation.Reader, "Show the servers of a local service profile.", f.showProfile),
-		operation.Change("profile.create", operation.Administrator, "Create a local service profile for Cisco Jabber.", f.createProfile),
-		operation.Change("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile),
-		operation.Commit("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile),
-		operation.Change("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign),
-		operation.Change("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign),
+		operation.New("profile.create", operation.Administrator, "Create a local service profile for Cisco Jabber.", f.createProfile, operation.Changes),
+		operation.New("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile, operation.Changes),
+		operation.New("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile, operation.Commits),
+		operation.New("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign, operation.Changes),
+		operation.New("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign, operation.Changes),
 		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user, and how far the latest login got.", f.showUser),
 		operation.New("jabber.status", operation.Reader, "Show the local service profiles, and the requests of Cisco Jabber clients that Muster does not support.", f.status),
 		operation.New("jabber.check", operation.HelpDesk, "List users who cannot control a desk phone: no CTI server in the service profile, or no CTI-enabled primary line.", f.check),
@@ -32,21 +32,21 @@ func (f *Feature) Operations() []operation.Operation {
 
 // ProfileName names a local service profile.
 type ProfileName struct {
-	Profile string `json:"profile" arg:"" help:"Name of the service profile."`
+	Profile string `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
 }
 
 // ProfileFields is the input of profile.create and profile.set.
 type ProfileFields struct {
-	Profile        string   `json:"profile" arg:"" help:"Name of the service profile."`
-	Description    string   `json:"description" help:"Description of the service profile."`
-	CTI            []string `json:"cti" help:"CTI servers for desk phone control, primary first: up to three of [tls://]HOST[:PORT]."`
-	Softphone      []string `json:"softphone" help:"CCMCIP servers from which softphones get their devices, primary first: up to three of HOST[:PORT]."`
-	Voicemail      []string `json:"voicemail" help:"Voicemail servers, primary first: up to three of [http://]HOST[:PORT]."`
-	VoicemailPilot string   `json:"voicemail_pilot" help:"Number that users dial to reach voicemail."`
-	Conferencing   []string `json:"conferencing" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
-	Directory      []string `json:"directory" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
-	TFTP           []string `json:"tftp" help:"TFTP servers from which Jabber gets its configuration files, primary first: up to three hosts."`
-	SearchBases    string   `json:"search_bases" help:"LDAP search bases: up to three DNs, separated by semicolons."`
+	Profile        string   `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
+	Description    string   `json:"description" label:"Description" help:"Description of the service profile."`
+	CTI            []string `json:"cti" label:"CTI servers" help:"CTI servers for desk phone control, primary first: up to three of [tls://]HOST[:PORT]."`
+	Softphone      []string `json:"softphone" label:"CCMCIP servers" help:"CCMCIP servers from which softphones get their devices, primary first: up to three of HOST[:PORT]."`
+	Voicemail      []string `json:"voicemail" label:"Voicemail servers" help:"Voicemail servers, primary first: up to three of [http://]HOST[:PORT]."`
+	VoicemailPilot string   `json:"voicemail_pilot" label:"Voicemail pilot number" help:"Number that users dial to reach voicemail."`
+	Conferencing   []string `json:"conferencing" label:"Conferencing servers" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
+	Directory      []string `json:"directory" label:"LDAP servers" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
+	TFTP           []string `json:"tftp" label:"TFTP servers" help:"TFTP servers from which Jabber gets its configuration files, primary first: up to three hosts."`
+	SearchBases    string   `json:"search_bases" label:"Search bases" help:"LDAP search bases: up to three DNs, separated by semicolons."`
 }
 
 // none clears a field in profile.set.
@@ -188,13 +188,13 @@ func (f *Feature) listProfiles(context.Context, *operation.None) (*ProfileList, 
 
 // Assignment is the input of profile.assign.
 type Assignment struct {
-	Profile string   `json:"profile" arg:"" help:"Name of the service profile."`
-	Users   []string `json:"users" arg:"" help:"JIDs of the users."`
+	Profile string   `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
+	Users   []string `json:"users" label:"Users" arg:"" help:"JIDs of the users."`
 }
 
 // Users is the input of profile.unassign.
 type Users struct {
-	Users []string `json:"users" arg:"" help:"JIDs of the users."`
+	Users []string `json:"users" label:"Users" arg:"" help:"JIDs of the users."`
 }
 
 func (f *Feature) assign(ctx context.Context, in *Assignment) (*Assignment, error) {
@@ -237,7 +237,7 @@ func (f *Feature) user(text string) (jid.JID, error) {
 
 // OfUser is the input of jabber.user.
 type OfUser struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // UserServices is the result of jabber.user.
@@ -298,7 +298,7 @@ const maxListed = 1000
 type CTIProblems struct {
 	Count int          `json:"count"`
 	Users []CTIProblem `json:"users"`
-	More  bool         `json:"more"`
+	operation.Cutoff
 }
 
 // CTIProblem is a user who cannot control a desk phone.

@@ -44,20 +44,20 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Sensitive("report.list", operation.Administrator, "List users' spam and abuse reports with the reported messages.", f.list),
-		operation.Commit("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close),
+		operation.New("report.list", operation.Administrator, "List users' spam and abuse reports with the reported messages.", f.list, operation.Sensitive),
+		operation.New("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close, operation.Commits),
 	}
 }
 
 // Filter says which reports.
 type Filter struct {
-	About string `json:"about" help:"Only reports about this user or domain."`
+	About string `json:"about" label:"Reported user or domain" help:"Only reports about this user or domain."`
 }
 
 // Reports are the reports.
 type Reports struct {
 	Reports []Line `json:"reports"`
-	More    bool   `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // Line is one report.
@@ -110,8 +110,8 @@ func (f *Feature) said(r state.Report) []string {
 
 // Closed names a report.
 type Closed struct {
-	By       string `json:"by" arg:"" account:"any" help:"JID of the reporting user."`
-	Reported string `json:"reported" arg:"" help:"Reported JID."`
+	By       string `json:"by" label:"Reporting user" arg:"" account:"any" help:"JID of the reporting user."`
+	Reported string `json:"reported" label:"Reported JID" arg:"" help:"Reported JID."`
 }
 
 func (f *Feature) close(ctx context.Context, in *Closed) (*Closed, error) {

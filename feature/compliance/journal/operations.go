@@ -25,19 +25,19 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](smtpPassword, f.secretOwner),
 		operation.New("journal.status", operation.Reader, "Show the progress of email journaling, and the conversations that the archiving service refused.", f.status),
 		operation.New("journal.test", operation.HelpDesk, "Test the SMTP connection to the archiving service without sending an email.", f.test),
-		operation.Change("journal.send", operation.Administrator, "Email today's compliance records to the archiving service now, and retry the conversations that it refused.", f.flush),
-		operation.Change("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip),
+		operation.New("journal.send", operation.Administrator, "Email today's compliance records to the archiving service now, and retry the conversations that it refused.", f.flush, operation.Changes),
+		operation.New("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip, operation.Changes),
 	)
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Status is the state of journaling.
 type Status struct {
-	Text       string    `json:"text"`
+	operation.Sentence
 	Node       string    `json:"node"`                   // that sends
 	Oldest     time.Time `json:"oldest_unsent,omitzero"` // time of the oldest record that waits
 	LagSeconds int64     `json:"lag_seconds"`
@@ -69,7 +69,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
-	out := &Status{Text: textOff.Text(), Refused: []Refused{}}
+	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Refused: []Refused{}}
 	if !f.configured() {
 		return out, nil
 	}
@@ -110,7 +110,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 // test stops before the message, because an archive keeps whatever it gets.
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
-	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
+	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}
 	password, err := draft.Secret(ctx, secretName, f.vault.Open)
 	if err != nil || live.String(setServer) == "" {
 		return out, err
@@ -143,7 +143,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestR
 
 var smtpPassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "journal", Name: secretName, About: "SMTP password for compliance journaling"}},
-	Field:   "password", FieldHelp: "Password of journal.user.",
+	Field:   "password", FieldLabel: "Password", FieldHelp: "Password of journal.user.",
 	Set: secret.Action{Operation: "journal.password", Help: "Set the SMTP password for journaling.",
 		Done: textPasswordSet.Text()},
 })
@@ -159,7 +159,7 @@ func (f *Feature) flush(ctx context.Context, _ *operation.None) (*Done, error) {
 	if err := f.propose(ctx, compliance.FlushJournalEntry()); err != nil {
 		return nil, err
 	}
-	return &Done{textFlushed.Text()}, nil
+	return &Done{operation.Sentence{Text: textFlushed.Text()}}, nil
 }
 
 func (f *Feature) skip(ctx context.Context, _ *operation.None) (*Done, error) {
@@ -170,5 +170,5 @@ func (f *Feature) skip(ctx context.Context, _ *operation.None) (*Done, error) {
 	if err := f.propose(ctx, compliance.SettleRefusalsEntry(refused)); err != nil {
 		return nil, err
 	}
-	return &Done{textSkipped.Text(len(refused))}, nil
+	return &Done{operation.Sentence{Text: textSkipped.Text(len(refused))}}, nil
 }

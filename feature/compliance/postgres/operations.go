@@ -27,18 +27,18 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](rolePassword, f.secretOwner),
 		operation.New("postgresql.status", operation.Reader, "Show the progress and lag of the export to PostgreSQL.", f.status),
 		operation.New("postgresql.test", operation.HelpDesk, "Test the connection to each PostgreSQL server and show each step's result and duration.", f.test),
-		operation.Change("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss),
+		operation.New("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss, operation.Changes),
 	)
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Status is the state of the export.
 type Status struct {
-	Text        string    `json:"text"`
+	operation.Sentence
 	Node        string    `json:"node"` // that exports
 	Server      string    `json:"server"`
 	Blocking    bool      `json:"blocking"`
@@ -69,7 +69,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.configured() {
-		return &Status{Text: textOff.Text()}, nil
+		return &Status{Sentence: operation.Sentence{Text: textOff.Text()}}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -105,7 +105,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 var rolePassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "postgresql", Name: secretName, About: "password of the PostgreSQL role"}},
-	Field:   "password", FieldHelp: "Password of postgresql.user.",
+	Field:   "password", FieldLabel: "Password", FieldHelp: "Password of postgresql.user.",
 	Set: secret.Action{Operation: "postgresql.password", Help: "Set the password of the PostgreSQL role.",
 		Done: textPasswordSet.Text()},
 })
@@ -136,7 +136,7 @@ func (f *Feature) acceptLoss(ctx context.Context, _ *operation.None) (*Done, err
 	case err != nil:
 		return nil, unavailable(op, err.Error(), err)
 	case !lost:
-		return &Done{textNoLoss.Text()}, nil
+		return &Done{operation.Sentence{Text: textNoLoss.Text()}}, nil
 	}
-	return &Done{textLossAccepted.Text()}, nil
+	return &Done{operation.Sentence{Text: textLossAccepted.Text()}}, nil
 }

@@ -31,8 +31,8 @@ const probeInterval = 10 * time.Second
 
 // Report is the output of policy.test.
 type Report struct {
-	Text    string   `json:"text"`
-	Failed  bool     `json:"failed"`
+	operation.Sentence
+	operation.Verdict
 	Servers []Server `json:"servers"`
 }
 

@@ -19,23 +19,23 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
-		operation.Commit("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
-		operation.Change("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall),
+		operation.New("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall, operation.Commits),
+		operation.New("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall, operation.Changes),
 		operation.New("wall.members", operation.Compliance, "List the members of a group that is used in ethical walls.", f.listMembers),
-		operation.Commit("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers),
-		operation.Commit("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers),
-		operation.Commit("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup),
-		operation.Sensitive("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check),
+		operation.New("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers, operation.Commits),
+		operation.New("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers, operation.Commits),
+		operation.New("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup, operation.Commits),
+		operation.New("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check, operation.Sensitive),
 		operation.New("wall.status", operation.Reader, "Check that no side of an ethical wall is empty or incomplete.", f.wallStatus),
 	}
 }
 
 // WallInput is the input of wall.set.
 type WallInput struct {
-	Name   string   `json:"name" arg:"" help:"Name of the wall."`
-	SideA  []string `json:"side_a" help:"Parties on one side: group:NAME (a wall group or any other user group), ldap:NAME or domain:NAME."`
-	SideB  []string `json:"side_b" help:"Parties on the other side of the ethical wall: group:NAME, ldap:NAME or domain:NAME."`
-	Reason string   `json:"reason" help:"Why the wall exists. Users do not see it."`
+	Name   string   `json:"name" label:"Wall" arg:"" help:"Name of the wall."`
+	SideA  []string `json:"side_a" label:"Side A" help:"Parties on one side: group:NAME (a wall group or any other user group), ldap:NAME or domain:NAME."`
+	SideB  []string `json:"side_b" label:"Side B" help:"Parties on the other side of the ethical wall: group:NAME, ldap:NAME or domain:NAME."`
+	Reason string   `json:"reason" label:"Reason" help:"Why the wall exists. Users do not see it."`
 }
 
 // WallInfo describes a wall.
@@ -61,19 +61,19 @@ type WallList struct {
 
 // WallName is the input and output of wall.delete.
 type WallName struct {
-	Name string `json:"name" arg:"" help:"Name of the wall."`
-	Peer string `json:"peer,omitempty" help:"Name of the removed peer cluster that defined the wall. Empty: this cluster."`
+	Name string `json:"name" label:"Wall" arg:"" help:"Name of the wall."`
+	Peer string `json:"peer,omitempty" label:"Peer cluster" help:"Name of the removed peer cluster that defined the wall. Empty: this cluster."`
 }
 
 // GroupName names a wall group.
 type GroupName struct {
-	Group string `json:"group" arg:"" help:"Name of the ethical wall group."`
+	Group string `json:"group" label:"Group" arg:"" help:"Name of the ethical wall group."`
 }
 
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
-	Group string   `json:"group" arg:"" help:"Name of the ethical wall group."`
-	Users []string `json:"users" arg:"" account:"any" help:"JIDs of local or federated users."`
+	Group string   `json:"group" label:"Group" arg:"" help:"Name of the ethical wall group."`
+	Users []string `json:"users" label:"Users" arg:"" account:"any" help:"JIDs of local or federated users."`
 }
 
 // names returns parties as administrators write them, with the present names of their groups.
@@ -252,9 +252,9 @@ func (f *Feature) deleteGroup(ctx context.Context, in *GroupName) (*GroupName, e
 
 // WallStatus is the output of wall.status.
 type WallStatus struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Walls  int    `json:"walls"`
+	operation.Sentence
+	operation.Verdict
+	Walls int `json:"walls"`
 
 	Problems []Problem `json:"problems,omitempty"`
 }
@@ -275,13 +275,13 @@ func (f *Feature) wallStatus(ctx context.Context, _ *operation.None) (*WallStatu
 	w := f.walls()
 	switch {
 	case w == nil:
-		return &WallStatus{Text: textWallsComplete.Text(0)}, nil
+		return &WallStatus{Sentence: operation.Sentence{Text: textWallsComplete.Text(0)}}, nil
 	case len(w.problems) > 0:
-		out := &WallStatus{Text: textWallsIncomplete.Text(len(w.problems)), Failed: true, Walls: len(w.all)}
+		out := &WallStatus{Sentence: operation.Sentence{Text: textWallsIncomplete.Text(len(w.problems))}, Verdict: operation.Verdict{Failed: true}, Walls: len(w.all)}
 		if operation.CallerOf(ctx).May(operation.Compliance) {
 			out.Problems = w.problems
 		}
 		return out, nil
 	}
-	return &WallStatus{Text: textWallsComplete.Text(len(w.all)), Walls: len(w.all)}, nil
+	return &WallStatus{Sentence: operation.Sentence{Text: textWallsComplete.Text(len(w.all))}, Walls: len(w.all)}, nil
 }

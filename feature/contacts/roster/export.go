@@ -13,8 +13,8 @@ const exportRows = 5000
 
 // ExportQuery is the input of roster.export.
 type ExportQuery struct {
-	Prefix string `json:"prefix" help:"Only users whose JID has this prefix."`
-	After  string `json:"after" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
+	Prefix string `json:"prefix" label:"JID prefix" help:"Only users whose JID has this prefix."`
+	After  string `json:"after" label:"Start after this JID" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 }
 
 // Exported is a page of roster.export.

@@ -14,13 +14,13 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("roster.list", operation.HelpDesk, "List a user's roster with subscription states.", f.list),
-		operation.Sensitive("roster.export", operation.Administrator, "Export rosters in the contact list format of Cisco IM and Presence, in parts if they are large.", f.export),
+		operation.New("roster.export", operation.Administrator, "Export rosters in the contact list format of Cisco IM and Presence, in parts if they are large.", f.export, operation.Sensitive),
 	}
 }
 
 // Query says whose contacts are wanted.
 type Query struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // Contacts are those of a user.

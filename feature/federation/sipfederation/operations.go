@@ -29,8 +29,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sipfederation.status", operation.Reader, "Show each SIP federated domain's connection and subscriptions on all nodes.", f.status),
 		operation.New("sipfederation.test", operation.Reader, "Test SIP federation with one or all domains and show each step's result.", f.test),
 		operation.New("sipfederation.users", operation.Reader, "List the Skype for Business and Lync users who share an IM domain with this cluster (advanced intradomain routing).", f.users),
-		operation.Change("sipfederation.add-users", operation.Administrator, "Route users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.addUsers),
-		operation.Change("sipfederation.remove-users", operation.Administrator, "Stop routing users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.removeUsers),
+		operation.New("sipfederation.add-users", operation.Administrator, "Route users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.addUsers, operation.Changes),
+		operation.New("sipfederation.remove-users", operation.Administrator, "Stop routing users of a shared IM domain to Skype for Business or Lync (advanced intradomain routing).", f.removeUsers, operation.Changes),
 	}
 }
 
@@ -77,13 +77,13 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 // TestInput is the input of sipfederation.test.
 type TestInput struct {
-	Domain string `json:"domain" arg:"" optional:"" help:"Domain to test. Omit it to test all listed domains."`
+	Domain string `json:"domain" label:"Domain" arg:"" optional:"" help:"Domain to test. Omit it to test all listed domains."`
 }
 
 // TestReport is the output of sipfederation.test.
 type TestReport struct {
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
+	operation.Verdict
+	Steps []Step `json:"steps"`
 }
 
 // Step is an operation.Step under the JSON names of sipfederation.test.
@@ -100,7 +100,7 @@ func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) 
 	if err != nil {
 		return nil, err
 	}
-	out := &TestReport{Failed: report.Failed}
+	out := &TestReport{Verdict: operation.Verdict{Failed: report.Failed}}
 	for _, s := range report.Steps {
 		out.Steps = append(out.Steps, Step{s.Server, s.Step, s.OK, s.Milliseconds, s.Result})
 	}
@@ -119,7 +119,7 @@ func (f *Feature) testDomains(ctx context.Context, in *TestInput) (*operation.Te
 		names = []string{j.Domain}
 	}
 	if len(names) == 0 {
-		return &operation.TestReport{Failed: true, Steps: []operation.Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
+		return &operation.TestReport{Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
 	}
 	dns, _, _ := config.Effective(f.r.State(), "federation.dns", f.r.Node())
 	steps := make([][]operation.Step, len(names))
@@ -164,13 +164,13 @@ func (f *Feature) misconfigured(d *sipdomain.Domain) error {
 
 // UsersInput is the input of sipfederation.users.
 type UsersInput struct {
-	After string `json:"after" help:"List the JIDs that sort after this one."`
+	After string `json:"after" label:"List after this JID" help:"List the JIDs that sort after this one."`
 }
 
 // Users is the output of sipfederation.users.
 type Users struct {
 	Users []string `json:"users"`
-	More  bool     `json:"more"`
+	operation.Cutoff
 }
 
 // maxUsers bounds the users in one request or response.
@@ -191,15 +191,15 @@ func (f *Feature) users(_ context.Context, in *UsersInput) (*Users, error) {
 
 // UserList is the input of sipfederation.add-users and sipfederation.remove-users.
 type UserList struct {
-	Addresses []string `json:"addresses" arg:"" help:"SIP addresses of Microsoft users (msRTCSIP-PrimaryUserAddress), with or without sip:. At most 1000."`
+	Addresses []string `json:"addresses" label:"SIP addresses" arg:"" help:"SIP addresses of Microsoft users (msRTCSIP-PrimaryUserAddress), with or without sip:. At most 1000."`
 }
 
 // Changed is their output.
 type Changed struct {
-	Text    string    `json:"text"`
-	Failed  bool      `json:"failed"` // an address was rejected; one that needed no change is only skipped
-	Changed int       `json:"changed"`
-	Skipped []Skipped `json:"skipped"`
+	operation.Sentence
+	operation.Verdict           // an address was rejected; one that needed no change is only skipped
+	Changed           int       `json:"changed"`
+	Skipped           []Skipped `json:"skipped"`
 }
 
 // Skipped is an address that was not changed.
@@ -249,7 +249,7 @@ func (f *Feature) route(ctx context.Context, in *UserList, transport string, ski
 	if len(in.Addresses) > maxUsers {
 		return nil, fault.New(fault.TooLarge, "sipfederation.users", "", "too many addresses; give at most 1000 at a time")
 	}
-	out := &Changed{Text: textUnchanged.Text(), Skipped: []Skipped{}}
+	out := &Changed{Sentence: operation.Sentence{Text: textUnchanged.Text()}, Skipped: []Skipped{}}
 	var entries []*log.Entry
 	for _, address := range in.Addresses {
 		reason := "it is not a valid SIP address"

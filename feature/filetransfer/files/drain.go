@@ -257,7 +257,7 @@ func (p *pass) evacuate(ctx context.Context, node uint32, file state.File) (save
 
 // DrainStatus lists the drains that were started on this node.
 type DrainStatus struct {
-	Text   string          `json:"text"`
+	operation.Sentence
 	Drains []DrainProgress `json:"drains"`
 }
 

@@ -22,7 +22,7 @@ var _ operation.Declarer = (*Feature)(nil)
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	testBucket := operation.Custom("file.test-bucket", operation.Administrator, "Test the S3 bucket for uploaded files (files.bucket). In the console, the test uses the form's values before they are saved.", f.opTestBucket)
+	testBucket := operation.New("file.test-bucket", operation.Administrator, "Test the S3 bucket for uploaded files (files.bucket). In the console, the test uses the form's values before they are saved.", f.opTestBucket, operation.Custom)
 	testBucket.Changes = true
 	return append(secret.Operations[Done](storageSecrets, f.secretOwner),
 		testBucket,
@@ -30,13 +30,13 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("file.show", operation.HelpDesk, "Show an uploaded file's owner, checksum and storage location.", f.opShow),
 		operation.New("file.status", operation.Reader, "Show the replication state of uploaded files and the progress of each node's checksum verification.", f.opStatus),
 		operation.New("file.problems", operation.HelpDesk, "List uploaded files that are unavailable or under-replicated.", f.opProblems),
-		operation.Change("file.verify", operation.Administrator, "Verify the checksums of one file or of all files, and repair damaged replicas.", f.opVerify),
+		operation.New("file.verify", operation.Administrator, "Verify the checksums of one file or of all files, and repair damaged replicas.", f.opVerify, operation.Changes),
 		operation.New("file.drains", operation.Reader, "Show the progress of moving uploaded files off nodes that are being removed. Run it on the node where the removal was started.", f.opDrains),
-		operation.Sensitive("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog),
-		operation.Commit("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
-		operation.Change("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest),
+		operation.New("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog, operation.Sensitive),
+		operation.New("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease, operation.Commits),
+		operation.New("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest, operation.Changes),
 		operation.New("file.key", operation.Administrator, "Show the SSH public key with which the cluster logs in to the SFTP server.", f.opKey),
-		operation.Change("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete),
+		operation.New("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete, operation.Changes),
 	)
 }
 
@@ -45,13 +45,13 @@ const maxListed = 1000
 
 // Whose says whose files are listed.
 type Whose struct {
-	User string `json:"user" arg:"" optional:"" account:"any" help:"JID of the owner. Omit it to list the files of all users."`
+	User string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of the owner. Omit it to list the files of all users."`
 }
 
 // Listed are the files that were asked for.
 type Listed struct {
-	Text  string `json:"text"`
-	Files []Row  `json:"files"`
+	operation.Sentence
+	Files []Row `json:"files"`
 }
 
 // Row is a file in a list.
@@ -83,7 +83,7 @@ func (f *Feature) opList(_ context.Context, in *Whose) (*Listed, error) {
 		})
 	}
 	number, bytes := state.Usage(f.r.State(), owner)
-	out := &Listed{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB", Files: []Row{}}
+	out := &Listed{Sentence: operation.Sentence{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB"}, Files: []Row{}}
 	for _, file := range largest(all) {
 		out.Files = append(out.Files, Row{fileid.Public(file.ID), file.Owner, file.Name, megabytes(file.Size), file.Time.UTC().Truncate(time.Second)})
 	}
@@ -106,7 +106,7 @@ func noSuchFile(op, text string) error {
 
 // Which names a file.
 type Which struct {
-	File string `json:"file" arg:"" help:"File ID or download URL."`
+	File string `json:"file" label:"File ID or URL" arg:"" help:"File ID or download URL."`
 }
 
 // Shown is all there is to know about a file.
@@ -149,13 +149,13 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 
 // Doomed says what is to be deleted.
 type Doomed struct {
-	Files []string `json:"files" arg:"" optional:"" help:"File IDs or download URLs."`
-	User  string   `json:"user" account:"any" help:"Delete all files of this user."`
+	Files []string `json:"files" label:"File IDs or URLs" arg:"" optional:"" help:"File IDs or download URLs."`
+	User  string   `json:"user" label:"User" account:"any" help:"Delete all files of this user."`
 }
 
 // Deleted says what was deleted.
 type Deleted struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
@@ -204,7 +204,7 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	if doomed.unconfirmed > 0 {
 		text += " " + plural.Count(doomed.unconfirmed, "file", "files") + " withdrawn from download and retained until every peer cluster has answered; see muster status peer."
 	}
-	return &Deleted{text}, nil
+	return &Deleted{operation.Sentence{Text: text}}, nil
 }
 
 func mustStay(id string, reason compliance.Reason, where string) error {

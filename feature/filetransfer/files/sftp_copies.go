@@ -246,11 +246,11 @@ func (f *Feature) writeTestCopy(ctx context.Context, did func(step string, err e
 
 // PublicKey is what the file server must know.
 type PublicKey struct {
-	Text string `json:"text"`
-	Key  string `json:"key"`
+	operation.Sentence
+	Key string `json:"key"`
 }
 
 func (f *Feature) opKey(context.Context, *operation.None) (*PublicKey, error) {
 	line, err := fileserver.KeyLine(f.outsideKey(), "muster")
-	return &PublicKey{textFilesAuthorizeKey.Text(), line}, err
+	return &PublicKey{operation.Sentence{Text: textFilesAuthorizeKey.Text()}, line}, err
 }

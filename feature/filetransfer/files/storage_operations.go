@@ -6,6 +6,7 @@ import (
 
 	"muster/feature/filetransfer/files/state"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/storage/fileid"
 	"muster/router/secret"
 )
@@ -19,14 +20,14 @@ const (
 
 // Outside names one of these places.
 type Outside struct {
-	Of string `json:"of" arg:"" optional:"" enum:"bucket,copies" help:"Test only the S3 bucket (bucket) or the SFTP server (copies)."`
+	Of string `json:"of" label:"Storage system" arg:"" optional:"" enum:"bucket,copies" help:"Test only the S3 bucket (bucket) or the SFTP server (copies)."`
 }
 
 // Tested is what came of a test.
 type Tested struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
+	operation.Sentence
+	operation.Verdict
+	Steps []Step `json:"steps"`
 }
 
 // Step is one step of a test.
@@ -98,7 +99,7 @@ func redacted(err error) error {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // secretOf is where a sealed secret stands among the cluster's secrets.
@@ -109,7 +110,8 @@ var storageSecrets = secret.Declare(secret.Declaration{
 		{Key: "bucket", Name: secretOf(theBucket), Of: theBucket, About: "S3 secret access key for uploaded files"},
 		{Key: "copies", Name: secretOf(theCopies), Of: theCopies, About: "SFTP password for copies of uploaded files"},
 	},
-	Field: "secret", FieldHelp: "Secret access key or password.",
+	OfLabel: "Storage system",
+	Field:   "secret", FieldLabel: "Secret access key or SFTP password", FieldHelp: "Secret access key or password.",
 	Set: secret.Action{Operation: "file.secret", Help: "Set the S3 secret access key or the SFTP password for file storage.",
 		OfHelp: "Secret to set: bucket (S3 secret access key) or copies (SFTP password, if the server accepts no public key).",
 		Done:   textFilesSecretSaved.Text()},

@@ -15,6 +15,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/process/panics"
 	"muster/internal/storage/fileid"
 	"muster/router"
@@ -276,14 +277,14 @@ func (f *Feature) forget(ctx context.Context) error {
 
 // LogQuery says which part of the trail is wanted.
 type LogQuery struct {
-	User string `json:"user" arg:"" optional:"" account:"any" help:"JID of a sender or recipient. Omit it to show all users."`
-	File string `json:"file" help:"Show only the file with this ID or download URL."`
-	Days int    `json:"days" help:"Number of recent days to show. 0: the whole log."`
+	User string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of a sender or recipient. Omit it to show all users."`
+	File string `json:"file" label:"File ID or URL" help:"Show only the file with this ID or download URL."`
+	Days int    `json:"days" label:"Number of days" help:"Number of recent days to show. 0: the whole log."`
 }
 
 // LogLines are what happened, the latest first.
 type LogLines struct {
-	Text   string    `json:"text"`
+	operation.Sentence
 	Events []LogLine `json:"events"`
 }
 

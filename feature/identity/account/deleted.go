@@ -31,13 +31,13 @@ var (
 
 // DeletedQuery is the input of user.deleted.
 type DeletedQuery struct {
-	Prefix string `json:"prefix" arg:"" optional:"" help:"Only JIDs with this prefix."`
+	Prefix string `json:"prefix" label:"Beginning of the JID" arg:"" optional:"" help:"Only JIDs with this prefix."`
 }
 
 // DeletedUsers is the result of user.deleted.
 type DeletedUsers struct {
-	Users []DeletedUser `json:"users"`
-	More  bool          `json:"more,omitempty"` // the list is cut off: use a prefix
+	Users              []DeletedUser `json:"users"`
+	operation.Overflow               // the list is cut off: use a prefix
 }
 
 // DeletedUser is a line of DeletedUsers.
@@ -70,8 +70,8 @@ func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUs
 
 // Restore is the input of user.restore.
 type Restore struct {
-	User string `json:"user" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
-	As   string `json:"as" help:"Restore the user under this JID, for example because another account has the old one."`
+	User string `json:"user" label:"User" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
+	As   string `json:"as" label:"New JID" help:"Restore the user under this JID, for example because another account has the old one."`
 }
 
 func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
@@ -92,7 +92,7 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Renamed{Text: textRestored.Text(to), User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
+	out := &Renamed{Sentence: operation.Sentence{Text: textRestored.Text(to)}, User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
 	if inPlace {
 		out.Text = textRestoredInPlace.Text(out.Text)
 	}
@@ -104,13 +104,13 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 
 // Purge is the input of user.purge.
 type Purge struct {
-	User   string `json:"user" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
-	Delete bool   `json:"delete" help:"Erase the active account with this JID, instead of an account that is already deleted."`
+	User   string `json:"user" label:"User" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
+	Delete bool   `json:"delete" label:"Erase the active account with this JID" help:"Erase the active account with this JID, instead of an account that is already deleted."`
 }
 
 // Purged is the result of user.purge.
 type Purged struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
@@ -133,7 +133,7 @@ func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
 	if reason := protection(compliance.NewGuard(r.State(), nil, time.Now()), name, target); reason != compliance.Deletable {
 		return nil, fault.New(fault.NotAllowed, "user.purge", name, name+" cannot be erased: "+string(reason))
 	}
-	return &Purged{textPurged.Text(name)}, r.Propose(ctx, user.PurgeEntry(target))
+	return &Purged{operation.Sentence{Text: textPurged.Text(name)}}, r.Propose(ctx, user.PurgeEntry(target))
 }
 
 func protection(g *compliance.Guard, names ...string) compliance.Reason {

@@ -26,22 +26,22 @@ var (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("user.rename", operation.Administrator, "Change a user's JID and keep the roster, rooms, message archive and all other data.", f.rename),
+		operation.New("user.rename", operation.Administrator, "Change a user's JID and keep the roster, rooms, message archive and all other data.", f.rename, operation.Changes),
 		operation.New("user.deleted", operation.HelpDesk, "List the deleted users that can be restored.", f.listDeleted),
-		operation.Change("user.restore", operation.Administrator, "Undo the deletion of a user, with the roster, message archive, rooms, files and ethical walls.", f.restore),
-		operation.Commit("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge),
+		operation.New("user.restore", operation.Administrator, "Undo the deletion of a user, with the roster, message archive, rooms, files and ethical walls.", f.restore, operation.Changes),
+		operation.New("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge, operation.Commits),
 	}
 }
 
 // Rename is the input of user.rename.
 type Rename struct {
-	User string `json:"user" arg:"" account:"" help:"Current JID of the user."`
-	To   string `json:"to" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"Current JID of the user."`
+	To   string `json:"to" label:"New JID" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
 }
 
 // Renamed is the result of user.rename and user.restore.
 type Renamed struct {
-	Text     string `json:"text"`
+	operation.Sentence
 	User     string `json:"user"`     // new JID
 	Complete bool   `json:"complete"` // false: messages are still being moved
 }
@@ -69,7 +69,7 @@ func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 			return nil, err
 		}
 	}
-	out := &Renamed{Text: textRenamed.Text(from, to), User: to, Complete: f.awaitMessages(ctx, from, to)}
+	out := &Renamed{Sentence: operation.Sentence{Text: textRenamed.Text(from, to)}, User: to, Complete: f.awaitMessages(ctx, from, to)}
 	if !out.Complete {
 		out.Text = textMoving.Text(out.Text)
 	}

@@ -61,7 +61,7 @@ type polling struct {
 
 // AccountReport is the result of a poll.
 type AccountReport struct {
-	Text      string      `json:"text"`
+	operation.Sentence
 	Problem   string      `json:"problem,omitempty"` // what LDAP did not reveal
 	Checked   int         `json:"checked"`
 	Pending   int         `json:"pending"` // missing entries that await confirmation
@@ -321,7 +321,7 @@ func (f *Feature) Metrics() []metric.Sample {
 
 // PollRequest is the input of directory.poll and directory.sync-users.
 type PollRequest struct {
-	Confirm bool `json:"confirm" help:"Suspend all users who are missing from LDAP, even if their number exceeds the safety limit (20 percent of users)."`
+	Confirm bool `json:"confirm" label:"Confirm an unusually large change" help:"Suspend all users who are missing from LDAP, even if their number exceeds the safety limit (20 percent of users)."`
 }
 
 func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {
@@ -376,7 +376,7 @@ func (f *Feature) listSuspended(ctx context.Context, _ *operation.None) (*Suspen
 
 // Account is the input of directory.accept.
 type Account struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
@@ -391,7 +391,7 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 		if err := f.router.Propose(ctx, user.DirectoryEntry(u, active)); err != nil {
 			return nil, err
 		}
-		return &Done{textAcceptedUnknown.Text()}, nil
+		return &Done{operation.Sentence{Text: textAcceptedUnknown.Text()}}, nil
 	}
 
 	if u.Directory.Status != user.DirectoryReplaced {
@@ -410,5 +410,5 @@ func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
 	if err := f.router.Propose(ctx, user.DirectoryEntry(u, accepted)); err != nil {
 		return nil, err
 	}
-	return &Done{"The account now belongs to the new LDAP entry."}, nil
+	return &Done{operation.Sentence{Text: "The account now belongs to the new LDAP entry."}}, nil
 }

@@ -128,20 +128,20 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](bindPassword, f.secretOwner),
 		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
 		operation.New("directory.groups", operation.HelpDesk, "List the synchronized LDAP groups and their synchronization status.", f.groups),
-		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now. For users, run muster ldap sync-users.", f.sync),
+		operation.New("directory.sync", operation.Administrator, "Synchronize LDAP groups now. For users, run muster ldap sync-users.", f.sync, operation.Changes),
 		operation.New("directory.preview", operation.Administrator, "Show what LDAP user synchronization would change, without changing anything.", f.preview),
-		operation.Change("directory.sync-users", operation.Administrator, "Synchronize users from LDAP now.", f.syncUsersNow),
+		operation.New("directory.sync-users", operation.Administrator, "Synchronize users from LDAP now.", f.syncUsersNow, operation.Changes),
 		operation.New("directory.users", operation.HelpDesk, "Show the progress or last result of LDAP user synchronization.", f.userStatus),
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
-		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
-		operation.Commit("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created, or whose account state is unreadable. The account keeps its data and role.", f.accept),
+		operation.New("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow, operation.Changes),
+		operation.New("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created, or whose account state is unreadable. The account keeps its data and role.", f.accept, operation.Commits),
 	)
 }
 
 // Query says how far to go.
 type Query struct {
-	User     string `json:"user" arg:"" optional:"" account:"" help:"User name to look up, or a JID if the cluster has several domains."`
-	Password string `json:"password" secret:"" help:"Also test a bind with the user's password."`
+	User     string `json:"user" label:"User" arg:"" optional:"" account:"" help:"User name to look up, or a JID if the cluster has several domains."`
+	Password string `json:"password" label:"Password" secret:"" help:"Also test a bind with the user's password."`
 }
 
 // Audited implements operation.Auditable: trying a password bypasses the lockout.
@@ -208,12 +208,12 @@ func (f *Feature) person(name string) (jid.JID, error) {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var bindPassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "ldap", Name: SecretName, About: "bind password of the LDAP search account"}},
-	Field:   "password", FieldHelp: "Password of the LDAP search account.",
+	Field:   "password", FieldLabel: "Bind password", FieldHelp: "Password of the LDAP search account.",
 	Set: secret.Action{Operation: "directory.password", Help: "Set the bind password of the LDAP search account.",
 		Done: textDirectoryPasswordSet.Text()},
 })

@@ -19,7 +19,7 @@ const askTime = 3 * time.Second
 
 // Groups are the company's, as contact lists have them.
 type Groups struct {
-	Text    string    `json:"text"`
+	operation.Sentence
 	Problem string    `json:"problem,omitempty"`
 	Node    string    `json:"node,omitempty"` // that reads them
 	Groups  []InLists `json:"groups"`
@@ -83,7 +83,7 @@ func (f *Feature) nodeName() string {
 
 // Order is what is wanted of a reading.
 type Order struct {
-	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit (more than 20, and a fifth of all memberships), and also remove ethical wall members who were retained because their absence might be an LDAP error."`
+	Agree bool `json:"agree" label:"Confirm an unusually large change" help:"Apply the changes even if the number of removed group members exceeds the safety limit (more than 20, and a fifth of all memberships), and also remove ethical wall members who were retained because their absence might be an LDAP error."`
 }
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
@@ -93,7 +93,7 @@ func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	if f.reader(ctx, &order{in.Agree}) == nil {
 		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node is synchronizing LDAP groups: try again in a moment")
 	}
-	return &Done{textDirectoryGroupsStarted.Text()}, nil
+	return &Done{operation.Sentence{Text: textDirectoryGroupsStarted.Text()}}, nil
 }
 
 // groupMetrics returns the metrics of groups. Only the node that reads the groups knows how old they are.

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/internal/operation"
 )
 
 // maxListed is how many changes of each kind a status or preview lists by default.
@@ -35,15 +36,15 @@ type UserChange struct {
 
 // PreviewRequest is the input of directory.preview.
 type PreviewRequest struct {
-	All bool `json:"all" help:"List every change instead of the first 20 of each kind."`
+	All bool `json:"all" label:"List all changes" help:"List every change instead of the first 20 of each kind."`
 }
 
 // Preview is the output of directory.preview.
 type Preview struct {
-	Text    string       `json:"text"`
+	operation.Sentence
 	Problem string       `json:"problem,omitempty"`
 	Changes []UserChange `json:"changes"`
-	More    bool         `json:"more,omitempty"`
+	operation.Overflow
 }
 
 func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, error) {

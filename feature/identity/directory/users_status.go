@@ -25,12 +25,12 @@ type UserCounts struct{ Entries, Created, Updated, Renamed, Skipped int }
 
 // UserStatus is the output of directory.users and directory.sync-users.
 type UserStatus struct {
-	Text    string       `json:"text"`
-	Problem string       `json:"problem,omitempty"`
-	Running bool         `json:"running,omitempty"`
-	Failed  bool         `json:"failed,omitempty"`
+	operation.Sentence
+	Problem string `json:"problem,omitempty"`
+	Running bool   `json:"running,omitempty"`
+	operation.Verdict
 	Skipped []UserChange `json:"skipped,omitempty"`
-	More    bool         `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // syncing is the state of user synchronization on this node.
@@ -135,12 +135,12 @@ func (f *Feature) callUserSync(ctx context.Context, body []byte) *UserStatus {
 			return out
 		}
 	}
-	return &UserStatus{Text: textUsersNoNode.Text(), Failed: true}
+	return &UserStatus{Sentence: operation.Sentence{Text: textUsersNoNode.Text()}, Verdict: operation.Verdict{Failed: true}}
 }
 
 func (f *Feature) userStatus(ctx context.Context, _ *operation.None) (*UserStatus, error) {
 	if err := f.checkSync(); err != nil && !f.syncsUsers() {
-		return &UserStatus{Text: textUsersOff.Text()}, nil
+		return &UserStatus{Sentence: operation.Sentence{Text: textUsersOff.Text()}}, nil
 	}
 	return f.callUserSync(ctx, nil), nil
 }

@@ -21,26 +21,26 @@ const maxLocalName = 256 // bytes
 
 // Name is the input of usergroup.delete.
 type Name struct {
-	Group string `json:"group" arg:"" help:"Name or ID of the user group."`
+	Group string `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
 }
 
 // Users is the input of usergroup.add and usergroup.remove.
 type Users struct {
-	Group string   `json:"group" arg:"" help:"Name or ID of the user group."`
-	Users []string `json:"users" arg:"" optional:"" account:"" help:"JIDs of the users."`
+	Group string   `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" help:"JIDs of the users."`
 }
 
 // Properties is the input of usergroup.set.
 type Properties struct {
-	Group       string `json:"group" arg:"" help:"Name or ID of the user group."`
-	Role        string `json:"role" enum:"none,reader,auditor,compliance,help-desk" help:"Administrative role of the members. A user's own role takes precedence."`
-	CreateRooms string `json:"create_rooms" enum:"true,false" help:"Whether the members may create MUC rooms even if the setting rooms.create allows only administrators."`
-	Rosters     string `json:"rosters" enum:"true,false" help:"Whether the members of a local group appear in each other's rosters."`
+	Group       string           `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	Role        string           `json:"role" label:"Role" enum:"none,reader,auditor,compliance,help-desk" help:"Administrative role of the members. A user's own role takes precedence."`
+	CreateRooms operation.Switch `json:"create_rooms" label:"May create rooms" help:"Whether the members may create MUC rooms even if the setting rooms.create allows only administrators."`
+	Rosters     operation.Switch `json:"rosters" label:"Members appear in each other's rosters" help:"Whether the members of a local group appear in each other's rosters."`
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // parseUsers normalizes JIDs. A name without a domain requires a cluster with one IM domain.
@@ -95,9 +95,9 @@ func (f *Feature) update(ctx context.Context, u state.Update) (*Done, error) {
 	}
 	g, _ := state.Get(f.r.State(), u.ID)
 	if g.Oversized {
-		return &Done{textOversized.Text(g.Name, g.Members)}, nil
+		return &Done{operation.Sentence{Text: textOversized.Text(g.Name, g.Members)}}, nil
 	}
-	return &Done{textMembers.Text(g.Name, g.Members)}, nil
+	return &Done{operation.Sentence{Text: textMembers.Text(g.Name, g.Members)}}, nil
 }
 
 func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
@@ -153,7 +153,7 @@ func (f *Feature) remove(ctx context.Context, in *Users) (*Done, error) {
 	return f.update(ctx, state.Update{ID: g.ID, Remove: names})
 }
 
-func choice(word string) *bool {
+func choice(word operation.Switch) *bool {
 	if word == "" {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
 	switch {
 	case u.Rostered != nil && g.Source() != state.Local:
 		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "this option applies only to local groups; rosters show the LDAP groups that match ldap.groups")
-	case in.Rosters == "true" && !g.Rostered && g.Members > state.MaxRosterMembers:
+	case in.Rosters == operation.On && !g.Rostered && g.Members > state.MaxRosterMembers:
 		return nil, fault.New(fault.TooLarge, "usergroup", g.Name, fmt.Sprintf("rosters show only groups of up to %d members", state.MaxRosterMembers))
 	}
 	if err := f.r.Propose(ctx, u.Entry()); err != nil {
@@ -220,7 +220,7 @@ func (f *Feature) delete(ctx context.Context, in *Name) (*Done, error) {
 			return nil, err
 		}
 	}
-	return &Done{textDeleted.Text(g.Name)}, f.r.Propose(ctx, state.Update{ID: g.ID, Delete: true}.Entry())
+	return &Done{operation.Sentence{Text: textDeleted.Text(g.Name)}}, f.r.Propose(ctx, state.Update{ID: g.ID, Delete: true}.Entry())
 }
 
 func without(all, others []string) []string {

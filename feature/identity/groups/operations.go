@@ -17,20 +17,20 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("usergroup.list", operation.Reader, "List the user groups with their source, size, uses and problems.", f.list),
 		operation.New("usergroup.members", operation.HelpDesk, "List the members of a user group, and the nested groups that lead to each.", f.members),
 		operation.New("usergroup.of", operation.HelpDesk, "List a user's groups, and explain why the user is in each.", f.of),
-		operation.Change("usergroup.add", operation.Administrator, "Add users to a local user group, and create the group if it is new.", f.add),
-		operation.Change("usergroup.remove", operation.Administrator, "Remove users from a local user group, or confirm that they have left a group that is synchronized from LDAP or CUCM.", f.remove),
-		operation.Commit("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set),
-		operation.Change("usergroup.delete", operation.Administrator, "Delete a user group that is not in use.", f.delete),
+		operation.New("usergroup.add", operation.Administrator, "Add users to a local user group, and create the group if it is new.", f.add, operation.Changes),
+		operation.New("usergroup.remove", operation.Administrator, "Remove users from a local user group, or confirm that they have left a group that is synchronized from LDAP or CUCM.", f.remove, operation.Changes),
+		operation.New("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set, operation.Commits),
+		operation.New("usergroup.delete", operation.Administrator, "Delete a user group that is not in use.", f.delete, operation.Changes),
 		operation.New("roster.groups", operation.HelpDesk, "List the shared roster groups, or the members of one.", f.sharedGroups),
-		operation.Change("roster.group-add", operation.Administrator, "Add users to a local shared roster group, and create the group if necessary.", f.addToRoster),
-		operation.Change("roster.group-remove", operation.Administrator, "Remove users from a local shared roster group.", f.removeFromRoster),
-		operation.Change("roster.group-delete", operation.Administrator, "Delete a local shared roster group. Personal roster entries are retained.", f.deleteRoster),
+		operation.New("roster.group-add", operation.Administrator, "Add users to a local shared roster group, and create the group if necessary.", f.addToRoster, operation.Changes),
+		operation.New("roster.group-remove", operation.Administrator, "Remove users from a local shared roster group.", f.removeFromRoster, operation.Changes),
+		operation.New("roster.group-delete", operation.Administrator, "Delete a local shared roster group. Personal roster entries are retained.", f.deleteRoster, operation.Changes),
 	}
 }
 
 // Query is the input of usergroup.list.
 type Query struct {
-	Search string `json:"search" help:"List only groups whose name contains this text."`
+	Search string `json:"search" label:"Search text" help:"List only groups whose name contains this text."`
 }
 
 // List is the output of usergroup.list.
@@ -102,9 +102,9 @@ func (f *Feature) list(ctx context.Context, in *Query) (*List, error) {
 
 // MemberQuery is the input of usergroup.members.
 type MemberQuery struct {
-	Group string `json:"group" arg:"" help:"Name or ID of the user group."`
-	After string `json:"after" help:"Start the list after this JID, to get the next page."`
-	Limit int    `json:"limit" help:"Maximum number of members (default: 1000)."`
+	Group string `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	After string `json:"after" label:"Start after this JID" help:"Start the list after this JID, to get the next page."`
+	Limit int    `json:"limit" label:"Maximum number of results" help:"Maximum number of members (default: 1000)."`
 }
 
 // Memberships is the output of usergroup.members and usergroup.of.
@@ -148,8 +148,8 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 
 // UserQuery is the input of usergroup.of.
 type UserQuery struct {
-	User  string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Group string `json:"group" arg:"" optional:"" help:"Name or ID of one user group to explain."`
+	User  string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Group string `json:"group" label:"Group" arg:"" optional:"" help:"Name or ID of one user group to explain."`
 }
 
 func (f *Feature) of(ctx context.Context, in *UserQuery) (*Memberships, error) {

@@ -21,7 +21,7 @@ const sinceRosterGroups = 6
 
 // GroupQuery is the input of roster.groups.
 type GroupQuery struct {
-	Group string `json:"group" arg:"" optional:"" help:"Name of a group whose members to list."`
+	Group string `json:"group" label:"Group" arg:"" optional:"" help:"Name of a group whose members to list."`
 }
 
 // SharedGroups is the output of roster.groups.
@@ -39,20 +39,20 @@ type SharedGroup struct {
 
 // GroupName is the input of roster.group-delete.
 type GroupName struct {
-	Group string `json:"group" arg:"" help:"Name of the shared roster group."`
+	Group string `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
 }
 
 // NewMembers is the input of roster.group-add.
 type NewMembers struct {
-	Group   string   `json:"group" arg:"" help:"Name of the shared roster group."`
-	Users   []string `json:"users" arg:"" account:"" help:"JIDs of the users."`
-	Replace bool     `json:"replace" help:"Replace the group's members with the listed users."`
+	Group   string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
+	Users   []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users."`
+	Replace bool     `json:"replace" label:"Remove all other members" help:"Replace the group's members with the listed users."`
 }
 
 // GroupMembers is the input of roster.group-remove.
 type GroupMembers struct {
-	Group string   `json:"group" arg:"" help:"Name of the shared roster group."`
-	Users []string `json:"users" arg:"" account:"" help:"JIDs of the users."`
+	Group string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
+	Users []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users."`
 }
 
 func (f *Feature) sharedGroups(_ context.Context, in *GroupQuery) (*SharedGroups, error) {
@@ -162,9 +162,9 @@ func (f *Feature) changeRoster(ctx context.Context, g state.Group, joined, left 
 		}
 	}
 	if g, ok := state.Get(f.r.State(), g.ID); ok {
-		return &Done{textRosterMembers.Text(g.Name, g.Members)}, nil
+		return &Done{operation.Sentence{Text: textRosterMembers.Text(g.Name, g.Members)}}, nil
 	}
-	return &Done{textRosterDeleted.Text(g.Name)}, nil
+	return &Done{operation.Sentence{Text: textRosterDeleted.Text(g.Name)}}, nil
 }
 
 func (f *Feature) checkRosterUnused(r fsm.Reader, g state.Group) error {

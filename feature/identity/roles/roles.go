@@ -70,9 +70,9 @@ func (f *Feature) Ended(session []byte, until time.Time) bool {
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.tokenOperations(),
 		operation.New("role.list", operation.Auditor, "List users who have an administrative role.", f.list),
-		operation.Commit("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set),
+		operation.New("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set, operation.Commits),
 		operation.New("totp.list", operation.Administrator, "List users who have a role, and whether they have enrolled a TOTP second factor.", f.listTOTP),
-		operation.Commit("totp.reset", operation.Administrator, "Remove a user's TOTP second factor and its lockout. Available only in the local CLI.", f.resetTOTP),
+		operation.New("totp.reset", operation.Administrator, "Remove a user's TOTP second factor and its lockout. Available only in the local CLI.", f.resetTOTP, operation.Commits),
 	)
 }
 
@@ -83,8 +83,8 @@ var words = map[string]operation.Role{
 
 // Given is who has which role.
 type Given struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Role string `json:"role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"Role to assign. A reader sees the cluster status, an auditor the audit log, and compliance the message content; help-desk manages users and logins. For full rights, use muster user admin."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Role string `json:"role" label:"Role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"Role to assign. A reader sees the cluster status, an auditor the audit log, and compliance the message content; help-desk manages users and logins. For full rights, use muster user admin."`
 }
 
 func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {

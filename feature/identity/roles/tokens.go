@@ -40,16 +40,16 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 func (f *Feature) tokenOperations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("token.list", operation.Administrator, "List REST API tokens.", f.listTokens),
-		operation.Commit("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken),
-		operation.Commit("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken),
+		operation.New("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken, operation.Commits),
+		operation.New("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken, operation.Commits),
 	}
 }
 
 // NewToken says which token is wanted.
 type NewToken struct {
-	Name string `json:"name" arg:"" help:"Name of the token, such as monitoring."`
-	Role string `json:"role" enum:"reader,auditor,compliance,help-desk,administrator" default:"reader" help:"Role of the token (default: reader)."`
-	Days int    `json:"days" help:"Lifetime in days, at most 732 (default: 365)."`
+	Name string `json:"name" label:"Token name" arg:"" help:"Name of the token, such as monitoring."`
+	Role string `json:"role" label:"Role" enum:"reader,auditor,compliance,help-desk,administrator" default:"reader" help:"Role of the token (default: reader)."`
+	Days int    `json:"days" label:"Validity in days" help:"Lifetime in days, at most 732 (default: 365)."`
 }
 
 // MadeToken is a new token.
@@ -107,7 +107,7 @@ func (f *Feature) ownerFor(caller string) (string, error) {
 
 // TokenName names a token.
 type TokenName struct {
-	Name string `json:"name" arg:"" help:"The token's name."`
+	Name string `json:"name" label:"Token name" arg:"" help:"The token's name."`
 }
 
 func (f *Feature) revokeToken(ctx context.Context, in *TokenName) (*TokenName, error) {

@@ -167,7 +167,7 @@ func (f *Feature) Checks() []health.Check {
 
 // TOTPUser is the input and result of totp.reset.
 type TOTPUser struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 func (f *Feature) resetTOTP(ctx context.Context, in *TOTPUser) (*TOTPUser, error) {

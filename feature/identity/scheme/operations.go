@@ -33,28 +33,28 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("scheme.status", operation.HelpDesk, "Show the IM address scheme and the progress of its latest change.", f.status),
 		operation.New("scheme.preview", operation.Administrator, "List the new JIDs, conflicts and new domains of an IM address scheme, without changing anything.", f.preview),
-		operation.Change("scheme.change", operation.Administrator, "Change the IM address scheme and rename the users. They keep all data and must log in again with the new JID.", f.change),
-		operation.Commit("scheme.bind", operation.Administrator, "Set the user ID by which single sign-on and Jabber find an account. The JID is unchanged.", f.bind),
+		operation.New("scheme.change", operation.Administrator, "Change the IM address scheme and rename the users. They keep all data and must log in again with the new JID.", f.change, operation.Changes),
+		operation.New("scheme.bind", operation.Administrator, "Set the user ID by which single sign-on and Jabber find an account. The JID is unchanged.", f.bind, operation.Commits),
 	}
 }
 
 // PreviewRequest is the input of scheme.preview.
 type PreviewRequest struct {
-	Scheme string `json:"scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
-	Domain string `json:"domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
-	Local  bool   `json:"local" help:"Include local accounts. Their email address counts as the directory URI."`
-	Limit  int    `json:"limit" help:"Maximum number of users to list, problems first. 0: 200."`
+	Scheme string `json:"scheme" label:"Scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
+	Domain string `json:"domain" label:"Default domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
+	Local  bool   `json:"local" label:"Include local accounts" help:"Include local accounts. Their email address counts as the directory URI."`
+	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of users to list, problems first. 0: 200."`
 }
 
 // Preview is the result of scheme.preview.
 type Preview struct {
-	Text      string   `json:"text"`
+	operation.Sentence
 	Renames   int      `json:"renames"`
 	Conflicts int      `json:"conflicts"`
 	Missing   int      `json:"missing"`
 	Domains   []string `json:"new_domains"`
 	Users     []Line   `json:"users"`
-	More      bool     `json:"more"`
+	operation.Cutoff
 }
 
 func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, error) {
@@ -73,23 +73,23 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 	if len(all)+p.unchanged == 0 && !in.Local {
 		text = textNoUsers.Text()
 	}
-	return &Preview{Text: text,
+	return &Preview{Sentence: operation.Sentence{Text: text},
 		Renames: len(p.renames), Conflicts: len(p.conflicts), Missing: len(p.missing), Domains: append([]string{}, p.domains...),
-		Users: append([]Line{}, all[:min(len(all), limit)]...), More: len(all) > limit}, nil
+		Users: append([]Line{}, all[:min(len(all), limit)]...), Cutoff: operation.Cutoff{More: len(all) > limit}}, nil
 }
 
 // ChangeRequest is the input of scheme.change.
 type ChangeRequest struct {
-	Scheme string `json:"scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
-	Domain string `json:"domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
-	Local  bool   `json:"local" help:"Include local accounts. Their email address counts as the directory URI."`
-	Force  bool   `json:"force" help:"Proceed although some users cannot be renamed. They keep their old JIDs, and those who authenticate against LDAP can no longer log in."`
+	Scheme string `json:"scheme" label:"Scheme" arg:"" enum:"user-id,directory-uri" help:"New IM address scheme."`
+	Domain string `json:"domain" label:"Default domain" help:"Default domain: the domain of the JIDs in the scheme user-id. Empty: the setting cucm.domain, or the cluster's only domain."`
+	Local  bool   `json:"local" label:"Include local accounts" help:"Include local accounts. Their email address counts as the directory URI."`
+	Force  bool   `json:"force" label:"Proceed despite conflicts" help:"Proceed although some users cannot be renamed. They keep their old JIDs, and those who authenticate against LDAP can no longer log in."`
 }
 
 // Started is the result of scheme.change.
 type Started struct {
-	Text    string `json:"text"`
-	Renames int    `json:"renames"`
+	operation.Sentence
+	Renames int `json:"renames"`
 }
 
 func (f *Feature) change(ctx context.Context, in *ChangeRequest) (*Started, error) {
@@ -128,7 +128,7 @@ func (f *Feature) change(ctx context.Context, in *ChangeRequest) (*Started, erro
 	if err := f.r.Propose(ctx, entries...); err != nil {
 		return nil, err
 	}
-	return &Started{textStarted.Text(in.Scheme, len(renames)), len(renames)}, nil
+	return &Started{operation.Sentence{Text: textStarted.Text(in.Scheme, len(renames))}, len(renames)}, nil
 }
 
 // addDomains adds the plan's IM domains. It first records the default domain, which is implicit only while it is the only one.
@@ -160,19 +160,19 @@ type Skip struct {
 
 // Status is the result of scheme.status.
 type Status struct {
-	Text      string    `json:"text"`
+	operation.Sentence
 	Scheme    string    `json:"scheme"`
 	Started   time.Time `json:"started,omitzero"`
 	Renamed   int       `json:"renamed"`
 	Remaining int       `json:"remaining"`
 	Skipped   []Skip    `json:"skipped"`
-	More      bool      `json:"more"`
+	operation.Cutoff
 }
 
 func (f *Feature) status(context.Context, *struct{}) (*Status, error) {
 	r := f.r.State()
 	p, scheme := state.Latest(r), user.Scheme.Get(r, 0)
-	out := &Status{Text: textCurrent.Text(scheme), Scheme: scheme, Started: p.Started, Renamed: p.Renamed, Remaining: p.Remaining, Skipped: []Skip{}}
+	out := &Status{Sentence: operation.Sentence{Text: textCurrent.Text(scheme)}, Scheme: scheme, Started: p.Started, Renamed: p.Renamed, Remaining: p.Remaining, Skipped: []Skip{}}
 	if p.Remaining > 0 {
 		out.Text = textChanging.Text(scheme, p.Renamed, p.Renamed+p.Skipped+p.Remaining)
 	}

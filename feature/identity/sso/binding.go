@@ -116,8 +116,8 @@ func (f *Feature) bind(ctx context.Context, u user.User, subject *state.Binding)
 
 // Unbind is the input of sso.unbind.
 type Unbind struct {
-	User string `json:"user,omitempty" arg:"" optional:"" account:"" help:"JID of the user."`
-	All  bool   `json:"all,omitempty" help:"Unbind all accounts, for example after the identity provider was rebuilt."`
+	User string `json:"user,omitempty" label:"User" arg:"" optional:"" account:"" help:"JID of the user."`
+	All  bool   `json:"all,omitempty" label:"All accounts" help:"Unbind all accounts, for example after the identity provider was rebuilt."`
 }
 
 func (f *Feature) unbind(ctx context.Context, in *Unbind) (*Done, error) {
@@ -137,5 +137,5 @@ func (f *Feature) unbind(ctx context.Context, in *Unbind) (*Done, error) {
 			return nil, err
 		}
 	}
-	return &Done{textUnbound.Text(len(names))}, nil
+	return &Done{operation.Sentence{Text: textUnbound.Text(len(names))}}, nil
 }

@@ -23,20 +23,20 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("sso.status", operation.Reader, "Show the single sign-on configuration and the IdP's signing certificates.", f.status),
 		operation.New("sso.check", operation.Reader, "Check the SAML IdP's metadata and certificates, and the OpenID Connect provider's keys.", f.check),
-		operation.Change("sso.metadata", operation.Administrator, "Export the cluster's SAML SP metadata for the IdP. The first call creates the SP's key.", f.metadata),
-		operation.Change("sso.import", operation.Administrator, "Import the SAML IdP's metadata from a file or a URL.", f.importMetadata),
-		operation.Change("sso.test-login", operation.Administrator, "Create a URL for a SAML test login, which must pass before single sign-on can be enabled.", f.testLogin),
-		operation.Commit("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable),
-		operation.Commit("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable),
-		operation.Commit("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery),
-		operation.Change("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind),
-		operation.Change("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove),
+		operation.New("sso.metadata", operation.Administrator, "Export the cluster's SAML SP metadata for the IdP. The first call creates the SP's key.", f.metadata, operation.Changes),
+		operation.New("sso.import", operation.Administrator, "Import the SAML IdP's metadata from a file or a URL.", f.importMetadata, operation.Changes),
+		operation.New("sso.test-login", operation.Administrator, "Create a URL for a SAML test login, which must pass before single sign-on can be enabled.", f.testLogin, operation.Changes),
+		operation.New("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable, operation.Commits),
+		operation.New("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable, operation.Commits),
+		operation.New("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery, operation.Commits),
+		operation.New("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind, operation.Changes),
+		operation.New("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove, operation.Changes),
 	}
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Status is the result of sso.status.
@@ -120,14 +120,14 @@ func (f *Feature) metadata(ctx context.Context, _ *operation.None) (*Done, error
 		return nil, err
 	}
 	document, err := f.Metadata()
-	return &Done{string(document)}, err
+	return &Done{operation.Sentence{Text: string(document)}}, err
 }
 
 // Import is the input of sso.import.
 type Import struct {
-	Metadata string `json:"metadata" file:"File with the IdP's metadata (XML)." help:"The IdP's metadata (XML)."`
-	URL      string `json:"url" help:"URL of the IdP's metadata. It is downloaded again every hour."`
-	Keep     bool   `json:"keep_certificates" help:"Also keep the unexpired signing certificates of the previous file, for a rollover."`
+	Metadata string `json:"metadata" label:"IdP metadata (XML)" file:"File with the IdP's metadata (XML)." help:"The IdP's metadata (XML)."`
+	URL      string `json:"url" label:"URL" help:"URL of the IdP's metadata. It is downloaded again every hour."`
+	Keep     bool   `json:"keep_certificates" label:"Keep previous certificates" help:"Also keep the unexpired signing certificates of the previous file, for a rollover."`
 }
 
 // AuditSubject implements operation.Described.
@@ -176,8 +176,8 @@ func (f *Feature) importMetadata(ctx context.Context, in *Import) (*Status, erro
 
 // TestLogin is the result of sso.test-login.
 type TestLogin struct {
-	Text string `json:"text"`
-	URL  string `json:"url"`
+	operation.Sentence
+	URL string `json:"url"`
 }
 
 func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*TestLogin, error) {
@@ -188,11 +188,11 @@ func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*TestLogin,
 	case host == "":
 		return nil, fault.New(fault.NotAllowed, "sso.test-login", "", "no node has an HTTPS address: set https.listen or sso.urls")
 	}
-	return &TestLogin{"Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator.", "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
+	return &TestLogin{operation.Sentence{Text: "Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator."}, "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
 }
 
 func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done string) (*Done, error) {
-	return &Done{done}, f.router.Propose(ctx, state.ConfigureEntry(change))
+	return &Done{operation.Sentence{Text: done}}, f.router.Propose(ctx, state.ConfigureEntry(change))
 }
 
 func (f *Feature) enable(ctx context.Context, _ *operation.None) (*Done, error) {
@@ -206,7 +206,7 @@ func (f *Feature) disable(ctx context.Context, _ *operation.None) (*Done, error)
 
 // Recovery is the input of sso.recovery.
 type Recovery struct {
-	State string `json:"state" arg:"" enum:"on,off" help:"Whether the recovery URL accepts passwords."`
+	State string `json:"state" label:"Recovery URL" arg:"" enum:"on,off" help:"Whether the recovery URL accepts passwords."`
 }
 
 func (f *Feature) recovery(ctx context.Context, in *Recovery) (*Done, error) {

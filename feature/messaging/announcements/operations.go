@@ -28,18 +28,18 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	send := operation.Change(opSend, operation.Administrator, "Send an announcement to all online users, and optionally to offline users until it expires.", f.send)
+	send := operation.New(opSend, operation.Administrator, "Send an announcement to all online users, and optionally to offline users until it expires.", f.send, operation.Changes)
 	send.AuditName = opBroadcast // the console lists these audit entries
 	return []operation.Operation{
 		send,
 		operation.New("announcement.list", operation.Administrator, "List the announcements that are stored for offline users.", f.list),
-		operation.Commit("announcement.withdraw", operation.Administrator, "Stop delivering a stored announcement. Users who have received it keep it.", f.withdraw),
+		operation.New("announcement.withdraw", operation.Administrator, "Stop delivering a stored announcement. Users who have received it keep it.", f.withdraw, operation.Commits),
 	}
 }
 
 // broadcastOperation is the announcement of XEP-0133.
 func (f *Feature) broadcastOperation() operation.Operation {
-	o := operation.Custom(opBroadcast, operation.Administrator, "Send an announcement to all online users.", f.broadcast)
+	o := operation.New(opBroadcast, operation.Administrator, "Send an announcement to all online users.", f.broadcast, operation.Custom)
 	o.Changes = true
 	return o
 }
@@ -69,9 +69,9 @@ func (f *Feature) broadcast(ctx context.Context, in *headline) (*int, error) {
 
 // Draft is the input of announcement.send.
 type Draft struct {
-	Body    string `json:"body" arg:"" help:"Text of the announcement. At most 4,000 characters, including the subject."`
-	Subject string `json:"subject" help:"Subject of the announcement."`
-	Expires string `json:"expires" help:"Also deliver it to users who log in within this period (8h, 7d) or before this time (2030-01-31T18:00:00Z). Empty: only online users."`
+	Body    string `json:"body" label:"Message" arg:"" help:"Text of the announcement. At most 4,000 characters, including the subject."`
+	Subject string `json:"subject" label:"Subject" help:"Subject of the announcement."`
+	Expires string `json:"expires" label:"Expires" help:"Also deliver it to users who log in within this period (8h, 7d) or before this time (2030-01-31T18:00:00Z). Empty: only online users."`
 }
 
 // AuditSubject implements operation.Described.
@@ -163,7 +163,7 @@ func (f *Feature) list(context.Context, *struct{}) (*List, error) {
 
 // Withdrawal is the input and result of announcement.withdraw.
 type Withdrawal struct {
-	ID int `json:"id" arg:"" help:"ID of the stored announcement."`
+	ID int `json:"id" label:"ID" arg:"" help:"ID of the stored announcement."`
 }
 
 func (f *Feature) withdraw(ctx context.Context, in *Withdrawal) (*Withdrawal, error) {

@@ -32,26 +32,26 @@ var (
 func (f *Feature) Operations() []operation.Operation {
 	const admin = operation.Administrator
 	return []operation.Operation{
-		operation.Commit("bot.create", admin, "Create a bot account, which sends messages and cannot log in. Disable or delete it like a user.", f.createBot),
+		operation.New("bot.create", admin, "Create a bot account, which sends messages and cannot log in. Disable or delete it like a user.", f.createBot, operation.Commits),
 		operation.New("bot.list", admin, "List bot accounts with the last use and last error of their tokens.", f.listBots),
-		operation.Commit("bot.token", admin, "Create a bot's token for POST /api/messages, and revoke its previous one.", f.createToken),
-		operation.Commit("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken),
-		operation.Change("message.send", admin, "Send a message from a bot to a user or a room.", f.sendAsBot),
-		operation.Commit("webhook.create", admin, "Create an incoming webhook URL that posts Slack and Mattermost payloads to a room or a user.", f.createWebhook),
+		operation.New("bot.token", admin, "Create a bot's token for POST /api/messages, and revoke its previous one.", f.createToken, operation.Commits),
+		operation.New("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken, operation.Commits),
+		operation.New("message.send", admin, "Send a message from a bot to a user or a room.", f.sendAsBot, operation.Changes),
+		operation.New("webhook.create", admin, "Create an incoming webhook URL that posts Slack and Mattermost payloads to a room or a user.", f.createWebhook, operation.Commits),
 		operation.New("webhook.list", admin, "List incoming webhooks with their last use and last error.", f.listWebhooks),
-		operation.Commit("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook),
+		operation.New("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook, operation.Commits),
 	}
 }
 
 // Done is a result without data.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // NewBot is the input of bot.create.
 type NewBot struct {
-	Bot  string `json:"bot" arg:"" account:"" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
-	Name string `json:"name" help:"Display name (default: the user name)."`
+	Bot  string `json:"bot" label:"Bot" arg:"" account:"" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
+	Name string `json:"name" label:"Name" help:"Display name (default: the user name)."`
 }
 
 func (f *Feature) createBot(ctx context.Context, in *NewBot) (*Done, error) {
@@ -66,18 +66,18 @@ func (f *Feature) createBot(ctx context.Context, in *NewBot) (*Done, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	return &Done{textCreated.Text(in.Bot)}, f.r.Propose(ctx, state.CreateEntry(in.Bot, name, digest(rand.Text())))
+	return &Done{operation.Sentence{Text: textCreated.Text(in.Bot)}}, f.r.Propose(ctx, state.CreateEntry(in.Bot, name, digest(rand.Text())))
 }
 
 // BotName selects a bot.
 type BotName struct {
-	Bot string `json:"bot" arg:"" account:"" help:"JID of the bot."`
+	Bot string `json:"bot" label:"Bot" arg:"" account:"" help:"JID of the bot."`
 }
 
 // Token is the result of bot.token.
 type Token struct {
 	Token string `json:"token"`
-	Text  string `json:"text"`
+	operation.Sentence
 }
 
 func (f *Feature) createToken(ctx context.Context, in *BotName) (*Token, error) {
@@ -86,7 +86,7 @@ func (f *Feature) createToken(ctx context.Context, in *BotName) (*Token, error) 
 	}
 	c := &state.Credential{Account: in.Bot}
 	secret := issue(c)
-	return &Token{secret, textShownOnce.Text()}, f.r.Propose(ctx, state.GrantEntry(c))
+	return &Token{secret, operation.Sentence{Text: textShownOnce.Text()}}, f.r.Propose(ctx, state.GrantEntry(c))
 }
 
 func (f *Feature) revokeToken(ctx context.Context, in *BotName) (*Done, error) {
@@ -94,7 +94,7 @@ func (f *Feature) revokeToken(ctx context.Context, in *BotName) (*Done, error) {
 	if c == nil {
 		return nil, refusal(fault.NotFound, in.Bot+" has no bot token")
 	}
-	return &Done{textRevoked.Text()}, f.r.Propose(ctx, state.RevokeEntry(c.Id))
+	return &Done{operation.Sentence{Text: textRevoked.Text()}}, f.r.Propose(ctx, state.RevokeEntry(c.Id))
 }
 
 // BotList is the result of bot.list.
@@ -126,10 +126,10 @@ func (f *Feature) listBots(context.Context, *operation.None) (*BotList, error) {
 
 // Send is the input of message.send.
 type Send struct {
-	Bot  string `json:"bot" required:"" account:"" help:"JID of the bot."`
-	To   string `json:"to" arg:"" account:"any" help:"JID of a user or a room."`
-	Text string `json:"text" arg:"" help:"Text of the message."`
-	Key  string `json:"key" help:"Idempotency key: repeating the request within 24 hours sends no second message."`
+	Bot  string `json:"bot" label:"Bot" required:"" account:"" help:"JID of the bot."`
+	To   string `json:"to" label:"Room or user" arg:"" account:"any" help:"JID of a user or a room."`
+	Text string `json:"text" label:"Summary" arg:"" help:"Text of the message."`
+	Key  string `json:"key" label:"Idempotency key" help:"Idempotency key: repeating the request within 24 hours sends no second message."`
 }
 
 // AuditSubject implements operation.Described.
@@ -147,16 +147,16 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 
 // NewWebhook is the input of webhook.create.
 type NewWebhook struct {
-	Name string `json:"name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
-	To   string `json:"to" required:"" account:"any" help:"JID of a persistent room or a user of this cluster."`
-	Bot  string `json:"bot" required:"" account:"" help:"JID of the bot account as which the webhook posts."`
+	Name string `json:"name" label:"Name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
+	To   string `json:"to" label:"Room or user" required:"" account:"any" help:"JID of a persistent room or a user of this cluster."`
+	Bot  string `json:"bot" label:"Bot" required:"" account:"" help:"JID of the bot account as which the webhook posts."`
 }
 
 // Webhook is a new webhook.
 type Webhook struct {
-	ID   string `json:"id"`
-	URL  string `json:"url"`
-	Text string `json:"text"`
+	ID  string `json:"id"`
+	URL string `json:"url"`
+	operation.Sentence
 	// Warning says that the webhook cannot mention everybody in its room.
 	Warning string `json:"warning,omitempty"`
 }
@@ -176,7 +176,7 @@ func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webho
 	c.Target = target.String()
 	node, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	url := "https://" + cmp.Or(router.PublicAddr(node, "https"), node.Name) + botapi.HookPath + issue(c)
-	out := &Webhook{ID: c.Id, URL: url, Text: textShownOnce.Text()}
+	out := &Webhook{ID: c.Id, URL: url, Sentence: operation.Sentence{Text: textShownOnce.Text()}}
 	if room, ok := roomstate.Get(f.r.State(), target); ok && !rooms.ModeratorsMentionAll(room.Config) {
 		out.Warning = textNoMentions.Text()
 	}
@@ -195,7 +195,7 @@ func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webho
 
 // WebhookID selects a webhook.
 type WebhookID struct {
-	ID string `json:"id" arg:"" help:"ID of the webhook, or its URL."`
+	ID string `json:"id" label:"ID" arg:"" help:"ID of the webhook, or its URL."`
 }
 
 // AuditSubject implements operation.Described. It returns the ID, without the secret of a URL.
@@ -205,7 +205,7 @@ func (w *WebhookID) AuditSubject() string {
 }
 
 func (f *Feature) revokeWebhook(ctx context.Context, in *WebhookID) (*Done, error) {
-	return &Done{textRevoked.Text()}, f.r.Propose(ctx, state.RevokeEntry(in.AuditSubject()))
+	return &Done{operation.Sentence{Text: textRevoked.Text()}}, f.r.Propose(ctx, state.RevokeEntry(in.AuditSubject()))
 }
 
 // WebhookList is the result of webhook.list.

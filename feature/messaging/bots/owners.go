@@ -17,9 +17,9 @@ func (f *Feature) OwnersAllowed() bool { return f.r.Live().Bool(ownerWebhooks) }
 // Personal returns the ad-hoc commands of room owners. Only their successful changes are audited.
 func (f *Feature) Personal() []operation.Operation {
 	return []operation.Operation{
-		operation.Frequent("webhook.owner-create", operation.Anyone, "Create an incoming webhook for a room that I own.", f.ownerCreate),
+		operation.New("webhook.owner-create", operation.Anyone, "Create an incoming webhook for a room that I own.", f.ownerCreate, operation.ChangesOften),
 		operation.New("webhook.owner-list", operation.Anyone, "List the incoming webhooks of a room that I own.", f.ownerList),
-		operation.Frequent("webhook.owner-revoke", operation.Anyone, "Revoke an incoming webhook of a room that I own.", f.ownerRevoke),
+		operation.New("webhook.owner-revoke", operation.Anyone, "Revoke an incoming webhook of a room that I own.", f.ownerRevoke, operation.ChangesOften),
 	}
 }
 
@@ -33,8 +33,8 @@ func (f *Feature) ownedRoom(ctx context.Context, name string) (string, error) {
 }
 
 type roomWebhook struct {
-	Room string `json:"room" required:"" help:"JID of the room."`
-	Name string `json:"name" required:"" help:"Name of the webhook, shown as the sender in a room."`
+	Room string `json:"room" label:"Room JID" required:"" help:"JID of the room."`
+	Name string `json:"name" label:"Name" required:"" help:"Name of the webhook, shown as the sender in a room."`
 }
 
 func (f *Feature) ownerCreate(ctx context.Context, in *roomWebhook) (*Webhook, error) {
@@ -61,7 +61,7 @@ func (f *Feature) ownerRevoke(ctx context.Context, in *WebhookID) (*Done, error)
 }
 
 type roomName struct {
-	Room string `json:"room" required:"" help:"JID of the room."`
+	Room string `json:"room" label:"Room JID" required:"" help:"JID of the room."`
 }
 
 // webhookColumns has one value per webhook in each field, so that clients need not parse lines.

@@ -14,19 +14,20 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.serviceOperations(),
 		operation.New("pubsub.list", operation.HelpDesk, "List a user's PEP nodes, such as bookmarks, avatars and keys, without their content.", f.list),
-		operation.Change("pubsub.delete", operation.HelpDesk, "Delete a user's PEP node with all its items.", f.delete),
+		operation.New("pubsub.delete", operation.HelpDesk, "Delete a user's PEP node with all its items.", f.delete,
+			operation.Changes, operation.Confirms("The PEP node {node} of {user} was deleted.")),
 	)
 }
 
 // Owner names a user.
 type Owner struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // NodeName names a user's node.
 type NodeName struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Node string `json:"node" arg:"" help:"Name of the PEP node, as shown by muster pubsub list."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Node string `json:"node" label:"Pubsub or PEP node" arg:"" help:"Name of the PEP node, as shown by muster pubsub list."`
 }
 
 // NodeList is what a user's clients keep.

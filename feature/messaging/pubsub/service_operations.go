@@ -16,8 +16,8 @@ func (f *Feature) serviceOperations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("pubsub.service-list", operation.Reader, "List the nodes of the pubsub service, without their content.", f.opServiceList),
 		operation.New("pubsub.service-show", operation.HelpDesk, "Show the configuration, affiliations and subscriptions of a pubsub service node.", f.opServiceShow),
-		operation.Change("pubsub.service-affiliation", operation.Administrator, "Set a JID's affiliation with a pubsub service node: owner, publisher, member, outcast or none.", f.opServiceAffiliation),
-		operation.Change("pubsub.service-delete", operation.Administrator, "Delete a pubsub service node with all its items and subscriptions.", f.opServiceDelete),
+		operation.New("pubsub.service-affiliation", operation.Administrator, "Set a JID's affiliation with a pubsub service node: owner, publisher, member, outcast or none.", f.opServiceAffiliation, operation.Changes),
+		operation.New("pubsub.service-delete", operation.Administrator, "Delete a pubsub service node with all its items and subscriptions.", f.opServiceDelete, operation.Changes),
 	}
 }
 
@@ -33,14 +33,14 @@ func rows(limit int) int {
 
 // ServiceQuery selects service nodes.
 type ServiceQuery struct {
-	Search string `json:"search" optional:"" help:"List only nodes whose service, name, title or creator contains this text."`
-	Limit  int    `json:"limit" optional:"" help:"Maximum number of nodes. Default: 200."`
+	Search string `json:"search" label:"Search text" optional:"" help:"List only nodes whose service, name, title or creator contains this text."`
+	Limit  int    `json:"limit" label:"Maximum number of results" optional:"" help:"Maximum number of nodes. Default: 200."`
 }
 
 // ServiceNodeList is the result of pubsub.service-list.
 type ServiceNodeList struct {
 	Nodes []ServiceNodeLine `json:"nodes"`
-	More  bool              `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // ServiceNodeLine is one service node.
@@ -73,8 +73,8 @@ func (f *Feature) opServiceList(_ context.Context, in *ServiceQuery) (*ServiceNo
 
 // ServiceNodeName names a service node.
 type ServiceNodeName struct {
-	Service string `json:"service" arg:"" help:"Domain of the service, such as pubsub.example.com."`
-	Node    string `json:"node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
+	Service string `json:"service" label:"Pubsub service JID" arg:"" help:"Domain of the service, such as pubsub.example.com."`
+	Node    string `json:"node" label:"Node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
 }
 
 // serviceNode returns the node that an administrator named. It may belong to a service that is turned off.
@@ -92,9 +92,9 @@ func serviceNode(r fsm.Reader, op, service, node string) (jid.JID, state.Node, e
 
 // ServiceNodeQuery is the input of pubsub.service-show.
 type ServiceNodeQuery struct {
-	Service string `json:"service" arg:"" help:"Domain of the service, such as pubsub.example.com."`
-	Node    string `json:"node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
-	Limit   int    `json:"limit" optional:"" help:"Maximum number of affiliations, and of subscriptions. Default: 200."`
+	Service string `json:"service" label:"Pubsub service JID" arg:"" help:"Domain of the service, such as pubsub.example.com."`
+	Node    string `json:"node" label:"Node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
+	Limit   int    `json:"limit" label:"Maximum number of results" optional:"" help:"Maximum number of affiliations, and of subscriptions. Default: 200."`
 }
 
 // ServiceNodeDetails is the result of pubsub.service-show.
@@ -106,7 +106,7 @@ type ServiceNodeDetails struct {
 	Options       []OptionLine       `json:"options"`
 	Affiliations  []AffiliationLine  `json:"affiliations"`
 	Subscriptions []SubscriptionLine `json:"subscriptions"`
-	More          bool               `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // OptionLine is one option of a node's configuration.
@@ -157,7 +157,7 @@ func (f *Feature) opServiceShow(_ context.Context, in *ServiceNodeQuery) (*Servi
 
 // Confirmation is the result of a change to a service node.
 type Confirmation struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var (
@@ -167,10 +167,10 @@ var (
 
 // ServiceAffiliation is the input of pubsub.service-affiliation.
 type ServiceAffiliation struct {
-	Service     string `json:"service" arg:"" help:"Domain of the service, such as pubsub.example.com."`
-	Node        string `json:"node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
-	JID         string `json:"jid" arg:"" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
-	Affiliation string `json:"affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
+	Service     string `json:"service" label:"Pubsub service JID" arg:"" help:"Domain of the service, such as pubsub.example.com."`
+	Node        string `json:"node" label:"Node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
+	JID         string `json:"jid" label:"JID" arg:"" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
+	Affiliation string `json:"affiliation" label:"Affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
 }
 
 func (f *Feature) opServiceAffiliation(ctx context.Context, in *ServiceAffiliation) (*Confirmation, error) {
@@ -183,7 +183,7 @@ func (f *Feature) opServiceAffiliation(ctx context.Context, in *ServiceAffiliati
 	if err != nil {
 		return nil, fault.New(fault.BadRequest, op, in.JID, "invalid JID; expected a form such as alice@example.com")
 	}
-	return &Confirmation{textAffiliated.Text(who.Bare().String(), n.Name, in.Affiliation)}, f.reg.Router().Propose(ctx, state.AffiliateEntry(service, n.Name, who, in.Affiliation))
+	return &Confirmation{operation.Sentence{Text: textAffiliated.Text(who.Bare().String(), n.Name, in.Affiliation)}}, f.reg.Router().Propose(ctx, state.AffiliateEntry(service, n.Name, who, in.Affiliation))
 }
 
 func (f *Feature) opServiceDelete(ctx context.Context, in *ServiceNodeName) (*Confirmation, error) {
@@ -191,5 +191,5 @@ func (f *Feature) opServiceDelete(ctx context.Context, in *ServiceNodeName) (*Co
 	if err != nil {
 		return nil, err
 	}
-	return &Confirmation{textDeleted.Text(n.Name)}, f.reg.Router().Propose(ctx, state.DeleteEntry(service, n.Name))
+	return &Confirmation{operation.Sentence{Text: textDeleted.Text(n.Name)}}, f.reg.Router().Propose(ctx, state.DeleteEntry(service, n.Name))
 }

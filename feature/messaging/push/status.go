@@ -26,8 +26,8 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Status is the output of push.status.
 type Status struct {
-	Text     string          `json:"text"`
-	Failed   bool            `json:"failed"`
+	operation.Sentence
+	operation.Verdict
 	Services []ServiceStatus `json:"services"`
 }
 
@@ -49,7 +49,7 @@ func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 			counts[ServiceStatus{Domain: host, OK: allowed, Problem: textPushNotHost.Text()}]++
 		}
 	})
-	out := &Status{Text: textPushAllowed.Text(), Services: []ServiceStatus{}}
+	out := &Status{Sentence: operation.Sentence{Text: textPushAllowed.Text()}, Services: []ServiceStatus{}}
 	for _, s := range slices.SortedFunc(maps.Keys(counts), func(a, b ServiceStatus) int { return strings.Compare(a.Domain, b.Domain) }) {
 		if s.Registrations = counts[s]; s.OK {
 			s.Problem = ""

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"time"
 
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/router"
@@ -68,31 +68,7 @@ func (r *room) writeAttendance(c *router.Ctx) {
 	}
 }
 
-// Attendance is who came to a room and left it.
-type Attendance struct {
-	Entries []AttendanceEntry `json:"entries"`
-	More    bool              `json:"more,omitempty"`
-}
-
-// AttendanceEntry is one coming or going.
-type AttendanceEntry struct {
-	Time     time.Time `json:"time"`
-	Event    string    `json:"event"` // "entered", "left"
-	Nickname string    `json:"nickname"`
-	JID      string    `json:"jid"`
-}
-
-// AttendanceQuery says of which room.
-type AttendanceQuery struct {
-	Room  string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Limit int    `json:"limit" help:"Maximum number of recent entries (default: 100)."`
-}
-
-func (f *Feature) attendance() operation.Operation {
-	return operation.Sensitive("room.attendance", operation.Compliance, "Show who joined and left a room, and when. The setting rooms.archive_joins must be on.", f.opAttendance)
-}
-
-func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendance, error) {
+func (f *Feature) opAttendance(_ context.Context, q *roomsapi.AttendanceQuery) (*roomsapi.Attendance, error) {
 	room, err := f.named("room.attendance", q.Room)
 	if err != nil {
 		return nil, err
@@ -105,7 +81,7 @@ func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendan
 	if err != nil {
 		return nil, err
 	}
-	out := &Attendance{Entries: []AttendanceEntry{}, More: !page.Complete}
+	out := &roomsapi.Attendance{Entries: []roomsapi.AttendanceEntry{}, Overflow: operation.Overflow{More: !page.Complete}}
 	for i := range page.Messages {
 		if e, ok := attendanceOf(&page.Messages[i]); ok {
 			out.Entries = append(out.Entries, e)
@@ -126,12 +102,12 @@ func attends(m *message.Message) bool {
 // spoken reports whether it is none.
 func spoken(m *message.Message) bool { return !attends(m) }
 
-func attendanceOf(m *message.Message) (e AttendanceEntry, ok bool) {
+func attendanceOf(m *message.Message) (e roomsapi.AttendanceEntry, ok bool) {
 	p, err := stanza.ParsePacket(m.XML)
 	if err != nil {
 		return e, false
 	}
 	ch, ok := p.Child(stanza.NSAttendance, "")
 	who, _ := jid.Parse(m.From)
-	return AttendanceEntry{Time: m.Time, Event: ch.Local, Nickname: p.From.Resource, JID: who.String()}, ok
+	return roomsapi.AttendanceEntry{Time: m.Time, Event: ch.Local, Nickname: p.From.Resource, JID: who.String()}, ok
 }

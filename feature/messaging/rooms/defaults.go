@@ -1,6 +1,8 @@
 package rooms
 
 import (
+	"slices"
+
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/config"
 )
@@ -21,7 +23,7 @@ var (
 		"Who may send invitations in new members-only MUC rooms: admins and owners, or all members.")
 	newTopics = config.Enum("rooms.new_subject", "moderators", []string{"moderators", "participants"}, config.Cluster,
 		"Who may change the subject in new MUC rooms: moderators, or all participants.")
-	newPrivate = config.Enum("rooms.new_private_messages", pmNames[0], pmNames, config.Cluster,
+	newPrivate = config.Enum("rooms.new_private_messages", privateMessages.Values[0], privateMessages.Values, config.Cluster,
 		"Who may send private messages in new MUC rooms.")
 	newHistory = config.Int("rooms.new_history", -1, -1, maxHistory, config.Cluster,
 		"Default number of history messages sent on joining a new MUC room. -1: follow rooms.history.")
@@ -29,8 +31,7 @@ var (
 		"Allow occupants of new MUC rooms to read the room archive (MAM). Messages are stored either way.")
 )
 
-// pmNames are the values of muc#roomconfig_allowpm, in the order of Config.PrivateMessages.
-var pmNames = []string{"anyone", "participants", "moderators", "none"}
+var privateMessages, _ = optionNamed("private_messages")
 
 // newConfig is how a room is set up that nobody has configured.
 func newConfig(live *config.Live) *state.Config {
@@ -45,11 +46,7 @@ func newConfig(live *config.Live) *state.Config {
 		History:      uint32(live.Int(newHistory) + 1),
 		Unlogged:     !live.Bool(newArchive),
 	}
-	for i, who := range pmNames {
-		if who == live.String(newPrivate) {
-			cfg.PrivateMessages = uint32(i)
-		}
-	}
+	cfg.PrivateMessages = uint32(slices.Index(privateMessages.Values, live.String(newPrivate)))
 	return cfg
 }
 

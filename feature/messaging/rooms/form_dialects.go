@@ -71,7 +71,8 @@ func inStandardNames(submitted stanza.Form) (stanza.Form, *stanza.Error) {
 
 // withStandardPrefix renames a field that lacks the prefix of XEP-0045, or has that of its early versions.
 func withStandardPrefix(name string) string {
-	if name == "FORM_TYPE" || strings.ContainsAny(strings.TrimPrefix(name, "muc#owner_"), "#{") {
+	known := name == "FORM_TYPE" || slices.ContainsFunc(options, func(o option) bool { return o.form == name })
+	if known || strings.ContainsAny(strings.TrimPrefix(name, "muc#owner_"), "#{") {
 		return name
 	}
 	return prefix + roomform.Key(name)

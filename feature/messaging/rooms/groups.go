@@ -7,8 +7,10 @@ import (
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/router"
 )
@@ -26,17 +28,6 @@ var (
 	textGroupRemoved   = phrase.New("room.group-removed", "The group %s is removed from the room.")
 )
 
-// RoomGroup is the input of room.add-group and room.remove-group.
-type RoomGroup struct {
-	Room  string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Group string `json:"group" arg:"" help:"Name or ID of the user group."`
-}
-
-// GroupResult is their output.
-type GroupResult struct {
-	Text string `json:"text"`
-}
-
 func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
 	where, err := f.named(op, name)
 	if err != nil {
@@ -52,7 +43,7 @@ func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
 	return room, nil
 }
 
-func (f *Feature) opAddGroup(ctx context.Context, q *RoomGroup) (*GroupResult, error) {
+func (f *Feature) opAddGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
 	room, err := f.roomForGroups("room.add-group", q.Room)
 	if err != nil {
 		return nil, err
@@ -68,10 +59,10 @@ func (f *Feature) opAddGroup(ctx context.Context, q *RoomGroup) (*GroupResult, e
 	if room.Config.MembersOnly {
 		text = textGroupAdded
 	}
-	return &GroupResult{text.Text(g.Name)}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, AddGroup: g.ID}))
+	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: text.Text(g.Name)}}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, AddGroup: g.ID}))
 }
 
-func (f *Feature) opRemoveGroup(ctx context.Context, q *RoomGroup) (*GroupResult, error) {
+func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
 	room, err := f.roomForGroups("room.remove-group", q.Room)
 	if err != nil {
 		return nil, err
@@ -87,7 +78,7 @@ func (f *Feature) opRemoveGroup(ctx context.Context, q *RoomGroup) (*GroupResult
 	if err != nil {
 		return nil, err
 	}
-	return &GroupResult{textGroupRemoved.Text(g.Name)}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, RemoveGroup: g.ID}))
+	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: textGroupRemoved.Text(g.Name)}}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, RemoveGroup: g.ID}))
 }
 
 // roomGroupsChanged follows the log: a room has gained or lost a group.

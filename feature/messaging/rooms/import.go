@@ -9,89 +9,16 @@ import (
 	usernames "muster/auth/names"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/config"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 )
 
 // Rooms come in from tables: muster room import reads them and sends rows. A room
 // that is there keeps its settings, and gets the people of the table that it lacks.
 
-// RoomRow is a row of the table. Addresses may lack their domain; lists have commas, semicolons or lines between.
-type RoomRow struct {
-	Room        string `json:"room"` // an address, or what people call it: "Sales Team"
-	Name        string `json:"name,omitempty"`
-	Description string `json:"description,omitempty"`
-	Owners      string `json:"owners,omitempty"`
-	Members     string `json:"members,omitempty"`
-	MembersOnly *bool  `json:"members_only,omitempty"` // this and the next two: nil is as the settings have it for new rooms
-	Moderated   *bool  `json:"moderated,omitempty"`
-	Hidden      *bool  `json:"hidden,omitempty"`
-}
-
-// RoomImport brings rooms in.
-type RoomImport struct {
-	Rows   []string `json:"rows" help:"One JSON object per room: {\"room\": \"lobby\", \"owners\": \"alice\", \"members\": \"bob, carol\"}."`
-	Domain string   `json:"domain" help:"Domain for user and room names that have none (default: the cluster's only domain)."`
-	Check  bool     `json:"check" help:"Validate the rows without importing them."`
-}
-
-// AuditSubject implements operation.Described. The rows can hold long texts and unknown fields, so it names only the rooms.
-func (q *RoomImport) AuditSubject() string {
-	if q.Check {
-		return fmt.Sprintf("%d rows check=true", len(q.Rows))
-	}
-
-	var names []string
-	for _, text := range q.Rows {
-		var row RoomRow
-		if json.Unmarshal([]byte(text), &row) == nil {
-			names = append(names, row.Room)
-		}
-	}
-
-	subject := strings.Join(names, ", ")
-	if q.Domain != "" {
-		subject += " domain=" + q.Domain
-	}
-	return subject
-}
-
-// ListsTargets implements operation.Bulk.
-func (q *RoomImport) ListsTargets() bool { return !q.Check }
-
-// RoomsImported says what became of each row.
-type RoomsImported struct {
-	Outcomes []RoomOutcome `json:"outcomes"`
-}
-
-// AuditOutcome implements operation.Batch.
-func (r *RoomsImported) AuditOutcome() (detail string, err error) {
-	var refused []string
-	for _, o := range r.Outcomes {
-		if o.Code != "" && o.Code != fault.Conflict.String() {
-			refused = append(refused, o.Subject)
-		}
-	}
-	if len(refused) == 0 {
-		return "", nil
-	}
-
-	if len(refused) == len(r.Outcomes) {
-		err = fault.New(operation.FaultCode(r.Outcomes[0].Code), "room.import", "", r.Outcomes[0].Text)
-	}
-	return fmt.Sprintf(" (%d refused: %s)", len(refused), strings.Join(refused, ", ")), err
-}
-
-// RoomOutcome is what became of a row: "" is done, "conflict" that all of it was there.
-type RoomOutcome struct {
-	Subject string `json:"subject"`
-	Code    string `json:"code,omitempty"`
-	Text    string `json:"text,omitempty"`
-}
-
-// config is that of a new room.
-func (row *RoomRow) config(live *config.Live) *state.Config {
+// configOfRow is that of a new room.
+func configOfRow(row *roomsapi.RoomRow, live *config.Live) *state.Config {
 	cfg := newConfig(live)
 	cfg.Description, cfg.Persistent = row.Description, true
 	for to, given := range map[*bool]*bool{&cfg.MembersOnly: row.MembersOnly, &cfg.Moderated: row.Moderated, &cfg.Hidden: row.Hidden} {
@@ -102,25 +29,21 @@ func (row *RoomRow) config(live *config.Live) *state.Config {
 	return cfg
 }
 
-func (f *Feature) importing() operation.Operation {
-	return operation.Change("room.import", operation.Administrator, "Import MUC rooms with their owners and members. Existing data is retained.", f.opImport)
-}
-
-func (f *Feature) opImport(ctx context.Context, q *RoomImport) (*RoomsImported, error) {
+func (f *Feature) opImport(ctx context.Context, q *roomsapi.RoomImport) (*roomsapi.RoomsImported, error) {
 	domain := q.Domain
 	if all := f.r.IMDomains(); domain == "" && len(all) == 1 {
 		domain = all[0]
 	}
-	out := &RoomsImported{Outcomes: []RoomOutcome{}}
+	out := &roomsapi.RoomsImported{Outcomes: []roomsapi.RoomOutcome{}}
 	for _, text := range q.Rows {
-		var row RoomRow
+		var row roomsapi.RoomRow
 		err := json.Unmarshal([]byte(text), &row)
 		if err != nil {
 			err = fault.New(fault.BadRequest, "room.import", "", "the row is not a valid JSON object for a room")
 		} else {
 			err = f.importRow(ctx, &row, domain, q.Check)
 		}
-		o := RoomOutcome{Subject: row.Room}
+		o := roomsapi.RoomOutcome{Subject: row.Room}
 		if err != nil {
 			if code := fault.CodeOf(err); code == fault.NoQuorum || code == fault.Timeout || code == fault.Unavailable {
 				return nil, err // the same for all: the caller tries again
@@ -132,7 +55,7 @@ func (f *Feature) opImport(ctx context.Context, q *RoomImport) (*RoomsImported, 
 	return out, nil
 }
 
-func (f *Feature) importRow(ctx context.Context, row *RoomRow, domain string, check bool) error {
+func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain string, check bool) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "room.import", row.Room, text) }
 	room, name, err := f.roomNamed(row.Room, domain)
 	if err != nil {
@@ -167,7 +90,7 @@ func (f *Feature) importRow(ctx context.Context, row *RoomRow, domain string, ch
 		return refuse(fault.TooLarge, "the limit of persistent rooms, or of affiliations in this room, is reached")
 	case !exists:
 		change.Create = true
-		change.Config = row.config(f.r.Live())
+		change.Config = configOfRow(row, f.r.Live())
 		change.Config.Name = name
 	}
 	if check {

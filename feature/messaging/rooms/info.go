@@ -234,7 +234,10 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	if stored, _ := state.Get(c.State(), r.jid); !cfg.Anonymous && !stored.Disclosed.IsZero() {
 		field(b, "text-single", "{"+nsRooms+"}disclosed", "Non-anonymous since", stored.Disclosed.Format(stampFormat))
 	}
-	writePermissions(b, cfg)
+	for _, name := range []string{"mention_all", "pin_messages"} {
+		o, _ := optionNamed(name)
+		field(b, "list-single", o.form, o.Label, o.text(cfg))
+	}
 }
 
 // items lists who is in the room, to those who may know (XEP-0045 section 6.5), or the room's commands.

@@ -10,9 +10,11 @@ import (
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/log"
 	"muster/router"
 )
@@ -20,46 +22,19 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("room.list", operation.Reader, "List MUC rooms with their occupant counts.", f.opList),
-		operation.New("room.show", operation.Reader, "Show a room's configuration and affiliations.", f.opShow),
-		operation.New("room.occupants", operation.Reader, "List a room's current occupants.", f.opOccupants),
-		f.attendance(),
-		f.importing(),
-		operation.Change("room.configure", operation.Administrator, "Change a room's configuration. Options that are left out keep their values.", f.opConfigure),
-		operation.Change("room.create", operation.Administrator, "Create a persistent MUC room.", f.opCreate),
-		operation.Change("room.destroy", operation.Administrator, "Delete a room and its message archive permanently.", f.opDestroy),
-		operation.Commit("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
-		operation.Commit("room.add-group", operation.Administrator, "Make the present and future members of a user group members of a room.", f.opAddGroup),
-		operation.Commit("room.remove-group", operation.Administrator, "Remove a user group from the members of a room.", f.opRemoveGroup),
-		operation.Commit("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
+		roomsapi.OpList.Handle(f.opList),
+		roomsapi.OpShow.Handle(f.opShow),
+		roomsapi.OpOccupants.Handle(f.opOccupants),
+		roomsapi.OpAttendance.Handle(f.opAttendance),
+		roomsapi.OpImport.Handle(f.opImport),
+		roomsapi.OpConfigure.Handle(f.opConfigure),
+		roomsapi.OpCreate.Handle(f.opCreate),
+		roomsapi.OpDestroy.Handle(f.opDestroy),
+		roomsapi.OpAffiliation.Handle(f.opAffiliation),
+		roomsapi.OpAddGroup.Handle(f.opAddGroup),
+		roomsapi.OpRemoveGroup.Handle(f.opRemoveGroup),
+		roomsapi.OpFederation.Handle(f.opFederation),
 	}
-}
-
-// RoomQuery says which rooms are wanted.
-type RoomQuery struct {
-	Search string `json:"search" help:"List only rooms whose JID, name or description contains this text."`
-	After  string `json:"after" help:"Start the list after this room JID, to get the next page."`
-	Limit  int    `json:"limit" help:"Maximum number of rooms (default: 100)."`
-}
-
-// RoomList is a part of the rooms.
-type RoomList struct {
-	Text  string     `json:"text,omitempty"` // says that the list is cut off
-	Rooms []RoomLine `json:"rooms"`
-	Next  string     `json:"next,omitempty"` // the value of After for the next page
-}
-
-// RoomLine is a room in a list.
-type RoomLine struct {
-	Room       string `json:"room"`
-	Name       string `json:"name"`
-	Persistent bool   `json:"persistent"`
-	Occupants  int    `json:"occupants"`
-}
-
-// RoomName names a room.
-type RoomName struct {
-	Room string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
 }
 
 const (
@@ -80,7 +55,7 @@ func (f *Feature) counts([]byte) []byte {
 	return b
 }
 
-func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
+func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.RoomList, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	counts := map[string]int{}
@@ -92,7 +67,7 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 		limit = defaultList
 	}
 	limit = min(limit, maxList)
-	out := &RoomList{Rooms: []RoomLine{}}
+	out := &roomsapi.RoomList{Rooms: []roomsapi.RoomLine{}}
 	search := strings.ToLower(strings.TrimSpace(q.Search))
 	state.Scan(f.r.State(), q.After, func(r state.Room) bool {
 		if search != "" && !strings.Contains(strings.ToLower(r.JID.String()+"\n"+r.Config.Name+"\n"+r.Config.Description), search) {
@@ -103,7 +78,7 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 			out.Text = "More rooms exist. Raise the limit, or list the rooms after the following JID."
 			return false
 		}
-		out.Rooms = append(out.Rooms, RoomLine{Room: r.JID.String(), Name: r.Config.Name, Persistent: r.Config.Persistent, Occupants: counts[r.JID.String()]})
+		out.Rooms = append(out.Rooms, roomsapi.RoomLine{Room: r.JID.String(), Name: r.Config.Name, Persistent: r.Config.Persistent, Occupants: counts[r.JID.String()]})
 		return true
 	})
 	return out, nil
@@ -121,40 +96,7 @@ func (f *Feature) named(op, name string) (jid.JID, error) {
 	return room, nil
 }
 
-// RoomDetails is a room as the log has it.
-type RoomDetails struct {
-	Room            string       `json:"room"`
-	Name            string       `json:"name"`
-	Description     string       `json:"description"`
-	Subject         string       `json:"subject"`
-	Persistent      bool         `json:"persistent"`
-	Public          bool         `json:"public"`
-	MembersOnly     bool         `json:"members_only"`
-	Moderated       bool         `json:"moderated"`
-	Password        bool         `json:"password"`
-	Anonymous       bool         `json:"anonymous"`
-	Archive         bool         `json:"archive"`
-	OpenSubject     bool         `json:"open_subject"`
-	OpenInvites     bool         `json:"open_invites"`
-	PrivateMessages string       `json:"private_messages"`
-	MentionAll      string       `json:"mention_all"`
-	PinMessages     string       `json:"pin_messages"`
-	MaxOccupants    int          `json:"max_occupants"` // 0: the cluster's limit
-	Federated       bool         `json:"federated"`
-	Invited         []string     `json:"invited,omitempty"` // federated users
-	Groups          []string     `json:"groups,omitempty"`  // user groups whose members are members
-	Created         time.Time    `json:"created"`
-	Affiliations    []RoomPerson `json:"affiliations"`
-}
-
-// RoomPerson is what somebody is to a room.
-type RoomPerson struct {
-	JID         string `json:"jid"`
-	Affiliation string `json:"affiliation"`
-	Nickname    string `json:"nickname"`
-}
-
-func (f *Feature) opShow(_ context.Context, q *RoomName) (*RoomDetails, error) {
+func (f *Feature) opShow(_ context.Context, q *roomsapi.RoomName) (*roomsapi.RoomDetails, error) {
 	room, err := f.named("room.show", q.Room)
 	if err != nil {
 		return nil, err
@@ -163,34 +105,16 @@ func (f *Feature) opShow(_ context.Context, q *RoomName) (*RoomDetails, error) {
 	if !ok {
 		return nil, fault.New(fault.NotFound, "room.show", q.Room, "there is no such room")
 	}
-	out := &RoomDetails{Room: q.Room, Name: r.Config.Name, Description: r.Config.Description, Subject: r.Subject.Text, Persistent: r.Config.Persistent,
-		Public: !r.Config.Hidden, MembersOnly: r.Config.MembersOnly, Moderated: r.Config.Moderated, Password: r.Config.Password != "",
-		Archive: !r.Config.Unlogged, OpenSubject: r.Config.OpenSubject, OpenInvites: r.Config.OpenInvites,
-		PrivateMessages: pmNames[min(int(r.Config.PrivateMessages), pmNobody)], MaxOccupants: int(r.Config.MaxOccupants),
-		MentionAll: grantNames[min(r.Config.MentionAll, byNobody)], PinMessages: grantNames[min(r.Config.Pin, byNobody)],
-		Anonymous: r.Config.Anonymous, Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []RoomPerson{}}
+	out := &roomsapi.RoomDetails{Room: q.Room, Options: shownOptions(r.Config), Subject: r.Subject.Text, Password: r.Config.Password != "",
+		Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []roomsapi.RoomPerson{}}
 	out.Groups = groups.Names(f.r.State(), state.GroupsOf(f.r.State(), room))
 	for _, p := range state.People(f.r.State(), room) {
-		out.Affiliations = append(out.Affiliations, RoomPerson{p.JID, p.Affiliation.String(), p.Nick})
+		out.Affiliations = append(out.Affiliations, roomsapi.RoomPerson{JID: p.JID, Affiliation: p.Affiliation.String(), Nickname: p.Nick})
 	}
 	return out, nil
 }
 
-// RoomOccupants is who is in a room.
-type RoomOccupants struct {
-	Occupants []RoomOccupant `json:"occupants"`
-}
-
-// RoomOccupant is one client in a room.
-type RoomOccupant struct {
-	Nickname    string `json:"nickname"`
-	JID         string `json:"jid"`
-	Role        string `json:"role"`
-	Affiliation string `json:"affiliation"`
-	Away        bool   `json:"away"` // its node is gone; it may be resumed
-}
-
-func (f *Feature) opOccupants(ctx context.Context, q *RoomName) (*RoomOccupants, error) {
+func (f *Feature) opOccupants(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.RoomOccupants, error) {
 	room, err := f.named("room.occupants", q.Room)
 	if err != nil {
 		return nil, err
@@ -201,7 +125,7 @@ func (f *Feature) opOccupants(ctx context.Context, q *RoomName) (*RoomOccupants,
 	if err != nil {
 		return nil, err
 	}
-	out := &RoomOccupants{}
+	out := &roomsapi.RoomOccupants{}
 	return out, json.Unmarshal(answer, out)
 }
 
@@ -212,31 +136,17 @@ func (f *Feature) show(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 			reply(nil, fault.New(fault.NotFound, "room.occupants", r.jid.String(), "there is no such room"))
 			return
 		}
-		out := RoomOccupants{Occupants: []RoomOccupant{}}
+		out := roomsapi.RoomOccupants{Occupants: []roomsapi.RoomOccupant{}}
 		for _, o := range r.occupants {
 			for _, s := range o.seats {
-				out.Occupants = append(out.Occupants, RoomOccupant{o.nick, s.jid.String(), o.role.String(), o.is.String(), s.away})
+				out.Occupants = append(out.Occupants, roomsapi.RoomOccupant{Nickname: o.nick, JID: s.jid.String(), Role: o.role.String(), Affiliation: o.is.String(), Away: s.away})
 			}
 		}
 		reply(json.Marshal(out))
 	})
 }
 
-// RoomNew describes a new room.
-type RoomNew struct {
-	Room        string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Owner       string `json:"owner" required:"" account:"any" help:"JID of the owner."`
-	Name        string `json:"name" help:"Display name of the room."`
-	Description string `json:"description" help:"Description of the room."`
-	MembersOnly bool   `json:"members_only" help:"Allow only members to join."`
-	Moderated   bool   `json:"moderated" help:"Require visitors to be granted voice before they can send messages."`
-	Hidden      bool   `json:"hidden" help:"Hide the room from room lists and search."`
-}
-
-// Done is the outcome of a change that has nothing to tell.
-type Done struct{}
-
-func (f *Feature) opCreate(ctx context.Context, q *RoomNew) (*Done, error) {
+func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.Done, error) {
 	room, err := f.named("room.create", q.Room)
 	if err != nil {
 		return nil, err
@@ -248,11 +158,11 @@ func (f *Feature) opCreate(ctx context.Context, q *RoomNew) (*Done, error) {
 	cfg := newConfig(f.r.Live())
 	cfg.Name, cfg.Description, cfg.Persistent = q.Name, q.Description, true
 	cfg.MembersOnly, cfg.Moderated, cfg.Hidden = cfg.MembersOnly || q.MembersOnly, cfg.Moderated || q.Moderated, cfg.Hidden || q.Hidden
-	return &Done{}, f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)),
+	return &roomsapi.Done{}, f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)),
 		People: []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}})
 }
 
-func (f *Feature) opDestroy(ctx context.Context, q *RoomName) (*Done, error) {
+func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.Done, error) {
 	room, err := f.named("room.destroy", q.Room)
 	if err != nil {
 		return nil, err
@@ -260,7 +170,7 @@ func (f *Feature) opDestroy(ctx context.Context, q *RoomName) (*Done, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	_, err = f.r.Call(ctx, room, askEnd, operation.Delegate(ctx))
-	return &Done{}, err
+	return &roomsapi.Done{}, err
 }
 
 // endRoom ends a room for an administrator.
@@ -282,14 +192,9 @@ func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func([]byte, er
 	})
 }
 
-// RoomAffiliation says who is to be what to a room.
-type RoomAffiliation struct {
-	Room        string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	JID         string `json:"jid" arg:"" help:"JID of a user, or a domain."`
-	Affiliation string `json:"affiliation" arg:"" enum:"owner,admin,member,none,outcast" help:"New affiliation."`
-}
+var textDomainAffiliation = phrase.New("room.domain-affiliation", "The affiliation of the whole domain %s with %s is now %s. For one user, enter that user's JID.")
 
-func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done, error) {
+func (f *Feature) opAffiliation(ctx context.Context, q *roomsapi.RoomAffiliation) (*roomsapi.Done, error) {
 	room, err := f.named("room.affiliation", q.Room)
 	if err != nil {
 		return nil, err
@@ -316,16 +221,15 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 	if err == nil && adds {
 		f.reportAdded(ctx, room, who.Bare())
 	}
-	return &Done{}, err
+
+	done := &roomsapi.Done{}
+	if who.Local == "" {
+		done.Text = textDomainAffiliation.Text(who.Domain, room, q.Affiliation)
+	}
+	return done, err
 }
 
-// RoomFederation is the input of room.federation.
-type RoomFederation struct {
-	Room   string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Access string `json:"access" arg:"" enum:"open,closed" help:"open: federated users can find and read the room like local users. closed: they can only if they are occupants, members or invited."`
-}
-
-func (f *Feature) opFederation(ctx context.Context, q *RoomFederation) (*Done, error) {
+func (f *Feature) opFederation(ctx context.Context, q *roomsapi.RoomFederation) (*roomsapi.Done, error) {
 	room, err := f.named("room.federation", q.Room)
 	if err != nil {
 		return nil, err
@@ -334,5 +238,5 @@ func (f *Feature) opFederation(ctx context.Context, q *RoomFederation) (*Done, e
 		return nil, fault.New(fault.NotAcceptable, "room.federation", q.Room, "opening a room to federation requires cluster version 5; run muster cluster version raise")
 	}
 	open := q.Access == "open"
-	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Federated: &open}))
+	return &roomsapi.Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Federated: &open}))
 }

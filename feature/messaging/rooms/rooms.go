@@ -152,6 +152,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.reg, f.r = reg, reg.Router()
 	f.serves, f.domains = f.r.Subdomains(f.names)
+	f.r.Executor().RoomDomains = f.defaultDomains
 	if f.r.MessageLog() == nil {
 		return nil // no message log: nothing could be said in order
 	}

@@ -112,3 +112,12 @@ func nodeName(clusterID string, node uint32) string {
 	}, strings.ToLower(clusterID))
 	return fmt.Sprintf("conference-%d-%s", node, id[:min(len(id), 8)])
 }
+
+// defaultDomains returns each IM domain's MUC domain for rooms that are named without one.
+func (f *Feature) defaultDomains() (all []string) {
+	first, _, _ := strings.Cut(strings.TrimSpace(f.r.Live().String(hostNames)), " ")
+	for _, domain := range f.r.IMDomains() {
+		all = append(all, first+"."+domain)
+	}
+	return all
+}

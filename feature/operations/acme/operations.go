@@ -20,18 +20,18 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](eabSecret, f.secretOwner),
 		operation.New("acme.status", operation.Reader, "Show the ACME certificate's names and next renewal, the last failure, and each node's HTTP-01 listener.", f.status),
 		operation.New("acme.test", operation.HelpDesk, "Test the ACME directory, the settings and the HTTP-01 listeners without ordering a certificate.", f.test),
-		operation.Change("acme.renew", operation.Administrator, "Order a new ACME certificate now, regardless of any backoff. It replaces the installed certificate.", f.renew),
+		operation.New("acme.renew", operation.Administrator, "Order a new ACME certificate now, regardless of any backoff. It replaces the installed certificate.", f.renew, operation.Changes),
 	)
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Status is the result of acme.status.
 type Status struct {
-	Text       string    `json:"text"`
+	operation.Sentence
 	Directory  string    `json:"directory,omitempty"`
 	Names      string    `json:"names,omitempty"`
 	ValidUntil time.Time `json:"valid_until,omitzero"` // of the installed certificate
@@ -42,7 +42,7 @@ type Status struct {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.enabled() {
-		return &Status{Text: textOff.Text()}, nil
+		return &Status{Sentence: operation.Sentence{Text: textOff.Text()}}, nil
 	}
 	p, err := f.plan()
 	if err != nil {
@@ -70,7 +70,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
-	out := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
+	out := &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}
 	if f.store == nil || live.String(setDirectory) == "" {
 		return out, nil
 	}
@@ -110,7 +110,7 @@ func (f *Feature) testDirectory(ctx context.Context, s settings, eabKey string) 
 
 // Renewal is the input of acme.renew.
 type Renewal struct {
-	NewAccount bool `json:"new_account,omitempty" help:"Discard the account key and register a new account, for example after the CA deactivated the old one. The CA may require a new EAB key."`
+	NewAccount bool `json:"new_account,omitempty" label:"Register a new account" help:"Discard the account key and register a new account, for example after the CA deactivated the old one. The CA may require a new EAB key."`
 }
 
 func (f *Feature) renew(ctx context.Context, in *Renewal) (*Done, error) {
@@ -118,14 +118,14 @@ func (f *Feature) renew(ctx context.Context, in *Renewal) (*Done, error) {
 		return nil, fault.New(fault.Conflict, "acme.renew", "", textOff.Text())
 	}
 	keyID := f.router.Live().String(setKeyID)
-	return &Done{textRequested.Text()}, f.update(ctx, func(r *record) {
+	return &Done{operation.Sentence{Text: textRequested.Text()}}, f.update(ctx, func(r *record) {
 		*r = record{Accounts: slices.DeleteFunc(r.Accounts, func(a account) bool { return in.NewAccount && a.KeyID == keyID })}
 	})
 }
 
 var eabSecret = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "acme", Name: secretEAB, About: "HMAC key for ACME external account binding (EAB)"}},
-	Field:   "secret", FieldHelp: "HMAC key of acme.eab_key_id, in base64url as the CA provides it.",
+	Field:   "secret", FieldLabel: "EAB HMAC key", FieldHelp: "HMAC key of acme.eab_key_id, in base64url as the CA provides it.",
 	Set: secret.Action{Operation: "acme.secret", Help: "Set the HMAC key for ACME external account binding (EAB).",
 		Done: textEABKeySet.Text()},
 })

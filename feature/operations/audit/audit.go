@@ -39,15 +39,15 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Query says which notes are wanted.
 type Query struct {
-	Text  string `json:"text" arg:"" optional:"" help:"Only entries containing this text, such as a user, setting, operation or actor."`
-	Since string `json:"since" help:"Only entries newer than a duration (12h) or a date (2026-01-31)."`
-	Limit int    `json:"limit" help:"Maximum number of entries (default: 50)."`
+	Text  string `json:"text" label:"Search text" arg:"" optional:"" help:"Only entries containing this text, such as a user, setting, operation or actor."`
+	Since string `json:"since" label:"Since" help:"Only entries newer than a duration (12h) or a date (2026-01-31)."`
+	Limit int    `json:"limit" label:"Maximum number of results" help:"Maximum number of entries (default: 50)."`
 }
 
 // List is a part of the record.
 type List struct {
 	Notes []Note `json:"notes"`
-	More  bool   `json:"more,omitempty"`
+	operation.Overflow
 }
 
 // Note is one note as shown.

@@ -24,7 +24,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*Done,
 		if f.guarded() {
 			return nil, fault.New(fault.Unavailable, "backup.confirm-restore", "", "the node is still starting, so nothing was confirmed; retry when muster status shows it as ready")
 		}
-		return &Done{"No restore is awaiting confirmation."}, nil
+		return &Done{operation.Sentence{Text: "No restore is awaiting confirmation."}}, nil
 	}
 	deferred := restore.CountDeferred(f.r.State())
 	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
@@ -34,7 +34,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*Done,
 	if deferred > 0 {
 		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
 	}
-	return &Done{text}, nil
+	return &Done{operation.Sentence{Text: text}}, nil
 }
 
 func (f *Feature) restoreAlarms() []monitor.Alarm {

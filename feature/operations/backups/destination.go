@@ -133,7 +133,7 @@ func (f *Feature) open(ctx context.Context, name string) (*opened, error) {
 
 var destinationCredential = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "backup", Name: destinationSecret, About: "S3 secret access key or SFTP password of the backup destination"}},
-	Field:   "secret", FieldHelp: "S3 secret access key, or SFTP password.",
+	Field:   "secret", FieldLabel: "Secret", FieldHelp: "S3 secret access key, or SFTP password.",
 	Set: secret.Action{Operation: "backup.secret", Help: "Set the S3 secret access key or SFTP password of the remote backup destination.",
 		Done: "The secret is stored. Check it with muster test backup."},
 	Delete: secret.Action{Operation: "backup.forget-secret", Help: "Delete the stored S3 secret access key or SFTP password of the remote backup destination.",
@@ -182,7 +182,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return nil, err
 	}
 	if f.guarded() {
-		return &Done{"This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}, nil
+		return &Done{operation.Sentence{Text: "This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}}, nil
 	}
 	name, content := "muster-test-"+f.node()+".txt", "Muster backup destination test\n"
 	if err := store.Put(ctx, name, int64(len(content)), strings.NewReader(content)); err != nil {
@@ -197,9 +197,9 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return failed("read from", err)
 	}
 	if err := store.Delete(ctx, name); errors.Is(err, backupstore.ErrLocked) {
-		return &Done{"This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}, nil
+		return &Done{operation.Sentence{Text: "This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}}, nil
 	} else if err != nil {
 		return failed("delete from", err)
 	}
-	return &Done{"This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}, nil
+	return &Done{operation.Sentence{Text: "This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}}, nil
 }

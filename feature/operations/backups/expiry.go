@@ -10,6 +10,7 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/monitor"
@@ -136,18 +137,18 @@ func (f *Feature) expireScheduled(ctx context.Context) (bool, error) {
 
 // Expiry is the input of backup.expire.
 type Expiry struct {
-	DryRun bool `json:"dry_run" help:"List the expired backups without deleting them."`
+	DryRun bool `json:"dry_run" label:"Dry run" help:"List the expired backups without deleting them."`
 }
 
 // Deletion is the input of backup.delete.
 type Deletion struct {
-	Name  string `json:"name" arg:"" help:"Backup name, as shown by muster backup list."`
-	Force bool   `json:"force" help:"Delete the backup even if that shortens the restorable period."`
+	Name  string `json:"name" label:"Name" arg:"" help:"Backup name, as shown by muster backup list."`
+	Force bool   `json:"force" label:"Delete even if the restorable period shrinks" help:"Delete the backup even if that shortens the restorable period."`
 }
 
 // Expired is the result of backup.expire and backup.delete.
 type Expired struct {
-	Text    string          `json:"text"`
+	operation.Sentence
 	Backups []ExpiredBackup `json:"backups"`
 }
 

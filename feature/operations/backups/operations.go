@@ -30,18 +30,18 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(slices.Concat(secret.Operations[Done](storedPassphrase, f.passphraseOwner), secret.Operations[Done](destinationCredential, f.destinationOwner)),
 		operation.New("backup.list", operation.Administrator, "List stored backups with their restorable time ranges and verification results.", f.list),
 		operation.New("backup.check", operation.Administrator, "Verify a stored backup and show its contents.", f.checkKept),
-		operation.Change("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow),
-		operation.Change("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow),
-		operation.Change("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup),
-		operation.Change("backup.init", operation.Administrator, "Resume backups after their storage was lost or replaced: create a repository at this node's backup location, or adopt the one found there.", f.initRepository),
-		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
+		operation.New("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow, operation.Changes),
+		operation.New("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow, operation.Changes),
+		operation.New("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup, operation.Changes),
+		operation.New("backup.init", operation.Administrator, "Resume backups after their storage was lost or replaced: create a repository at this node's backup location, or adopt the one found there.", f.initRepository, operation.Changes),
+		operation.New("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore, operation.Changes),
 		operation.New("backup.test", operation.Administrator, "Test this node's access to the backup directory or backup.destination.", f.test),
 	)
 }
 
 // Kept are the backups of all nodes.
 type Kept struct {
-	Text    string            `json:"text,omitempty"`
+	operation.Remark
 	Backups []backupfile.File `json:"backups"`
 
 	// Notes say why the backups are retained, and what a copy of them must include.
@@ -134,9 +134,9 @@ func (f *Feature) list(ctx context.Context, _ *operation.None) (*Kept, error) {
 
 // Chosen names a backup.
 type Chosen struct {
-	Name       string `json:"name" arg:"" help:"Backup name, as shown by muster backup list."`
-	Node       string `json:"node" help:"Node that stores the backup. Required only if the name is ambiguous."`
-	Passphrase string `json:"passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
+	Name       string `json:"name" label:"Name" arg:"" help:"Backup name, as shown by muster backup list."`
+	Node       string `json:"node" label:"Node" help:"Node that stores the backup. Required only if the name is ambiguous."`
+	Passphrase string `json:"passphrase" label:"Passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
 }
 
 // order is what one node asks of another.
@@ -312,12 +312,12 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 
 // Written says which passphrase a backup gets.
 type Written struct {
-	Passphrase string `json:"passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
+	Passphrase string `json:"passphrase" label:"Passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
 }
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // WriteNow begins to write a backup into this node's folder. Folders tells how far that is, and an alarm if it fails.
@@ -369,7 +369,7 @@ func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
 			text += " Warning: " + fault.Explain(err) + "."
 		}
 	}
-	return &Done{text}, nil
+	return &Done{operation.Sentence{Text: text}}, nil
 }
 
 // HasPassphrase reports whether daily backups have one.
@@ -377,7 +377,7 @@ func (f *Feature) HasPassphrase() bool { return f.host != nil && f.hasPassphrase
 
 var storedPassphrase = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "backup_passphrase", Name: secretName, About: "passphrase that encrypts stored backups"}},
-	Field:   "passphrase", FieldHelp: "New passphrase. Store it outside the cluster too: a restore requires it.",
+	Field:   "passphrase", FieldLabel: "Passphrase", FieldHelp: "New passphrase. Store it outside the cluster too: a restore requires it.",
 	Set: secret.Action{Operation: "backup.passphrase", Help: "Set the passphrase that encrypts scheduled and stored backups.",
 		Done: "The passphrase is stored. Schedule daily backups with muster settings set backup.daily 02:30."},
 	Delete: secret.Action{Operation: "backup.forget", Help: "Delete the stored backup passphrase.",

@@ -292,5 +292,5 @@ func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*Done,
 	}
 	f.reprobe.Store(true)
 	f.clearStray()
-	return &Done{"Backups are stored in repository " + id + " in " + store.String() + "."}, nil
+	return &Done{operation.Sentence{Text: "Backups are stored in repository " + id + " in " + store.String() + "."}}, nil
 }

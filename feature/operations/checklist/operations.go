@@ -32,8 +32,8 @@ func dismissed(r fsm.Reader) []string { return strings.Fields(setDismissed.Get(r
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("checklist.list", operation.Reader, "Show which steps of the installation are done, open or dismissed.", f.list),
-		operation.Change("checklist.dismiss", operation.Administrator, "Dismiss an item of the installation checklist that does not apply to this cluster.", f.dismiss),
-		operation.Change("checklist.restore", operation.Administrator, "Return a dismissed item to the installation checklist.", f.restore),
+		operation.New("checklist.dismiss", operation.Administrator, "Dismiss an item of the installation checklist that does not apply to this cluster.", f.dismiss, operation.Changes),
+		operation.New("checklist.restore", operation.Administrator, "Return a dismissed item to the installation checklist.", f.restore, operation.Changes),
 	}
 }
 
@@ -45,12 +45,12 @@ type List struct {
 
 // Choice names an item.
 type Choice struct {
-	Item string `json:"item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,backups" help:"Name of the checklist item."`
+	Item string `json:"item" label:"Checklist item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,backups" help:"Name of the checklist item."`
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 func (f *Feature) list(ctx context.Context, _ *struct{}) (*List, error) {
@@ -59,11 +59,11 @@ func (f *Feature) list(ctx context.Context, _ *struct{}) (*List, error) {
 }
 
 func (f *Feature) dismiss(ctx context.Context, in *Choice) (*Done, error) {
-	return &Done{textDismissed.Text(in.Item)}, f.store(ctx, in.Item, true)
+	return &Done{operation.Sentence{Text: textDismissed.Text(in.Item)}}, f.store(ctx, in.Item, true)
 }
 
 func (f *Feature) restore(ctx context.Context, in *Choice) (*Done, error) {
-	return &Done{textRestored.Text(in.Item)}, f.store(ctx, in.Item, false)
+	return &Done{operation.Sentence{Text: textRestored.Text(in.Item)}}, f.store(ctx, in.Item, false)
 }
 
 func (f *Feature) store(ctx context.Context, item string, dismiss bool) error {

@@ -51,19 +51,19 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("time.status", operation.Reader, "Compare this node's clock with the cluster's shared clock (replicated time), and list the clock jumps that postpone the deletion of expired data.", f.status),
-		operation.Change("time.confirm", operation.Administrator, "Confirm that the cluster's time is correct after a forward clock jump, so that expired data is deleted without waiting for the grace period.", f.confirm),
-		operation.Change("time.repair", operation.Administrator, "Set the cluster's shared clock (replicated time) back to this node's clock, and correct messages and compliance records that are dated in the future. This cannot be undone.", f.repair),
+		operation.New("time.confirm", operation.Administrator, "Confirm that the cluster's time is correct after a forward clock jump, so that expired data is deleted without waiting for the grace period.", f.confirm, operation.Changes),
+		operation.New("time.repair", operation.Administrator, "Set the cluster's shared clock (replicated time) back to this node's clock, and correct messages and compliance records that are dated in the future. This cannot be undone.", f.repair, operation.Changes),
 	}
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Status is the result of time.status.
 type Status struct {
-	Text       string    `json:"text"`
+	operation.Sentence
 	NodeClock  time.Time `json:"node_clock"`
 	ControlLog time.Time `json:"control_log"`
 	MessageLog time.Time `json:"message_log,omitzero"`
@@ -79,7 +79,7 @@ type Jump struct {
 
 func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	now := time.Now()
-	s := &Status{Text: textCorrect.Text(), NodeClock: rounded(now), ControlLog: rounded(f.r.State().Clock().Now),
+	s := &Status{Sentence: operation.Sentence{Text: textCorrect.Text()}, NodeClock: rounded(now), ControlLog: rounded(f.r.State().Clock().Now),
 		Deletion: rounded(compliance.DeletionTime(f.r.State(), now)), Jumps: []Jump{}}
 	if messages := f.r.Messages(); messages != nil {
 		s.MessageLog = rounded(messages.Clock().Now)
@@ -104,7 +104,7 @@ func (f *Feature) confirm(ctx context.Context, _ *operation.None) (*Done, error)
 	if err := f.checkVersion("time.confirm"); err != nil {
 		return nil, err
 	}
-	return &Done{textConfirmed.Text()}, f.r.Propose(ctx, cluster.TimeConfirmEntry())
+	return &Done{operation.Sentence{Text: textConfirmed.Text()}}, f.r.Propose(ctx, cluster.TimeConfirmEntry())
 }
 
 func (f *Feature) checkVersion(op string) error {

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/process/pause"
 	"muster/log"
@@ -32,7 +33,7 @@ var (
 
 // RepairInput is the input of time.repair.
 type RepairInput struct {
-	Force bool `json:"force" help:"Set the cluster's time back even if no forward clock jump was recorded. First check this node's clock."`
+	Force bool `json:"force" label:"Repair even if no clock jump was recorded" help:"Set the cluster's time back even if no forward clock jump was recorded. First check this node's clock."`
 }
 
 // checker is the control log's machine.
@@ -63,7 +64,7 @@ func (f *Feature) repair(ctx context.Context, in *RepairInput) (*Done, error) {
 	if lead := f.lead(); lead > maxLead {
 		return nil, fault.New(fault.Conflict, "time.repair", "", textAheadAgain.Text(span(lead)))
 	}
-	return &Done{text}, nil
+	return &Done{operation.Sentence{Text: text}}, nil
 }
 
 // jumpExplainsLead reports whether the replicated time has jumped from before this node's clock to after it. Shorter

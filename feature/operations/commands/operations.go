@@ -23,9 +23,9 @@ const (
 
 func (f *Feature) operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Custom(opSelect, operation.HelpDesk, "Count and list registered, disabled, online, active or idle users.", f.selectUsers),
-		operation.Custom(opSummary, operation.HelpDesk, "Show a user's roster, online resources and last activity.", f.summarize),
-		operation.Custom(opStats, operation.Reader, "Count users, sessions and nodes.", f.count),
+		operation.New(opSelect, operation.HelpDesk, "Count and list registered, disabled, online, active or idle users.", f.selectUsers, operation.Custom),
+		operation.New(opSummary, operation.HelpDesk, "Show a user's roster, online resources and last activity.", f.summarize, operation.Custom),
+		operation.New(opStats, operation.Reader, "Count users, sessions and nodes.", f.count, operation.Custom),
 	}
 }
 

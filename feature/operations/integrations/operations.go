@@ -22,18 +22,18 @@ var (
 func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](proxyPassword, f.secretOwner),
 		operation.New("integration.status", operation.HelpDesk, "Show the state, last success and last error of each outside system's servers, on every node.", f.status),
-		operation.Change("integration.resume", operation.Administrator, "Retry credentials that an outside system rejected, after you have fixed the account there.", f.resume),
+		operation.New("integration.resume", operation.Administrator, "Retry credentials that an outside system rejected, after you have fixed the account there.", f.resume, operation.Changes),
 	)
 }
 
 // Done is the result of a change.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // Resumption names the system to resume.
 type Resumption struct {
-	System string `json:"system" arg:"" help:"Name of the system, as in muster status integration."`
+	System string `json:"system" label:"System" arg:"" help:"Name of the system, as in muster status integration."`
 }
 
 // resume asks every node, because a suspension that could not be replicated exists only on the node that saw the rejection.
@@ -46,9 +46,9 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	}
 	switch {
 	case resumed:
-		return &Done{textResumed.Text(in.System)}, nil
+		return &Done{operation.Sentence{Text: textResumed.Text(in.System)}}, nil
 	case known:
-		return &Done{textNotSuspended.Text(in.System)}, nil
+		return &Done{operation.Sentence{Text: textNotSuspended.Text(in.System)}}, nil
 	}
 	return nil, fault.New(fault.NotFound, "integration.resume", in.System, "there is no such system: list them with muster status integration")
 }
@@ -65,7 +65,7 @@ func (f *Feature) answerResume(name []byte) []byte {
 
 var proxyPassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "proxy", Name: secretProxy, About: "password for the outbound HTTP proxy"}},
-	Field:   "password", FieldHelp: "Password of outbound.proxy_user.",
+	Field:   "password", FieldLabel: "Password", FieldHelp: "Password of outbound.proxy_user.",
 	Set: secret.Action{Operation: "integration.proxy-password", Help: "Set the password for the outbound HTTP proxy.",
 		Done: textPasswordSet.Text()},
 })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/phrase"
 )
@@ -28,12 +29,12 @@ var (
 
 // Query selects systems.
 type Query struct {
-	System string `json:"system" arg:"" optional:"" help:"Show only this system, such as ldap or cucm."`
+	System string `json:"system" label:"System" arg:"" optional:"" help:"Show only this system, such as ldap or cucm."`
 }
 
 // Status is the state of the outside systems across the cluster.
 type Status struct {
-	Text    string   `json:"text"`
+	operation.Sentence
 	Servers []Server `json:"servers"`
 }
 
@@ -127,7 +128,7 @@ func summarize(rows []Server) *Status {
 			failing = append(failing, row.System)
 		}
 	}
-	out := &Status{Text: textWorking.Text(), Servers: []Server{}}
+	out := &Status{Sentence: operation.Sentence{Text: textWorking.Text()}, Servers: []Server{}}
 	for _, row := range rows {
 		if usedOn[[2]string{row.System, row.Node}] {
 			out.Servers = append(out.Servers, row)

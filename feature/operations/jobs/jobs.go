@@ -142,13 +142,13 @@ const (
 
 // Query selects jobs.
 type Query struct {
-	Job string `json:"job" arg:"" optional:"" help:"Show only this job."`
+	Job string `json:"job" label:"Job" arg:"" optional:"" help:"Show only this job."`
 }
 
 // List is the state of the jobs across the cluster.
 type List struct {
-	Text string `json:"text"`
-	Jobs []Job  `json:"jobs"`
+	operation.Sentence
+	Jobs []Job `json:"jobs"`
 }
 
 // Job is a job on one node. Nodes of different releases exchange it, so a job with keys is one Job too.
@@ -217,7 +217,7 @@ func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
 	if q.Job != "" && len(all) == 0 {
 		return nil, fault.New(fault.NotFound, "job.list", q.Job, "there is no such job: list them with muster job list")
 	}
-	out := &List{Text: summary(all), Jobs: all}
+	out := &List{Sentence: operation.Sentence{Text: summary(all)}, Jobs: all}
 	if len(silent) > 0 {
 		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
 	}

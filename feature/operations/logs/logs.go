@@ -53,25 +53,25 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Sensitive(opSearch, operation.Administrator, "Search the recent server log of all nodes, newest first.", f.search),
+		operation.New(opSearch, operation.Administrator, "Search the recent server log of all nodes, newest first.", f.search, operation.Sensitive),
 	}
 }
 
 // Query selects log entries.
 type Query struct {
-	Search string `json:"search" arg:"" optional:"" help:"Words that an entry must all contain, in any case."`
-	Node   string `json:"node" help:"Search only this node."`
-	Level  string `json:"level" enum:"debug,info,warn,error" help:"Minimum level (default: debug)."`
-	Until  string `json:"until" help:"Omit entries after this time, such as 2027-01-04T09:15:00Z."`
-	Limit  int    `json:"limit" help:"Maximum number of entries, up to 1000 (default: 200)."`
+	Search string `json:"search" label:"Search text" arg:"" optional:"" help:"Words that an entry must all contain, in any case."`
+	Node   string `json:"node" label:"Node" help:"Search only this node."`
+	Level  string `json:"level" label:"Level" enum:"debug,info,warn,error" help:"Minimum level (default: debug)."`
+	Until  string `json:"until" label:"Until" help:"Omit entries after this time, such as 2027-01-04T09:15:00Z."`
+	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of entries, up to 1000 (default: 200)."`
 }
 
 // Result is the merged log.
 type Result struct {
-	Text    string     `json:"text,omitempty"`
+	operation.Remark
 	Entries []Entry    `json:"entries"`
 	Nodes   []Coverage `json:"nodes"`
-	More    bool       `json:"more"`
+	operation.Cutoff
 }
 
 // Coverage is the time of the oldest entry that a node retains.

@@ -17,10 +17,10 @@ import (
 // CiscoPiece is a part of a Cisco IM and Presence import: messages of many archives, or data of one account.
 // Its users come from CUCM or LDAP, so it never creates an account.
 type CiscoPiece struct {
-	Messages string `json:"messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza, body and, optionally, the source of a transferred file."`
-	Users    string `json:"users" help:"JIDs to check for an account, one per line. Nothing is imported."`
-	User     string `json:"user" account:"" help:"JID of the existing account that receives the XML data. Empty: import messages."`
-	XML      string `json:"xml" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
+	Messages string `json:"messages" label:"Messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza, body and, optionally, the source of a transferred file."`
+	Users    string `json:"users" label:"Users" help:"JIDs to check for an account, one per line. Nothing is imported."`
+	User     string `json:"user" label:"User" account:"" help:"JID of the existing account that receives the XML data. Empty: import messages."`
+	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
 }
 
 const whyNoAccount = "the user has no account in this cluster: unless this is a former employee, create it and import again"

@@ -84,15 +84,16 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Sensitive("user.export", operation.Administrator, "Export one user's data as XML (XEP-0227), in parts if it is large. To export all users to a file, use the CLI.", f.export),
+		operation.New("user.export", operation.Administrator, "Export one user's data as XML (XEP-0227), in parts if it is large. To export all users to a file, use the CLI.", f.export, operation.Sensitive),
 		operation.New("user.export-check", operation.Administrator, "Wait for replication to this node to catch up, and report whether an export from it may be out of date.", f.checkExport),
-		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", writing(f.take)),
+		operation.New("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", writing(f.take), operation.Changes),
 		operation.New("user.import-check", operation.Administrator, "Report what importing XEP-0227 data into an account would do, without writing.", dryRun(f.take)),
-		operation.Change("room.migrate", operation.Administrator, "Import a MUC room from another server, with its affiliations and history.", writing(f.takeRoom)),
+		operation.New("room.migrate", operation.Administrator, "Import a MUC room from another server, with its affiliations and history.", writing(f.takeRoom), operation.Changes),
 		operation.New("room.migrate-check", operation.Administrator, "Report what importing a MUC room from another server would do, without writing.", dryRun(f.takeRoom)),
-		operation.Change("cisco.import", operation.Administrator, "Import a batch of messages, or one user's data, from Cisco IM and Presence. To import a whole database, use the CLI or the console's Cisco migration page.", writing(f.takeCisco)),
+		operation.New("cisco.import", operation.Administrator, "Import a batch of messages, or one user's data, from Cisco IM and Presence. To import a whole database, use the CLI or the console's Cisco migration page.", writing(f.takeCisco), operation.Changes),
 		operation.New("cisco.import-check", operation.Administrator, "Report what importing a batch from Cisco IM and Presence would do, without writing.", dryRun(f.takeCisco)),
-		operation.Frequent("cisco.import-file", operation.Administrator, "Import a chunk of a file from the file server of Cisco IM and Presence. The transfer log lists each imported file.", f.takeFile),
+		operation.New("cisco.import-file", operation.Administrator, "Import a chunk of a file from the file server of Cisco IM and Presence. The transfer log lists each imported file.", f.takeFile,
+			operation.ChangesOften, operation.Confirms("The chunk was imported.")),
 	}
 }
 
@@ -106,9 +107,9 @@ func dryRun[In any](take func(context.Context, *In, bool) (*Taken, error)) func(
 
 // Place is where an export goes on.
 type Place struct {
-	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
-	After  string `json:"after" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
-	NoWait bool   `json:"no_wait,omitempty" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
+	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	After  string `json:"after" label:"Continuation token" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
+	NoWait bool   `json:"no_wait,omitempty" label:"Do not wait for replication" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
 }
 
 // Part is a part of an account.
@@ -133,11 +134,11 @@ func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 
 // Piece is a part of an account that comes from elsewhere.
 type Piece struct {
-	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
-	XML      string `json:"xml" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
-	Recreate bool   `json:"recreate" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`
-	AsOf     string `json:"as_of" help:"Value of the as-of attribute in the exported <account> element. It lets the import recognize contacts that were renamed or deleted since the export."`
+	User     string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Password string `json:"password" label:"Password" secret:"" help:"Password, if the account has to be created."`
+	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
+	Recreate bool   `json:"recreate" label:"Re-create a deleted or renamed account" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`
+	AsOf     string `json:"as_of" label:"Export's as-of attribute (from its <account> element)" help:"Value of the as-of attribute in the exported <account> element. It lets the import recognize contacts that were renamed or deleted since the export."`
 }
 
 // Taken says what became of a piece.

@@ -38,9 +38,9 @@ type Rooms interface {
 
 // RoomPiece is a part of a room that comes from another server.
 type RoomPiece struct {
-	Room       string `json:"room" arg:"" help:"JID of the room."`
-	Definition string `json:"definition" secret:"" help:"The room's configuration, subject and affiliations as a JSON object. Empty: only add history to an existing room."`
-	XML        string `json:"xml" secret:"" help:"The room's message history to import: one XEP-0227 <archive> element, on one line."`
+	Room       string `json:"room" label:"Room JID" arg:"" help:"JID of the room."`
+	Definition string `json:"definition" label:"Room configuration, subject and affiliations (JSON)" secret:"" help:"The room's configuration, subject and affiliations as a JSON object. Empty: only add history to an existing room."`
+	XML        string `json:"xml" label:"Room's message history (XEP-0227 XML)" secret:"" help:"The room's message history to import: one XEP-0227 <archive> element, on one line."`
 }
 
 func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Taken, error) {

@@ -234,21 +234,21 @@ func (f *Feature) Metrics() (all []metric.Sample) {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](channelSecrets, f.secretOwner),
-		operation.Change("alarm.test", operation.Administrator, "Send a test alarm from this node to the configured destinations and show each step's result.", f.test),
+		operation.New("alarm.test", operation.Administrator, "Send a test alarm from this node to the configured destinations and show each step's result.", f.test, operation.Changes),
 		operation.New("alarm.history", operation.Reader, "Show the alarm history of the cluster.", f.history),
 	)
 }
 
 // Which names a channel.
 type Which struct {
-	Channel string `json:"channel" arg:"" optional:"" enum:"webhook,mail,syslog,snmp" help:"Test only this destination."`
+	Channel string `json:"channel" label:"Alarm destination" arg:"" optional:"" enum:"webhook,mail,syslog,snmp" help:"Test only this destination."`
 }
 
 // Tested is what came of it.
 type Tested struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
+	operation.Sentence
+	operation.Verdict
+	Steps []Step `json:"steps"`
 }
 
 func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
@@ -304,7 +304,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var channelSecrets = secret.Declare(secret.Declaration{
@@ -314,7 +314,8 @@ var channelSecrets = secret.Declare(secret.Declaration{
 		{Key: "snmp", Name: secretName(snmp), Of: snmp, About: "SNMPv2c community or SNMPv3 authentication password"},
 		{Key: "snmp_privacy", Name: secretName(privacySecret), Of: privacySecret, About: "SNMPv3 privacy password"},
 	},
-	Field: "secret", FieldHelp: "Password, token or community.",
+	OfLabel: "Alarm destination",
+	Field:   "secret", FieldLabel: "Password, token or community", FieldHelp: "Password, token or community.",
 	Set: secret.Action{Operation: "alarm.secret", Help: "Set the password, token or community of an alarm destination.",
 		OfHelp: "Secret to set: the webhook token, SMTP password, SNMP community or authentication password, or SNMP privacy password.",
 		Done:   textNotifySecretSet.Text()},
@@ -343,7 +344,7 @@ func (f *Feature) checkSecret(of, value string) error {
 
 // Past says how much of the past.
 type Past struct {
-	Limit int `json:"limit" help:"Maximum number of recent events (default: 100)."`
+	Limit int `json:"limit" label:"Maximum number of results" help:"Maximum number of recent events (default: 100)."`
 }
 
 // Happened is an event.
@@ -360,7 +361,7 @@ type Happened struct {
 // History is what happened, the latest first.
 type History struct {
 	Events []Happened `json:"events"`
-	More   bool       `json:"more,omitempty"`
+	operation.Overflow
 }
 
 func (f *Feature) history(_ context.Context, in *Past) (*History, error) {

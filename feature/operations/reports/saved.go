@@ -141,8 +141,8 @@ func (s *Shelf) Drop(ctx context.Context, id string) error {
 
 // Wanted says which report.
 type Wanted struct {
-	Kind string `json:"kind" arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"Report type."`
-	Keep bool   `json:"keep" help:"Save the report in the cluster for later viewing and comparison."`
+	Kind string `json:"kind" label:"Report" arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"Report type."`
+	Keep bool   `json:"keep" label:"Save the report" help:"Save the report in the cluster for later viewing and comparison."`
 }
 
 // Audited implements operation.Auditable.
@@ -150,12 +150,12 @@ func (w *Wanted) Audited() bool { return w.Keep }
 
 // Named names a stored report.
 type Named struct {
-	ID string `json:"id" arg:"" help:"Name of the report, as shown by muster report saved."`
+	ID string `json:"id" label:"ID" arg:"" help:"Name of the report, as shown by muster report saved."`
 }
 
 // Listed says which stored reports.
 type Listed struct {
-	Kind string `json:"kind" arg:"" optional:"" help:"Only reports of this type."`
+	Kind string `json:"kind" label:"Report" arg:"" optional:"" help:"Only reports of this type."`
 }
 
 // Heads are stored reports.
@@ -165,8 +165,8 @@ type Heads struct {
 
 // Pair names two reports.
 type Pair struct {
-	Before string `json:"before" arg:"" help:"Name of a stored report."`
-	After  string `json:"after" arg:"" optional:"" help:"Name of a second saved report of the same type (default: the current state)."`
+	Before string `json:"before" label:"Earlier report" arg:"" help:"Name of a stored report."`
+	After  string `json:"after" label:"Later report" arg:"" optional:"" help:"Name of a second saved report of the same type (default: the current state)."`
 }
 
 // Differences are what changed between two reports.
@@ -197,9 +197,9 @@ func (f *Feature) Operations() []operation.Operation {
 			}
 			return &Differences{a.Kind, name(a), name(b), all}, err
 		})),
-		operation.Change("report.delete", operation.Administrator, "Delete a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*Named, error) {
+		operation.New("report.delete", operation.Administrator, "Delete a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*Named, error) {
 			return in, s.Drop(ctx, in.ID)
-		})),
+		}), operation.Changes),
 	}
 }
 

@@ -23,13 +23,13 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("siem.status", operation.Reader, "Show the outbound queue of audit entries and login events to the SIEM.", f.status),
 		operation.New("siem.test", operation.HelpDesk, "Test the syslog connection to the SIEM without sending an event.", f.test),
-		operation.Change("siem.accept-loss", operation.Administrator, "Acknowledge the events that never reached the SIEM, and clear their alarm. If siem.server is empty, also discard the queued events.", f.acceptLoss),
+		operation.New("siem.accept-loss", operation.Administrator, "Acknowledge the events that never reached the SIEM, and clear their alarm. If siem.server is empty, also discard the queued events.", f.acceptLoss, operation.Changes),
 	}
 }
 
 // Status is the result of siem.status.
 type Status struct {
-	Text    string    `json:"text"`
+	operation.Sentence
 	Server  string    `json:"server"`
 	Node    string    `json:"node"` // that sends
 	Queued  uint64    `json:"queued"`
@@ -49,7 +49,7 @@ func (f *Feature) answerProblem([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	q := f.queue()
-	out := &Status{Text: textOff.Text(), Server: q.Server, Queued: q.Len(), Oldest: f.oldest().Truncate(time.Second), Lost: q.Lost - q.Accepted}
+	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Server: q.Server, Queued: q.Len(), Oldest: f.oldest().Truncate(time.Second), Lost: q.Lost - q.Accepted}
 	if q.Server == "" {
 		return out, nil
 	}
@@ -74,7 +74,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
-	out, server := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}, live.String(audit.Server)
+	out, server := &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}, live.String(audit.Server)
 	if server == "" {
 		return out, nil
 	}
@@ -90,7 +90,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestR
 
 // Accepted is the result of siem.accept-loss.
 type Accepted struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // AuditOutcome implements operation.Batch.
@@ -109,5 +109,5 @@ func (f *Feature) acceptLoss(ctx context.Context, _ *operation.None) (*Accepted,
 			return nil, err
 		}
 	}
-	return &Accepted{textAccepted.Text(before.Lost-before.Accepted, discarded)}, nil
+	return &Accepted{operation.Sentence{Text: textAccepted.Text(before.Lost-before.Accepted, discarded)}}, nil
 }

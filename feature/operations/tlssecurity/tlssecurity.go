@@ -86,6 +86,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("tls.status", operation.HelpDesk, "Show the TLS profile, the clients and servers that a stricter one would lock out, and each node's certificate revocation lists (CRLs).", f.status),
-		operation.Change("tls.refresh", operation.Administrator, "Reload the certificate revocation lists (CRLs) on all nodes now, and disconnect the peers that they revoke.", f.refresh),
+		operation.New("tls.refresh", operation.Administrator, "Reload the certificate revocation lists (CRLs) on all nodes now, and disconnect the peers that they revoke.", f.refresh, operation.Changes),
 	}
 }

@@ -49,17 +49,17 @@ var phaseNames = map[uint32]string{state.Queued: "queued", state.Copying: "copyi
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("user.move", operation.Administrator, "Move users to a peer cluster, with their passwords, rosters, message archives and other data.", f.start),
+		operation.New("user.move", operation.Administrator, "Move users to a peer cluster, with their passwords, rosters, message archives and other data.", f.start, operation.Changes),
 		operation.New("move.status", operation.HelpDesk, "List the moves of users to and from peer clusters, with their progress.", f.status),
-		operation.Change("move.cancel", operation.Administrator, "Cancel unfinished moves. The users stay on the source cluster.", f.cancel),
+		operation.New("move.cancel", operation.Administrator, "Cancel unfinished moves. The users stay on the source cluster.", f.cancel, operation.Changes),
 	}
 }
 
 // Request is the input of user.move.
 type Request struct {
-	Users []string `json:"users" arg:"" account:"" help:"JIDs of the users, at most 1000."`
-	To    string   `json:"to" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
-	Force bool     `json:"force" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
+	Users []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users, at most 1000."`
+	To    string   `json:"to" label:"Target cluster" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
+	Force bool     `json:"force" label:"Move despite legal holds and ethical walls" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
 }
 
 // AuditSubject implements operation.Described.
@@ -73,7 +73,7 @@ func (in *Request) AuditSubject() string {
 
 // Result is the result of user.move and move.cancel.
 type Result struct {
-	Text  string   `json:"text"`
+	operation.Sentence
 	Users []string `json:"users"`
 }
 
@@ -138,7 +138,7 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 	if err := f.proposeAll(ctx, entries); err != nil {
 		return nil, err
 	}
-	return &Result{textStarted.Text(peer.Name, len(names)), names}, nil
+	return &Result{operation.Sentence{Text: textStarted.Text(peer.Name, len(names))}, names}, nil
 }
 
 // askConsent returns the refusal of a target that does not accept this cluster's users. If it does not answer, the moves wait for it.
@@ -153,8 +153,8 @@ func (f *Feature) askConsent(ctx context.Context, peerID string) error {
 
 // Cancellation is the input of move.cancel.
 type Cancellation struct {
-	Users []string `json:"users" arg:"" optional:"" account:"" help:"JIDs of the users."`
-	All   bool     `json:"all" help:"Cancel every move that can still be cancelled."`
+	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" help:"JIDs of the users."`
+	All   bool     `json:"all" label:"All moves" help:"Cancel every move that can still be cancelled."`
 }
 
 func (f *Feature) cancel(ctx context.Context, in *Cancellation) (*Result, error) {
@@ -203,14 +203,14 @@ func (f *Feature) cancelOne(ctx context.Context, name string) error {
 
 // Filter is the input of move.status.
 type Filter struct {
-	User string `json:"user" arg:"" optional:"" account:"" help:"JID of one user. Empty: all moves of the last 30 days."`
+	User string `json:"user" label:"User" arg:"" optional:"" account:"" help:"JID of one user. Empty: all moves of the last 30 days."`
 }
 
 // Status is the result of move.status.
 type Status struct {
-	Text  string     `json:"text"`
+	operation.Sentence
 	Moves []Progress `json:"moves"` // unfinished ones first, then the newest
-	More  bool       `json:"more"`
+	operation.Cutoff
 }
 
 // Progress describes one move.
@@ -244,7 +244,7 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 	active := len(all)
 	state.EachFinished(r, add)
 	slices.SortStableFunc(all[active:], func(a, b *state.Move) int { return cmp.Compare(b.Advanced, a.Advanced) })
-	out := &Status{Text: textStatus.Text(active, count[state.Done], count[state.Cancelled]), Moves: []Progress{}, More: len(all) > maxUsers}
+	out := &Status{Sentence: operation.Sentence{Text: textStatus.Text(active, count[state.Done], count[state.Cancelled])}, Moves: []Progress{}, Cutoff: operation.Cutoff{More: len(all) > maxUsers}}
 	for _, m := range all[:min(len(all), maxUsers)] {
 		phase := phaseNames[m.Phase]
 		if m.Phase == state.Switching && user.Departing(r, m.User) {

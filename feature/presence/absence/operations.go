@@ -28,22 +28,22 @@ var (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("absence.show", operation.Reader, "Show a user's absence.", f.show),
-		operation.Commit("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set),
-		operation.Commit("absence.clear", operation.HelpDesk, "End a user's absence.", f.clear),
+		operation.New("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set, operation.Commits),
+		operation.New("absence.clear", operation.HelpDesk, "End a user's absence.", f.clear, operation.Commits),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // Change is the input of absence.set.
 type Change struct {
-	User    string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Message string `json:"message" arg:"" help:"Message shown to contacts, such as: On leave."`
-	Until   string `json:"until" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
-	Deputy  string `json:"deputy" help:"JID of the user whom contacts should ask instead."`
+	User    string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Message string `json:"message" label:"Message" arg:"" help:"Message shown to contacts, such as: On leave."`
+	Until   string `json:"until" label:"Back on" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
+	Deputy  string `json:"deputy" label:"Deputy" help:"JID of the user whom contacts should ask instead."`
 }
 
 // Shown is a user's absence.

@@ -26,7 +26,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](accountPassword, f.secretOwner),
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
-		operation.Commit("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
+		operation.New("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person, operation.Commits),
 	)
 }
 
@@ -39,8 +39,8 @@ func (f *Feature) Personal() []operation.Operation {
 		return func(ctx context.Context, _ *operation.None) (*Done, error) { return f.choose(ctx, off) }
 	}
 	return []operation.Operation{
-		operation.Frequent("calendar.hide", operation.Reader, "Stop showing my contacts when I am in a meeting.", choose(true)),
-		operation.Frequent("calendar.show", operation.Reader, "Show my contacts when I am in a meeting, without its details.", choose(false)),
+		operation.New("calendar.hide", operation.Reader, "Stop showing my contacts when I am in a meeting.", choose(true), operation.ChangesOften),
+		operation.New("calendar.show", operation.Reader, "Show my contacts when I am in a meeting, without its details.", choose(false), operation.ChangesOften),
 	}
 }
 
@@ -56,9 +56,9 @@ func (f *Feature) choose(ctx context.Context, off bool) (*Done, error) {
 		return nil, err
 	}
 	if off {
-		return &Done{textCalendarOwnOff.Text()}, nil
+		return &Done{operation.Sentence{Text: textCalendarOwnOff.Text()}}, nil
 	}
-	return &Done{textCalendarOwnOn.Text()}, nil
+	return &Done{operation.Sentence{Text: textCalendarOwnOn.Text()}}, nil
 }
 
 const (
@@ -72,7 +72,7 @@ var noServer = textCalendarOff.Text()
 
 // Status is how reading calendars goes.
 type Status struct {
-	Text        string    `json:"text"`
+	operation.Sentence
 	Node        string    `json:"node"` // that reads
 	People      int       `json:"people"`
 	Read        int       `json:"read"` // of them, whose calendar is known
@@ -190,7 +190,7 @@ func (f *Feature) answerWatch([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.On() {
-		return &Status{Text: noServer, Mailboxes: []Mailbox{}}, nil
+		return &Status{Sentence: operation.Sentence{Text: noServer}, Mailboxes: []Mailbox{}}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -200,12 +200,12 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 			return &s, nil
 		}
 	}
-	return &Status{Text: textCalendarNoNode.Text(), Mailboxes: []Mailbox{}}, nil
+	return &Status{Sentence: operation.Sentence{Text: textCalendarNoNode.Text()}, Mailboxes: []Mailbox{}}, nil
 }
 
 // Query says how far to go.
 type Query struct {
-	User string `json:"user" arg:"" optional:"" account:"" help:"User whose calendar to read. If omitted, only the connection is tested."`
+	User string `json:"user" label:"User" arg:"" optional:"" account:"" help:"User whose calendar to read. If omitted, only the connection is tested."`
 }
 
 // account returns a user, whose domain may be left out where there is one.
@@ -230,16 +230,16 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 			return nil, err
 		}
 		if mailbox = f.mailboxWith(f.router.Live().With(draft.Settings(ctx)), u); mailbox == "" {
-			return &operation.TestReport{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person).", Steps: []operation.Step{}}, nil
+			return &operation.TestReport{Sentence: operation.Sentence{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person)."}, Steps: []operation.Step{}}, nil
 		}
 		if !state.ValidMailbox(mailbox) {
-			return &operation.TestReport{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address.", Failed: true, Steps: []operation.Step{}}, nil
+			return &operation.TestReport{Sentence: operation.Sentence{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address."}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
 		}
 	}
 	if f.server == nil || !f.On() && !draft.In(ctx) {
-		return &operation.TestReport{Text: noServer, Failed: true, Steps: []operation.Step{}}, nil
+		return &operation.TestReport{Sentence: operation.Sentence{Text: noServer}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
 	}
-	out := &operation.TestReport{Text: textCalendarTestPassed.Text(), Steps: []operation.Step{}}
+	out := &operation.TestReport{Sentence: operation.Sentence{Text: textCalendarTestPassed.Text()}, Steps: []operation.Step{}}
 	for _, s := range f.server.Examine(ctx, mailbox) {
 		out.Steps = append(out.Steps, s)
 		if !s.OK && !out.Failed {
@@ -255,9 +255,9 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 
 // Choice is what is wanted for somebody.
 type Choice struct {
-	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
-	Mailbox  string `json:"mailbox" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
+	User     string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Calendar string `json:"calendar" label:"Show calendar presence" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
+	Mailbox  string `json:"mailbox" label:"Mailbox address" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
 }
 
 func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
@@ -274,12 +274,12 @@ func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var accountPassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "calendar", Name: SecretName, About: "password or client secret of the account that reads calendars"}},
-	Field:   "password", FieldHelp: "Password or client secret.",
+	Field:   "password", FieldLabel: "Password", FieldHelp: "Password or client secret.",
 	Set: secret.Action{Operation: "calendar.password", Help: "Set the password or client secret of the account that reads calendars.",
 		Done: textCalendarPasswordSet.Text()},
 })

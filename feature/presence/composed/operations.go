@@ -16,14 +16,14 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("presence.explain", operation.Reader, "Show a user's composed presence, its sources and the rule that decided it.", f.explain),
 		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the presence that users' contacts see. REST API clients can also subscribe to changes.", f.list), f.followPeople),
-		operation.Sensitive("presence.trace", operation.HelpDesk, "Show which presence of a contact a watcher is sent, and why.", f.trace),
-		operation.Change("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override),
+		operation.New("presence.trace", operation.HelpDesk, "Show which presence of a contact a watcher is sent, and why.", f.trace, operation.Sensitive),
+		operation.New("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override, operation.Changes),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
 }
 
 // Explained is a user's presence and where it comes from.
@@ -90,10 +90,10 @@ func (f *Feature) explained(u jid.JID, names clientNames) *Explained {
 
 // Chosen is a presence set by hand.
 type Chosen struct {
-	User    string `json:"user" arg:"" account:"any" help:"JID of the user."`
-	State   string `json:"state" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available" help:"Presence shown to contacts. automatic: end the override."`
-	Note    string `json:"note" help:"Status message shown to contacts."`
-	Minutes int    `json:"minutes" help:"Duration of the override, in minutes (default: 480)."`
+	User    string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
+	State   string `json:"state" label:"Presence" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available" help:"Presence shown to contacts. automatic: end the override."`
+	Note    string `json:"note" label:"Status text" help:"Status message shown to contacts."`
+	Minutes int    `json:"minutes" label:"Duration in minutes" help:"Duration of the override, in minutes (default: 480)."`
 }
 
 // Limits of an override.

@@ -23,15 +23,15 @@ const (
 
 // People says whose presence is wanted.
 type People struct {
-	Users []string `json:"users" arg:"" optional:"" account:"any" help:"JIDs of the users (default: all users who are not offline)."`
-	After string   `json:"after" help:"Start the list after this JID, to get the next page."`
-	Limit int      `json:"limit" help:"Maximum number of users when no JIDs are given (default: 1000)."`
+	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"any" help:"JIDs of the users (default: all users who are not offline)."`
+	After string   `json:"after" label:"Start after this JID" help:"Start the list after this JID, to get the next page."`
+	Limit int      `json:"limit" label:"Maximum number of results" help:"Maximum number of users when no JIDs are given (default: 1000)."`
 }
 
 // Roll is the presence of people.
 type Roll struct {
-	People []Person `json:"people"`
-	More   bool     `json:"more"` // there are others after the last one
+	People           []Person `json:"people"`
+	operation.Cutoff          // there are others after the last one
 }
 
 // Person is one user's presence.

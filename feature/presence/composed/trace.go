@@ -27,17 +27,17 @@ func (f *Feature) UseDelivery(d Delivery) { f.delivery = d }
 
 // Pair is the input of presence.trace.
 type Pair struct {
-	Watcher string `json:"watcher" arg:"" account:"any" help:"JID of the user who sees the presence."`
-	Contact string `json:"contact" arg:"" account:"any" help:"JID of the user whose presence is shown."`
+	Watcher string `json:"watcher" label:"Watcher" arg:"" account:"any" help:"JID of the user who sees the presence."`
+	Contact string `json:"contact" label:"Contact" arg:"" account:"any" help:"JID of the user whose presence is shown."`
 }
 
 // Traced is the output of presence.trace.
 type Traced struct {
-	Text     string `json:"text,omitempty"` // what limits the result
-	Watcher  string `json:"watcher"`
-	Contact  string `json:"contact"`
-	Composed State  `json:"composed"`
-	Direct   State  `json:"sip_and_temporary"` // what the watcher's SIP and temporary subscriptions are sent
+	operation.Remark        // what limits the result
+	Watcher          string `json:"watcher"`
+	Contact          string `json:"contact"`
+	Composed         State  `json:"composed"`
+	Direct           State  `json:"sip_and_temporary"` // what the watcher's SIP and temporary subscriptions are sent
 
 	Sessions []Watching `json:"sessions"`
 	Inputs   []Known    `json:"inputs"` // of the contact

@@ -67,9 +67,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Frequent(opSet, operation.HelpDesk, "Publish presence for a user from an external source, such as a badge system, for a limited time.", f.set),
-		operation.Frequent(opRenew, operation.HelpDesk, "Extend the lifetime of the presence that an external source, such as a badge system, published for a user.", f.renew),
-		operation.Frequent(opEnd, operation.HelpDesk, "Withdraw the presence that an external source, such as a badge system, published for a user.", f.end),
+		operation.New(opSet, operation.HelpDesk, "Publish presence for a user from an external source, such as a badge system, for a limited time.", f.set, operation.ChangesOften),
+		operation.New(opRenew, operation.HelpDesk, "Extend the lifetime of the presence that an external source, such as a badge system, published for a user.", f.renew, operation.ChangesOften),
+		operation.New(opEnd, operation.HelpDesk, "Withdraw the presence that an external source, such as a badge system, published for a user.", f.end, operation.ChangesOften),
 	}
 }
 
@@ -82,25 +82,25 @@ const (
 
 // Said is what a program says of a user.
 type Said struct {
-	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source, such as badge-reader. A user can have several sources."`
-	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available,offline" help:"Presence to publish. Use offline if the source detects no activity."`
-	Note     string `json:"note" help:"Status message shown to contacts."`
-	Seconds  int    `json:"seconds" help:"Lifetime unless renewed, in seconds: 10 to 86400 (default: 3600)."`
-	Ends     string `json:"ends" help:"RFC 3339 time at which the state ends even if it is renewed. Contacts see it with presence.end_times (default: not known)."`
+	User     string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" label:"Presence source" arg:"" help:"Name of the presence source, such as badge-reader. A user can have several sources."`
+	State    string `json:"state" label:"Presence" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available,offline" help:"Presence to publish. Use offline if the source detects no activity."`
+	Note     string `json:"note" label:"Status text" help:"Status message shown to contacts."`
+	Seconds  int    `json:"seconds" label:"Lifetime in seconds" help:"Lifetime unless renewed, in seconds: 10 to 86400 (default: 3600)."`
+	Ends     string `json:"ends" label:"End of the state" help:"RFC 3339 time at which the state ends even if it is renewed. Contacts see it with presence.end_times (default: not known)."`
 }
 
 // Endpoint names what a program has said of a user.
 type Endpoint struct {
-	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source."`
+	User     string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" label:"Presence source" arg:"" help:"Name of the presence source."`
 }
 
 // Renewal names what goes on to count.
 type Renewal struct {
-	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source."`
-	Seconds  int    `json:"seconds" help:"New lifetime from now, in seconds: 10 to 86400 (default: 3600)."`
+	User     string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" label:"Presence source" arg:"" help:"Name of the presence source."`
+	Seconds  int    `json:"seconds" label:"Lifetime in seconds" help:"New lifetime from now, in seconds: 10 to 86400 (default: 3600)."`
 }
 
 // Lasting says until when it counts.

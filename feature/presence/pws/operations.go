@@ -18,10 +18,10 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("application.list", operation.Reader, "List the application users of the Presence Web Service.", f.listApplications),
-		operation.Commit("application.create", operation.Administrator, "Create an application user and show its generated password once. It can log in on behalf of any user.", f.createApplication),
-		operation.Commit("application.password", operation.Administrator, "Replace an application user's password with a generated one, and end its sessions.", f.rotatePassword),
-		operation.Commit("application.logout", operation.Administrator, "End an application's session, with its user sessions, endpoints and subscriptions.", f.logoutApplication),
-		operation.Commit("application.delete", operation.Administrator, "Delete an application user and end its sessions.", f.deleteApplication),
+		operation.New("application.create", operation.Administrator, "Create an application user and show its generated password once. It can log in on behalf of any user.", f.createApplication, operation.Commits),
+		operation.New("application.password", operation.Administrator, "Replace an application user's password with a generated one, and end its sessions.", f.rotatePassword, operation.Commits),
+		operation.New("application.logout", operation.Administrator, "End an application's session, with its user sessions, endpoints and subscriptions.", f.logoutApplication, operation.Commits),
+		operation.New("application.delete", operation.Administrator, "Delete an application user and end its sessions.", f.deleteApplication, operation.Commits),
 		operation.New("pws.status", operation.Reader, "Show the callback endpoints of the Presence Web Service and their delivery errors.", f.status),
 		operation.New("pws.sessions", operation.HelpDesk, "List the sessions of the Presence Web Service.", f.listSessions),
 		operation.New("pws.subscriptions", operation.HelpDesk, "List the subscriptions of the Presence Web Service.", f.listSubscriptions),
@@ -37,13 +37,13 @@ func utc(unix int64) time.Time { return time.Unix(unix, 0).UTC() }
 
 // ApplicationName names an application user.
 type ApplicationName struct {
-	Application string `json:"application" arg:"" help:"Name of the application user."`
+	Application string `json:"application" label:"Application user" arg:"" help:"Name of the application user."`
 }
 
 // NewApplication is the input of application.create.
 type NewApplication struct {
-	Application string `json:"application" arg:"" help:"Name of the application user."`
-	Description string `json:"description" help:"Description of the application."`
+	Application string `json:"application" label:"Application user" arg:"" help:"Name of the application user."`
+	Description string `json:"description" label:"Description" help:"Description of the application."`
 }
 
 // Credentials are shown once.
@@ -142,8 +142,8 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 // Filter selects sessions or subscriptions.
 type Filter struct {
-	Application string `json:"application" help:"Limit the list to this application user."`
-	User        string `json:"user" help:"Limit the list to users whose JID starts with this text."`
+	Application string `json:"application" label:"Application user" help:"Limit the list to this application user."`
+	User        string `json:"user" label:"User" help:"Limit the list to users whose JID starts with this text."`
 }
 
 func (in *Filter) matches(application, user string) bool {
@@ -153,7 +153,7 @@ func (in *Filter) matches(application, user string) bool {
 // SessionList is the result of pws.sessions.
 type SessionList struct {
 	Sessions []SessionLine `json:"sessions"`
-	More     bool          `json:"more"`
+	operation.Cutoff
 }
 
 // SessionLine is a session. An application's own has no user.
@@ -179,7 +179,7 @@ func (f *Feature) listSessions(_ context.Context, in *Filter) (*SessionList, err
 // SubscriptionList is the result of pws.subscriptions.
 type SubscriptionList struct {
 	Subscriptions []SubscriptionLine `json:"subscriptions"`
-	More          bool               `json:"more"`
+	operation.Cutoff
 }
 
 // SubscriptionLine is a subscription.

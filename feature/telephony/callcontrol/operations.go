@@ -23,37 +23,37 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("callcontrol.status", operation.Reader, "Show the available call control services, and each node's CSTA sessions, monitors and calls.", f.status),
 		operation.New("callcontrol.test", operation.HelpDesk, "Check the call control configuration and send OPTIONS to each trunk. No call is placed.", f.test),
-		operation.Sensitive("callcontrol.show", operation.HelpDesk, "Show a user's lines with their forwarding, do-not-disturb state and controlled calls.", f.show),
-		operation.Change("callcontrol.dial", operation.HelpDesk, "Ring a user's desk phone and connect it to a number.", f.dialFor),
-		operation.Change("callcontrol.hangup", operation.HelpDesk, "End a desk phone call that is under remote call control.", f.hangUp),
-		operation.Change("callcontrol.reset", operation.HelpDesk, "Turn off forwarding and do-not-disturb on all lines of a user.", f.reset),
+		operation.New("callcontrol.show", operation.HelpDesk, "Show a user's lines with their forwarding, do-not-disturb state and controlled calls.", f.show, operation.Sensitive),
+		operation.New("callcontrol.dial", operation.HelpDesk, "Ring a user's desk phone and connect it to a number.", f.dialFor, operation.Changes),
+		operation.New("callcontrol.hangup", operation.HelpDesk, "End a desk phone call that is under remote call control.", f.hangUp, operation.Changes),
+		operation.New("callcontrol.reset", operation.HelpDesk, "Turn off forwarding and do-not-disturb on all lines of a user.", f.reset, operation.Changes),
 	}
 }
 
 // Personal returns the ad-hoc commands that users run for themselves.
 func (f *Feature) Personal() []operation.Operation {
 	return []operation.Operation{
-		operation.Frequent("callcontrol.call", operation.Reader, "Call a number from my desk phone.", func(ctx context.Context, in *Destination) (*Dialed, error) {
+		operation.New("callcontrol.call", operation.Reader, "Call a number from my desk phone.", func(ctx context.Context, in *Destination) (*Dialed, error) {
 			return f.dialFor(ctx, &Dial{User: operation.CallerOf(ctx).Name, Number: in.Number})
-		}),
+		}, operation.ChangesOften),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // Destination is the input of callcontrol.call.
 type Destination struct {
-	Number string `json:"number" arg:"" help:"Phone number to call."`
+	Number string `json:"number" label:"Phone number" arg:"" help:"Phone number to call."`
 }
 
 // Dial is the input of callcontrol.dial.
 type Dial struct {
-	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Number string `json:"number" arg:"" help:"Phone number to call."`
-	Line   string `json:"line" optional:"" help:"Line to call from. Default: the user's first line."`
+	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Number string `json:"number" label:"Phone number" arg:"" help:"Phone number to call."`
+	Line   string `json:"line" label:"Line" optional:"" help:"Line to call from. Default: the user's first line."`
 }
 
 // Dialed is a call that is being placed.
@@ -85,14 +85,14 @@ func (f *Feature) dialFor(ctx context.Context, in *Dial) (*Dialed, error) {
 
 // HangUp is the input of callcontrol.hangup.
 type HangUp struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Call string `json:"call" arg:"" optional:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Call string `json:"call" label:"Call ID" arg:"" optional:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
 }
 
 // Ended is the output of callcontrol.hangup.
 type Ended struct {
-	Text  string `json:"text,omitempty"`
-	Calls int    `json:"calls"`
+	operation.Remark
+	Calls int `json:"calls"`
 }
 
 func (f *Feature) user(name string) (jid.JID, error) {
@@ -185,7 +185,7 @@ func (f *Feature) reset(ctx context.Context, in *Who) (*Lines, error) {
 
 // Status is the output of callcontrol.status.
 type Status struct {
-	Text     string       `json:"text"`
+	operation.Sentence
 	Services []string     `json:"services"`
 	Nodes    []NodeStatus `json:"nodes"`
 }
@@ -233,7 +233,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
-	out := &Status{Text: textOff.Text(), Services: []string{}, Nodes: []NodeStatus{}}
+	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Services: []string{}, Nodes: []NodeStatus{}}
 	if !f.CallControlEnabled() {
 		return out, nil
 	}
@@ -258,13 +258,13 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestR
 	live := f.router.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
 	if !live.Bool(setEnabled) {
-		return &operation.TestReport{Text: textOff.Text(), Failed: true, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
+		return &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
 	}
 	patterns := operation.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
 	if patterns.Result == "" {
 		patterns.OK, patterns.Result = false, "every destination is rejected; set callcontrol.allowed_numbers"
 	}
-	out := &operation.TestReport{Text: textTestPassed.Text(), Steps: []operation.Step{patterns}}
+	out := &operation.TestReport{Sentence: operation.Sentence{Text: textTestPassed.Text()}, Steps: []operation.Step{patterns}}
 	steps, usable := []operation.Step{{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)}}, false
 	if f.backend != nil {
 		steps, usable = f.backend.Test(ctx)

@@ -22,13 +22,13 @@ const (
 
 // Old says who is to be forgotten.
 type Old struct {
-	Days   int  `json:"days" required:"" help:"Minimum number of days since the user was deprovisioned."`
-	Delete bool `json:"delete" help:"Delete the users with their rosters and messages instead of listing them."`
+	Days   int  `json:"days" label:"Minimum days since deprovisioning" required:"" help:"Minimum number of days since the user was deprovisioned."`
+	Delete bool `json:"delete" label:"Delete the users" help:"Delete the users with their rosters and messages instead of listing them."`
 }
 
 // Forgotten are users who were deleted, or would be.
 type Forgotten struct {
-	Text  string   `json:"text"`
+	operation.Sentence
 	Users []Former `json:"users"`
 }
 

@@ -26,12 +26,12 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sync.status", operation.Reader, "Show the progress and result of CUCM user synchronization.", f.status),
 		operation.New("sync.config", operation.Reader, "Show the service profiles, LDAP hosts and presence redundancy groups read from CUCM.", f.showConfig),
 		operation.New("sync.profile", operation.HelpDesk, "Show the CUCM service profile that applies to a user.", f.showProfile),
-		operation.Change("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now),
-		operation.Commit("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
-		operation.Change("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve),
-		operation.Change("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget),
-		operation.Change("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect),
-		operation.Change("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect),
+		operation.New("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now, operation.Changes),
+		operation.New("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm, operation.Commits),
+		operation.New("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve, operation.Changes),
+		operation.New("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget, operation.Changes),
+		operation.New("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect, operation.Changes),
+		operation.New("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect, operation.Changes),
 	)
 }
 
@@ -46,12 +46,12 @@ func (f *Feature) preflight(ctx context.Context, _ *operation.None) (*operation.
 		steps = f.cm.Examine(ctx)
 	}
 	if len(steps) == 0 {
-		return &operation.TestReport{Text: noCallManager, Failed: true, Steps: []operation.Step{}}, nil
+		return &operation.TestReport{Sentence: operation.Sentence{Text: noCallManager}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
 	}
 	if _, err := f.checkDomain(f.r.Live().With(draft.Settings(ctx)).String(setDomain)); err != nil {
 		steps = append(steps, operation.Step{Server: steps[0].Server, Step: "IM domain", Result: fault.Public(err)})
 	}
-	out := &operation.TestReport{Text: textSyncTestPassed.Text(), Steps: steps}
+	out := &operation.TestReport{Sentence: operation.Sentence{Text: textSyncTestPassed.Text()}, Steps: steps}
 	for _, s := range out.Steps {
 		if !s.OK {
 			out.Failed = true
@@ -64,7 +64,7 @@ func (f *Feature) preflight(ctx context.Context, _ *operation.None) (*operation.
 
 // Status is how the synchronisation is.
 type Status struct {
-	Text     string    `json:"text"`
+	operation.Sentence
 	State    string    `json:"state"`
 	Server   string    `json:"server"`
 	Release  string    `json:"release"`
@@ -81,6 +81,9 @@ type Status struct {
 
 	CallManagers []Manager `json:"call_managers"` // each by itself
 }
+
+// IsFailing reports whether the synchronization fails.
+func (s Status) IsFailing() bool { return s.State == StateFailing }
 
 // Manager is how it is with one call manager.
 type Manager struct {
@@ -132,7 +135,7 @@ func (f *Feature) worker(ctx context.Context) (all []progress, node uint32) {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.there() {
-		return &Status{State: StateOff, Text: noCallManager, Problems: []Problem{}, CallManagers: []Manager{}}, nil
+		return &Status{State: StateOff, Sentence: operation.Sentence{Text: noCallManager}, Problems: []Problem{}, CallManagers: []Manager{}}, nil
 	}
 	all, node := f.worker(ctx)
 	var out *Status
@@ -186,7 +189,7 @@ func (s *Status) with(name string, o *Status) *Status {
 // statusOf tells how it is with one call manager.
 func (f *Feature) statusOf(p progress) *Status {
 	s, complete := state.GetStatus(f.r.State(), p.Name)
-	out := &Status{State: StateGood, Text: textSyncCurrent.Text(), Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
+	out := &Status{State: StateGood, Sentence: operation.Sentence{Text: textSyncCurrent.Text()}, Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
 		People: s.Read, Enabled: s.Enabled, Disabled: s.Disabled, Waiting: s.Losses, Problems: problems(s)}
 	if p.Unread != "" {
 		out.Problems = append(out.Problems, Problem{"", "lines and devices cannot be read and are unchanged: " + p.Unread})
@@ -256,7 +259,7 @@ func problems(s state.Status) []Problem {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 // wakeWorker has the node that synchronises do so at once; false if there is none.
@@ -291,7 +294,7 @@ func (f *Feature) now(ctx context.Context, _ *operation.None) (*Done, error) {
 		}
 		time.Sleep(lookStep / 5)
 	}
-	return &Done{textSyncStarted.Text()}, nil
+	return &Done{operation.Sentence{Text: textSyncStarted.Text()}}, nil
 }
 
 // confirmTime is for how long a confirmation holds.
@@ -317,13 +320,13 @@ func (f *Feature) confirm(ctx context.Context, _ *operation.None) (*Done, error)
 		return nil, err
 	}
 	f.wakeWorker(ctx, false) // else it notices at its next turn
-	return &Done{plural.Count(losses, "user is", "users are") + " being disabled. Their accounts and data are retained; delete them later with muster cucm forget."}, nil
+	return &Done{operation.Sentence{Text: plural.Count(losses, "user is", "users are") + " being disabled. Their accounts and data are retained; delete them later with muster cucm forget."}}, nil
 }
 
 var axlPassword = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "cucm", Name: SecretName, About: "password of the CUCM application user for AXL"}},
-	Field:   "password", FieldHelp: "Password of the CUCM application user.",
-	Instance: "callmanager", InstanceHelp: "Name of an additional CUCM cluster (default: the main CUCM cluster).",
+	Field:   "password", FieldLabel: "AXL password", FieldHelp: "Password of the CUCM application user.",
+	Instance: "callmanager", InstanceLabel: "CUCM cluster name", InstanceHelp: "Name of an additional CUCM cluster (default: the main CUCM cluster).",
 	Set: secret.Action{Operation: "sync.password", Help: "Set the password of the CUCM application user for AXL.",
 		Done: textSyncPasswordSet.Text()},
 })
@@ -346,10 +349,10 @@ func (f *Feature) further(name string) bool {
 
 // Further describes a call manager beside that of the settings.
 type Further struct {
-	Name        string `json:"name" arg:"" help:"Name for the CUCM cluster, such as berlin."`
-	Servers     string `json:"servers" required:"" help:"CUCM servers, comma-separated, publisher first."`
-	User        string `json:"user" required:"" help:"CUCM application user with the role Standard AXL API Access."`
-	Certificate string `json:"certificate" help:"CUCM Tomcat certificate or its CA certificate, in PEM format (default: tls.trusted_cas and the system's CAs)."`
+	Name        string `json:"name" label:"CUCM cluster name" arg:"" help:"Name for the CUCM cluster, such as berlin."`
+	Servers     string `json:"servers" label:"CUCM servers" required:"" help:"CUCM servers, comma-separated, publisher first."`
+	User        string `json:"user" label:"AXL username" required:"" help:"CUCM application user with the role Standard AXL API Access."`
+	Certificate string `json:"certificate" label:"Tomcat or CA certificate" help:"CUCM Tomcat certificate or its CA certificate, in PEM format (default: tls.trusted_cas and the system's CAs)."`
 }
 
 func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
@@ -369,17 +372,17 @@ func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
 	if err := f.propose(ctx, state.ManagerEntry(m)); err != nil {
 		return nil, err
 	}
-	return &Done{textSyncConnected.Text(in.Name, in.Name)}, nil
+	return &Done{operation.Sentence{Text: textSyncConnected.Text(in.Name, in.Name)}}, nil
 }
 
 // Which names a further call manager.
 type Which struct {
-	Name string `json:"name" arg:"" help:"Name of the additional CUCM cluster."`
+	Name string `json:"name" label:"CUCM cluster name" arg:"" help:"Name of the additional CUCM cluster."`
 }
 
 func (f *Feature) disconnect(ctx context.Context, in *Which) (*Done, error) {
 	if err := f.propose(ctx, state.ManagerEntry(state.Manager{Name: in.Name}), cluster.SecretEntry(SecretOf(in.Name), nil)); err != nil {
 		return nil, err
 	}
-	return &Done{textSyncDisconnected.Text(in.Name)}, nil
+	return &Done{operation.Sentence{Text: textSyncDisconnected.Text(in.Name)}}, nil
 }

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/log"
 )
 
@@ -92,9 +93,9 @@ func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []cla
 
 // Resolution is the input of sync.resolve.
 type Resolution struct {
-	Decision string `json:"decision" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account and create an empty one."`
-	User     string `json:"user" arg:"" optional:"" account:"any" help:"JID of the user."`
-	All      bool   `json:"all" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
+	Decision string `json:"decision" label:"Keep or replace the account" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account and create an empty one."`
+	User     string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of the user."`
+	All      bool   `json:"all" label:"All re-created users" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
 }
 
 func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
@@ -137,5 +138,5 @@ func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 		return nil, fault.New(fault.Conflict, "sync.resolve", address, "this user was not re-created in CUCM, so no such decision is pending; see muster status cucm")
 	}
 	f.wakeWorker(ctx, false) // otherwise it notices at its next interval
-	return &Done{"Resolved " + plural.Count(resolved, "account", "accounts") + ". The synchronization applies the decision now."}, nil
+	return &Done{operation.Sentence{Text: "Resolved " + plural.Count(resolved, "account", "accounts") + ". The synchronization applies the decision now."}}, nil
 }

@@ -15,7 +15,7 @@ import (
 
 // Configuration is the result of sync.config.
 type Configuration struct {
-	Text     string        `json:"text"`
+	operation.Sentence
 	Profiles []ProfileLine `json:"profiles"`
 	Services []ServiceLine `json:"uc_services"`
 	LDAP     []LDAPLine    `json:"ldap_hosts"`
@@ -122,7 +122,7 @@ func serviceLines(p *state.Profile) []ServiceLine {
 
 // OfUser is the input of sync.profile.
 type OfUser struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // UserProfile is the result of sync.profile.

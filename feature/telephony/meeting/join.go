@@ -56,7 +56,7 @@ func (f *Feature) TokenCommands() []operation.Operation {
 }
 
 type startRequest struct {
-	Conversation string `json:"conversation" required:"" help:"JID of the room, or of the other user of the chat."`
+	Conversation string `json:"conversation" label:"Conversation JID" required:"" help:"JID of the room, or of the other user of the chat."`
 }
 
 func (f *Feature) startIn(ctx context.Context, in *startRequest) (*Link, error) {
@@ -126,8 +126,8 @@ func (f *Feature) admit(ctx context.Context, u, conversation jid.JID) error {
 }
 
 type joinRequest struct {
-	URL          string `json:"url" required:"" help:"Meeting link."`
-	Conversation string `json:"conversation" help:"JID of the room, or of the other user of the chat, in which the meeting was started."`
+	URL          string `json:"url" label:"URL" required:"" help:"Meeting link."`
+	Conversation string `json:"conversation" label:"Conversation JID" help:"JID of the room, or of the other user of the chat, in which the meeting was started."`
 }
 
 // join returns a link of any other conversation or cluster unchanged, since its service may admit guests.

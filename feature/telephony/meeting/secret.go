@@ -42,12 +42,12 @@ func (f *Feature) Operations() []operation.Operation {
 
 // SecretSet is the result of calls.meeting-secret.
 type SecretSet struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var tokenSecret = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "meeting", Name: secretName, About: "secret that signs meeting tokens (app_secret in Jitsi, k of the HS256 key in Galène)"}},
-	Field:   "secret", FieldHelp: "Secret that is shared with the meeting service.",
+	Field:   "secret", FieldLabel: "Meeting token secret", FieldHelp: "Secret that is shared with the meeting service.",
 	Set: secret.Action{Operation: "calls.meeting-secret", Help: "Set the secret that signs meeting tokens: app_secret in Jitsi, or k of the HS256 key in Galène.",
 		Done: textSecretSet.Text()},
 })

@@ -89,15 +89,15 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("sip.status", operation.Reader, "Show the state of SIP trunks and presence gateways on each node.", f.peers),
 		operation.New("sip.test", operation.HelpDesk, "Check this node's SIP listeners and send OPTIONS to each presence gateway.", f.testPeers),
-		operation.Change("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show),
-		operation.Commit("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
-		operation.Commit("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line),
+		operation.New("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show, operation.Changes),
+		operation.New("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate, operation.Commits),
+		operation.New("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line, operation.Commits),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 }
 
 // Login is what a phone logs in with.
@@ -109,8 +109,8 @@ type Login struct {
 
 // Line is the number of a user's line.
 type Line struct {
-	User   string `json:"user" arg:"" account:"" help:"JID of the user."`
-	Number string `json:"number" arg:"" optional:"" help:"Directory number as in CUCM, such as 8001 or +15550100. Omit it to clear the number."`
+	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	Number string `json:"number" label:"Directory number" arg:"" optional:"" help:"Directory number as in CUCM, such as 8001 or +15550100. Omit it to clear the number."`
 }
 
 func (f *Feature) line(ctx context.Context, in *Line) (*Line, error) {

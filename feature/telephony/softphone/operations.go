@@ -38,7 +38,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // GatewayStatus is the output of softphone.status. It names no users or numbers, which are for compliance officers.
 type GatewayStatus struct {
-	Text  string                 `json:"text"`
+	operation.Sentence
 	Nodes []softphone.NodeStatus `json:"nodes"`
 }
 
@@ -57,7 +57,7 @@ func (f *Feature) serveStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, error) {
-	out := &GatewayStatus{Text: textOff.Text(), Nodes: []softphone.NodeStatus{}}
+	out := &GatewayStatus{Sentence: operation.Sentence{Text: textOff.Text()}, Nodes: []softphone.NodeStatus{}}
 	if !f.SoftphoneEnabled() {
 		return out, nil
 	}

@@ -161,12 +161,12 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Done says what was done.
 type Done struct {
-	Text string `json:"text"`
+	operation.Sentence
 }
 
 var sharedSecret = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "turn", Name: SecretName, About: "secret shared with external TURN servers (static-auth-secret in coturn)"}},
-	Field:   "secret", FieldHelp: "Shared secret.",
+	Field:   "secret", FieldLabel: "TURN shared secret", FieldHelp: "Shared secret.",
 	Set: secret.Action{Operation: "calls.secret", Help: "Set the secret that is shared with the TURN servers (static-auth-secret in coturn).",
 		Done: textCallsSecretSet.Text()},
 })

@@ -43,6 +43,9 @@ func ungrouped(path string) string {
 
 // Public returns the path from which the public names of a package derive. Both paths are below the module root.
 func Public(path string) string {
+	if leaf, ok := strings.CutPrefix(path, "internal/admin/"); ok { // the declarations of a feature's operations
+		return "feature/" + strings.TrimSuffix(leaf, "api")
+	}
 	for folder, public := range renamed {
 		if path == folder || strings.HasPrefix(path, folder+"/") {
 			return public + path[len(folder):]

@@ -93,13 +93,13 @@ func (r *rig) set(ctx context.Context, values ...string) error {
 }
 
 type input struct {
-	Users []string `json:"users" help:"Users."`
+	Users []string `json:"users" label:"Users" help:"Users."`
 }
 
 func (r *rig) do(ctx context.Context, form operation.Form, run func(context.Context) error, users ...string) {
-	o := operation.Change("test.change", operation.Anyone, "Test.", func(ctx context.Context, in *input) (*input, error) {
+	o := operation.New("test.change", operation.Anyone, "Test.", func(ctx context.Context, in *input) (*input, error) {
 		return in, run(ctx)
-	})
+	}, operation.Changes)
 	o.Form = form
 	_, _ = r.x.Do(operation.As(ctx, operation.Caller{Name: "local:0", Role: operation.Administrator}), o, &input{users})
 }

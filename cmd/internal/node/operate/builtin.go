@@ -20,19 +20,19 @@ type Builtin[In, Out any] struct {
 
 // Call runs the operation on the client's node.
 func (b Builtin[In, Out]) Call(ctx context.Context, c *adminapi.Client, in In) (out Out, err error) {
-	err = c.Run(ctx, b.route, &in, &out)
+	err = c.Run(ctx, operation.Operation{Route: b.route}, &in, &out)
 	return out, err
 }
 
 // Download is Call for an operation that produces a file. The caller closes the body. size is -1 if it is unknown.
 func (b Builtin[In, Out]) Download(ctx context.Context, c *adminapi.Client, in In) (body io.ReadCloser, size int64, err error) {
-	return c.Download(ctx, b.route, &in)
+	return c.Download(ctx, operation.Operation{Route: b.route}, &in)
 }
 
 // Call runs the named operation on the client's node, whether it is built in or a feature's. out may be nil.
 func Call(ctx context.Context, c *adminapi.Client, name string, in, out any) error {
 	if i := slices.IndexFunc(builtins, func(d *declaration) bool { return d.Name == name }); i >= 0 {
-		return c.Run(ctx, builtins[i].Route, in, out)
+		return c.Run(ctx, builtins[i].Operation, in, out)
 	}
 	return c.Call(ctx, "POST", "/operations/"+name, in, out)
 }
@@ -48,7 +48,7 @@ var builtins []*declaration
 
 // declare adds a built-in operation. The tags of In's fields bind them to the route (see package adminapi).
 func declare[In, Out any](name, route string, role operation.Role, help string, run func(*Operator, context.Context, *In) (Out, error), traits ...trait) Builtin[In, Out] {
-	d := &declaration{Operation: operation.Custom[In, Out](name, role, help, nil)}
+	d := &declaration{Operation: operation.Declare[In, Out](name, role, help, operation.Custom).Operation}
 	d.Route = route
 	d.run = func(o *Operator, ctx context.Context, in any) (any, error) {
 		out, err := run(o, ctx, in.(*In))
@@ -86,14 +86,14 @@ func (o *Operator) Register(x *operation.Executor) {
 }
 
 func listOperations(x *operation.Executor) operation.Operation {
-	list := operation.Custom("operation.list", operation.Reader, "List the operations served at /operations/NAME.",
+	list := operation.New("operation.list", operation.Reader, "List the operations served at /operations/NAME.",
 		func(context.Context, *operation.None) (*[]adminapi.Operation, error) {
 			var all []adminapi.Operation
 			for _, o := range x.Generic() {
 				all = append(all, adminapi.Describe(o))
 			}
 			return &all, nil
-		})
+		}, operation.Custom)
 	list.Route = "GET /operations"
 	return list
 }

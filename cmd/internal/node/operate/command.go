@@ -54,6 +54,6 @@ func (c Command) Call(ctx context.Context, client *adminapi.Client, values []str
 	for i, value := range values {
 		in.Elem().Field(i).SetString(value)
 	}
-	err = client.Run(ctx, c.operation.Route, in.Interface(), &done)
+	err = client.Run(ctx, c.operation.Operation, in.Interface(), &done)
 	return done, err
 }
