@@ -144,7 +144,7 @@ func (r *accessRig) verdictOf(resp *http.Response, err error) (verdict, string) 
 	r.check(err)
 	defer resp.Body.Close()
 	var body []byte
-	if resp.Header.Get("Content-Type") == edge.EventStream {
+	if resp.Header.Get("Content-Type") == operation.EventStream {
 		body, err = bufio.NewReader(resp.Body).ReadBytes('\n')
 	} else {
 		body, err = io.ReadAll(resp.Body)

@@ -13,7 +13,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/cmd/internal/node"
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/backups"
 	"muster/internal/fault"
@@ -62,7 +61,7 @@ func (c *backupCreateCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	body, total, err := operate.BackupCreate.Download(a.ctx, a.node, adminapi.CreateBackup{Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files}})
+	body, total, err := a.node.Download(a.ctx, adminapi.OpBackupCreate.Operation, adminapi.CreateBackup{Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files}})
 	if err != nil {
 		return err
 	}
@@ -140,7 +139,7 @@ func (c *backupCreateCmd) inFolder(a *app) (s adminapi.Status, err error) {
 		}
 		return s, nil
 	}
-	if s, err = call(a, operate.ClusterStatus, operation.None{}); err != nil {
+	if s, err = call(a, adminapi.OpClusterStatus, operation.None{}); err != nil {
 		return s, err
 	}
 	c.File = filepath.Join(c.File, backupfile.TaggedName(s.Cluster, s.ClusterID, time.Now()))

@@ -31,7 +31,7 @@ type certsListCmd struct{}
 
 // Run lists the certificates of all nodes.
 func (certsListCmd) Run(a *app) error {
-	all, err := call(a, operate.CertsList, operation.None{})
+	all, err := call(a, adminapi.OpCertsList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,13 @@ func (c *certsCheckCmd) Run(a *app) error {
 	}
 	var checked adminapi.CheckedCertificate
 	pair, notes, err := upload.Read()
-	if len(c.Domain) > 0 || a.operate(a.ctx, operate.CertsCheck.Name, adminapi.Body[adminapi.NewCertificate]{Body: request}, &checked) != nil {
+	byNode := len(c.Domain) == 0
+	if byNode {
+		var unanswered error
+		checked, unanswered = call(a, adminapi.OpCertsCheck, adminapi.Body[adminapi.NewCertificate]{Body: request})
+		byNode = unanswered == nil
+	}
+	if !byNode {
 		if err != nil {
 			return err
 		}
@@ -162,7 +168,7 @@ func (c *certsInstallCmd) Run(a *app) error {
 		return err
 	}
 	request.Node, request.Anyway = c.Node, c.Anyway
-	out, err := call(a, operate.CertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: request})
+	out, err := call(a, adminapi.OpCertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: request})
 	if err != nil {
 		return err
 	}
@@ -175,7 +181,7 @@ type certsForgetCmd struct {
 
 // Run deletes the installed certificate.
 func (c *certsForgetCmd) Run(a *app) error {
-	_, err := call(a, operate.CertsForget, adminapi.OnNode{Node: c.Node})
+	_, err := call(a, adminapi.OpCertsForget, adminapi.OnNode{Node: c.Node})
 	return err
 }
 
@@ -183,7 +189,7 @@ type certsReloadCmd struct{}
 
 // Run reloads certificates.
 func (certsReloadCmd) Run(a *app) error {
-	list, err := call(a, operate.CertsReload, operation.None{})
+	list, err := call(a, adminapi.OpCertsReload, operation.None{})
 	if err != nil {
 		return err
 	}

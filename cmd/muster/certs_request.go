@@ -5,7 +5,6 @@ import (
 	"io"
 	"strings"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 )
 
@@ -22,7 +21,7 @@ type certsRequestCmd struct {
 
 // Run prints a CSR.
 func (c *certsRequestCmd) Run(a *app) error {
-	out, err := call(a, operate.CertsRequest, adminapi.Body[adminapi.CertificateRequest]{Body: adminapi.CertificateRequest(*c)})
+	out, err := call(a, adminapi.OpCertsRequest, adminapi.Body[adminapi.CertificateRequest]{Body: adminapi.CertificateRequest(*c)})
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func (c *ciscoFlags) run(a *app, setMode func(*cisco.Import)) (status cisco.Stat
 		return status, &outcome{usageStatus, fault.Public(err)}
 	}
 	setMode(im)
-	im.Call, im.Rosters = a.operate, bulkimport.Target{Remote: a.operate}.WriteRosters
+	im.Call, im.Rosters = a.operate, bulkimport.Target{Runner: a.node}.WriteRosters
 	accepted := cisco.Accepted{MissingFiles: c.AcceptMissingFiles}
 	if c.FormerUsers != "" {
 		if accepted.FormerUsers, err = cisco.ReadFormerUsers(c.FormerUsers); err != nil {

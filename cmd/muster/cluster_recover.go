@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -160,7 +159,7 @@ func awaitRecovery(a *app, r *replication.Recovery) error {
 	begun, last := time.Now(), ""
 	for {
 		waiting := "musterd is restarting"
-		if s, err := call(a, operate.ClusterStatus, operation.None{}); err == nil {
+		if s, err := call(a, adminapi.OpClusterStatus, operation.None{}); err == nil {
 			waiting = recoveryWaitsFor(s, r)
 		}
 		took := time.Since(begun).Round(time.Second)

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 )
 
@@ -18,7 +18,7 @@ type versionShowCmd struct {
 
 // Run shows the cluster version.
 func (c *versionShowCmd) Run(a *app) error {
-	v, err := call(a, operate.ClusterVersions, operation.None{})
+	v, err := call(a, adminapi.OpClusterVersions, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ type versionRaiseCmd struct{}
 
 // Run raises the cluster version.
 func (versionRaiseCmd) Run(a *app) error {
-	v, err := call(a, operate.ClusterVersion, operation.None{})
+	v, err := call(a, adminapi.OpClusterVersion, operation.None{})
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"slices"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 )
@@ -23,7 +22,7 @@ func (c *dbRuntimestateCmd) Run(a *app) error {
 	if c.JSON {
 		return (*runtimestateCmd)(c).Run(a)
 	}
-	r, err := call(a, operate.ReplicationStatus, operation.None{})
+	r, err := call(a, adminapi.OpReplicationStatus, operation.None{})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
@@ -37,7 +36,7 @@ func (c *haStatusCmd) Run(a *app) error {
 }
 
 func (a *app) ha() (adminapi.HA, error) {
-	return call(a, operate.HAStatus, operation.None{})
+	return call(a, adminapi.OpHAStatus, operation.None{})
 }
 
 func printHA(a *app, got adminapi.HA) error {
@@ -101,7 +100,7 @@ const progressStep = 500 * time.Millisecond
 
 // Run orders the fallback and shows its progress. Breaking off ends the watching, not the fallback.
 func (c *haFallbackCmd) Run(a *app) error {
-	d, err := call(a, operate.HAFallback, adminapi.ByNode{Node: c.Node})
+	d, err := call(a, adminapi.OpHAFallback, adminapi.ByNode{Node: c.Node})
 	if err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (im *importer) read(kind *bulkimport.Kind, o bulkimport.Options) (err error
 			return noDomain
 		}
 	}
-	o.Target.Remote, o.Workers = im.operate, max(o.Workers, inFlight)
+	o.Target.Runner, o.Workers = im.node, max(o.Workers, inFlight)
 	o.Encoding, o.NoHeading, o.KeepRows = im.Encoding, im.NoHeading, im.Problems != ""
 	if im.parsed, err = kind.Read(in, name, o); errors.Is(err, bulkimport.ErrNoDomain) {
 		return &outcome{usageStatus, fault.Public(noDomain) + ", or add --domain"}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/modules"
 	"muster/cmd/internal/nodetest"
 	"muster/internal/operation"
 )
@@ -58,7 +57,7 @@ func keepsFacts(t *testing.T, name string, facts []string) {
 }
 
 func helpFacts(t *testing.T) (facts []string) {
-	parser, err := newParser(new(cli), modules.Operations(modules.Features(version)), io.Discard, io.Discard, func(int) {})
+	parser, err := newParser(new(cli), generatedCommands(), io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

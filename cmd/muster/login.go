@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
@@ -26,7 +25,7 @@ type loginListCmd struct {
 
 // Run lists what is held back.
 func (c *loginListCmd) Run(a *app) error {
-	got, err := call(a, operate.LoginList, operation.None{})
+	got, err := call(a, adminapi.OpLoginList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -64,7 +63,7 @@ type loginRefusedCmd struct {
 
 // Run lists refusals.
 func (c *loginRefusedCmd) Run(a *app) error {
-	got, err := call(a, operate.LoginList, operation.None{})
+	got, err := call(a, adminapi.OpLoginList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -97,7 +96,7 @@ func (c *loginUnlockCmd) Run(a *app) (err error) {
 			return err
 		}
 	}
-	got, err := call(a, operate.LoginUnlock, adminapi.Unlock{Subject: subject})
+	got, err := call(a, adminapi.OpLoginUnlock, adminapi.Unlock{Subject: subject})
 	if err != nil {
 		return err
 	}
@@ -121,7 +120,7 @@ func (c *userShowCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	u, err := call(a, operate.UserShow, adminapi.ByUser{User: jid})
+	u, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: jid})
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/security/fips"
@@ -108,7 +107,7 @@ func main() {
 
 // run is main without the process around it. It returns the exit status.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	operations := modules.Operations(modules.Features(version))
+	operations := generatedCommands()
 	c, cmd, status := parse(args, operations, out, errs)
 	if cmd == nil {
 		return status
@@ -124,8 +123,6 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		a.node = adminapi.NewClient(a.data)
 		if o, flags, ok := selectedOperation(cmd, operations); ok {
 			err = a.do(o, flags)
-		} else if command, values, ok := selectedBuiltin(cmd); ok {
-			err = a.runBuiltin(command, values)
 		} else {
 			err = a.asService(cmd, func() error { return cmd.Run(a, cmd.Kong) })
 		}

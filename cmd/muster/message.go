@@ -7,7 +7,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/model/tracing"
@@ -67,7 +66,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 // search completes the query and runs it. An argument without @ is first of all a message ID, as scripts expect.
 func (c *messageTraceCmd) search(a *app, q *tracing.TraceQuery) (got tracing.Traces, err error) {
 	trace := func() (tracing.Traces, error) {
-		return call(a, operate.MessageTrace, adminapi.Body[tracing.TraceQuery]{Body: *q})
+		return call(a, adminapi.OpMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: *q})
 	}
 	if !c.ID && (c.With != "" || strings.Contains(c.Of, "@")) {
 		if q.User, err = a.address(c.Of); err != nil {
@@ -96,7 +95,7 @@ func (c *messageTraceCmd) search(a *app, q *tracing.TraceQuery) (got tracing.Tra
 func (a *app) existingUser(name string) (string, bool) {
 	user, err := a.address(name)
 	if err == nil {
-		_, err = call(a, operate.UserShow, adminapi.ByUser{User: user})
+		_, err = call(a, adminapi.OpUserShow, adminapi.ByUser{User: user})
 	}
 	return user, err == nil
 }

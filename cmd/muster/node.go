@@ -11,7 +11,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -82,7 +81,7 @@ type nodeTokenCmd struct {
 
 // Run makes a token.
 func (c *nodeTokenCmd) Run(a *app) error {
-	t, err := call(a, operate.NodeToken, adminapi.NewToken{For: c.For})
+	t, err := call(a, adminapi.OpNodeToken, adminapi.NewToken{For: c.For})
 	if err != nil {
 		return err
 	}
@@ -149,7 +148,7 @@ type nodeListCmd struct {
 
 // Run lists the nodes.
 func (c *nodeListCmd) Run(a *app) error {
-	nodes, err := call(a, operate.NodeList, operation.None{})
+	nodes, err := call(a, adminapi.OpNodeList, operation.None{})
 	if err != nil {
 		return err
 	}

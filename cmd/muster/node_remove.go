@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/filetransfer/files"
 	"muster/internal/fault"
@@ -21,7 +20,7 @@ type nodeRemoveCmd struct {
 func (c *nodeRemoveCmd) Run(a *app) error {
 	request := adminapi.RemoveNode{Name: c.Node, AcceptFileLoss: c.AcceptFileLoss}
 	for {
-		err := change(a, operate.NodeRemove, request, c.Node+" was removed and can be powered off; to add it again, join it with a data directory that is empty except for files/")
+		err := change(a, adminapi.OpNodeRemove, request, c.Node+" was removed and can be powered off; to add it again, join it with a data directory that is empty except for files/")
 		if !fault.Is(err, fault.Overloaded) {
 			return err
 		}

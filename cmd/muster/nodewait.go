@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/monitor"
@@ -23,7 +23,7 @@ const (
 func (c *nodeWaitCmd) Run(a *app) error {
 	begun, last := time.Now(), ""
 	for {
-		s, err := call(a, operate.ClusterStatus, operation.None{})
+		s, err := call(a, adminapi.OpClusterStatus, operation.None{})
 		took := time.Since(begun)
 		switch {
 		case err == nil && s.Ready:

@@ -12,16 +12,22 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node/operate"
 	"muster/internal/fault"
 	"muster/internal/format/text"
 	"muster/internal/operation"
 )
 
+// generatedCommands returns the operations whose commands come from their declarations.
+func generatedCommands() []operation.Operation {
+	own := slices.DeleteFunc(new(operate.Operator).Operations(), func(o operation.Operation) bool { return !o.Command })
+	return slices.Concat(own, modules.Operations(modules.Features(version)))
+}
+
 // addOperations gives each declared operation a command: "room.create" is
 // muster room create. One that is written by hand stays as it is.
 func (c *cli) addOperations(all []operation.Operation) {
-	c.addBuiltins()
 	groups := map[string][]operation.Operation{}
 	var order []string
 	for _, o := range all {
@@ -226,7 +232,7 @@ func selectedOperation(cmd *kong.Context, all []operation.Operation) (operation.
 
 // operate runs the named operation on the node.
 func (a *app) operate(ctx context.Context, name string, in, out any) error {
-	return operate.Call(ctx, a.node, name, in, out)
+	return a.node.Operate(ctx, name, in, out)
 }
 
 // do runs an operation on the node and prints what comes of it.

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
-
-	"muster/cmd/internal/modules"
 )
 
 // grammarOf lists a command's names, operation, flags and arguments, and those of its subcommands.
@@ -30,7 +28,7 @@ func grammarOf(n *kong.Node) []string {
 }
 
 func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
-	operations := modules.Operations(modules.Features(version))
+	operations := generatedCommands()
 	whole, err := newParser(new(cli), operations, io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +56,7 @@ func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
 }
 
 func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
-	operations := modules.Operations(modules.Features(version))
+	operations := generatedCommands()
 	for line, want := range map[string]string{
 		"user list":                "user list",
 		"--data room wall list":    "wall list",

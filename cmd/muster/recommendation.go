@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -27,7 +26,7 @@ type recommendationListCmd struct {
 
 // Run lists the recommendations.
 func (c *recommendationListCmd) Run(a *app) error {
-	all, err := call(a, operate.RecommendationList, operation.None{})
+	all, err := call(a, adminapi.OpRecommendationList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -50,7 +49,7 @@ type recommendationEmployeesCmd struct {
 
 // Run lists or applies the group.
 func (c *recommendationEmployeesCmd) Run(a *app) error {
-	all, err := call(a, operate.RecommendationEmployees, operation.None{})
+	all, err := call(a, adminapi.OpRecommendationEmployees, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -99,7 +98,7 @@ func (a *app) applyRecommendations(names []string, listed []adminapi.Recommendat
 			return err
 		}
 	}
-	return a.changeRecommendations(operate.RecommendationApply, names, "applied")
+	return a.changeRecommendations(adminapi.OpRecommendationApply, names, "applied")
 }
 
 type recommendationDismissCmd struct {
@@ -113,7 +112,7 @@ func (c *recommendationDismissCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	return a.changeRecommendations(operate.RecommendationDismiss, names, "dismissed")
+	return a.changeRecommendations(adminapi.OpRecommendationDismiss, names, "dismissed")
 }
 
 type recommendationRestoreCmd struct {
@@ -127,7 +126,7 @@ func (c *recommendationRestoreCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	return a.changeRecommendations(operate.RecommendationRestore, names, "restored")
+	return a.changeRecommendations(adminapi.OpRecommendationRestore, names, "restored")
 }
 
 // selectRecommendations returns the given names or, for all, those of the dismissed or the open recommendations.
@@ -136,7 +135,7 @@ func (a *app) selectRecommendations(names []string, all, dismissed bool) ([]stri
 		return nil, nil, fault.New(fault.BadRequest, "recommendation", "", "give either names from muster recommendation list, or --all")
 	}
 
-	listed, err := call(a, operate.RecommendationList, operation.None{})
+	listed, err := call(a, adminapi.OpRecommendationList, operation.None{})
 	for _, r := range listed {
 		if all && r.Dismissed == dismissed {
 			names = append(names, r.Name)
@@ -145,14 +144,14 @@ func (a *app) selectRecommendations(names []string, all, dismissed bool) ([]stri
 
 	unlisted := func(name string) bool { return !slices.Contains(namesOf(listed), name) }
 	if err == nil && slices.ContainsFunc(names, unlisted) {
-		group, _ := call(a, operate.RecommendationEmployees, operation.None{}) // an earlier release has none; the change reports other failures
+		group, _ := call(a, adminapi.OpRecommendationEmployees, operation.None{}) // an earlier release has none; the change reports other failures
 		listed = append(listed, slices.DeleteFunc(group, func(r adminapi.Recommendation) bool { return !unlisted(r.Name) })...)
 	}
 	listed = slices.DeleteFunc(listed, func(r adminapi.Recommendation) bool { return !slices.Contains(names, r.Name) })
 	return names, listed, err
 }
 
-type recommendationChange = operate.Builtin[adminapi.ChooseRecommendations, adminapi.Done]
+type recommendationChange = operation.Declaration[adminapi.ChooseRecommendations, adminapi.Done]
 
 func (a *app) changeRecommendations(o recommendationChange, names []string, done string) error {
 	if len(names) == 0 {
@@ -166,7 +165,7 @@ func (a *app) changeRecommendations(o recommendationChange, names []string, done
 
 // recommendations returns the list for another command, whose exit status it must not change; nil if it is unknown.
 func (a *app) recommendations() []adminapi.Recommendation {
-	all, err := call(a, operate.RecommendationList, operation.None{})
+	all, err := call(a, adminapi.OpRecommendationList, operation.None{})
 	if err != nil && !errors.Is(err, adminapi.ErrNoRoute) { // a node of an earlier release has none
 		fmt.Fprintln(a.errs, "The recommendations could not be read:", describe(err))
 	}

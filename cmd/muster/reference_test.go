@@ -15,7 +15,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/modules"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/monitor"
@@ -75,7 +74,7 @@ var prose = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "\n", " ").Repl
 
 func cliPage(t *testing.T, p *page) {
 	var c cli
-	parser, err := newParser(&c, modules.Operations(modules.Features(version)), io.Discard, io.Discard, func(int) {})
+	parser, err := newParser(&c, generatedCommands(), io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

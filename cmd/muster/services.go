@@ -8,7 +8,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 	"muster/monitor"
@@ -25,7 +24,7 @@ type servicesListCmd struct {
 
 // Run lists the services.
 func (c *servicesListCmd) Run(a *app) error {
-	s, err := call(a, operate.ServicesList, operation.None{})
+	s, err := call(a, adminapi.OpServicesList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -53,9 +52,9 @@ type overrideCmd struct {
 // Run opens the gates.
 func (c *overrideCmd) Run(a *app) error {
 	if c.End {
-		return change(a, operate.OverrideEnd, adminapi.OnNode{Node: c.Node}, "the override has ended")
+		return change(a, adminapi.OpOverrideEnd, adminapi.OnNode{Node: c.Node}, "the override has ended")
 	}
-	return change(a, operate.OverrideSet, adminapi.Override{Node: c.Node, For: c.For, Reason: c.Reason}, "startup gates are overridden for "+c.For.String())
+	return change(a, adminapi.OpOverrideSet, adminapi.Override{Node: c.Node, For: c.For, Reason: c.Reason}, "startup gates are overridden for "+c.For.String())
 }
 
 type alarmCmd struct {
@@ -70,7 +69,7 @@ type alarmsCmd struct {
 
 // Run shows alarms.
 func (c *alarmsCmd) Run(a *app) error {
-	got, err := call(a, operate.AlarmList, operation.None{})
+	got, err := call(a, adminapi.OpAlarmList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -131,7 +130,7 @@ func (c *sessionsListCmd) Run(a *app) error {
 			return err
 		}
 	}
-	got, err := call(a, operate.SessionsList, adminapi.ListSessions{User: user, Limit: c.Limit, Clients: true})
+	got, err := call(a, adminapi.OpSessionsList, adminapi.ListSessions{User: user, Limit: c.Limit, Clients: true})
 	if err != nil {
 		return err
 	}

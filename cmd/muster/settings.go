@@ -8,7 +8,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
 	"muster/fsm/config"
@@ -27,7 +26,7 @@ type settingsCmd struct {
 }
 
 func (a *app) settings(node string) ([]adminapi.Setting, error) {
-	return call(a, operate.SettingsList, adminapi.OnNode{Node: node})
+	return call(a, adminapi.OpSettingsList, adminapi.OnNode{Node: node})
 }
 
 func describeSetting(a *app, s adminapi.Setting) {
@@ -86,7 +85,7 @@ func (c *settingsSetCmd) Run(a *app) error {
 		return err
 	}
 	request := adminapi.SetSetting{Name: c.Name, Body: adminapi.SettingChange{Value: value, Node: c.Node}}
-	err = change(a, operate.SettingsSet, request, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
+	err = change(a, adminapi.OpSettingsSet, request, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
 	if err == nil && c.Node == "" {
 		a.warnOfOverrides(c.Name)
 	}
@@ -107,7 +106,7 @@ func (a *app) warnOfOverrides(name string) {
 
 // eachOverride visits the values that are set for single nodes. It skips those that it cannot read.
 func (a *app) eachOverride(visit func(node string, s adminapi.Setting)) {
-	nodes, err := call(a, operate.NodeList, operation.None{})
+	nodes, err := call(a, adminapi.OpNodeList, operation.None{})
 	if err != nil {
 		return
 	}
@@ -186,7 +185,7 @@ func (c *settingsResetCmd) Run(a *app) error {
 	if err := a.confirmSetting(c.Name, "default", c.Yes); err != nil {
 		return err
 	}
-	err := change(a, operate.SettingsReset, adminapi.SettingOnNode{Name: c.Name, Node: c.Node}, c.Name+" was reset to its default")
+	err := change(a, adminapi.OpSettingsReset, adminapi.SettingOnNode{Name: c.Name, Node: c.Node}, c.Name+" was reset to its default")
 	if err == nil && c.Node == "" {
 		a.warnOfOverrides(c.Name)
 	}
@@ -217,7 +216,7 @@ func (c *domainListCmd) Run(a *app) error {
 		}
 		return nil
 	}
-	domains, err := call(a, operate.DomainList, operation.None{})
+	domains, err := call(a, adminapi.OpDomainList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -239,7 +238,7 @@ type groupListCmd struct {
 
 // Run lists the groups.
 func (c *groupListCmd) Run(a *app) error {
-	groups, err := call(a, operate.GroupList, operation.None{})
+	groups, err := call(a, adminapi.OpGroupList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -261,7 +260,7 @@ type groupPutCmd struct {
 
 // Run creates or changes the group.
 func (c *groupPutCmd) Run(a *app) error {
-	return change(a, operate.GroupPut, adminapi.PutGroup{Name: c.Name, Body: adminapi.Group{Name: c.Name, Nodes: c.Nodes, HA: !c.NoHA}},
+	return change(a, adminapi.OpGroupPut, adminapi.PutGroup{Name: c.Name, Body: adminapi.Group{Name: c.Name, Nodes: c.Nodes, HA: !c.NoHA}},
 		"group "+c.Name+": "+orDash(strings.Join(c.Nodes, ", ")))
 }
 
@@ -287,7 +286,7 @@ func (c *assignUserCmd) Run(a *app) error {
 		}
 		req.Users = append(req.Users, jid)
 	}
-	return change(a, operate.AssignUser, adminapi.Body[adminapi.Assign]{Body: req}, fmt.Sprintf("%d assigned", len(req.Users)))
+	return change(a, adminapi.OpAssignUser, adminapi.Body[adminapi.Assign]{Body: req}, fmt.Sprintf("%d assigned", len(req.Users)))
 }
 
 type rebalanceCmd struct {
@@ -297,9 +296,9 @@ type rebalanceCmd struct {
 // Run orders a rebalancing, which goes on in the background.
 func (c *rebalanceCmd) Run(a *app) error {
 	if c.Stop {
-		return change(a, operate.AssignStop, operation.None{}, "rebalancing stopped")
+		return change(a, adminapi.OpAssignStop, operation.None{}, "rebalancing stopped")
 	}
-	d, err := call(a, operate.AssignRebalance, operation.None{})
+	d, err := call(a, adminapi.OpAssignRebalance, operation.None{})
 	if err != nil {
 		return err
 	}

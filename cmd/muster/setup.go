@@ -15,7 +15,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/replication"
@@ -232,7 +231,7 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 	if err := (&nodeWaitCmd{For: time.Hour}).Run(a); err != nil {
 		return err
 	}
-	page, err := call(a, operate.UserList, operate.ListUsers{Limit: 1})
+	page, err := call(a, adminapi.OpUserList, adminapi.ListUsers{Limit: 1})
 	if err != nil {
 		return err
 	}

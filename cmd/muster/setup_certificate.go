@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -226,7 +225,7 @@ func (q *questions) shareCertificate(file string, pair *tls.Certificate) error {
 	if err != nil {
 		return err
 	}
-	_, err = call(q.a, operate.CertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: adminapi.NewCertificate{File: filepath.Base(file), Certificate: both, Fallback: true}})
+	_, err = call(q.a, adminapi.OpCertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: adminapi.NewCertificate{File: filepath.Base(file), Certificate: both, Fallback: true}})
 	if fault.Is(err, fault.NotAcceptable) {
 		q.say("Nodes that join will not use this certificate, because clients would reject it.")
 		return nil
@@ -236,7 +235,7 @@ func (q *questions) shareCertificate(file string, pair *tls.Certificate) error {
 
 // reportCertificate says which certificate the running node serves, and what it lacks.
 func (q *questions) reportCertificate() error {
-	status, err := call(q.a, operate.ClusterStatus, operation.None{})
+	status, err := call(q.a, adminapi.OpClusterStatus, operation.None{})
 	if err != nil || len(status.Certs) == 0 {
 		return err
 	}
@@ -244,7 +243,7 @@ func (q *questions) reportCertificate() error {
 	if q.say("Server certificate: %s (issuer: %s)", served.File, served.Issuer); served.Problem != "" {
 		q.say("Warning: %s", served.Problem)
 	}
-	needed, err := call(q.a, operate.CertsNames, operation.None{})
+	needed, err := call(q.a, adminapi.OpCertsNames, operation.None{})
 	if err != nil && !fault.Is(err, fault.NotFound) { // earlier releases lack the route
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 )
@@ -19,7 +18,7 @@ func (q *questions) offerTURN(node string) error {
 		return err
 	}
 	set := func(name, value string) error {
-		_, err := call(q.a, operate.SettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
+		_, err := call(q.a, adminapi.OpSettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
 		return err
 	}
 	if external != "" {

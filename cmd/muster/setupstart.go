@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -27,7 +27,7 @@ func (q *questions) hasUnit() bool {
 func (q *questions) start() error {
 	a := q.a
 	answers := func() bool {
-		_, err := call(a, operate.ClusterStatus, operation.None{})
+		_, err := call(a, adminapi.OpClusterStatus, operation.None{})
 		return err == nil
 	}
 	if answers() {

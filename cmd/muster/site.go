@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -42,7 +41,7 @@ func (c *nodeSiteCmd) Run(a *app) error {
 	if c.Clear {
 		done = c.Node + " has no site"
 	}
-	return change(a, operate.NodeSite, adminapi.SetSite{Name: c.Node, Body: adminapi.NodeSite{Site: &site}}, done+"; muster ha status shows the redundancy groups and the fault tolerance")
+	return change(a, adminapi.OpNodeSite, adminapi.SetSite{Name: c.Node, Body: adminapi.NodeSite{Site: &site}}, done+"; muster ha status shows the redundancy groups and the fault tolerance")
 }
 
 // printTolerance shows which failures the cluster survives. A node of an older release reports none.

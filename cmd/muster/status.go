@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
@@ -25,7 +24,7 @@ type statusCmd struct {
 
 // Run shows the cluster's summary.
 func (c *statusCmd) Run(a *app) error {
-	s, err := call(a, operate.ClusterStatus, operation.None{})
+	s, err := call(a, adminapi.OpClusterStatus, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -154,7 +153,7 @@ type runtimestateCmd struct {
 
 // Run shows the table.
 func (c *runtimestateCmd) Run(a *app) error {
-	r, err := call(a, operate.ReplicationStatus, operation.None{})
+	r, err := call(a, adminapi.OpReplicationStatus, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -224,7 +223,7 @@ type replicationStatusCmd struct {
 // Run compares digests; a difference in any log makes the command fail.
 func (c *replicationStatusCmd) Run(a *app) error {
 	begun := time.Now()
-	d, err := call(a, operate.ReplicationCompare, operation.None{})
+	d, err := call(a, adminapi.OpReplicationCompare, operation.None{})
 	if err != nil {
 		return err
 	}

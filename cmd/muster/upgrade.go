@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
@@ -47,7 +46,7 @@ func (c *upgradeStatusCmd) Run(a *app) error {
 }
 
 func (a *app) upgradePlan(target string) (monitor.UpgradePlan, error) {
-	return call(a, operate.UpgradeStatus, adminapi.UpgradeTo{To: target})
+	return call(a, adminapi.OpUpgradeStatus, adminapi.UpgradeTo{To: target})
 }
 
 func planned(plan monitor.UpgradePlan, node string) (monitor.UpgradeNode, bool) {
@@ -112,9 +111,9 @@ func (c *nodeDrainCmd) Run(a *app) error {
 	}
 	node := adminapi.ByName{Name: c.Node}
 	if c.Cancel {
-		return change(a, operate.NodeDrainCancel, node, c.Node+" is not draining")
+		return change(a, adminapi.OpNodeDrainCancel, node, c.Node+" is not draining")
 	}
-	if err := change(a, operate.NodeDrain, node, c.Node+" is draining and accepts no new clients"); err != nil || c.NoWait {
+	if err := change(a, adminapi.OpNodeDrain, node, c.Node+" is draining and accepts no new clients"); err != nil || c.NoWait {
 		return err
 	}
 	var shown time.Time

@@ -7,7 +7,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/feature/identity/account"
 	"muster/fsm/config"
@@ -75,7 +74,7 @@ func (c *userCreateCmd) Run(a *app) error {
 		}
 	}
 	users := []adminapi.NewUser{{JID: jid, Password: password, DisplayName: c.Name, Email: c.Email, Admin: c.Admin, Directory: c.Directory}}
-	got, err := call(a, operate.UserCreate, adminapi.Body[[]adminapi.NewUser]{Body: users})
+	got, err := call(a, adminapi.OpUserCreate, adminapi.Body[[]adminapi.NewUser]{Body: users})
 	if err != nil {
 		return err
 	}
@@ -101,7 +100,7 @@ func (a *app) awaitUser(jid string) error {
 	const poll, report = time.Second, 10
 	fmt.Fprintln(a.errs, "Waiting until the messages of the JID's previous holder are moved (job message-retention). This continues if you interrupt the command.")
 	for polls := 1; ; polls++ {
-		u, err := call(a, operate.UserShow, adminapi.ByUser{User: jid})
+		u, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: jid})
 		if err != nil {
 			return err
 		}
@@ -141,7 +140,7 @@ func (a *app) address(user string) (string, error) {
 
 // onlyDomain returns the cluster's IM domain if there is exactly one.
 func (a *app) onlyDomain() (string, error) {
-	domains, err := call(a, operate.DomainList, operation.None{})
+	domains, err := call(a, adminapi.OpDomainList, operation.None{})
 	if err != nil {
 		return "", err
 	}
@@ -169,7 +168,7 @@ func (c *userDeleteCmd) Run(a *app) error {
 		}
 	}
 	if !c.Purge {
-		return change(a, operate.UserDelete, adminapi.ByUser{User: jid}, c.User+" deleted")
+		return change(a, adminapi.OpUserDelete, adminapi.ByUser{User: jid}, c.User+" deleted")
 	}
 	var out account.Purged
 	if err := a.operate(a.ctx, "user.purge", account.Purge{User: c.User, Delete: true}, &out); err != nil {
@@ -180,7 +179,7 @@ func (c *userDeleteCmd) Run(a *app) error {
 }
 
 func (c *userDeleteCmd) question(a *app) string {
-	setting, err := call(a, operate.SettingsGet, adminapi.SettingOnNode{Name: "account.deleted_retention"})
+	setting, err := call(a, adminapi.OpSettingsGet, adminapi.SettingOnNode{Name: "account.deleted_retention"})
 	if err == nil && !c.Purge {
 		if period, _ := time.ParseDuration(setting.Value); period > 0 {
 			return "Delete " + c.User + "? You can undo this for " + config.DurationInWords(period) + " with muster user restore."
@@ -194,7 +193,7 @@ func (a *app) changeUser(user string, c adminapi.UserChange, done string) error 
 	if err != nil {
 		return err
 	}
-	return change(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: c}, user+" "+done)
+	return change(a, adminapi.OpUserChange, adminapi.ChangeUser{User: jid, Body: c}, user+" "+done)
 }
 
 type userEnableCmd struct {
@@ -245,13 +244,13 @@ func (c *userPasswdCmd) Run(a *app) error {
 		return err
 	}
 	if c.Directory {
-		return change(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Directory: true}}, c.User+" now authenticates against LDAP")
+		return change(a, adminapi.OpUserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Directory: true}}, c.User+" now authenticates against LDAP")
 	}
 	password, made, err := c.read(a, false)
 	if err != nil {
 		return err
 	}
-	d, err := call(a, operate.UserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Password: &password, KeepSessions: c.KeepSessions}})
+	d, err := call(a, adminapi.OpUserChange, adminapi.ChangeUser{User: jid, Body: adminapi.UserChange{Password: &password, KeepSessions: c.KeepSessions}})
 	if err != nil {
 		return err
 	}
@@ -293,7 +292,7 @@ type userListCmd struct {
 func (c *userListCmd) Run(a *app) error {
 	t := newTable(a.out, "USER", "NAME", "IM", "PRESENCE", "ADMIN", "HOME", "BACKUP")
 	for after := ""; ; {
-		page, err := call(a, operate.UserList, operate.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
+		page, err := call(a, adminapi.OpUserList, adminapi.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
 		if err != nil {
 			return err
 		}

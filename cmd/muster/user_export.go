@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node/operate"
+	"muster/edges/http/adminapi"
 	"muster/feature/operations/migration"
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
@@ -101,7 +101,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 // each calls fn for the accounts that are wanted, page by page.
 func (c *userExportCmd) each(a *app, fn func(name, domain string) error) error {
 	for after := ""; ; {
-		page, err := call(a, operate.UserList, operate.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
+		page, err := call(a, adminapi.OpUserList, adminapi.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
 		if err != nil {
 			return err
 		}

@@ -13,12 +13,6 @@ import (
 	"muster/internal/operation"
 )
 
-// Media types of responses that are not JSON.
-const (
-	EventStream = "text/event-stream"
-	OctetStream = "application/octet-stream"
-)
-
 const eventsEvery = 2 * time.Second // between polls of an operation that produces an event stream
 
 // Admin returns the handler of the administrative socket and the REST API. Its routes are derived
@@ -86,7 +80,7 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 	if err != nil {
 		return e.x.Reject(r.Context(), e.o, e.o.Subject(in), err)
 	}
-	if e.o.MediaType == EventStream {
+	if e.o.MediaType == operation.EventStream {
 		return Follow(w, r, eventsEvery, func(ctx context.Context) ([]Event, error) {
 			out, err := e.x.Do(ctx, e.o, in)
 			if err != nil {
@@ -96,7 +90,7 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 		})
 	}
 	out, err := e.x.Do(r.Context(), e.o, in)
-	if err != nil || e.o.MediaType == OctetStream {
+	if err != nil || e.o.MediaType == operation.OctetStream {
 		return file.Finish(err)
 	}
 	if tag != "" && r.Method == nethttp.MethodGet {
@@ -126,7 +120,7 @@ func (e endpoint) follow(w nethttp.ResponseWriter, r *nethttp.Request) error {
 	return Tell(w, r, func(ctx context.Context, most time.Duration) (events []Event, err error) {
 		news, err := f.Next(ctx, most)
 		for _, n := range news {
-			events = append(events, Event{event, n})
+			events = append(events, Event{Name: event, Data: n})
 		}
 		return events, err
 	})

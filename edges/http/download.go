@@ -4,6 +4,8 @@ import (
 	nethttp "net/http"
 	"strconv"
 	"time"
+
+	"muster/internal/operation"
 )
 
 // downloadPause is how long the client of a download may accept no data. The whole transfer may
@@ -28,7 +30,7 @@ func (d *Download) SetSize(size int64) {
 func (d *Download) Write(p []byte) (int, error) {
 	if !d.begun {
 		d.begun = true
-		d.w.Header().Set("Content-Type", OctetStream)
+		d.w.Header().Set("Content-Type", operation.OctetStream)
 	}
 	rc := nethttp.NewResponseController(d.w)
 	_ = rc.SetWriteDeadline(time.Now().Add(downloadPause)) // without support the default stays

@@ -169,7 +169,7 @@ func (o *operator) handler() nethttp.Handler {
 		in.To.SetSize(o.size)
 		return o.backup(in.To)
 	})
-	backup.MediaType = OctetStream
+	backup.MediaType = operation.OctetStream
 	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler)}
 	x.Add(routed("GET /users/{user}", "user.show", fail), routed("DELETE /users/{user}", "user.delete", fail), create, backup)
 	return Admin(x, nil)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
 
@@ -21,11 +22,8 @@ const (
 
 var followers atomic.Int64
 
-// Event is a part of the state, sent when it differs from what was sent of that name before.
-type Event struct {
-	Name string
-	Data any // as JSON
-}
+// Event is an event of a stream.
+type Event = adminapi.Event
 
 type closingKey struct{}
 
@@ -52,7 +50,7 @@ func Follow(w nethttp.ResponseWriter, r *nethttp.Request, interval time.Duration
 		for _, e := range events {
 			if data, err := json.Marshal(e.Data); err == nil && !bytes.Equal(sent[e.Name], data) {
 				sent[e.Name] = data
-				news = append(news, Event{e.Name, json.RawMessage(data)})
+				news = append(news, Event{Name: e.Name, Data: json.RawMessage(data)})
 			}
 		}
 		return news, err

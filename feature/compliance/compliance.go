@@ -106,8 +106,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	const officer = operation.Compliance
-	download := operation.New("compliance.download", officer, "Download an export as a ZIP archive with a checksum manifest.", f.download, operation.Custom)
-	download.Sensitive, download.Route, download.MediaType = true, "GET /compliance/exports/{id}", "application/octet-stream"
+	download := operation.New("compliance.download", officer, "Download an export as a ZIP archive with a checksum manifest.", f.download,
+		operation.Route("GET /compliance/exports/{id}"), operation.Sensitive, operation.Produces(operation.OctetStream))
 	return append(f.retentionOperations(),
 		operation.New("compliance.status", operation.Reader, "Show whether messages are recorded, and the state of legal holds and exports.", f.status),
 		operation.New("compliance.search", officer, "Search the compliance record, newest first.", f.search, operation.Sensitive),

@@ -205,15 +205,15 @@ type progress struct{ records, percent atomic.Int64 }
 type Download struct {
 	ID string `json:"id" path:"id"`
 
-	to      io.Writer
-	subject string
+	To     io.Writer `json:"-"`
+	Detail string    `json:"-"` // of the audit subject; the operation sets it
 }
 
 // SetOutput says where the archive is written. Interfaces call it before the operation.
-func (d *Download) SetOutput(w io.Writer) { d.to = w }
+func (d *Download) SetOutput(w io.Writer) { d.To = w }
 
 // AuditSubject implements operation.Described.
-func (d *Download) AuditSubject() string { return d.ID + d.subject }
+func (d *Download) AuditSubject() string { return d.ID + d.Detail }
 
 // downloadable returns an export that may be downloaded now.
 func (f *Feature) downloadable(text string) (state.Export, error) {
@@ -237,7 +237,7 @@ func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
 		return nil, err
 	}
 	c := criteriaOf(&x)
-	in.subject = " " + x.Format + " " + c.String()
+	in.Detail = " " + x.Format + " " + c.String()
 	q, err := c.query(f.r.State())
 	if err != nil {
 		return nil, err
@@ -250,15 +250,15 @@ func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
 	}
 	f.running.Store(x.ID, e.progress)
 	defer f.running.CompareAndDelete(x.ID, e.progress)
-	checksum, err := e.write(ctx, in.to, func(checksum string) error {
+	checksum, err := e.write(ctx, in.To, func(checksum string) error {
 		if len(e.missing) > 0 {
 			f.incomplete.Store(checksum, e.filesWarning())
 		}
 		return f.r.Propose(ctx, state.ExportedEntry(x.ID, e.progress.records.Load(), checksum))
 	})
-	in.subject = fmt.Sprintf("%s (%d records)", in.subject, e.progress.records.Load())
+	in.Detail = fmt.Sprintf("%s (%d records)", in.Detail, e.progress.records.Load())
 	if len(e.missing) > 0 {
-		in.subject += fmt.Sprintf(" (missing files: %d)", len(e.missing))
+		in.Detail += fmt.Sprintf(" (missing files: %d)", len(e.missing))
 	}
 	f.exported.Add(e.progress.records.Load())
 	f.r.Logger().Info("compliance_exported", "export", x.ID, "records", e.progress.records.Load(), "checksum", checksum, "error", err)

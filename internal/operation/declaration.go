@@ -86,6 +86,12 @@ func Command(o *Operation) { o.Command = true }
 // input's fields to the request.
 func Route(route string) Trait { return func(o *Operation) { o.Custom, o.Route = true, route } }
 
+// Media types of responses that are not JSON.
+const (
+	EventStream = "text/event-stream"
+	OctetStream = "application/octet-stream"
+)
+
 // Produces gives the media type of a route's response that is not JSON.
 func Produces(mediaType string) Trait { return func(o *Operation) { o.MediaType = mediaType } }
 

@@ -30,11 +30,12 @@ type Cluster struct {
 
 // Operations declares config.export, config.diff and config.apply.
 func (c Cluster) Operations() []operation.Operation {
-	export := operation.New("config.export", operation.Administrator, "Export the cluster configuration as YAML, without secrets.", c.export, operation.Custom)
-	diff := operation.New("config.diff", operation.Administrator, "Validate a cluster configuration file and list the changes that it would make.", c.diff, operation.Custom)
-	apply := operation.New("config.apply", operation.Administrator, "Apply a cluster configuration file in one transaction.", c.apply, operation.Custom)
-	export.Route, diff.Route, apply.Route = "GET /config", "POST /config/diff", "POST /config"
-	apply.Changes = true
+	export := operation.New("config.export", operation.Administrator, "Export the cluster configuration as YAML, without secrets.", c.export,
+		operation.Route("GET /config"))
+	diff := operation.New("config.diff", operation.Administrator, "Validate a cluster configuration file and list the changes that it would make.", c.diff,
+		operation.Route("POST /config/diff"))
+	apply := operation.New("config.apply", operation.Administrator, "Apply a cluster configuration file in one transaction.", c.apply,
+		operation.Route("POST /config"), operation.Changes)
 	return []operation.Operation{export, diff, apply}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -34,11 +33,11 @@ var domains = section[string]{
 	},
 	differ: transition[string],
 	put: func(ctx context.Context, s *session, name, _, _ string) error {
-		_, err := operate.DomainAdd.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := adminapi.OpDomainAdd.Do(ctx, s.Executor, adminapi.ByDomain{Name: name})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, name, _ string) error {
-		_, err := operate.DomainRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := adminapi.OpDomainRemove.Do(ctx, s.Executor, adminapi.ByDomain{Name: name})
 		return err
 	},
 }

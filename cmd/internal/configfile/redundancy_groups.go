@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 )
@@ -25,7 +24,7 @@ func (g redundancyGroup) describe() string {
 var redundancyGroups = section[redundancyGroup]{
 	name: "redundancy_groups",
 	read: func(ctx context.Context, s *session) (map[string]redundancyGroup, error) {
-		list, err := operate.GroupList.Do(ctx, s.Executor, operation.None{})
+		list, err := adminapi.OpGroupList.Do(ctx, s.Executor, operation.None{})
 		items := map[string]redundancyGroup{}
 		for _, g := range list {
 			items[g.Name] = redundancyGroup{g.Nodes, &g.HA}
@@ -53,11 +52,11 @@ var redundancyGroups = section[redundancyGroup]{
 	},
 	differ: func(old, wanted redundancyGroup) string { return transition(old.describe(), wanted.describe()) },
 	put: func(ctx context.Context, s *session, name string, _, g redundancyGroup) error {
-		_, err := operate.GroupPut.Do(ctx, s.Executor, adminapi.PutGroup{Name: name, Body: adminapi.Group{Nodes: g.Nodes, HA: *g.HA}})
+		_, err := adminapi.OpGroupPut.Do(ctx, s.Executor, adminapi.PutGroup{Name: name, Body: adminapi.Group{Nodes: g.Nodes, HA: *g.HA}})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, name string, _ redundancyGroup) error {
-		_, err := operate.GroupRemove.Do(ctx, s.Executor, adminapi.ByName{Name: name})
+		_, err := adminapi.OpGroupRemove.Do(ctx, s.Executor, adminapi.ByGroup{Name: name})
 		return err
 	},
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	rolefeature "muster/feature/identity/roles"
 	"muster/internal/jid"
@@ -66,7 +65,7 @@ func (s *session) canonicalUser(user *string) error {
 
 func setRole(ctx context.Context, s *session, user, old, role string) error {
 	if admin := role == administrator; admin || old == administrator {
-		if _, err := operate.UserChange.Do(ctx, s.Executor, adminapi.ChangeUser{User: user, Body: adminapi.UserChange{Admin: &admin}}); err != nil || admin {
+		if _, err := adminapi.OpUserChange.Do(ctx, s.Executor, adminapi.ChangeUser{User: user, Body: adminapi.UserChange{Admin: &admin}}); err != nil || admin {
 			return err
 		}
 	}

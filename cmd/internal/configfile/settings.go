@@ -8,7 +8,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -51,12 +50,12 @@ var settings = section[settingValue]{
 	},
 	put: func(ctx context.Context, s *session, key string, _, value settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
-		_, err := operate.SettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
+		_, err := adminapi.OpSettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
 		return err
 	},
 	remove: func(ctx context.Context, s *session, key string, _ settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
-		_, err := operate.SettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
+		_, err := adminapi.OpSettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/auth/names"
-	"muster/cmd/internal/node/operate"
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/feature/identity/aliases"
@@ -60,7 +59,7 @@ func testLoginNames(t *testing.T) {
 	idp := l.newIdP().enable()
 	setEmail := func(role operation.Role, name, address string) {
 		ctx := operation.As(t.Context(), operation.Caller{Name: "test", Role: role})
-		_, err := operate.UserChange.Do(ctx, l.router.Executor(), adminapi.ChangeUser{User: name, Body: adminapi.UserChange{Email: &address}})
+		_, err := adminapi.OpUserChange.Do(ctx, l.router.Executor(), adminapi.ChangeUser{User: name, Body: adminapi.UserChange{Email: &address}})
 		l.check(err)
 	}
 	opens := func(address, want string) {

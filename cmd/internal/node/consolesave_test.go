@@ -35,7 +35,7 @@ func TestAtomicSave(t *testing.T) {
 			operate.Stage(ctx, []*log.Entry{cluster.SecretEntry("ldap.bind", []byte("sealed"))})
 			for _, name := range []string{"directory.base", "directory.bind_dn"} {
 				unset := http.WithCondition(ctx, fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(name, 0)})
-				if _, err := operate.SettingsSet.Do(unset, x, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: "dc=mine"}}); err != nil {
+				if _, err := adminapi.OpSettingsSet.Do(unset, x, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: "dc=mine"}}); err != nil {
 					return err
 				}
 			}

@@ -138,11 +138,8 @@ func (n *Node) answerDiagnosis(w nethttp.ResponseWriter, r *nethttp.Request) {
 	}
 }
 
-// diagnoseOperation has no REST route: only the administrative socket and the console offer it.
 func (n *Node) diagnoseOperation() operation.Operation {
-	o := operation.New("cluster.diagnose", operation.Administrator, "Collect state, logs and profiles from all nodes.", n.collectDiagnosis, operation.Custom)
-	o.Sensitive = true
-	return o
+	return adminapi.OpClusterDiagnose.Handle(n.collectDiagnosis)
 }
 
 func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*struct{}, error) {

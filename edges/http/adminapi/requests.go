@@ -15,13 +15,44 @@ import (
 // path, query and body bind a field to a part of the HTTP request; default and max apply to query parameters. For account,
 // see package operation. The console reads the audit subjects of settings back as their history.
 
-// ByName selects a node, group or domain.
+// ByName selects a node or group.
 type ByName struct {
 	Name string `path:"name"`
 }
 
 // AuditSubject implements operation.Described.
 func (in *ByName) AuditSubject() string { return in.Name }
+
+// ByDomain selects an IM domain.
+type ByDomain struct {
+	Name string `path:"name" flag:"domain" arg:"" help:"Domain name."`
+}
+
+// AuditSubject implements operation.Described.
+func (in *ByDomain) AuditSubject() string { return in.Name }
+
+// ByGroup selects a redundancy group.
+type ByGroup struct {
+	Name string `path:"name" arg:"" help:"Name of the group."`
+}
+
+// AuditSubject implements operation.Described.
+func (in *ByGroup) AuditSubject() string { return in.Name }
+
+// NewPublisher selects the node that becomes the publisher.
+type NewPublisher struct {
+	Name string `path:"name" flag:"node" arg:"" help:"Name of the new publisher."`
+}
+
+// AuditSubject implements operation.Described.
+func (in *NewPublisher) AuditSubject() string { return in.Name }
+
+// ListUsers selects a page of users.
+type ListUsers struct {
+	Prefix string `query:"prefix" help:"Only JIDs with this prefix."`
+	After  string `query:"after" help:"Start the list after this JID, to get the next page."`
+	Limit  int    `query:"limit" default:"1000" help:"Maximum number of users."`
+}
 
 // RemoveNode selects the node to remove.
 type RemoveNode struct {
@@ -39,7 +70,7 @@ func (in *RemoveNode) AuditSubject() string {
 
 // ByNode selects the node of a failover or fallback.
 type ByNode struct {
-	Node string `path:"node"`
+	Node string `path:"node" arg:"" help:"Name of the node."`
 }
 
 // AuditSubject implements operation.Described.
@@ -68,8 +99,8 @@ func (in *OnNode) AuditSubject() string { return strings.TrimSpace(labeled("node
 
 // NameOnNode selects a service, optionally of one node.
 type NameOnNode struct {
-	Name string `path:"name"`
-	Node string `query:"node" help:"Name of the node."`
+	Name string `path:"name" arg:"" help:"Name of the service."`
+	Node string `query:"node" help:"Name of the node (default: this node)."`
 }
 
 // AuditSubject implements operation.Described.
@@ -152,7 +183,7 @@ type ListSessions struct {
 
 // EndSessions selects the sessions to end.
 type EndSessions struct {
-	Address string `json:"address" query:"address" account:"" help:"Bare JID of a user, or full JID of one session."`
+	Address string `json:"address" query:"address" arg:"" account:"" help:"Bare JID for all of a user's sessions, or full JID for one."`
 }
 
 // AuditSubject implements operation.Described.
@@ -167,7 +198,10 @@ type Unlock struct {
 func (in *Unlock) AuditSubject() string { return "subject " + in.Subject }
 
 // SettingOnNode selects a setting, optionally of one node.
-type SettingOnNode NameOnNode
+type SettingOnNode struct {
+	Name string `path:"name"`
+	Node string `query:"node" help:"Name of the node."`
+}
 
 // ResolveAliases implements operation.Aliased.
 func (in *SettingOnNode) ResolveAliases() { in.Name = config.StoredName(in.Name) }
@@ -223,7 +257,7 @@ type NodeSite struct {
 
 // SetMode selects the user assignment mode.
 type SetMode struct {
-	Mode string `path:"mode"`
+	Mode string `path:"mode" arg:"" enum:"balanced,manual,active-standby" help:"Assignment mode: balanced, manual or active-standby. New users get the node with the fewest users (balanced), no node until you assign one (manual), or the first node of a redundancy group (active-standby)."`
 }
 
 // AuditSubject implements operation.Described.

@@ -434,3 +434,9 @@ type BackupRequest struct {
 	NoMessages bool   `json:"no_messages,omitempty"` // leave archives and waiting messages out
 	Files      bool   `json:"files,omitempty"`       // include uploaded files
 }
+
+// Event is a part of the state, sent when it differs from what was sent of that name before.
+type Event struct {
+	Name string
+	Data any // as JSON
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/format/sheet"
 )
 
@@ -64,7 +65,11 @@ func sendRooms(ctx context.Context, o *Options, items []any, check bool) ([]admi
 		row, _ := json.Marshal(item) // strings and booleans
 		rows[i] = string(row)
 	}
-	var out struct{ Outcomes []adminapi.Outcome }
-	err := o.Target.call(ctx, "room.import", map[string]any{"rows": rows, "domain": o.Domain, "check": check}, &out)
-	return out.Outcomes, err
+
+	imported, err := roomsapi.OpImport.Do(ctx, o.Target, roomsapi.RoomImport{Rows: rows, Domain: o.Domain, Check: check})
+	outcomes := make([]adminapi.Outcome, len(imported.Outcomes))
+	for i, one := range imported.Outcomes {
+		outcomes[i] = adminapi.Outcome{Subject: one.Subject, Code: one.Code, Text: one.Text}
+	}
+	return outcomes, err
 }

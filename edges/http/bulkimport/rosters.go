@@ -11,7 +11,7 @@ import (
 
 // Rosters creates contacts from pairs of users or from a Cisco IM and Presence contact list.
 var Rosters = &Kind{columns: sheet.RosterColumns, wide: sheet.CiscoOrder, batch: adminapi.MaxBatch,
-	send: endpointOf[adminapi.Pair]("roster.import").send,
+	send: endpoint[adminapi.Pair]{adminapi.OpRosterImport, adminapi.OpRosterImportCheck}.send,
 	parser: func(o *Options) parser {
 		rosters := sheet.Rosters{Complete: o.complete}
 		return func(v map[string]string) (any, bool, error) {

@@ -20,20 +20,12 @@ const (
 	batchTimeout  = 2 * time.Minute
 )
 
-// Target is the node that receives an import. Exactly one field is set.
-type Target struct {
-	Executor *operation.Executor                                       // in this process
-	Remote   func(ctx context.Context, name string, in, out any) error // runs an operation through the admin socket
-}
+// Target is the node that receives an import.
+type Target struct{ operation.Runner }
 
-// endpoint is a built-in batch operation with its dry run.
+// endpoint is a batch operation with its dry run.
 type endpoint[T any] struct {
-	write, check operation.Ref[adminapi.Body[[]T], adminapi.Outcomes]
-}
-
-func endpointOf[T any](name string) endpoint[T] {
-	refer := operation.Refer[adminapi.Body[[]T], adminapi.Outcomes]
-	return endpoint[T]{refer(name), refer(name + "-check")}
+	write, check operation.Declaration[adminapi.Body[[]T], adminapi.Outcomes]
 }
 
 func (e endpoint[T]) send(ctx context.Context, o *Options, items []any, check bool) (out []adminapi.Outcome, err error) {
@@ -45,19 +37,7 @@ func (e endpoint[T]) send(ctx context.Context, o *Options, items []any, check bo
 	if check {
 		op = e.check
 	}
-	if o.Target.Executor != nil {
-		return op.Do(ctx, o.Target.Executor, in)
-	}
-	err = o.Target.Remote(ctx, op.Name, in, &out)
-	return out, err
-}
-
-// call runs a feature's operation.
-func (t Target) call(ctx context.Context, name string, in, out any) error {
-	if t.Executor != nil {
-		return t.Executor.Call(ctx, name, in, out)
-	}
-	return t.Remote(ctx, name, in, out)
+	return op.Do(ctx, o.Target, in)
 }
 
 // Check validates every item on the node without writing. A later Run imports those that passed.

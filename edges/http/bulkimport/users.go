@@ -12,7 +12,7 @@ import (
 	"muster/internal/jid"
 )
 
-var createUsers = endpointOf[adminapi.NewUser]("user.create")
+var createUsers = endpoint[adminapi.NewUser]{adminapi.OpUserCreate, adminapi.OpUserCreateCheck}
 
 // Users creates accounts with local passwords. Its batches are small because hashing is slow.
 var Users = &Kind{batch: 100, parser: userParser(false), send: sendUsers,
@@ -23,7 +23,7 @@ var LDAPUsers = &Kind{batch: adminapi.MaxBatch, parser: userParser(true), send: 
 	columns: []sheet.Column{userOrEmail(), nameUnderHeader(), sheet.Email, sheet.GivenName, sheet.FamilyName}}
 
 // Names updates the display names and email addresses of existing users. Empty cells change nothing.
-var Names = &Kind{batch: adminapi.MaxBatch, parser: nameParser, send: endpointOf[adminapi.Names]("user.name").send,
+var Names = &Kind{batch: adminapi.MaxBatch, parser: nameParser, send: endpoint[adminapi.Names]{adminapi.OpUserName, adminapi.OpUserNameCheck}.send,
 	columns: []sheet.Column{sheet.User, sheet.DisplayName, sheet.Email, sheet.GivenName, sheet.FamilyName}}
 
 func userOrEmail() sheet.Column {

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 
+	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 	"muster/monitor"
 )
@@ -21,7 +22,7 @@ type endedAlarm struct {
 }
 
 func showAlarms(q *request) error {
-	a, err := execute(q, opAlarmList, operation.None{})
+	a, err := execute(q, adminapi.OpAlarmList, operation.None{})
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,12 @@ import (
 
 // Operations on backup files that only the console offers. The backup feature audits a check when it ends.
 var (
-	backupStartCheck = operation.Refer[backupInput, operation.None]("backup.start-check")
-	backupUpload     = operation.Refer[backupInput, operation.None]("backup.upload")
-	backupSend       = operation.Refer[backupInput, operation.None]("backup.send")
+	backupStartCheck = operation.Declare[backupInput, operation.None]("backup.start-check", operation.Administrator,
+		"Start verifying a stored backup.", operation.Custom)
+	backupUpload = operation.Declare[backupInput, operation.None]("backup.upload", operation.Administrator,
+		"Verify an uploaded backup without storing it.", operation.Custom)
+	backupSend = operation.Declare[backupInput, operation.None]("backup.send", operation.Administrator,
+		"Download a backup stored on this node.", operation.Custom, operation.Sensitive)
 )
 
 type backupInput struct {
@@ -26,19 +29,17 @@ type backupInput struct {
 func (in *backupInput) AuditSubject() string { return in.name }
 
 func backupOperations(b Backups) []operation.Operation {
-	declare := func(name, help string, run func(context.Context, *backupInput) error) operation.Operation {
-		return operation.New(name, operation.Administrator, help, func(ctx context.Context, in *backupInput) (*operation.None, error) {
-			return &operation.None{}, run(ctx, in)
-		}, operation.Custom)
+	handle := func(d operation.Declaration[backupInput, operation.None], run func(context.Context, *backupInput) error) operation.Operation {
+		return d.Handle(func(ctx context.Context, in *backupInput) (*operation.None, error) { return &operation.None{}, run(ctx, in) })
 	}
-	check := declare(backupStartCheck.Name, "Start verifying a stored backup.", func(ctx context.Context, in *backupInput) error {
+	check := handle(backupStartCheck, func(ctx context.Context, in *backupInput) error {
 		return b.Check(ctx, in.node, in.name, in.passphrase)
 	})
-	upload := declare(backupUpload.Name, "Verify an uploaded backup without storing it.", func(ctx context.Context, in *backupInput) error {
+	upload := handle(backupUpload, func(ctx context.Context, in *backupInput) error {
 		_, err := b.CheckHanded(ctx, in.name, in.from, in.passphrase)
 		return err
 	})
-	send := declare(backupSend.Name, "Download a backup stored on this node.", func(ctx context.Context, in *backupInput) error {
+	send := handle(backupSend, func(ctx context.Context, in *backupInput) error {
 		f, size, err := b.Kept(ctx, in.name)
 		if err != nil {
 			return err
@@ -48,6 +49,5 @@ func backupOperations(b Backups) []operation.Operation {
 		_, err = io.Copy(in.to, f)
 		return fault.Wrap(err, fault.Unavailable, backupSend.Name, in.name)
 	})
-	send.Sensitive = true
 	return []operation.Operation{check, upload, send}
 }

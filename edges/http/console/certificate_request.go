@@ -15,7 +15,7 @@ type requestPage struct {
 }
 
 func showCertificateRequest(q *request) error {
-	names, err := execute(q, opCertsNames, operation.None{})
+	names, err := execute(q, adminapi.OpCertsNames, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func showCertificateRequest(q *request) error {
 func requestCertificate(q *request) error {
 	field := q.PostFormValue
 	names := strings.Fields(field("names"))
-	out, err := execute(q, opCertsRequest, adminapi.Body[adminapi.CertificateRequest]{Body: adminapi.CertificateRequest{
+	out, err := execute(q, adminapi.OpCertsRequest, adminapi.Body[adminapi.CertificateRequest]{Body: adminapi.CertificateRequest{
 		Names: names, Only: len(names) > 0, KeyType: field("key_type"),
 		Organization: field("organization"), Unit: field("unit"), Locality: field("locality"), State: field("state"), Country: field("country")}})
 	if err != nil {

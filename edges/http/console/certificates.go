@@ -60,7 +60,7 @@ func showCertificates(q *request) error {
 }
 
 func reloadCertificates(q *request) error {
-	_, err := execute(q, opCertsReload, operation.None{})
+	_, err := execute(q, adminapi.OpCertsReload, operation.None{})
 	q.c.watch.renew()
 	if err != nil {
 		return q.again(showCertificates, err)
@@ -69,7 +69,7 @@ func reloadCertificates(q *request) error {
 }
 
 func forgetCertificate(q *request) error {
-	_, err := execute(q, opCertsForget, adminapi.OnNode{})
+	_, err := execute(q, adminapi.OpCertsForget, adminapi.OnNode{})
 	q.c.watch.renew()
 	if err != nil {
 		return q.again(showCertificates, err)
@@ -156,7 +156,7 @@ func uploadCertificate(q *request) error {
 	}
 	var checked adminapi.CheckedCertificate
 	if err == nil {
-		checked, err = execute(q, opCertsCheck, adminapi.Body[adminapi.NewCertificate]{Body: c})
+		checked, err = execute(q, adminapi.OpCertsCheck, adminapi.Body[adminapi.NewCertificate]{Body: c})
 	}
 	if err != nil {
 		return q.again(newCertificate, err)
@@ -205,7 +205,7 @@ func installCertificate(q *request) error {
 		return showHanded(q)
 	}
 	one.New.Anyway = q.PostFormValue("anyway") != ""
-	_, err := execute(q, opCertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: one.New})
+	_, err := execute(q, adminapi.OpCertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: one.New})
 	q.c.watch.renew()
 	if err != nil {
 		return q.again(showHanded, err)

@@ -36,7 +36,7 @@ type checkGroup struct {
 }
 
 func showChecks(q *request) error {
-	report, err := execute(q, opSystemCheck, operation.None{})
+	report, err := execute(q, adminapi.OpSystemCheck, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func showChecks(q *request) error {
 }
 
 func showHardening(q *request) error {
-	report, err := execute(q, opSystemCheckHardening, operation.None{})
+	report, err := execute(q, adminapi.OpSystemCheckHardening, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func showHardening(q *request) error {
 
 func checkLogin(q *request) error {
 	in := adminapi.CheckLogin{User: strings.TrimSpace(q.PostFormValue("user")), Body: adminapi.LoginPassword{Password: q.PostFormValue("password")}}
-	report, err := execute(q, opSystemCheckLogin, in)
+	report, err := execute(q, adminapi.OpSystemCheckLogin, in)
 	if err != nil {
 		return q.again(showChecks, err)
 	}

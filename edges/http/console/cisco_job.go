@@ -141,7 +141,7 @@ func (q *request) connectCisco(im *cisco.Import) {
 		return c.o.Executor.Call(current(ctx), name, in, out)
 	}
 	im.Rosters = func(ctx context.Context, items []*sheet.RosterItem, dryRun bool) ([]error, error) {
-		return bulkimport.Target{Executor: c.o.Executor}.WriteRosters(current(ctx), items, dryRun)
+		return bulkimport.Target{Runner: c.o.Executor}.WriteRosters(current(ctx), items, dryRun)
 	}
 }
 

@@ -134,9 +134,9 @@ func (w *watch) ask(ctx context.Context) {
 	ctx = operation.As(ctx, operation.Caller{Surface: "web", Role: operation.Reader}) // every role sees the picture
 	p := &picture{}
 	var all sync.WaitGroup
-	all.Go(func() { p.Status, _ = opClusterStatus.Do(ctx, w.o.Executor, operation.None{}) }) // these three read what this node has, and do not fail
-	all.Go(func() { p.HA, _ = opHAStatus.Do(ctx, w.o.Executor, operation.None{}) })
-	all.Go(func() { p.Nodes, _ = opNodeList.Do(ctx, w.o.Executor, operation.None{}) })
+	all.Go(func() { p.Status, _ = adminapi.OpClusterStatus.Do(ctx, w.o.Executor, operation.None{}) }) // these three read what this node has, and do not fail
+	all.Go(func() { p.HA, _ = adminapi.OpHAStatus.Do(ctx, w.o.Executor, operation.None{}) })
+	all.Go(func() { p.Nodes, _ = adminapi.OpNodeList.Do(ctx, w.o.Executor, operation.None{}) })
 	all.Go(func() { p.Figures = w.o.Figures(ctx) })
 	all.Go(func() { p.Places = placesOf(w.o.State, nil) })
 	all.Wait()

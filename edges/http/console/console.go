@@ -216,9 +216,7 @@ func (q *request) done(to, what string, args ...any) error {
 }
 
 // execute runs an operation as the logged-in user.
-func execute[In, Out any](q *request, o interface {
-	Do(context.Context, operation.Runner, In) (Out, error)
-}, in In) (Out, error) {
+func execute[In, Out any](q *request, o operation.Declaration[In, Out], in In) (Out, error) {
 	return o.Do(q.Context(), q.c.o.Executor, in)
 }
 

@@ -7,15 +7,12 @@ import (
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/internal/operation"
 )
 
 const (
 	profileTime   = 10 * time.Second // of the optional CPU profile
 	diagnosisTime = 3 * time.Minute  // to collect the bundle
 )
-
-var clusterDiagnose = operation.Refer[adminapi.Diagnose, struct{}]("cluster.diagnose")
 
 func showDiagnostics(q *request) error { return q.page("diagnostics", nil) }
 
@@ -27,7 +24,7 @@ func downloadDiagnostics(q *request) error {
 		in.Profile = profileTime
 	}
 	_ = nethttp.NewResponseController(q.w).SetWriteDeadline(time.Now().Add(diagnosisTime)) // without support the default stays
-	if _, err := execute(q, clusterDiagnose, in); err != nil {
+	if _, err := execute(q, adminapi.OpClusterDiagnose, in); err != nil {
 		return q.again(showDiagnostics, err)
 	}
 	q.w.Header().Set("Content-Disposition", `attachment; filename="muster-diagnostics-`+q.c.now().UTC().Format("20060102-150405")+`.zip"`)

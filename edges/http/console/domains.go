@@ -23,7 +23,7 @@ func showDomains(q *request) error {
 
 func addDomain(q *request) error {
 	name := strings.TrimSpace(q.PostFormValue("name"))
-	_, err := execute(q, opDomainAdd, adminapi.ByName{Name: name})
+	_, err := execute(q, adminapi.OpDomainAdd, adminapi.ByDomain{Name: name})
 	if err != nil {
 		return q.again(showDomains, err)
 	}
@@ -32,7 +32,7 @@ func addDomain(q *request) error {
 
 func removeDomain(q *request) error {
 	name := q.PostFormValue("domain")
-	_, err := execute(q, opDomainRemove, adminapi.ByName{Name: name})
+	_, err := execute(q, adminapi.OpDomainRemove, adminapi.ByDomain{Name: name})
 	if err != nil {
 		return q.again(showDomains, err)
 	}

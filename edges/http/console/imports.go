@@ -49,7 +49,7 @@ func (k *importKind) upload(q *request) error {
 			j.Texts = "importnames"
 		}
 	}
-	o := bulkimport.Options{Target: bulkimport.Target{Executor: q.c.o.Executor}, Domain: cmp.Or(q.PostForm.Get("domain"), q.domain()),
+	o := bulkimport.Options{Target: bulkimport.Target{Runner: q.c.o.Executor}, Domain: cmp.Or(q.PostForm.Get("domain"), q.domain()),
 		Encoding: q.PostForm.Get("encoding"), NoHeading: q.PostForm.Get("noheading") != "", Form: true,
 		Policy: auth.PolicyOf(q.c.o.State), Iterations: scram.DefaultIterations, Workers: min(max(runtime.GOMAXPROCS(0)/2, 1), 4)} // the node also serves users
 	checked := make(chan struct{})

@@ -121,7 +121,7 @@ func (q *request) integrationForm() (*integrationPage, error) {
 		return nil, notFound(q)
 	}
 	in := integrations[i]
-	list, err := execute(q, opSettingsList, adminapi.OnNode{})
+	list, err := execute(q, adminapi.OpSettingsList, adminapi.OnNode{})
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func showLogins(q *request) error {
-	l, err := execute(q, opLoginList, operation.None{})
+	l, err := execute(q, adminapi.OpLoginList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -17,7 +17,7 @@ func showLogins(q *request) error {
 // unlock lets an address or a user in again.
 func unlock(q *request) error {
 	subject := q.PostFormValue("subject")
-	done, err := execute(q, opLoginUnlock, adminapi.Unlock{Subject: subject})
+	done, err := execute(q, adminapi.OpLoginUnlock, adminapi.Unlock{Subject: subject})
 	if err != nil {
 		return q.again(showLogins, err)
 	}

@@ -61,7 +61,7 @@ func (q *request) tracePage(query tracing.TraceQuery) (got tracing.Traces, err e
 	}
 
 	for _, query.Limit = range []int{tracedPerPage + 1, 10 * tracedPerPage} {
-		got, err = execute(q, opMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: query})
+		got, err = execute(q, adminapi.OpMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: query})
 		if err != nil || !got.More {
 			break
 		}

@@ -50,8 +50,8 @@ func showNodes(q *request) error {
 		page.Problems = append(page.Problems, q.texts.say("detail.notready", n.Node, q.texts.server(n.Reason)))
 	}
 	page.Plan = q.plan(p, q.FormValue("plan"))
-	page.Version, _ = execute(q, opClusterVersions, operation.None{})   // without it the page says nothing of versions
-	page.Upgrade, _ = execute(q, opUpgradeStatus, adminapi.UpgradeTo{}) // likewise
+	page.Version, _ = execute(q, adminapi.OpClusterVersions, operation.None{})   // without it the page says nothing of versions
+	page.Upgrade, _ = execute(q, adminapi.OpUpgradeStatus, adminapi.UpgradeTo{}) // likewise
 	return q.page("nodes", page)
 }
 
@@ -157,7 +157,7 @@ func showNode(q *request) error {
 		return fault.New(fault.NotFound, "console.node", name, q.texts.say("node.none", name))
 	}
 	page := nodePage{nodeRow: rows[i], Last: len(rows) == 1}
-	upgrade, _ := execute(q, opUpgradeStatus, adminapi.UpgradeTo{}) // without it the page offers no drain
+	upgrade, _ := execute(q, adminapi.OpUpgradeStatus, adminapi.UpgradeTo{}) // without it the page offers no drain
 	if i := slices.IndexFunc(upgrade.Nodes, func(n monitor.UpgradeNode) bool { return n.Node == name }); i >= 0 {
 		page.Stop = &upgrade.Nodes[i]
 	}
@@ -201,22 +201,22 @@ func nodeChange(what, done string, do func(q *request, node string) error) func(
 }
 
 func failover(q *request, node string) error {
-	_, err := execute(q, opHAFailover, adminapi.ByNode{Node: node})
+	_, err := execute(q, adminapi.OpHAFailover, adminapi.ByNode{Node: node})
 	return err
 }
 
 func fallback(q *request, node string) error {
-	_, err := execute(q, opHAFallback, adminapi.ByNode{Node: node})
+	_, err := execute(q, adminapi.OpHAFallback, adminapi.ByNode{Node: node})
 	return err
 }
 
 func drainNode(q *request, node string) error {
-	_, err := execute(q, opNodeDrain, adminapi.ByName{Name: node})
+	_, err := execute(q, adminapi.OpNodeDrain, adminapi.ByName{Name: node})
 	return err
 }
 
 func cancelDrain(q *request, node string) error {
-	_, err := execute(q, opNodeDrainCancel, adminapi.ByName{Name: node})
+	_, err := execute(q, adminapi.OpNodeDrainCancel, adminapi.ByName{Name: node})
 	return err
 }
 
@@ -224,21 +224,21 @@ func removeNode(q *request, node string) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != node {
 		return fault.New(fault.BadRequest, "node.remove", node, q.texts.say("node.confirm", node))
 	}
-	_, err := execute(q, opNodeRemove, adminapi.RemoveNode{Name: node, AcceptFileLoss: q.PostFormValue("accept_file_loss") == "yes"})
+	_, err := execute(q, adminapi.OpNodeRemove, adminapi.RemoveNode{Name: node, AcceptFileLoss: q.PostFormValue("accept_file_loss") == "yes"})
 	return err
 }
 
 func movePublisher(q *request, node string) error {
-	_, err := execute(q, opPublisherMove, adminapi.ByName{Name: node})
+	_, err := execute(q, adminapi.OpPublisherMove, adminapi.NewPublisher{Name: node})
 	return err
 }
 
 // setService starts or stops a service of a node.
 func setService(q *request) error {
 	node, name, run := q.PathValue("node"), q.PostFormValue("service"), q.PostFormValue("run") == "yes"
-	op, done := opServicesStop, "node.stopped"
+	op, done := adminapi.OpServicesStop, "node.stopped"
 	if run {
-		op, done = opServicesStart, "node.starts"
+		op, done = adminapi.OpServicesStart, "node.starts"
 	}
 	_, err := execute(q, op, adminapi.NameOnNode{Name: name, Node: node})
 	q.c.watch.renew()
@@ -252,7 +252,7 @@ func setService(q *request) error {
 func override(q *request) error {
 	const life = 15 * time.Minute
 	node, reason := q.PathValue("node"), strings.TrimSpace(q.PostFormValue("reason"))
-	_, err := execute(q, opOverrideSet, adminapi.Override{Node: node, Reason: reason, For: life})
+	_, err := execute(q, adminapi.OpOverrideSet, adminapi.Override{Node: node, Reason: reason, For: life})
 	if err != nil {
 		return q.again(showNode, err)
 	}
@@ -267,7 +267,7 @@ func invite(q *request) error {
 	}
 	if q.PostForm.Has("make") {
 		const life = 24 * time.Hour
-		token, err := execute(q, opNodeToken, adminapi.NewToken{For: life})
+		token, err := execute(q, adminapi.OpNodeToken, adminapi.NewToken{For: life})
 		if err != nil {
 			q.problem = err
 		} else {
@@ -288,9 +288,9 @@ func makeInvitation(q *request) error {
 // rebalance orders users to be spread evenly, or calls that off.
 func rebalance(q *request) error {
 	stop := q.PostFormValue("stop") != ""
-	op, done := opAssignRebalance, "nodes.rebalancing"
+	op, done := adminapi.OpAssignRebalance, "nodes.rebalancing"
 	if stop {
-		op, done = opAssignStop, "nodes.stopped"
+		op, done = adminapi.OpAssignStop, "nodes.stopped"
 	}
 	got, err := execute(q, op, operation.None{})
 	q.c.watch.renew()
@@ -311,9 +311,9 @@ func putGroup(q *request) error {
 	g := adminapi.Group{Name: strings.TrimSpace(q.PostFormValue("name")), Nodes: q.PostForm["nodes"], HA: q.PostFormValue("ha") != ""}
 	var err error
 	if len(g.Nodes) == 0 {
-		_, err = execute(q, opGroupRemove, adminapi.ByName{Name: g.Name})
+		_, err = execute(q, adminapi.OpGroupRemove, adminapi.ByGroup{Name: g.Name})
 	} else {
-		_, err = execute(q, opGroupPut, adminapi.PutGroup{Name: g.Name, Body: g})
+		_, err = execute(q, adminapi.OpGroupPut, adminapi.PutGroup{Name: g.Name, Body: g})
 	}
 	q.c.watch.renew()
 	if err != nil {
@@ -323,7 +323,7 @@ func putGroup(q *request) error {
 }
 
 func showGroups(q *request) error {
-	groups, err := execute(q, opGroupList, operation.None{})
+	groups, err := execute(q, adminapi.OpGroupList, operation.None{})
 	if err != nil {
 		return err
 	}
@@ -333,7 +333,7 @@ func showGroups(q *request) error {
 
 func setMode(q *request) error {
 	mode := q.PostFormValue("mode")
-	_, err := execute(q, opAssignMode, adminapi.SetMode{Mode: mode})
+	_, err := execute(q, adminapi.OpAssignMode, adminapi.SetMode{Mode: mode})
 	q.c.watch.renew()
 	if err != nil {
 		return q.again(showGroups, err)
@@ -343,7 +343,7 @@ func setMode(q *request) error {
 
 // raiseVersion lets the cluster use what its release brings.
 func raiseVersion(q *request) error {
-	v, err := execute(q, opClusterVersion, operation.None{})
+	v, err := execute(q, adminapi.OpClusterVersion, operation.None{})
 	if err != nil {
 		return q.again(showNodes, err)
 	}

@@ -17,9 +17,9 @@ type recommendationsPage struct {
 }
 
 func (q *request) recommendations(ctx context.Context, employees bool) (page recommendationsPage, err error) {
-	list := opRecommendationList
+	list := adminapi.OpRecommendationList
 	if page.Employees = employees; employees {
-		list = opRecommendationEmployees
+		list = adminapi.OpRecommendationEmployees
 	}
 
 	all, err := list.Do(ctx, q.c.o.Executor, operation.None{})
@@ -61,7 +61,7 @@ func (q *request) showRecommendations(employees bool) error {
 	return q.page("recommendations", page)
 }
 
-func changeRecommendations(o operation.Ref[adminapi.ChooseRecommendations, adminapi.Done]) func(*request) error {
+func changeRecommendations(o operation.Declaration[adminapi.ChooseRecommendations, adminapi.Done]) func(*request) error {
 	return func(q *request) error {
 		if err := q.ParseForm(); err != nil {
 			return err

@@ -1,5 +1,9 @@
 package console
 
+import (
+	"muster/edges/http/adminapi"
+)
+
 // anyRole marks a route that presents no single operation and is open to every role.
 const anyRole = ""
 
@@ -18,9 +22,9 @@ func init() { // the handlers show links to one another
 
 		{"GET " + Root + "recommendations", "recommendation.list", showRecommendations},
 		{"GET " + Root + "recommendations/employees", "recommendation.employees", showEmployeeRecommendations},
-		{"POST " + Root + "recommendations/apply", "recommendation.apply", changeRecommendations(opRecommendationApply)},
-		{"POST " + Root + "recommendations/dismiss", "recommendation.dismiss", changeRecommendations(opRecommendationDismiss)},
-		{"POST " + Root + "recommendations/restore", "recommendation.restore", changeRecommendations(opRecommendationRestore)},
+		{"POST " + Root + "recommendations/apply", "recommendation.apply", changeRecommendations(adminapi.OpRecommendationApply)},
+		{"POST " + Root + "recommendations/dismiss", "recommendation.dismiss", changeRecommendations(adminapi.OpRecommendationDismiss)},
+		{"POST " + Root + "recommendations/restore", "recommendation.restore", changeRecommendations(adminapi.OpRecommendationRestore)},
 
 		{"GET " + Root + "users", "user.list", listUsers},
 		{"GET " + Root + "users/new", "user.create", newUser},

@@ -207,6 +207,6 @@ func (q *request) saveSetting(ctx context.Context, v settingView, node string) e
 	if q.version() >= conditionsSince {
 		ctx = http.WithCondition(ctx, c)
 	}
-	_, err := opSettingsSet.Do(ctx, q.c.o.Executor, adminapi.SetSetting{Name: v.Name, TagNode: node, Body: adminapi.SettingChange{Value: v.Edited, Node: node}})
+	_, err := adminapi.OpSettingsSet.Do(ctx, q.c.o.Executor, adminapi.SetSetting{Name: v.Name, TagNode: node, Body: adminapi.SettingChange{Value: v.Edited, Node: node}})
 	return err
 }

@@ -64,7 +64,7 @@ const historyShown = 20 // changes
 
 func showSettings(q *request) error {
 	node := q.FormValue("node")
-	list, err := execute(q, opSettingsList, adminapi.OnNode{Node: node})
+	list, err := execute(q, adminapi.OpSettingsList, adminapi.OnNode{Node: node})
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func saveSettings(q *request) error {
 		return q.again(showSettings, err)
 	}
 	node := q.PostFormValue("node")
-	list, err := execute(q, opSettingsList, adminapi.OnNode{Node: node})
+	list, err := execute(q, adminapi.OpSettingsList, adminapi.OnNode{Node: node})
 	if err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (q *request) settingsURL() string {
 }
 
 func (q *request) setSetting(name, value, node string) error {
-	_, err := execute(q, opSettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
+	_, err := execute(q, adminapi.OpSettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
 	return err
 }
 
@@ -219,7 +219,7 @@ func revertSetting(q *request) error {
 	}
 	var err error
 	if q.PostFormValue("reset") != "" {
-		_, err = execute(q, opSettingsReset, adminapi.SettingOnNode{Name: name, Node: node})
+		_, err = execute(q, adminapi.OpSettingsReset, adminapi.SettingOnNode{Name: name, Node: node})
 	} else {
 		err = q.setSetting(name, strings.ReplaceAll(q.PostFormValue("value"), "\r\n", "\n"), node)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func setSite(q *request, node string) error {
-	_, err := execute(q, opNodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
+	_, err := execute(q, adminapi.OpNodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
 	return err
 }
 

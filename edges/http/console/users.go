@@ -47,7 +47,7 @@ type usersPage struct {
 func listUsers(q *request) error {
 	page := usersPage{Which: q.FormValue("which"), Search: strings.TrimSpace(q.FormValue("search")), All: user.Count(q.c.o.State), Domain: q.domain(), Import: q.c.imports.latest()}
 	after := q.FormValue("after")
-	sessions, err := execute(q, opSessionsList, adminapi.ListSessions{Limit: countedSessions})
+	sessions, err := execute(q, adminapi.OpSessionsList, adminapi.ListSessions{Limit: countedSessions})
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func matches(u user.User, wanted string) bool {
 func (q *request) among(u user.User, which string) bool {
 	switch which {
 	case "online":
-		s, err := execute(q, opSessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
+		s, err := execute(q, adminapi.OpSessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
 		return err == nil && len(s.Sessions) > 0
 	case "disabled":
 		return !u.Live()
@@ -103,7 +103,7 @@ func bareOf(full string) string {
 func (q *request) person(u user.User, nodes map[uint32]string) person {
 	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension()}, Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
-	if s, err := execute(q, opSessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
+	if s, err := execute(q, adminapi.OpSessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
 		p.Count = len(s.Sessions)
 	}
 	p.Shown = q.presenceOf(u.Name)
@@ -168,7 +168,7 @@ type limit struct {
 }
 
 func showUser(q *request) error {
-	u, err := execute(q, opUserShow, adminapi.ByUser{User: q.PathValue("user")})
+	u, err := execute(q, adminapi.OpUserShow, adminapi.ByUser{User: q.PathValue("user")})
 	if err != nil {
 		return err
 	}
@@ -287,7 +287,7 @@ func createUser(q *request) error {
 	if q.PostFormValue("directory") != "" {
 		u.Password, u.Directory = "", true
 	}
-	out, err := execute(q, opUserCreate, adminapi.Body[[]adminapi.NewUser]{Body: []adminapi.NewUser{u}})
+	out, err := execute(q, adminapi.OpUserCreate, adminapi.Body[[]adminapi.NewUser]{Body: []adminapi.NewUser{u}})
 	if err == nil && out[0].Code != "" {
 		err = fault.New(fault.NotAcceptable, "user.create", address, out[0].Text)
 	}
@@ -313,7 +313,7 @@ func userURL(address string) string {
 // userForm shows a page about one user that has a form.
 func userForm(page string) func(*request) error {
 	return func(q *request) error {
-		u, err := execute(q, opUserShow, adminapi.ByUser{User: q.PathValue("user")})
+		u, err := execute(q, adminapi.OpUserShow, adminapi.ByUser{User: q.PathValue("user")})
 		if err != nil {
 			return err
 		}
@@ -327,7 +327,7 @@ func userForm(page string) func(*request) error {
 
 // changeUser changes the account that the path names.
 func (q *request) changeUser(c adminapi.UserChange) (adminapi.Done, error) {
-	return execute(q, opUserChange, adminapi.ChangeUser{User: q.PathValue("user"), Body: c})
+	return execute(q, adminapi.OpUserChange, adminapi.ChangeUser{User: q.PathValue("user"), Body: c})
 }
 
 func setPassword(q *request) error {
@@ -391,7 +391,7 @@ func endSessions(q *request) error {
 	if resource := q.PostFormValue("resource"); resource != "" {
 		address += "/" + resource
 	}
-	_, err := execute(q, opSessionsEnd, adminapi.EndSessions{Address: address})
+	_, err := execute(q, adminapi.OpSessionsEnd, adminapi.EndSessions{Address: address})
 	if err != nil {
 		return q.again(showUser, err)
 	}
@@ -403,7 +403,7 @@ func deleteUser(q *request) error {
 	if local, _, _ := strings.Cut(name, "@"); strings.TrimSpace(q.PostFormValue("confirm")) != local {
 		return q.again(userForm("deleteuser"), fault.New(fault.BadRequest, "user.delete", name, q.texts.say("user.confirm", local)))
 	}
-	_, err := execute(q, opUserDelete, adminapi.ByUser{User: name})
+	_, err := execute(q, adminapi.OpUserDelete, adminapi.ByUser{User: name})
 	if err != nil {
 		return q.again(userForm("deleteuser"), err)
 	}

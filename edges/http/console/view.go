@@ -153,7 +153,7 @@ func (v *view) Cluster() string {
 
 // Alarms is how many are active.
 func (v *view) Alarms() int {
-	a, err := execute(v.q, opAlarmList, operation.None{})
+	a, err := execute(v.q, adminapi.OpAlarmList, operation.None{})
 	if err != nil {
 		return 0
 	}

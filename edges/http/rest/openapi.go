@@ -44,7 +44,7 @@ func document(o Options) []byte {
 			values = append(values, query{f.Name, f.Type, f.Help})
 		}
 		s.body(op.Event(), false)
-		add(events, op.Role, "Available as server-sent events: first every "+nameOf(op.Event())+", then each one that changes. Reconnect when the stream ends.", values, nil, nil, http.EventStream)
+		add(events, op.Role, "Available as server-sent events: first every "+nameOf(op.Event())+", then each one that changes. Reconnect when the stream ends.", values, nil, nil, operation.EventStream)
 	}
 	s.of(reflect.TypeFor[problem](), false)
 	doc, _ := json.MarshalIndent(object{ // texts and numbers always can be

@@ -5,23 +5,6 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
-	"muster/internal/operation"
-)
-
-// Operations on the home nodes of users.
-var (
-	AssignMode = declare("assign.mode", "PUT /assignment/mode/{mode}", operation.Administrator, "Set the user assignment mode: balanced, manual or active-standby.",
-		(*Operator).setMode, commits, command(Command{
-			Parameters: []Parameter{{Name: "mode", Values: "balanced,manual,active-standby",
-				Help: "Assignment mode: balanced, manual or active-standby. New users get the node with the fewest users (balanced), no node until you assign one (manual), or the first node of a redundancy group (active-standby)."}},
-			Done: "mode %[1]s; existing users keep their home nodes until muster assign rebalance",
-		}))
-	AssignUser = declare("assign.user", "POST /assignment/users", operation.Administrator, "Assign users to a home node.",
-		withBody((*Operator).assignUsers), commits)
-	AssignRebalance = declare("assign.rebalance", "POST /assignment/rebalance", operation.Administrator, "Rebalance users across the nodes.",
-		plain((*Operator).startRebalance), changes)
-	AssignStop = declare("assign.stop", "DELETE /assignment/rebalance", operation.Administrator, "Stop rebalancing users.",
-		plain((*Operator).stopRebalance), changes, auditedAs("assign.rebalance stop"))
 )
 
 func (o *Operator) setMode(ctx context.Context, in *adminapi.SetMode) (adminapi.Done, error) {

@@ -4,14 +4,9 @@ import (
 	"context"
 	"io"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 )
-
-// BackupCreate streams a backup.
-var BackupCreate = declare("backup.create", "POST /backup", operation.Administrator, "Download an encrypted backup.",
-	(*Operator).createBackup, sensitive, produces(http.OctetStream))
 
 func (o *Operator) createBackup(ctx context.Context, in *adminapi.CreateBackup) (operation.None, error) {
 	return operation.None{}, o.Backup(ctx, in.To, in.Body, in.To.SetSize)

@@ -19,17 +19,8 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/security/certs"
-)
-
-// Operations on certificate signing requests.
-var (
-	CertsNames = declare("certs.names", "GET /certificates/names", operation.Administrator, "List the names that the server certificate needs.",
-		plain((*Operator).CertificateNames))
-	CertsRequest = declare("certs.request", "POST /certificates/request", operation.Administrator, "Create a certificate signing request (CSR).",
-		withBody((*Operator).RequestCertificate), changes)
 )
 
 const (

@@ -26,20 +26,6 @@ import (
 	"muster/monitor"
 )
 
-// Operations on server certificates.
-var (
-	CertsList = declare("certs.list", "GET /certificates", operation.Reader, "List the certificates that each node uses.",
-		plain((*Operator).Certificates))
-	CertsCheck = declare("certs.check", "POST /certificates/check", operation.Administrator, "Validate a certificate without installing it.",
-		withBody((*Operator).CheckCertificate))
-	CertsInstall = declare("certs.install", "POST /certificates", operation.Administrator, "Install a server certificate on one node or all nodes. Connections stay open.",
-		withBody((*Operator).InstallCertificate), commits)
-	CertsForget = declare("certs.forget", "DELETE /certificates", operation.Administrator, "Revert to the certificate files named in musterd.yaml.",
-		(*Operator).forgetCertificate, commits)
-	CertsReload = declare("certs.reload", "POST /certificates/reload", operation.Administrator, "Reload this node's certificate files.",
-		plain((*Operator).ReloadCertificates), changes)
-)
-
 // GivenName is the name among the cluster's secrets of a certificate that
 // administrators gave to a node; node "" is for those of all nodes.
 func GivenName(node string) string {

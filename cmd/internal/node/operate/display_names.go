@@ -6,13 +6,8 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/log"
 )
-
-// UserName changes the names of existing users.
-var UserName = declare("user.name", "POST /users/names", operation.Administrator, "Change display names and email addresses in bulk.",
-	withBatch((*Operator).setNames), commits)
 
 // setNames writes all changes in one record.
 func (o *Operator) setNames(ctx context.Context, users []adminapi.Names) ([]adminapi.Outcome, error) {

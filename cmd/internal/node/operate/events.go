@@ -6,15 +6,6 @@ import (
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/internal/operation"
-)
-
-// Operations that monitoring systems poll or follow.
-var (
-	AlarmList = declare("alarm.list", "GET /alarms", operation.Reader, "List active and recent alarms.",
-		plain((*Operator).Alarms))
-	ClusterEvents = declare("cluster.events", "GET /events", operation.Reader, "Stream status, ha and alarms as server-sent events whenever they change. Reconnect when the stream ends.",
-		plain((*Operator).events), produces(http.EventStream))
 )
 
 // Alarms returns this node's active alarms and their history.

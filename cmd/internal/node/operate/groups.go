@@ -6,23 +6,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
-)
-
-// Operations on redundancy groups.
-var (
-	GroupList = declare("group.list", "GET /groups", operation.Reader, "List the redundancy groups.",
-		plain((*Operator).listGroups))
-	GroupShow = declare("group.show", "GET /groups/{name}", operation.Reader, "Show a redundancy group.",
-		(*Operator).showGroup)
-	GroupPut = declare("group.put", "PUT /groups/{name}", operation.Administrator, "Create or change a redundancy group.",
-		(*Operator).putGroup, commits)
-	GroupRemove = declare("group.remove", "DELETE /groups/{name}", operation.Administrator, "Remove a redundancy group.",
-		(*Operator).removeGroup, commits, command(Command{
-			Help:       "Remove an empty redundancy group.",
-			Parameters: []Parameter{{Name: "name", Help: "Name of the group."}},
-			Done:       "group %[1]s removed",
-		}))
 )
 
 func (o *Operator) listGroups(ctx context.Context) ([]adminapi.Group, error) {
@@ -65,6 +48,6 @@ func (o *Operator) putGroup(ctx context.Context, in *adminapi.PutGroup) (adminap
 	return o.change(ctx, cluster.GroupEntry(row))
 }
 
-func (o *Operator) removeGroup(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {
+func (o *Operator) removeGroup(ctx context.Context, in *adminapi.ByGroup) (adminapi.Done, error) {
 	return o.change(ctx, cluster.GroupRemoveEntry(in.Name))
 }

@@ -8,22 +8,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/monitor"
-)
-
-// Operations on high availability.
-var (
-	HAStatus = declare("ha.status", "GET /ha", operation.Reader, "Show failover states, reasons and history.",
-		plain((*Operator).HA))
-	HAFailover = declare("ha.failover", "POST /ha/{node}/failover", operation.Administrator, "Fail a node's users over to their backup nodes.",
-		(*Operator).failover, commits, command(Command{
-			Help:       "Fail over a node's users to their backup nodes. They stay there until you run muster ha fallback.",
-			Parameters: []Parameter{{Name: "node", Help: "Name of the node."}},
-			Done:       "%[1]s is failed over; muster ha fallback %[1]s brings its users back",
-		}))
-	HAFallback = declare("ha.fallback", "POST /ha/{node}/fallback", operation.Administrator, "Return a node's users to it.",
-		(*Operator).Fallback, changes)
 )
 
 // Liveness is what a node knows of the others beyond the log.

@@ -6,13 +6,8 @@ import (
 	"muster/cmd/internal/node/hardening"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/monitor/health"
 )
-
-// SystemCheckHardening is muster check --hardening.
-var SystemCheckHardening = declare("system.check-hardening", "GET /check/hardening", operation.Reader, "Test the hardening of every node: disk encryption, ports, TLS, accounts and audit.",
-	plain((*Operator).CheckHardening))
 
 // CheckHardening tests the items of the hardening guide on every node.
 func (o *Operator) CheckHardening(ctx context.Context) (health.Report, error) {

@@ -12,17 +12,8 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/monitor"
 	"muster/monitor/health"
-)
-
-// Operations that run the health checks.
-var (
-	SystemCheck = declare("system.check", "GET /check", operation.Reader, "Run the health checks of the whole cluster and report every node's active alarms.",
-		plain((*Operator).Check))
-	SystemCheckLogin = declare("system.check-login", "POST /check/login/{user}", operation.HelpDesk, "Run the health checks, and also log in as a user at every node and send a test message.",
-		(*Operator).checkLogin, sensitive)
 )
 
 // snapshotTimeout limits the wait for the nodes' states.

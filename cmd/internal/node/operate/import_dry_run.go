@@ -7,17 +7,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
-)
-
-// Dry runs of the batch operations.
-var (
-	UserCreateCheck = declare("user.create-check", "POST /users/check", operation.Administrator, "Validate new users without creating them.",
-		withBatch((*Operator).checkUsers))
-	UserNameCheck = declare("user.name-check", "POST /users/names/check", operation.Administrator, "Validate display names and email addresses without saving them.",
-		withBatch((*Operator).checkNames))
-	RosterImportCheck = declare("roster.import-check", "POST /contacts/check", operation.Administrator, "Validate roster subscriptions without creating them.",
-		withBatch((*Operator).CheckPairs))
 )
 
 // checkUsers returns what CreateUsers would, and writes nothing.

@@ -7,15 +7,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/operation"
-)
-
-// Operations on lockouts.
-var (
-	LoginList = declare("login.list", "GET /logins", operation.HelpDesk, "List lockouts and failed logins.",
-		plain((*Operator).logins))
-	LoginUnlock = declare("login.unlock", "DELETE /logins/locks", operation.HelpDesk, "Clear the lockouts of a user or IP address.",
-		(*Operator).unlock, changes)
 )
 
 func (o *Operator) logins(ctx context.Context) (adminapi.Logins, error) {

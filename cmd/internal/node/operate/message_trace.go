@@ -13,10 +13,6 @@ import (
 	"muster/internal/operation"
 )
 
-// MessageTrace looks up a message, or a user's messages.
-var MessageTrace = declare("message.trace", "POST /messages/trace", operation.HelpDesk, "Trace message delivery. Message content is not shown.",
-	(*Operator).trace, sensitive)
-
 // Bounds of a look-up.
 const (
 	maxTraced = 1000

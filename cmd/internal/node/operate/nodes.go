@@ -10,26 +10,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/log"
-)
-
-// Operations on nodes.
-var (
-	NodeList = declare("node.list", "GET /nodes", operation.Reader, "List the nodes.",
-		plain((*Operator).Nodes))
-	NodeToken = declare("node.token", "POST /tokens", operation.Administrator, "Create a join token for a new node.",
-		(*Operator).NewToken, commits)
-	NodeRemove = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Drain a node's uploaded files and remove it permanently. While the drain is running, the answer is 429: repeat the request.",
-		(*Operator).RemoveNode, changes)
-	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites.",
-		(*Operator).setSite, commits)
-	PublisherMove = declare("publisher.move", "PUT /publisher/{name}", operation.Administrator, "Make a node the publisher.",
-		(*Operator).movePublisher, commits, command(Command{
-			Help:       "Make another node the publisher.",
-			Parameters: []Parameter{{Name: "node", Help: "Name of the new publisher."}},
-			Done:       "%[1]s is the publisher",
-		}))
 )
 
 // Nodes returns the members of the cluster.
@@ -113,7 +94,7 @@ func (o *Operator) release(ctx context.Context, node uint32) error {
 	return errors.Join(errs...)
 }
 
-func (o *Operator) movePublisher(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {
+func (o *Operator) movePublisher(ctx context.Context, in *adminapi.NewPublisher) (adminapi.Done, error) {
 	return o.changeNode(ctx, in.Name, cluster.PublisherEntry)
 }
 

@@ -1,8 +1,7 @@
-// Package operate declares and implements a node's built-in administrative operations, each in the file of its subject.
+// Package operate implements a node's own administrative operations, which package adminapi declares.
 // It converts requests into log entries, proposes them, and reads the replicated state for display.
 //
-// Callers: cmd/internal/node registers an Operator with the executor, which authorizes and audits; cmd/muster calls the
-// declarations through the admin socket.
+// Callers: cmd/internal/node registers an Operator with the executor, which authorizes and audits.
 // Invariants: a change is confirmed only after this node has applied it; every entry records who requested it;
 // decisions that belong to the state machine are not made here.
 package operate

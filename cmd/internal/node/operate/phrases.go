@@ -1,6 +1,8 @@
 package operate
 
-import "muster/internal/phrase"
+import (
+	"muster/internal/phrase"
+)
 
 // Alarm reasons and status messages. The console translates them by key.
 var (

@@ -11,23 +11,8 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/log"
-)
-
-// Operations on recommendations. They take names and no "all", so that nothing is applied that the caller has not seen.
-var (
-	RecommendationList = declare("recommendation.list", "GET /recommendations", operation.Reader,
-		"List the pending raise of the cluster version and the recommended settings.", plain((*Operator).recommendations))
-	RecommendationEmployees = declare("recommendation.employees", "GET /recommendations/employees", operation.Reader,
-		"List the recommended settings for employees that are not set yet.", plain((*Operator).employeeRecommendations))
-	RecommendationApply = declare("recommendation.apply", "POST /recommendations/apply", operation.Administrator,
-		"Apply recommendations.", (*Operator).applyRecommendations, changes)
-	RecommendationDismiss = declare("recommendation.dismiss", "POST /recommendations/dismiss", operation.Administrator,
-		"Dismiss recommendations.", setDismissed(true), changes)
-	RecommendationRestore = declare("recommendation.restore", "POST /recommendations/restore", operation.Administrator,
-		"Undo the dismissal of recommendations.", setDismissed(false), changes)
 )
 
 var (

@@ -16,20 +16,9 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/format/plural"
-	"muster/internal/operation"
 	"muster/internal/security/fips"
 	"muster/monitor"
 	"muster/replication"
-)
-
-// Operations that show the state of replication.
-var (
-	ClusterStatus = declare("cluster.status", "GET /status", operation.Reader, "Show a summary of the cluster.",
-		plain((*Operator).Status))
-	ReplicationStatus = declare("replication.status", "GET /replication", operation.Reader, "Show each node's replication state for each log.",
-		plain((*Operator).Replication))
-	ReplicationCompare = declare("replication.compare", "GET /replication/digests", operation.Reader, "Compare the table digests of all nodes.",
-		plain((*Operator).compareDigests))
 )
 
 // The states of a node's replication, as the reference product numbers them.

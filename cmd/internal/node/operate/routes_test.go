@@ -146,10 +146,10 @@ func TestBatchesAreLimited(t *testing.T) {
 
 func TestPathNamesTheGroup(t *testing.T) {
 	c := adminapi.NewClient(operatetest.New(t).Serve(t))
-	if _, err := operate.GroupPut.Call(t.Context(), c, adminapi.PutGroup{Name: "g", Body: adminapi.Group{Name: "other", Nodes: []string{"node1"}, HA: true}}); err != nil {
+	if _, err := adminapi.OpGroupPut.Do(t.Context(), c, adminapi.PutGroup{Name: "g", Body: adminapi.Group{Name: "other", Nodes: []string{"node1"}, HA: true}}); err != nil {
 		t.Fatal(err)
 	}
-	got, err := operate.GroupShow.Call(t.Context(), c, adminapi.ByName{Name: "g"})
+	got, err := adminapi.OpGroupShow.Do(t.Context(), c, adminapi.ByName{Name: "g"})
 	if want := (adminapi.Group{Name: "g", Nodes: []string{"node1"}, HA: true}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -184,7 +184,7 @@ func TestClientReachesEveryRoute(t *testing.T) {
 			}
 		}
 		op.calls = nil
-		err := adminapi.NewClient(dir).Run(t.Context(), o.Route, in.Interface(), nil)
+		err := adminapi.NewClient(dir).Run(t.Context(), o, in.Interface(), nil)
 		if got, want := strings.Join(op.calls, "; "), describe(o.Name, in.Interface()); err != nil || got != want {
 			t.Errorf("the call was %s (%v), want %s", got, err, want)
 		}

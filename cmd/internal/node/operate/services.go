@@ -7,32 +7,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/operation"
 )
-
-// Operations on services and their startup gates.
-var (
-	ServicesList = declare("services.list", "GET /services", operation.Reader, "List this node's services.",
-		plain((*Operator).Services))
-	ServicesStart = declare("services.start", "POST /services/{name}/start", operation.Administrator, "Start a service.",
-		(*Operator).startService, changes, command(Command{
-			Help:       "Start a stopped service.",
-			Parameters: serviceParameters,
-			Done:       "%[1]s: start requested",
-		}))
-	ServicesStop = declare("services.stop", "POST /services/{name}/stop", operation.Administrator, "Stop a service.",
-		(*Operator).stopService, changes, command(Command{
-			Help:       "Stop a service. It stays stopped across restarts.",
-			Parameters: serviceParameters,
-			Done:       "%[1]s: stop requested",
-		}))
-	OverrideSet = declare("override.set", "POST /override", operation.Administrator, "Start a node's services although their startup gates are closed.",
-		(*Operator).override, commits)
-	OverrideEnd = declare("override.end", "DELETE /override", operation.Administrator, "End the override of a node's startup gates.",
-		(*Operator).endOverride, commits)
-)
-
-var serviceParameters = []Parameter{{Name: "name", Help: "Name of the service."}, {Name: "node", Help: "Name of the node (default: this node)."}}
 
 // Services returns the state of this node's services.
 func (o *Operator) Services(context.Context) (adminapi.Services, error) {

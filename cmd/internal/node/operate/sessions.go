@@ -7,21 +7,8 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/router/presencestore"
 	"muster/router/stanza"
-)
-
-// Operations on client sessions.
-var (
-	SessionsList = declare("sessions.list", "GET /sessions", operation.HelpDesk, "List available sessions.",
-		(*Operator).listSessions)
-	SessionsEnd = declare("sessions.end", "DELETE /sessions", operation.HelpDesk, "End one session, or all sessions of a user.",
-		(*Operator).endSessions, changes, command(Command{
-			Help:       "End a user's sessions, or one of them.",
-			Parameters: []Parameter{{Name: "address", Help: "Bare JID for all of a user's sessions, or full JID for one."}},
-			Done:       "sessions of %[1]s are being ended",
-		}))
 )
 
 func (o *Operator) listSessions(ctx context.Context, in *adminapi.ListSessions) (adminapi.Sessions, error) {

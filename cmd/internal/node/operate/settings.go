@@ -10,19 +10,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/operation"
-)
-
-// Operations on settings.
-var (
-	SettingsList = declare("settings.list", "GET /settings", operation.Reader, "List all settings with their declarations.",
-		(*Operator).listSettings)
-	SettingsGet = declare("settings.get", "GET /settings/{name}", operation.Reader, "Show a setting. The ETag is that of the cluster value, or of the given node's value.",
-		(*Operator).getSetting)
-	SettingsSet = declare("settings.set", "PUT /settings/{name}", operation.Administrator, "Change a setting.",
-		(*Operator).setSetting, commits)
-	SettingsReset = declare("settings.reset", "DELETE /settings/{name}", operation.Administrator, "Reset a setting to its default.",
-		(*Operator).resetSetting, commits)
 )
 
 func (o *Operator) listSettings(ctx context.Context, in *adminapi.OnNode) ([]adminapi.Setting, error) {

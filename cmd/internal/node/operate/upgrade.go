@@ -5,18 +5,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/monitor"
-)
-
-// Operations for rolling upgrades.
-var (
-	NodeDrain = declare("node.drain", "POST /nodes/{name}/drain", operation.Administrator, "Start moving a node's XMPP clients to other nodes. GET /upgrade shows the progress.",
-		(*Operator).startDrain, changes)
-	NodeDrainCancel = declare("node.drain-cancel", "DELETE /nodes/{name}/drain", operation.Administrator, "End a node's drain, so that it accepts clients again.",
-		(*Operator).cancelDrain, changes)
-	UpgradeStatus = declare("upgrade.status", "GET /upgrade", operation.Reader, "Show which node to upgrade next, and which nodes are safe to stop now.",
-		(*Operator).Upgrade)
 )
 
 func (o *Operator) startDrain(ctx context.Context, in *adminapi.ByName) (adminapi.Done, error) {

@@ -24,30 +24,7 @@ import (
 	"muster/router/stanza"
 )
 
-// Operations on users.
-var (
-	UserList = declare("user.list", "GET /users", operation.HelpDesk, "List users, ordered by JID.",
-		(*Operator).listUsers)
-	UserShow = declare("user.show", "GET /users/{user}", operation.HelpDesk, "Show a user with sessions and logins.",
-		(*Operator).showUser)
-	UserCreate = declare("user.create", "POST /users", operation.Administrator, "Create users.",
-		withBatch((*Operator).CreateUsers), commits)
-	UserChange = declare("user.change", "PATCH /users/{user}", operation.HelpDesk, "Change a user. The fields admin and directory require the administrator role.",
-		(*Operator).changeUser, commits)
-	UserDelete = declare("user.delete", "DELETE /users/{user}", operation.Administrator, "Delete a user. The account can be restored for account.deleted_retention.",
-		(*Operator).deleteUser, commits)
-	RosterImport = declare("roster.import", "POST /contacts", operation.Administrator, "Create mutual roster subscriptions.",
-		withBatch((*Operator).ImportPairs), changes)
-)
-
-// ListUsers selects a page of users.
-type ListUsers struct {
-	Prefix string `query:"prefix" help:"Only JIDs with this prefix."`
-	After  string `query:"after" help:"Start the list after this JID, to get the next page."`
-	Limit  int    `query:"limit" default:"1000" help:"Maximum number of users."`
-}
-
-func (o *Operator) listUsers(ctx context.Context, in *ListUsers) (adminapi.UserPage, error) {
+func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (adminapi.UserPage, error) {
 	o.current(ctx)
 	names := o.names()
 	page := adminapi.UserPage{Users: []adminapi.User{}}

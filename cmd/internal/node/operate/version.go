@@ -9,16 +9,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/log"
-)
-
-// Operations on the cluster version.
-var (
-	ClusterVersions = declare("cluster.versions", "GET /version", operation.Reader, "Show the cluster version and what a newer one enables.",
-		plain((*Operator).version))
-	ClusterVersion = declare("cluster.version", "POST /version", operation.Administrator, "Raise the cluster version.",
-		plain((*Operator).raiseVersion), changes)
 )
 
 func (o *Operator) version(ctx context.Context) (adminapi.ClusterVersion, error) {
