@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/operations/checklist"
+	"muster/internal/admin/checklistapi"
 	"muster/monitor/health"
 )
 
@@ -25,7 +25,7 @@ type checklistListCmd struct {
 
 // Run shows the installation checklist.
 func (c *checklistListCmd) Run(a *app) error {
-	var list checklist.List
+	var list checklistapi.List
 	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/checklist.list", struct{}{}, &list); err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (c *checklistListCmd) Run(a *app) error {
 	recommended := a.recommendations()
 	if c.JSON {
 		return printJSON(a.out, struct {
-			checklist.List
+			checklistapi.List
 			Recommendations []adminapi.Recommendation `json:"recommendations,omitzero"`
 		}{list, recommended})
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/nodetest"
-	"muster/feature/operations/checklist"
+	"muster/internal/admin/checklistapi"
 	"muster/monitor/health"
 )
 
@@ -19,7 +19,7 @@ func (r *accessRig) shell() *shell {
 	return &shell{t: r.t, data: r.config.Data, input: testSecret + "\n"}
 }
 
-func (r *accessRig) checklist() (list checklist.List) {
+func (r *accessRig) checklist() (list checklistapi.List) {
 	out, err := r.try("checklist.list", nil)
 	r.check(err)
 	r.check(json.Unmarshal(out, &list))

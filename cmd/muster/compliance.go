@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/feature/compliance"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 )
 
@@ -61,7 +61,7 @@ func (c *complianceDownloadCmd) Run(a *app) error {
 }
 
 // warn says what the downloaded export lacks, and returns its line.
-func (c *complianceDownloadCmd) warn(a *app) compliance.ExportLine {
+func (c *complianceDownloadCmd) warn(a *app) complianceapi.ExportLine {
 	x, warning := c.look(a.ctx, a)
 	if warning != "" {
 		fmt.Fprintln(a.errs, warning)
@@ -106,9 +106,9 @@ func (c *complianceDownloadCmd) report(ctx context.Context, a *app) {
 }
 
 // look returns the export's line, the zero one if the node does not answer, and why downloads are incomplete.
-func (c *complianceDownloadCmd) look(ctx context.Context, a *app) (line compliance.ExportLine, warning string) {
-	var list compliance.ExportList
-	_ = a.operate(ctx, "compliance.exports", compliance.None{}, &list) // only for display
+func (c *complianceDownloadCmd) look(ctx context.Context, a *app) (line complianceapi.ExportLine, warning string) {
+	var list complianceapi.ExportList
+	_ = a.operate(ctx, "compliance.exports", complianceapi.None{}, &list) // only for display
 	for _, x := range list.Exports {
 		if x.ID == c.ID {
 			return x, list.Text

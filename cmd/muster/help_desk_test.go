@@ -12,6 +12,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/presence/composed"
+	"muster/internal/admin/composedapi"
 	"muster/router/stanza"
 )
 
@@ -223,7 +224,7 @@ func testTicketOfWrongStatus(t *testing.T) {
 		t.Helper()
 		r.awaitPage(r.admin, trace, why)
 		r.await("the trace to agree with the client: "+why, func() bool {
-			var got composed.Traced
+			var got composedapi.Traced
 			r.check(json.Unmarshal([]byte(r.shell().must("presence", "trace", "alice", "bob", "--json")), &got))
 
 			for resource, name := range map[string]string{"desk": "gajim.org", composed.Resource: composed.Resource} {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/messaging/announcements"
+	"muster/internal/admin/announcementsapi"
 	"muster/internal/operation"
 )
 
@@ -68,12 +68,12 @@ func TestTrialThatFails(t *testing.T) {
 
 func TestZeroCountIsPrintedWhenItIsTheWholeResult(t *testing.T) {
 	for _, tt := range []struct {
-		result announcements.Sent
+		result announcementsapi.Sent
 		want   string
 	}{
-		{announcements.Sent{}, "online  0"},
-		{announcements.Sent{Online: 3}, "online  3"},
-		{announcements.Sent{ID: 1}, "id  1"},
+		{announcementsapi.Sent{}, "online  0"},
+		{announcementsapi.Sent{Online: 3}, "online  3"},
+		{announcementsapi.Sent{ID: 1}, "id  1"},
 	} {
 		var out bytes.Buffer
 		err := (&app{out: &out}).printResult(tt.result)

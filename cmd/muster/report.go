@@ -6,7 +6,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/feature/operations/reports"
+	"muster/internal/admin/reportsapi"
 	"muster/internal/format/report"
 )
 
@@ -61,7 +61,7 @@ type reportMakeCmd struct {
 // Run makes a report.
 func (c *reportMakeCmd) Run(a *app) error {
 	var r report.Report
-	if err := a.operate(a.ctx, "report.make", reports.Wanted{Kind: c.Kind, Keep: c.Keep}, &r); err != nil {
+	if err := a.operate(a.ctx, "report.make", reportsapi.Wanted{Kind: c.Kind, Keep: c.Keep}, &r); err != nil {
 		return err
 	}
 	return c.print(a, r)
@@ -75,7 +75,7 @@ type reportGetCmd struct {
 // Run shows a stored report.
 func (c *reportGetCmd) Run(a *app) error {
 	var r report.Report
-	if err := a.operate(a.ctx, "report.get", reports.Named{ID: c.ID}, &r); err != nil {
+	if err := a.operate(a.ctx, "report.get", reportsapi.Named{ID: c.ID}, &r); err != nil {
 		return err
 	}
 	r.ID = "" // it was named just now
@@ -90,8 +90,8 @@ type reportCompareCmd struct {
 
 // Run compares two reports.
 func (c *reportCompareCmd) Run(a *app) error {
-	var d reports.Differences
-	if err := a.operate(a.ctx, "report.compare", reports.Pair{Before: c.Before, After: c.After}, &d); err != nil {
+	var d reportsapi.Differences
+	if err := a.operate(a.ctx, "report.compare", reportsapi.Pair{Before: c.Before, After: c.After}, &d); err != nil {
 		return err
 	}
 	if c.JSON {

@@ -5,11 +5,12 @@ import (
 
 	"muster/feature/compliance"
 	records "muster/feature/records/state"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 )
 
 // retentionInput is the input of an operation that changes a retention rule.
-type retentionInput interface{ Proposal() compliance.Proposal }
+type retentionInput interface{ Proposal() complianceapi.Proposal }
 
 const yesHelp = "Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."
 
@@ -18,11 +19,11 @@ func (a *app) confirmSetting(name, value string, yes bool) error {
 	if !compliance.Previews(name) {
 		return nil
 	}
-	return a.confirmRetention(compliance.Proposal{Name: name, Value: value}, yes)
+	return a.confirmRetention(complianceapi.Proposal{Name: name, Value: value}, yes)
 }
 
 // confirmRetention says what a change would delete, and asks at a terminal.
-func (a *app) confirmRetention(change compliance.Proposal, yes bool) error {
+func (a *app) confirmRetention(change complianceapi.Proposal, yes bool) error {
 	question, err := a.retentionQuestion(change)
 	if err != nil || question == "" || yes {
 		return err
@@ -31,7 +32,7 @@ func (a *app) confirmRetention(change compliance.Proposal, yes bool) error {
 }
 
 // retentionQuestion prints the preview of a change and returns what to ask; "" if it deletes nothing, or the node's release has no preview.
-func (a *app) retentionQuestion(change compliance.Proposal) (string, error) {
+func (a *app) retentionQuestion(change complianceapi.Proposal) (string, error) {
 	preview, err := a.previewRetention(change)
 	switch {
 	case fault.Is(err, fault.NotFound) && a.lacksPreview():
@@ -51,11 +52,11 @@ func (a *app) retentionQuestion(change compliance.Proposal) (string, error) {
 
 // lacksPreview tells an unknown operation from an unknown group, with a change that every release with a preview knows.
 func (a *app) lacksPreview() bool {
-	_, err := a.previewRetention(compliance.Proposal{Name: records.Grace.Name(), Value: "default"})
+	_, err := a.previewRetention(complianceapi.Proposal{Name: records.Grace.Name(), Value: "default"})
 	return fault.Is(err, fault.NotFound)
 }
 
-func (a *app) previewRetention(change compliance.Proposal) (preview compliance.Deletions, err error) {
+func (a *app) previewRetention(change complianceapi.Proposal) (preview complianceapi.Deletions, err error) {
 	err = a.operate(a.ctx, "retention.preview", change, &preview)
 	return preview, err
 }

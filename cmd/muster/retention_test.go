@@ -11,21 +11,21 @@ import (
 	"testing"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/compliance"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 )
 
 // TestFailedPreviewStillAsks: only an empty preview, or a node without the operation, skips the confirmation.
 func TestFailedPreviewStillAsks(t *testing.T) {
 	refusal := func(code fault.Code) any { return adminapi.Error{Code: code.String(), Text: "the cause"} }
-	none := compliance.Deletions{}
+	none := complianceapi.Deletions{}
 	for name, tt := range map[string]struct {
 		answer, others any // to the preview of the change, and to any other
 		question       string
 		fails          bool
 	}{
 		"deletes nothing": {answer: none},
-		"deletes":         {answer: compliance.Deletions{Deletions: []compliance.Deletion{{Count: 1}}}, question: "Change group:Traders?"},
+		"deletes":         {answer: complianceapi.Deletions{Deletions: []complianceapi.Deletion{{Count: 1}}}, question: "Change group:Traders?"},
 		"older node":      {answer: refusal(fault.NotFound), others: refusal(fault.NotFound)},
 		"unknown group":   {answer: refusal(fault.NotFound), others: none, fails: true},
 		"invalid period":  {answer: refusal(fault.BadRequest), fails: true},
@@ -43,9 +43,9 @@ func TestFailedPreviewStillAsks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			change := compliance.Proposal{Name: "group:Traders", Value: "1d"}
+			change := complianceapi.Proposal{Name: "group:Traders", Value: "1d"}
 			server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				var in compliance.Proposal
+				var in complianceapi.Proposal
 				answer := tt.answer
 				if json.NewDecoder(r.Body).Decode(&in) != nil || in != change {
 					answer = tt.others

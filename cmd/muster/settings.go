@@ -9,8 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/federation"
 	"muster/fsm/config"
+	"muster/internal/admin/federationapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
@@ -204,7 +204,7 @@ type domainListCmd struct {
 // Run lists the domains.
 func (c *domainListCmd) Run(a *app) error {
 	if c.DNS {
-		var all federation.Records
+		var all federationapi.Records
 		if err := a.operate(a.ctx, "federation.dns", &operation.None{}, &all); err != nil {
 			return err
 		}

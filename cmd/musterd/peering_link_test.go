@@ -18,6 +18,7 @@ import (
 	"muster/feature/peering"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 )
@@ -76,19 +77,19 @@ func TestPeerCallsAndStreams(t *testing.T) {
 	})
 }
 
-func peerStatusOf(c *simnode.Cluster, peer string) peering.PeerStatus {
-	var status peering.Status
+func peerStatusOf(c *simnode.Cluster, peer string) peeringapi.PeerStatus {
+	var status peeringapi.Status
 	c.MustDo("peer.status", nil, &status)
-	if i := slices.IndexFunc(status.Peers, func(p peering.PeerStatus) bool { return p.Peer == peer }); i >= 0 {
+	if i := slices.IndexFunc(status.Peers, func(p peeringapi.PeerStatus) bool { return p.Peer == peer }); i >= 0 {
 		return status.Peers[i]
 	}
-	return peering.PeerStatus{}
+	return peeringapi.PeerStatus{}
 }
 
 // awaitSteps waits until a peer's DNS, TCP, TLS and sync states are as given, and returns the problem.
 func awaitSteps(t *testing.T, c *simnode.Cluster, peer, want string) (problem string) {
 	t.Helper()
-	var s peering.PeerStatus
+	var s peeringapi.PeerStatus
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
 		if s = peerStatusOf(c, peer); strings.Join([]string{s.DNS, s.TCP, s.TLS, s.Sync}, " ") == want {
 			return s.Problem
@@ -132,18 +133,18 @@ func wantRefusal(t *testing.T, err error, text string) {
 func TestPeerPairing(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
-		invite := func(name string) (token peering.Invitation) {
-			a.MustDo("peer.invite", peering.Invite{LocalName: name, Minutes: 1}, &token)
+		invite := func(name string) (token peeringapi.Invitation) {
+			a.MustDo("peer.invite", peeringapi.Invite{LocalName: name, Minutes: 1}, &token)
 			return token
 		}
-		add := func(on *simnode.Cluster, token peering.Invitation, name string) error {
-			return on.Do("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: name}, nil)
+		add := func(on *simnode.Cluster, token peeringapi.Invitation, name string) error {
+			return on.Do("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: name}, nil)
 		}
 		wantRefusal(t, add(b, invite(""), ""), "both clusters are named sim")
 		token := invite("a")
 		wantRefusal(t, add(a, token, ""), "created by this cluster")
-		wantRefusal(t, add(b, peering.Invitation{Address: "n1.c.test", Token: token.Token}, "b"), "does not belong to the cluster that created the token")
-		wantRefusal(t, add(b, peering.Invitation{Address: token.Address, Token: token.Token[:len(token.Token)-8] + "aaaaaaaa"}, "b"), "unknown or has expired")
+		wantRefusal(t, add(b, peeringapi.Invitation{Address: "n1.c.test", Token: token.Token}, "b"), "does not belong to the cluster that created the token")
+		wantRefusal(t, add(b, peeringapi.Invitation{Address: token.Address, Token: token.Token[:len(token.Token)-8] + "aaaaaaaa"}, "b"), "unknown or has expired")
 		c.Must(config.SetEntry(peering.SchemeSetting, user.SchemeDirectoryURI, 0))
 		wantRefusal(t, add(c, token, "c"), "cluster a uses user-id and cluster c uses directory-uri")
 		c.Must(config.ResetEntry(peering.SchemeSetting, 0))
@@ -152,7 +153,7 @@ func TestPeerPairing(t *testing.T) {
 		host, done := b.AnyReady(), make(chan error)
 		host.Stall(true)
 		go func() {
-			done <- host.Do("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: "b"}, nil)
+			done <- host.Do("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: "b"}, nil)
 		}()
 		a.Until("a has added b", time.Minute, func() bool { return len(peeringOf(a.AnyReady()).Peers()) == 1 })
 		b.KillAll()
@@ -169,7 +170,7 @@ func TestPeerPairing(t *testing.T) {
 		m.Settle(a, b)
 
 		wantRefusal(t, add(c, token, "c"), "already used by another cluster")
-		wantRefusal(t, a.Do("peer.invite", peering.Invite{LocalName: "other"}, nil), "peers know it as a")
+		wantRefusal(t, a.Do("peer.invite", peeringapi.Invite{LocalName: "other"}, nil), "peers know it as a")
 		token = invite("")
 		wantRefusal(t, add(c, token, "b"), "already has another peer named b")
 		time.Sleep(time.Minute)
@@ -209,8 +210,8 @@ func TestPeerDirectory(t *testing.T) {
 		m.Settle(a, c)
 		time.Sleep(time.Second)
 		damage()
-		var synced peering.Synced
-		if a.MustDo("peer.sync", peering.Named{Peer: "C"}, &synced); synced.Users != 3 || !a.InSync(c) {
+		var synced peeringapi.Synced
+		if a.MustDo("peer.sync", peeringapi.Named{Peer: "C"}, &synced); synced.Users != 3 || !a.InSync(c) {
 			t.Errorf("forced sync: %+v", synced)
 		}
 	})
@@ -221,9 +222,9 @@ func TestPeerRemoval(t *testing.T) {
 		a, b, c := m.Add("a", 2), m.Add("b", 1), m.Add("c", 1)
 		b.CreateUsers("bob", "twin")
 		m.Peer(a, c)
-		var token peering.Invitation
+		var token peeringapi.Invitation
 		a.MustDo("peer.invite", nil, &token)
-		add := peering.Add{Address: token.Address, Token: token.Token, LocalName: "b"}
+		add := peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: "b"}
 		b.MustDo("peer.add", add, nil)
 		m.Settle(a, b)
 		c.CreateUsers("twin")
@@ -238,7 +239,7 @@ func TestPeerRemoval(t *testing.T) {
 		}
 		defer stream.Close()
 
-		a.MustDo("peer.remove", peering.Removal{Peer: "b"}, nil)
+		a.MustDo("peer.remove", peeringapi.Removal{Peer: "b"}, nil)
 		_ = stream.SetDeadline(time.Now().Add(time.Second))
 		if _, err := stream.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the stream is still open: %v", err)

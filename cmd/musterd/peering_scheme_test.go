@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
-	"muster/feature/identity/account"
 	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/identity/scheme"
 	schemes "muster/feature/identity/scheme/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/accountapi"
 	"muster/internal/fault"
 )
 
@@ -130,7 +130,7 @@ func TestMeshChangesItsScheme(t *testing.T) {
 		askIQ(carol, "set", "", "<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field><field var='with'><value>alice.a@corp.test</value></field></x></query>")
 		carol.Expect("<result", "<body>before")
 
-		c.MustDo("user.rename", account.Rename{User: "carol@sim.test", To: "caroline"}, nil)
+		c.MustDo("user.rename", accountapi.Rename{User: "carol@sim.test", To: "caroline"}, nil)
 		showAndSee(c, c.Login("caroline", "desk", nil), alice, "renamed too")
 	})
 }

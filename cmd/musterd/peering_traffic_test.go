@@ -17,12 +17,13 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/filetransfer/files"
 	message "muster/feature/messaging/message/state"
-	"muster/feature/peering"
 	"muster/feature/presence/composed"
 	"muster/feature/presence/pws"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/composedapi"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/pwsapi"
@@ -135,8 +136,8 @@ func TestPeerUsersNoticeNothing(t *testing.T) {
 		// Composed presence over XMPP, the Presence Web Service and the REST API.
 		b.MustDo("presence.override", map[string]any{"user": "bob@sim.test", "state": "in-a-meeting"}, nil)
 		alice.Expect(`from="bob@sim.test/Status"`, "meeting")
-		var roll composed.Roll
-		a.MustDo("presence.list", composed.People{Users: []string{"bob@sim.test"}}, &roll)
+		var roll composedapi.Roll
+		a.MustDo("presence.list", composedapi.People{Users: []string{"bob@sim.test"}}, &roll)
 		if roll.People[0].State != composed.InAMeeting {
 			t.Errorf("presence.list: %+v", roll)
 		}
@@ -346,7 +347,7 @@ func TestPeerLinkIsCut(t *testing.T) {
 		a.Must(config.SetEntry("federation.patience", "48h", 0))
 		alice.Send("<message type='chat' id='orphan' to='bob@sim.test'><body>orphan</body></message>")
 		time.Sleep(time.Second)
-		a.MustDo("peer.remove", peering.Removal{Peer: "b"}, nil)
+		a.MustDo("peer.remove", peeringapi.Removal{Peer: "b"}, nil)
 		alice.Expect(`id="orphan"`, "remote-server-not-found")
 	})
 }

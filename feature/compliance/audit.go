@@ -4,38 +4,16 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/fsm/audit"
-	"muster/internal/operation"
+	"muster/internal/admin/complianceapi"
 )
 
 const auditPage = 100
 
-// AuditQuery is the input of compliance.audit.
-type AuditQuery struct {
-	Before int `json:"before" label:"Continue before" help:"Paging token for more results: the field next of the previous result."`
-}
-
-// AuditList is the compliance entries of the audit log, newest first.
-type AuditList struct {
-	Entries []AuditLine `json:"entries"`
-	Next    uint64      `json:"next,omitempty"`
-	operation.Overflow
-}
-
-// AuditLine is one of them.
-type AuditLine struct {
-	Time      time.Time `json:"time"`
-	By        string    `json:"by"`
-	Operation string    `json:"operation"`
-	Subject   string    `json:"subject"`
-	Error     string    `json:"error"`
-}
-
 // listAudit shows compliance officers, who cannot read the whole audit log, what was done with the record.
-func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, error) {
-	out, last := &AuditList{Entries: []AuditLine{}}, uint64(0)
+func (f *Feature) listAudit(_ context.Context, in *complianceapi.AuditQuery) (*complianceapi.AuditList, error) {
+	out, last := &complianceapi.AuditList{Entries: []complianceapi.AuditLine{}}, uint64(0)
 	audit.ScanBack(f.r.State(), uint64(max(in.Before, 0)), func(n audit.Event) bool {
 		if !concernsOfficers(&n) {
 			return true
@@ -44,7 +22,7 @@ func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, erro
 			out.Next = last
 			return false
 		}
-		out.Entries, last = append(out.Entries, AuditLine{n.Time, n.Actor, n.Operation, n.Subject, n.Text}), n.Number
+		out.Entries, last = append(out.Entries, complianceapi.AuditLine{Time: n.Time, By: n.Actor, Operation: n.Operation, Subject: n.Subject, Error: n.Text}), n.Number
 		return true
 	})
 	return out, nil

@@ -18,6 +18,7 @@ import (
 	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/operation"
 	"muster/router"
 )
@@ -106,22 +107,21 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	const officer = operation.Compliance
-	download := operation.New("compliance.download", officer, "Download an export as a ZIP archive with a checksum manifest.", f.download,
-		operation.Route("GET /compliance/exports/{id}"), operation.Sensitive, operation.Produces(operation.OctetStream))
+	download := complianceapi.OpDownload.Handle(f.download)
 	return append(f.retentionOperations(),
-		operation.New("compliance.status", operation.Reader, "Show whether messages are recorded, and the state of legal holds and exports.", f.status),
-		operation.New("compliance.search", officer, "Search the compliance record, newest first.", f.search, operation.Sensitive),
-		operation.New("compliance.context", officer, "Show a record with the conversation around it.", f.context, operation.Sensitive),
-		operation.New("compliance.holds", officer, "List legal holds.", f.listHolds),
-		operation.New("compliance.hold", officer, "Place a legal hold on users, a user group or MUC rooms, or add them to an existing hold.", f.placeHold, operation.Changes),
-		operation.New("compliance.release", officer, "Release a legal hold. Its records and files then expire normally.", f.releaseHold, operation.Commits),
-		operation.New("compliance.rules", officer, "List the retention rules of the compliance record.", f.listRules),
-		operation.New("compliance.retain", officer, "Set the retention period of a domain's or group's compliance records.", f.retain, operation.Changes),
-		operation.New("compliance.exports", officer, "List export requests.", f.listExports),
-		operation.New("compliance.export", officer, "Request an export of compliance records as EML, CSV or JSON.", f.requestExport, operation.Changes),
-		operation.New("compliance.approve", officer, "Approve another officer's export request.", f.approve, operation.Changes),
-		operation.New("compliance.reject", officer, "Reject or withdraw an export request.", f.reject, operation.Changes),
+		complianceapi.OpStatus.Handle(f.status),
+		complianceapi.OpSearch.Handle(f.search),
+		complianceapi.OpContext.Handle(f.context),
+		complianceapi.OpHolds.Handle(f.listHolds),
+		complianceapi.OpHold.Handle(f.placeHold),
+		complianceapi.OpRelease.Handle(f.releaseHold),
+		complianceapi.OpRules.Handle(f.listRules),
+		complianceapi.OpRetain.Handle(f.retain),
+		complianceapi.OpExports.Handle(f.listExports),
+		complianceapi.OpExport.Handle(f.requestExport),
+		complianceapi.OpApprove.Handle(f.approve),
+		complianceapi.OpReject.Handle(f.reject),
 		download,
-		operation.New("compliance.audit", officer, "List the audit entries of compliance searches, exports, holds, ethical walls and settings.", f.listAudit),
+		complianceapi.OpAudit.Handle(f.listAudit),
 	)
 }

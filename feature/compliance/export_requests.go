@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -38,30 +38,7 @@ var (
 	textRejected = phrase.New("compliance.rejected", "Export %d is rejected and cannot be downloaded.")
 )
 
-// NewExport is the input of compliance.export.
-type NewExport struct {
-	Format      string   `json:"format" label:"Format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
-	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
-	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
-	Files       bool     `json:"files" label:"Include uploaded files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
-	Reason      string   `json:"reason" label:"Reason" help:"Reason for the export, shown to the approver."`
-}
-
-// Requested is the result of compliance.export.
-type Requested struct {
-	operation.Sentence
-	ID     uint64    `json:"id"`
-	Status string    `json:"status"`
-	Gaps   []GapLine `json:"gaps,omitzero"`
-}
-
-func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested, error) {
+func (f *Feature) requestExport(ctx context.Context, in *complianceapi.NewExport) (*complianceapi.Requested, error) {
 	c, err := criteria{in.Participant, in.With, in.Domain, in.Room, in.Since, in.Until, in.Text, in.Types, in.Files}.resolved(f.r.State())
 	if err != nil {
 		return nil, err
@@ -83,7 +60,7 @@ func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested,
 		return nil, err
 	}
 	id := state.RequestID(results[0].Value)
-	return &Requested{operation.Sentence{Text: text.Text(id)}, id, x.Status, f.knownGaps(ctx).within(&q)}, nil
+	return &complianceapi.Requested{Sentence: operation.Sentence{Text: text.Text(id)}, ID: id, Status: x.Status, Gaps: f.knownGaps(ctx).within(&q)}, nil
 }
 
 // rangeOf returns the time range of an export. An approval does not cover later messages.
@@ -101,21 +78,7 @@ func criteriaOf(x *state.Export) (c criteria) {
 	return c
 }
 
-// Decision is the input of compliance.approve and compliance.reject.
-type Decision struct {
-	ID int `json:"id" label:"ID" arg:"" help:"ID of the export request."`
-}
-
-// Decided is their result.
-type Decided struct {
-	operation.Sentence
-	Criteria string `json:"criteria"`
-}
-
-// AuditOutcome implements operation.Batch.
-func (d *Decided) AuditOutcome() (string, error) { return " " + d.Criteria, nil }
-
-func (f *Feature) approve(ctx context.Context, in *Decision) (*Decided, error) {
+func (f *Feature) approve(ctx context.Context, in *complianceapi.Decision) (*complianceapi.Decided, error) {
 	_, byToken := f.actor(ctx)
 	if _, exists := state.ExportByID(f.r.State(), uint64(in.ID)); exists && byToken { // nothing shows who holds a token
 		return nil, fault.New(fault.NotAllowed, "compliance.approve", "", "an API token cannot approve an export; approve it in the web console or with the CLI")
@@ -123,11 +86,11 @@ func (f *Feature) approve(ctx context.Context, in *Decision) (*Decided, error) {
 	return f.decide(ctx, uint64(in.ID), state.Ready, textReady.Text(in.ID))
 }
 
-func (f *Feature) reject(ctx context.Context, in *Decision) (*Decided, error) {
+func (f *Feature) reject(ctx context.Context, in *complianceapi.Decision) (*complianceapi.Decided, error) {
 	return f.decide(ctx, uint64(in.ID), state.Rejected, textRejected.Text(in.ID))
 }
 
-func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*Decided, error) {
+func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*complianceapi.Decided, error) {
 	by, _ := f.actor(ctx)
 	if _, exists := state.ExportByID(f.r.State(), id); !exists {
 		return nil, fault.New(fault.NotFound, "compliance.export", "", noSuchExport)
@@ -136,7 +99,7 @@ func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*
 		return nil, err
 	}
 	x, _ := state.ExportByID(f.r.State(), id)
-	return &Decided{operation.Sentence{Text: text}, criteriaOf(&x).String()}, nil
+	return &complianceapi.Decided{Sentence: operation.Sentence{Text: text}, Criteria: criteriaOf(&x).String()}, nil
 }
 
 // statusOf returns an export's status now.
@@ -147,38 +110,14 @@ func statusOf(x *state.Export) string {
 	return x.Status
 }
 
-// ExportList is the result of compliance.exports.
-type ExportList struct {
-	operation.Remark              // why downloads are incomplete
-	Exports          []ExportLine `json:"exports"`
-}
-
-// ExportLine is an export request.
-type ExportLine struct {
-	ID        uint64    `json:"id"`
-	Status    string    `json:"status"`
-	Records   int64     `json:"records"` // so far, while it is running on this node
-	Percent   int64     `json:"percent"` // of its time range
-	Format    string    `json:"format"`
-	Criteria  string    `json:"criteria"`
-	Reason    string    `json:"reason"`
-	Requester string    `json:"requester"`
-	Created   time.Time `json:"created"`
-	Approver  string    `json:"approver"` // or who rejected it
-	Checksum  string    `json:"checksum"` // SHA-256 of SHA256SUMS in the last download
-
-	Gaps    []string `json:"gaps,omitempty"`    // kinds of the known gaps that affect it
-	Warning string   `json:"warning,omitempty"` // about the files that the last download lacks, if it was from this node
-}
-
-func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error) {
-	out := &ExportList{Exports: []ExportLine{}}
+func (f *Feature) listExports(ctx context.Context, _ *complianceapi.None) (*complianceapi.ExportList, error) {
+	out := &complianceapi.ExportList{Exports: []complianceapi.ExportLine{}}
 	if f.source().partial() {
 		out.Text = textNoStore.Text()
 	}
 	gaps := f.knownGaps(ctx)
 	for _, x := range state.Exports(f.r.State()) {
-		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum, nil, ""}
+		l := complianceapi.ExportLine{ID: x.ID, Status: statusOf(&x), Records: x.Records, Percent: 0, Format: x.Format, Criteria: criteriaOf(&x).String(), Reason: x.Reason, Requester: x.Requester, Created: x.Time, Approver: x.Decider, Checksum: x.Checksum, Gaps: nil, Warning: ""}
 		if warning, ok := f.incomplete.Load(x.Checksum); ok {
 			l.Warning = warning.(string)
 		}
@@ -201,20 +140,6 @@ func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error)
 
 type progress struct{ records, percent atomic.Int64 }
 
-// Download is the input of compliance.download.
-type Download struct {
-	ID string `json:"id" path:"id"`
-
-	To     io.Writer `json:"-"`
-	Detail string    `json:"-"` // of the audit subject; the operation sets it
-}
-
-// SetOutput says where the archive is written. Interfaces call it before the operation.
-func (d *Download) SetOutput(w io.Writer) { d.To = w }
-
-// AuditSubject implements operation.Described.
-func (d *Download) AuditSubject() string { return d.ID + d.Detail }
-
 // downloadable returns an export that may be downloaded now.
 func (f *Feature) downloadable(text string) (state.Export, error) {
 	id, _ := strconv.ParseUint(text, 10, 64) // 0 is none
@@ -231,7 +156,7 @@ func (f *Feature) downloadable(text string) (state.Export, error) {
 	return x, nil
 }
 
-func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
+func (f *Feature) download(ctx context.Context, in *complianceapi.Download) (*complianceapi.None, error) {
 	x, err := f.downloadable(in.ID)
 	if err != nil {
 		return nil, err
@@ -262,5 +187,5 @@ func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
 	}
 	f.exported.Add(e.progress.records.Load())
 	f.r.Logger().Info("compliance_exported", "export", x.ID, "records", e.progress.records.Load(), "checksum", checksum, "error", err)
-	return &None{}, err
+	return &complianceapi.None{}, err
 }

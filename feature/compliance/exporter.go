@@ -14,6 +14,7 @@ import (
 
 	"muster/feature/records/state"
 	"muster/fsm"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/phrase"
 	"muster/internal/storage/blob"
@@ -52,24 +53,24 @@ type exporter struct {
 
 // manifest describes an export. SHA256SUMS beside it has the checksum of every file, including this one.
 type manifest struct {
-	Export       uint64            `json:"export"`
-	Format       string            `json:"format"`
-	Criteria     criteria          `json:"criteria"`
-	Reason       string            `json:"reason,omitempty"`
-	Requester    string            `json:"requester"`
-	Requested    time.Time         `json:"requested"`
-	Approver     string            `json:"approver,omitempty"`
-	Approved     time.Time         `json:"approved,omitzero"`
-	DownloadedBy string            `json:"downloaded_by"`
-	Downloaded   time.Time         `json:"downloaded"`
-	Records      int64             `json:"records"`
-	First        time.Time         `json:"first_record,omitzero"`
-	Last         time.Time         `json:"last_record,omitzero"`
-	Files        int               `json:"files"`
-	MissingFiles map[string]string `json:"missing_files,omitempty"` // public ID → why
-	HeldFiles    []heldFile        `json:"held_files,omitempty"`
-	Warning      string            `json:"warning,omitempty"`
-	Gaps         []GapLine         `json:"gaps,omitempty"`
+	Export       uint64                  `json:"export"`
+	Format       string                  `json:"format"`
+	Criteria     criteria                `json:"criteria"`
+	Reason       string                  `json:"reason,omitempty"`
+	Requester    string                  `json:"requester"`
+	Requested    time.Time               `json:"requested"`
+	Approver     string                  `json:"approver,omitempty"`
+	Approved     time.Time               `json:"approved,omitzero"`
+	DownloadedBy string                  `json:"downloaded_by"`
+	Downloaded   time.Time               `json:"downloaded"`
+	Records      int64                   `json:"records"`
+	First        time.Time               `json:"first_record,omitzero"`
+	Last         time.Time               `json:"last_record,omitzero"`
+	Files        int                     `json:"files"`
+	MissingFiles map[string]string       `json:"missing_files,omitempty"` // public ID → why
+	HeldFiles    []heldFile              `json:"held_files,omitempty"`
+	Warning      string                  `json:"warning,omitempty"`
+	Gaps         []complianceapi.GapLine `json:"gaps,omitempty"`
 }
 
 // heldFile is a deleted upload under a legal hold that no exported record links to.

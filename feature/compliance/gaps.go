@@ -13,6 +13,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/restore"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/phrase"
 	"muster/router"
 )
@@ -40,14 +41,6 @@ var (
 		state.RoomsUnreachable:    phrase.New("compliance.gap-rooms", "A node did not respond, so the results may lack messages that the user received in rooms joined long ago. Try again."),
 	}
 )
-
-// GapLine is a time range in which the record is known to be incomplete.
-type GapLine struct {
-	Kind   string    `json:"kind"`
-	Since  time.Time `json:"since,omitzero"` // zero: from the beginning
-	Until  time.Time `json:"until,omitzero"` // zero: until now
-	Reason string    `json:"reason"`
-}
 
 // gaps is a list, oldest first.
 type gaps []state.Gap
@@ -110,10 +103,10 @@ func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
 }
 
 // within returns the gaps that affect a query.
-func (all gaps) within(q *state.Query) (lines []GapLine) {
+func (all gaps) within(q *state.Query) (lines []complianceapi.GapLine) {
 	for _, g := range all {
 		if g.Affects(q) {
-			lines = append(lines, GapLine{string(g.Kind), g.Start.UTC(), g.End.UTC(), gapReasons[g.Kind].Text()})
+			lines = append(lines, complianceapi.GapLine{Kind: string(g.Kind), Since: g.Start.UTC(), Until: g.End.UTC(), Reason: gapReasons[g.Kind].Text()})
 		}
 	}
 	return lines

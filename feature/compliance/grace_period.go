@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -32,9 +33,9 @@ var (
 func (f *Feature) retentionOperations() []operation.Operation {
 	const officer = operation.Compliance
 	return []operation.Operation{
-		operation.New("retention.preview", officer, "Show how much existing data a retention change would delete, without making the change.", f.preview),
-		operation.New("retention.pending", officer, "List the retention changes whose deletions have not started yet (retention.grace), and the data that each will delete.", f.listPending),
-		operation.New("retention.cancel", officer, "Cancel a pending deletion by restoring the previous retention setting or rule.", f.cancelPending, operation.Changes),
+		complianceapi.OpRetentionPreview.Handle(f.preview),
+		complianceapi.OpRetentionPending.Handle(f.listPending),
+		complianceapi.OpRetentionCancel.Handle(f.cancelPending),
 	}
 }
 
@@ -64,7 +65,7 @@ func (f *Feature) followLimits(ctx context.Context) error {
 // advance returns the next state of a limit that is new or due.
 func (f *Feature) advance(ctx context.Context, limits []state.Limit, i int) state.Limit {
 	l, now := limits[i], state.LatestTime(f.r.State(), time.Now())
-	if l.Since.IsZero() && f.grace() > 0 && f.estimate(ctx, limits, i, now.Add(f.grace()), nil).deletes() {
+	if l.Since.IsZero() && f.grace() > 0 && f.estimate(ctx, limits, i, now.Add(f.grace()), nil).Deletes() {
 		l.Since = f.r.State().Clock().Now
 		f.r.Logger().Warn("retention_change_pending", "limit", nameOf(l), "from", valueOf(l, l.Applied), "to", valueOf(l, l.Wanted), "due", f.due(l))
 		return l
@@ -128,7 +129,7 @@ func (f *Feature) graceMetric() metric.Sample {
 	return metric.Gauge("muster_retention_pending", "Retention changes that will delete existing data when their grace period ends.", float64(len(names)))
 }
 
-func (f *Feature) listPending(ctx context.Context, _ *None) (*Deletions, error) {
+func (f *Feature) listPending(ctx context.Context, _ *complianceapi.None) (*complianceapi.Deletions, error) {
 	out := f.pending(ctx, f.grace())
 	if len(out.Deletions) == 0 {
 		out.Text = textNonePending.Text()
@@ -137,10 +138,10 @@ func (f *Feature) listPending(ctx context.Context, _ *None) (*Deletions, error) 
 }
 
 // pending returns the deletions that wait, as they would be with a grace period.
-func (f *Feature) pending(ctx context.Context, grace time.Duration) *Deletions {
+func (f *Feature) pending(ctx context.Context, grace time.Duration) *complianceapi.Deletions {
 	ctx, cancel := context.WithTimeout(ctx, 3*estimateTime)
 	defer cancel()
-	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
+	out, now := &complianceapi.Deletions{Deletions: []complianceapi.Deletion{}}, time.Now()
 	limits := state.Limits(f.r.State(), now)
 	due := func(since time.Time) time.Time { return now.Add(max(0, since.Add(grace).Sub(now))) }
 	for i, l := range limits {
@@ -154,20 +155,15 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *Deletions {
 	return out
 }
 
-// Cancellation is the input of retention.cancel.
-type Cancellation struct {
-	Name string `json:"name" label:"Setting or rule" arg:"" help:"Name of the pending change, as muster retention pending lists it."`
-}
-
-func (f *Feature) cancelPending(ctx context.Context, in *Cancellation) (*Done, error) {
+func (f *Feature) cancelPending(ctx context.Context, in *complianceapi.Cancellation) (*complianceapi.Done, error) {
 	for _, l := range state.Limits(f.r.State(), time.Now()) {
 		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) && (waits(l) || state.HasGuard(f.r.State())) {
-			return &Done{operation.Sentence{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}}, f.r.Propose(ctx, revert(l))
+			return &complianceapi.Done{Sentence: operation.Sentence{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}}, f.r.Propose(ctx, revert(l))
 		}
 	}
 	for _, n := range f.waitingMembers() {
 		if strings.EqualFold(n.name(), strings.TrimSpace(in.Name)) {
-			return &Done{operation.Sentence{Text: textMembersCanceled.Text(n.title())}}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
+			return &complianceapi.Done{Sentence: operation.Sentence{Text: textMembersCanceled.Text(n.title())}}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
 		}
 	}
 	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")

@@ -10,6 +10,7 @@ import (
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/records/state"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/phrase"
 )
 
@@ -88,7 +89,7 @@ func (f *Feature) changeMembers(ctx context.Context, rule state.Rule, joined, le
 	}
 	n := newMembers{rule, joined, state.LatestTime(f.r.State(), time.Now())}
 	due := n.since.Add(f.grace())
-	if len(joined) == 0 || !state.HasGuard(f.r.State()) || f.grace() == 0 || !f.estimateMembers(ctx, n, due).deletes() {
+	if len(joined) == 0 || !state.HasGuard(f.r.State()) || f.grace() == 0 || !f.estimateMembers(ctx, n, due).Deletes() {
 		return f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left))
 	}
 	f.r.Logger().Warn("retention_change_pending", "limit", n.name(), "users", len(joined), "due", due)
@@ -127,7 +128,7 @@ func (f *Feature) waitingMembers() (all []newMembers) {
 }
 
 // estimateMembers counts the records that are deleted at a time only because of the new memberships.
-func (f *Feature) estimateMembers(ctx context.Context, n newMembers, at time.Time) Deletion {
+func (f *Feature) estimateMembers(ctx context.Context, n newMembers, at time.Time) complianceapi.Deletion {
 	ctx, cancel := context.WithTimeout(ctx, estimateTime)
 	defer cancel()
 	control := f.r.State()
@@ -145,13 +146,13 @@ func (f *Feature) estimateMembers(ctx context.Context, n newMembers, at time.Tim
 	}
 	before := state.Suppose(control, f.r.Messages(), at, limits, nil)
 	after := state.Suppose(control, f.r.Messages(), at, limits, map[string][]string{n.rule.Name: n.jids})
-	d := Deletion{Name: n.name(), Complete: true, Starts: at.UTC().Truncate(time.Second)}
-	d.Complete = f.expiringRecords(ctx, before, after, theirs, d.counter(ctx)) && d.Complete
+	d := complianceapi.Deletion{Name: n.name(), Complete: true, Starts: at.UTC().Truncate(time.Second)}
+	d.Complete = f.expiringRecords(ctx, before, after, theirs, counterOf(ctx, &d)) && d.Complete
 
 	users := strings.Join(n.jids[:min(len(n.jids), namedMembers)], ", ")
 	if len(n.jids) > namedMembers {
 		users += ", …"
 	}
-	d.summarize(textNewMembers.Text(n.title(), users), textPreviousPeriod.Text(), valueOf(state.Limit{}, int64(n.rule.Period)), textRecords.Text())
+	summarize(&d, textNewMembers.Text(n.title(), users), textPreviousPeriod.Text(), valueOf(state.Limit{}, int64(n.rule.Period)), textRecords.Text())
 	return d
 }

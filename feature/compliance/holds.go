@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	groups "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/records/state"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -22,14 +22,6 @@ var (
 	textHeldUnknown = phrase.New("compliance.held-unknown", "Legal hold %s is in effect, but these are not current users or rooms: %s. Check the spelling unless they are deleted or federated.")
 	textReleased    = phrase.New("compliance.released", "Legal hold %s is released. Its records and files expire normally unless another hold covers them.")
 )
-
-// None is the input of a list.
-type None struct{}
-
-// Done is the result of a change.
-type Done struct {
-	operation.Sentence
-}
 
 // actor returns who is responsible for a call: the caller, or the owner of the caller's API token.
 func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
@@ -46,23 +38,7 @@ func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
 	return name, byToken
 }
 
-// NewHold is the input of compliance.hold.
-type NewHold struct {
-	Name   string   `json:"name" label:"Name" arg:"" help:"Name of the hold, such as a case number."`
-	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" help:"JIDs of the users and MUC rooms."`
-	Group  string   `json:"group" label:"User group" help:"Name or ID of a user group whose present and future members the hold covers."`
-	Reason string   `json:"reason" label:"Reason" help:"Reason for the hold."`
-}
-
-// AuditSubject implements operation.Described.
-func (h *NewHold) AuditSubject() string {
-	return strings.TrimSpace(h.Name + " " + strings.Join(h.JIDs, " ") + " " + strings.TrimSpace(h.Group+" "+h.Reason))
-}
-
-// ListsTargets implements operation.Bulk.
-func (*NewHold) ListsTargets() bool { return true }
-
-func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
+func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*complianceapi.Done, error) {
 	var all, unknown []string
 	for _, text := range strings.FieldsFunc(strings.Join(in.JIDs, " "), func(r rune) bool { return strings.ContainsRune(" ,;，；、\t\r\n", r) }) {
 		name, err := parseJID(f.r.State(), "jids", text)
@@ -96,9 +72,9 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 		}
 	}
 	if len(unknown) > 0 {
-		return &Done{operation.Sentence{Text: textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}}, nil
+		return &complianceapi.Done{Sentence: operation.Sentence{Text: textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}}, nil
 	}
-	return &Done{operation.Sentence{Text: textHeld.Text(in.Name)}}, nil
+	return &complianceapi.Done{Sentence: operation.Sentence{Text: textHeld.Text(in.Name)}}, nil
 }
 
 func (f *Feature) heldGroup(name string) (groups.Group, error) {
@@ -113,40 +89,18 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 	return g, err
 }
 
-// Release is the input of compliance.release.
-type Release struct {
-	Name   string `json:"name" label:"Name" arg:"" help:"Name of the hold."`
-	Reason string `json:"reason" label:"Reason" required:"" help:"Reason for the release, for the audit log."`
-}
-
-func (f *Feature) releaseHold(ctx context.Context, in *Release) (*Done, error) {
+func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*complianceapi.Done, error) {
 	by, _ := f.actor(ctx)
 	if slices.ContainsFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Name == in.Name && slices.Contains(h.JIDs, by) }) {
 		return nil, fault.New(fault.Forbidden, "compliance.release", in.Name, "this hold covers your own account; another compliance officer must release it")
 	}
-	return &Done{operation.Sentence{Text: textReleased.Text(in.Name)}}, f.r.Propose(ctx, state.ReleaseEntry(in.Name))
+	return &complianceapi.Done{Sentence: operation.Sentence{Text: textReleased.Text(in.Name)}}, f.r.Propose(ctx, state.ReleaseEntry(in.Name))
 }
 
-// HoldList is the result of compliance.holds.
-type HoldList struct {
-	Holds []HoldLine `json:"holds"`
-}
-
-// HoldLine is a legal hold.
-type HoldLine struct {
-	Name    string    `json:"name"`
-	JIDs    []string  `json:"jids"`
-	Secured bool      `json:"secured"` // earlier messages have been copied
-	Created time.Time `json:"created"`
-	By      string    `json:"by"`
-	Reason  string    `json:"reason"`
-	Groups  []string  `json:"groups,omitempty"`
-}
-
-func (f *Feature) listHolds(context.Context, *None) (*HoldList, error) {
-	out := &HoldList{Holds: []HoldLine{}}
+func (f *Feature) listHolds(context.Context, *complianceapi.None) (*complianceapi.HoldList, error) {
+	out := &complianceapi.HoldList{Holds: []complianceapi.HoldLine{}}
 	for _, h := range state.Holds(f.r.State()) {
-		out.Holds = append(out.Holds, HoldLine{h.Name, h.JIDs, h.Secured, h.Time, h.By, h.Reason, groups.Names(f.r.State(), h.Groups)})
+		out.Holds = append(out.Holds, complianceapi.HoldLine{Name: h.Name, JIDs: h.JIDs, Secured: h.Secured, Created: h.Time, By: h.By, Reason: h.Reason, Groups: groups.Names(f.r.State(), h.Groups)})
 	}
 	return out, nil
 }

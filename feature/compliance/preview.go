@@ -13,9 +13,9 @@ import (
 	"muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/format/timetext"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -47,49 +47,12 @@ type ArchiveMeter interface {
 	FlushedArchiveSize(ctx context.Context) (uint64, error)
 }
 
-// Proposal is the input of retention.preview.
-type Proposal struct {
-	Name  string `json:"name" label:"Setting or rule" arg:"" help:"A retention setting such as archive.max_age, or a rule as domain:NAME or group:NAME."`
-	Value string `json:"value" label:"New value" arg:"" help:"Retention value to preview, such as 90d, or default."`
-}
-
-// Proposal returns the change for a preview.
-func (r *NewRule) Proposal() Proposal { return Proposal{r.Scope + ":" + r.Name, r.Period} }
-
 // Previews reports whether retention.preview knows a setting.
 func Previews(setting string) bool {
 	return setting == state.Grace.Name() || slices.Contains(state.LimitSettings(), setting)
 }
 
-// Deletions is the result of retention.preview and retention.pending.
-type Deletions struct {
-	operation.Remark
-	Deletions []Deletion `json:"deletions"`
-}
-
-// Deletion is the existing data that a changed limit deletes.
-type Deletion struct {
-	Name     string    `json:"name"`
-	Count    int64     `json:"count"`
-	Complete bool      `json:"complete"` // else there may be more
-	Oldest   time.Time `json:"oldest,omitzero"`
-	Newest   time.Time `json:"newest,omitzero"`
-	Starts   time.Time `json:"starts"`
-	Summary  string    `json:"summary"`
-}
-
-func (d Deletion) deletes() bool { return d.Count > 0 || !d.Complete }
-
-func (d *Deletion) add(count int64, oldest, newest time.Time) {
-	if d.Count == 0 || oldest.Before(d.Oldest) {
-		d.Oldest = oldest.UTC()
-	}
-	if d.Count += count; newest.After(d.Newest) {
-		d.Newest = newest.UTC()
-	}
-}
-
-func (f *Feature) preview(ctx context.Context, in *Proposal) (out *Deletions, err error) {
+func (f *Feature) preview(ctx context.Context, in *complianceapi.Proposal) (out *complianceapi.Deletions, err error) {
 	in.Name, in.Value = strings.TrimSpace(in.Name), strings.ToLower(strings.TrimSpace(in.Value))
 	if in.Name == state.Grace.Name() {
 		out, err = f.previewGrace(ctx, in.Value)
@@ -102,7 +65,7 @@ func (f *Feature) preview(ctx context.Context, in *Proposal) (out *Deletions, er
 	return out, err
 }
 
-func (f *Feature) previewGrace(ctx context.Context, value string) (*Deletions, error) {
+func (f *Feature) previewGrace(ctx context.Context, value string) (*complianceapi.Deletions, error) {
 	grace := state.DefaultGrace
 	if stored, err := storedValue(state.Grace.Name(), value); err != nil {
 		return nil, err
@@ -110,17 +73,17 @@ func (f *Feature) previewGrace(ctx context.Context, value string) (*Deletions, e
 		grace, _ = time.ParseDuration(*stored) // it is valid
 	}
 	if grace >= f.grace() {
-		return &Deletions{Deletions: []Deletion{}}, nil
+		return &complianceapi.Deletions{Deletions: []complianceapi.Deletion{}}, nil
 	}
 	return f.pending(ctx, grace), nil
 }
 
-func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, error) {
+func (f *Feature) previewLimit(ctx context.Context, in *complianceapi.Proposal) (*complianceapi.Deletions, error) {
 	proposed, err := f.limitOf(in)
 	if err != nil {
 		return nil, err
 	}
-	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
+	out, now := &complianceapi.Deletions{Deletions: []complianceapi.Deletion{}}, time.Now()
 	limits := state.Limits(f.r.State(), now)
 	i := slices.IndexFunc(limits, func(l state.Limit) bool { return l.Name == proposed.Name })
 	if i < 0 {
@@ -138,14 +101,14 @@ func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, e
 		joined[rule.Name] = groups.Users(f.r.State(), rule.Name)
 	}
 	limits[i].Wanted = proposed.Wanted
-	if d := f.estimate(ctx, limits, i, starts, joined); d.deletes() {
+	if d := f.estimate(ctx, limits, i, starts, joined); d.Deletes() {
 		out.Deletions = append(out.Deletions, d)
 	}
 	return out, nil
 }
 
 // limitOf returns the limit that a proposal asks for.
-func (f *Feature) limitOf(in *Proposal) (state.Limit, error) {
+func (f *Feature) limitOf(in *complianceapi.Proposal) (state.Limit, error) {
 	if slices.Contains(state.LimitSettings(), in.Name) {
 		stored, err := storedValue(in.Name, in.Value)
 		return state.Limit{Name: in.Name, Wanted: state.ParseLimit(in.Name, stored)}, err
@@ -172,14 +135,14 @@ func storedValue(name, value string) (*string, error) {
 }
 
 // estimate counts the data that is deleted at a time if limits[i] is applied, and is not deleted otherwise.
-func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at time.Time, joined map[string][]string) Deletion {
+func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at time.Time, joined map[string][]string) complianceapi.Deletion {
 	ctx, cancel := context.WithTimeout(ctx, estimateTime)
 	defer cancel()
 	l, changed := limits[i], slices.Clone(limits)
 	changed[i].Applied = l.Wanted
 	before, after := state.Suppose(f.r.State(), f.r.Messages(), at, limits, joined), state.Suppose(f.r.State(), f.r.Messages(), at, changed, joined)
-	d, what := Deletion{Name: nameOf(l), Complete: true, Starts: at.UTC().Truncate(time.Second)}, textMessages
-	count := d.counter(ctx)
+	d, what := complianceapi.Deletion{Name: nameOf(l), Complete: true, Starts: at.UTC().Truncate(time.Second)}, textMessages
+	count := counterOf(ctx, &d)
 	switch _, isRule := l.Rule(0); {
 	case f.r.Messages() == nil:
 	case isRule || l.Name == state.Retention.Name():
@@ -194,22 +157,22 @@ func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at 
 		what = textFiles
 		f.files.Expiring(before, after, count)
 	}
-	d.summarize(d.Name, valueOf(l, l.Applied), valueOf(l, l.Wanted), what.Text())
+	summarize(&d, d.Name, valueOf(l, l.Applied), valueOf(l, l.Wanted), what.Text())
 	return d
 }
 
-// counter returns a function that adds an item, and reports whether there is time for more.
-func (d *Deletion) counter(ctx context.Context) func(time.Time) bool {
+// counterOf returns a function that adds an item, and reports whether there is time for more.
+func counterOf(ctx context.Context, d *complianceapi.Deletion) func(time.Time) bool {
 	return func(at time.Time) bool {
-		d.add(1, at, at)
+		d.Add(1, at, at)
 		d.Complete = d.Complete && ctx.Err() == nil
 		return ctx.Err() == nil
 	}
 }
 
-func (d *Deletion) summarize(subject, from, to, what string) {
+func summarize(d *complianceapi.Deletion, subject, from, to, what string) {
 	switch {
-	case !d.deletes():
+	case !d.Deletes():
 		d.Summary = textDeletesNone.Text()
 	case d.Complete:
 		d.Summary = textDeletes.Text(subject, from, to, what, d.Count, stamp(d.Oldest), stamp(d.Newest), stamp(d.Starts))
@@ -241,7 +204,7 @@ func (f *Feature) expiringRecords(ctx context.Context, before, after *state.Guar
 	return true
 }
 
-func (f *Feature) expiringMessages(ctx context.Context, before, after *state.Guard, d *Deletion, count func(time.Time) bool) {
+func (f *Feature) expiringMessages(ctx context.Context, before, after *state.Guard, d *complianceapi.Deletion, count func(time.Time) bool) {
 	end, _ := after.Cutoff(state.Archived)
 	start, expires := before.Cutoff(state.Archived)
 	if !expires {
@@ -252,14 +215,14 @@ func (f *Feature) expiringMessages(ctx context.Context, before, after *state.Gua
 		defer cancel()
 		n, oldest, newest, complete, err := store.CountMoved(ctx, start, end)
 		if d.Complete = complete && err == nil; n > 0 {
-			d.add(n, oldest, newest)
+			d.Add(n, oldest, newest)
 		}
 	}
 	message.EachTime(f.r.Messages(), start, end, count)
 }
 
 // surplusMessages counts the oldest messages beyond the size limit. With an external store they are only moved.
-func (f *Feature) surplusMessages(ctx context.Context, after *state.Guard, d *Deletion, count func(time.Time) bool) {
+func (f *Feature) surplusMessages(ctx context.Context, after *state.Guard, d *complianceapi.Deletion, count func(time.Time) bool) {
 	if f.archive == nil || state.ExportCursor(f.r.Messages()).Target != "" {
 		return
 	}

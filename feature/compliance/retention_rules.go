@@ -10,6 +10,7 @@ import (
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -27,26 +28,19 @@ var (
 	textRuleRemoved = phrase.New("compliance.rule-removed", "The retention rule of %s is removed.")
 )
 
-// NewRule is the input of compliance.retain.
-type NewRule struct {
-	Scope  string `json:"scope" label:"Kind of rule" arg:"" enum:"domain,group" help:"Kind of rule."`
-	Name   string `json:"name" label:"Name" arg:"" help:"The domain, or the name or ID of the user group."`
-	Period string `json:"period" label:"Retention period" arg:"" help:"Period such as 90d, 6mo or 7y, forever, or default to remove the rule."`
-}
-
-func (f *Feature) retain(ctx context.Context, in *NewRule) (*Done, error) {
+func (f *Feature) retain(ctx context.Context, in *complianceapi.NewRule) (*complianceapi.Done, error) {
 	rule, err := f.ruleFor(in.Scope, strings.TrimSpace(in.Name))
 	if err != nil {
 		return nil, err
 	}
 	period := strings.ToLower(strings.TrimSpace(in.Period))
 	if period == "default" {
-		return &Done{operation.Sentence{Text: textRuleRemoved.Text(rule.Title)}}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
+		return &complianceapi.Done{Sentence: operation.Sentence{Text: textRuleRemoved.Text(rule.Title)}}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
 	}
 	if rule.Period, err = parsePeriod(period); err != nil {
 		return nil, err
 	}
-	return &Done{operation.Sentence{Text: textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}}, f.r.Propose(ctx, state.RuleEntry(rule))
+	return &complianceapi.Done{Sentence: operation.Sentence{Text: textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}}, f.r.Propose(ctx, state.RuleEntry(rule))
 }
 
 // ruleFor finds a domain, or a group by name or ID. The rule of a deleted group can still be changed.
@@ -102,23 +96,10 @@ func formatPeriod(d time.Duration) string {
 	return d.String()
 }
 
-// RuleList is the result of compliance.rules.
-type RuleList struct {
-	Default string     `json:"default"`
-	Rules   []RuleLine `json:"rules"`
-}
-
-// RuleLine is a retention rule.
-type RuleLine struct {
-	Scope  string `json:"scope"`
-	Name   string `json:"name"`
-	Period string `json:"period"`
-}
-
-func (f *Feature) listRules(context.Context, *None) (*RuleList, error) {
-	out := &RuleList{Default: formatPeriod(f.r.Live().Duration(state.Retention)), Rules: []RuleLine{}}
+func (f *Feature) listRules(context.Context, *complianceapi.None) (*complianceapi.RuleList, error) {
+	out := &complianceapi.RuleList{Default: formatPeriod(f.r.Live().Duration(state.Retention)), Rules: []complianceapi.RuleLine{}}
 	for _, r := range state.Rules(f.r.State()) {
-		out.Rules = append(out.Rules, RuleLine{r.Scope, r.Title, formatPeriod(r.Period)})
+		out.Rules = append(out.Rules, complianceapi.RuleLine{Scope: r.Scope, Name: r.Title, Period: formatPeriod(r.Period)})
 	}
 	return out, nil
 }

@@ -3,11 +3,11 @@ package compliance
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"muster/feature/records/state"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -30,31 +30,6 @@ var (
 	textNoStore   = phrase.New("compliance.no-store", "Incomplete: older records were moved to an external database that is no longer configured.")
 )
 
-// Search is the input of compliance.search.
-type Search struct {
-	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
-	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
-	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
-	Limit       int      `json:"limit" label:"Maximum number" help:"Maximum number of records, up to 1000 (default: 50)."`
-	After       string   `json:"after" label:"Continue after" help:"Paging token for more results: the field next of the previous result."`
-}
-
-// Line is a record as searches show it.
-type Line struct {
-	ID   string    `json:"id"`
-	Time time.Time `json:"time"`
-	Type string    `json:"type"`
-	From string    `json:"from"` // real JIDs
-	To   string    `json:"to"`
-	Room string    `json:"room"` // with the sender's nickname as resource
-	Body string    `json:"body"`
-}
-
 // recipientOf returns the recipient as it is shown. A download goes from the file's owner to the downloader, who may be unknown.
 func recipientOf(r *state.Record) string {
 	if r.Type == state.Download && r.To == "" {
@@ -63,8 +38,8 @@ func recipientOf(r *state.Record) string {
 	return cmp.Or(r.RealTo, r.To)
 }
 
-func lineOf(r *state.Record) Line {
-	l := Line{r.Position().ID(), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), recipientOf(r), r.Room, r.Text()}
+func lineOf(r *state.Record) complianceapi.Line {
+	l := complianceapi.Line{ID: r.Position().ID(), Time: r.Time, Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r), Room: r.Room, Body: r.Text()}
 	if r.Room != "" && state.Bare(r.From) == r.Room {
 		l.Room = r.From
 	}
@@ -74,29 +49,15 @@ func lineOf(r *state.Record) Line {
 	return l
 }
 
-func linesOf(records []state.Record) []Line {
-	all := make([]Line, len(records))
+func linesOf(records []state.Record) []complianceapi.Line {
+	all := make([]complianceapi.Line, len(records))
 	for i := range records {
 		all[i] = lineOf(&records[i])
 	}
 	return all
 }
 
-// Found is a page of a search.
-type Found struct {
-	operation.Sentence
-	Gaps    []GapLine `json:"gaps,omitzero"`
-	Records []Line    `json:"records"`
-	Next    string    `json:"next,omitempty"`
-	operation.Overflow
-}
-
-// AuditOutcome implements operation.Batch.
-func (f *Found) AuditOutcome() (string, error) {
-	return fmt.Sprintf(" (%d found)", len(f.Records)), nil
-}
-
-func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
+func (f *Feature) search(ctx context.Context, in *complianceapi.Search) (*complianceapi.Found, error) {
 	q, err := criteria{in.Participant, in.With, in.Domain, in.Room, in.Since, in.Until, in.Text, in.Types, false}.query(f.r.State())
 	if err == nil && in.After != "" {
 		q.After, err = parseID("after", in.After)
@@ -113,7 +74,7 @@ func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Found{Sentence: operation.Sentence{Text: page.warning}, Gaps: page.gaps, Records: linesOf(page.Records), Overflow: operation.Overflow{More: !page.Next.IsZero()}}
+	out := &complianceapi.Found{Sentence: operation.Sentence{Text: page.warning}, Gaps: page.gaps, Records: linesOf(page.Records), Overflow: operation.Overflow{More: !page.Next.IsZero()}}
 	if out.More {
 		out.Next = page.Next.ID()
 	}
@@ -133,7 +94,7 @@ func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
 type result struct {
 	state.Page
 	warning string
-	gaps    []GapLine
+	gaps    []complianceapi.GapLine
 }
 
 // read returns a page within searchTime. Without the external store it uses the node's records. With rooms, participants
@@ -163,26 +124,7 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 	return out, err
 }
 
-// Around is the input of compliance.context.
-type Around struct {
-	ID    string `json:"id" label:"ID" arg:"" help:"ID of a record from a search result."`
-	Count int    `json:"count" label:"Number of surrounding records to show" help:"Number of records to show before and after the selected record, up to 100 (default: 10)."`
-}
-
-// Conversation is a record in its context, oldest first.
-type Conversation struct {
-	operation.Sentence
-	Stanza  string    `json:"stanza"`
-	Gaps    []GapLine `json:"gaps,omitzero"`
-	Records []Line    `json:"records"`
-
-	parties []string
-}
-
-// AuditOutcome implements operation.Batch.
-func (c *Conversation) AuditOutcome() (string, error) { return fmt.Sprint(" ", c.parties), nil }
-
-func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error) {
+func (f *Feature) context(ctx context.Context, in *complianceapi.Around) (*complianceapi.Conversation, error) {
 	at, err := parseID("id", in.ID)
 	if err != nil {
 		return nil, err
@@ -211,7 +153,7 @@ func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error
 	}
 	slices.Reverse(earlier.Records)
 	all := slices.Concat(earlier.Records, page.Records, later.Records)
-	out := &Conversation{Sentence: operation.Sentence{Text: cmp.Or(page.warning, earlier.warning, later.warning)}, Stanza: string(r.XML), Records: linesOf(all), parties: r.Parties()}
+	out := &complianceapi.Conversation{Sentence: operation.Sentence{Text: cmp.Or(page.warning, earlier.warning, later.warning)}, Stanza: string(r.XML), Records: linesOf(all), Parties: r.Parties()}
 	out.Gaps = gapsOf(f.r.State(), f.source(), page.Gaps...).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
 	if out.Text == "" && len(out.Gaps) > 0 {
 		out.Text = textGaps.Text()

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/monitor"
@@ -33,21 +34,9 @@ var (
 	textAlarmHold = phrase.New("alarm.compliance-hold", "a legal hold has been copying history for more than an hour, and retention is paused; look for compliance_maintenance_interrupted in the nodes' logs")
 )
 
-// Status is the result of compliance.status. It names no user and no hold.
-type Status struct {
-	Enabled        bool      `json:"enabled"`
-	Retention      string    `json:"retention"`
-	ExportApproval bool      `json:"export_approval"`
-	Oldest         time.Time `json:"oldest_record,omitzero"`
-	Newest         time.Time `json:"newest_record,omitzero"`
-	Holds          int       `json:"holds"`
-	Securing       int       `json:"holds_securing"`
-	Pending        int       `json:"exports_pending"`
-}
-
-func (f *Feature) status(ctx context.Context, _ *None) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *complianceapi.None) (*complianceapi.Status, error) {
 	live := f.r.Live()
-	s := &Status{Enabled: live.Bool(state.Enabled), Retention: formatPeriod(live.Duration(state.Retention)), ExportApproval: live.Bool(needsApproval)}
+	s := &complianceapi.Status{Enabled: live.Bool(state.Enabled), Retention: formatPeriod(live.Duration(state.Retention)), ExportApproval: live.Bool(needsApproval)}
 	s.Oldest, s.Newest = f.source().span(ctx)
 	for _, h := range state.Holds(f.r.State()) {
 		if s.Holds++; !h.Secured {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/admin/federationapi"
 	"muster/internal/network/sockets"
 	"muster/monitor/health"
 )
@@ -43,7 +44,7 @@ func (f *Feature) checkRecords(ctx context.Context) ([]health.Result, error) {
 
 	wanted := f.nodeRecords(cluster.Serving(cluster.Nodes(f.r.State())))
 	if f.r.Live().String(policy) == closed {
-		wanted = slices.DeleteFunc(wanted, func(r Record) bool { return strings.Contains(r.name, "-server._tcp.") })
+		wanted = slices.DeleteFunc(wanted, func(r federationapi.Record) bool { return strings.Contains(r.Name, "-server._tcp.") })
 	}
 	return compareRecords(ctx, net.DefaultResolver, accepts, wanted), nil
 }
@@ -57,16 +58,16 @@ func accepts(ctx context.Context, address string) bool {
 // compareRecords judges each SRV name that points to some of the nodes. One that points to none is unused, or belongs
 // to a load balancer or another server; the check dns-targets covers those.
 func compareRecords(ctx context.Context, dns resolver, accepts func(context.Context, string) bool,
-	wanted []Record) (all []health.Result) {
+	wanted []federationapi.Record) (all []health.Result) {
 	z := zone{dns, map[string][]string{}}
 	var names []string
 	targets := map[string][]string{}
 	for _, r := range wanted {
-		if r.port == "" {
-			z.addresses[r.name] = []string{r.host}
-		} else if !health.IsTestDomain(r.name) {
-			names = append(names, r.name)
-			targets[r.name] = append(targets[r.name], net.JoinHostPort(r.host, r.port))
+		if r.Port == "" {
+			z.addresses[r.Name] = []string{r.Host}
+		} else if !health.IsTestDomain(r.Name) {
+			names = append(names, r.Name)
+			targets[r.Name] = append(targets[r.Name], net.JoinHostPort(r.Host, r.Port))
 		}
 	}
 

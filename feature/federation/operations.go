@@ -13,6 +13,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/federationapi"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -26,7 +27,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("federation.status", operation.Reader, "Show s2s streams and outbound queues on all nodes.", f.opStatus),
 		operation.New("federation.test", operation.Reader, "Test federation with a remote domain and show each step's result.", f.opTest),
-		operation.New("federation.dns", operation.Reader, "Print the DNS records that clients and remote servers need to find this cluster.", f.opDNS),
+		federationapi.OpDNS.Handle(f.opDNS),
 		f.componentList(),
 		operation.New("component.test", operation.Reader, "Check that each external component is connected.", f.opComponentTest),
 	}
@@ -213,19 +214,6 @@ func (f *Feature) unreached() (out []monitor.Alarm) {
 	return out
 }
 
-// Records are lines of a DNS zone.
-type Records struct {
-	Records []Record `json:"records"`
-}
-
-// Record is a line of a DNS zone.
-type Record struct {
-	Record string `json:"record"`
-	Note   string `json:"note,omitempty"` // about this record and those of the same name that follow it
-
-	name, host, port string // of an address record: host is the IP address, and port is empty
-}
-
 // browsers are the ways by which clients in browsers connect, as the DNS calls them, with the setting for each and where every node has it.
 var browsers = []struct{ name, setting, scheme, path string }{
 	{"_xmpp-client-websocket", "web.address", "wss://", "/xmpp-websocket"},
@@ -233,7 +221,7 @@ var browsers = []struct{ name, setting, scheme, path string }{
 }
 
 // webRecords tell clients in browsers where to connect, if they ask the DNS and not for host-meta (XEP-0156).
-func (f *Feature) webRecords(domain string) (out []Record) {
+func (f *Feature) webRecords(domain string) (out []federationapi.Record) {
 	for _, way := range browsers {
 		at, _, _ := config.Effective(f.r.State(), way.setting, 0)
 		all := []string{at}
@@ -246,7 +234,7 @@ func (f *Feature) webRecords(domain string) (out []Record) {
 			}
 		}
 		for _, address := range all {
-			out = append(out, Record{Record: "_xmppconnect." + jid.ASCIIDomain(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
+			out = append(out, federationapi.Record{Record: "_xmppconnect." + jid.ASCIIDomain(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
 		}
 	}
 	return out
@@ -278,11 +266,11 @@ func (f *Feature) ServedDomains() []string {
 }
 
 // opDNS lists SRV records of all nodes that others can reach, for each domain, and where browsers connect.
-func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*Records, error) {
+func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*federationapi.Records, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	domains, _ := f.publicDomains()
-	out := &Records{f.nodeRecords(cluster.Nodes(f.r.State()))}
+	out := &federationapi.Records{Records: f.nodeRecords(cluster.Nodes(f.r.State()))}
 	for _, domain := range domains {
 		if f.r.IsLocalDomain(domain) {
 			out.Records = append(out.Records, f.webRecords(domain)...)
@@ -295,7 +283,7 @@ func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*Records, error
 }
 
 // nodeRecords returns the SRV records that point to nodes, and the address records that those need.
-func (f *Feature) nodeRecords(nodes []cluster.Node) []Record {
+func (f *Feature) nodeRecords(nodes []cluster.Node) []federationapi.Record {
 	domains, ofUsers := f.publicDomains()
 	var more []srvService
 	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
@@ -307,8 +295,8 @@ func (f *Feature) nodeRecords(nodes []cluster.Node) []Record {
 
 	all := records(domains, f.r.IsLocalDomain, nodes, more...)
 	for i, r := range all {
-		first := i == 0 || all[i-1].name != r.name
-		if first && strings.HasPrefix(r.name, cupLogin) {
+		first := i == 0 || all[i-1].Name != r.Name
+		if first && strings.HasPrefix(r.Name, cupLogin) {
 			all[i].Note = textCupLogin.Text()
 		}
 	}
@@ -327,9 +315,9 @@ type srvService struct {
 
 // records returns the lines for the zones of domains; clients: whether a domain has people. A node that is known by a number
 // gets a name below the first domain, since a service record needs one.
-func records(domains []string, clients func(domain string) bool, nodes []cluster.Node, more ...srvService) []Record {
+func records(domains []string, clients func(domain string) bool, nodes []cluster.Node, more ...srvService) []federationapi.Record {
 	services := []srvService{{"_xmpp-client", "client", nil}, {"_xmpps-client", "client-tls", nil}, {"_xmpp-server", "server", nil}, {"_xmpps-server", "server-tls", nil}}
-	out, names := []Record{}, []Record{}
+	out, names := []federationapi.Record{}, []federationapi.Record{}
 	for _, domain := range domains {
 		for _, s := range slices.Concat(services, more) {
 			wanted := strings.HasSuffix(s.name, "-server") || clients(domain)
@@ -350,14 +338,14 @@ func records(domains []string, clients func(domain string) bool, nodes []cluster
 						kind = "A"
 					}
 					host = strings.ToLower(n.Name) + "." + jid.ASCIIDomain(domains[0])
-					name := Record{Record: host + ". 3600 IN " + kind + " " + address.String(), name: host, host: address.String()}
+					name := federationapi.Record{Record: host + ". 3600 IN " + kind + " " + address.String(), Name: host, Host: address.String()}
 					if !slices.Contains(names, name) {
 						names = append(names, name)
 					}
 				}
 
 				name, host := s.name+"._tcp."+jid.ASCIIDomain(domain), strings.TrimSuffix(host, ".")
-				out = append(out, Record{Record: name + ". 3600 IN SRV 10 10 " + port + " " + host + ".", name: name, host: strings.ToLower(host), port: port})
+				out = append(out, federationapi.Record{Record: name + ". 3600 IN SRV 10 10 " + port + " " + host + ".", Name: name, Host: strings.ToLower(host), Port: port})
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"muster/fsm/cluster"
+	"muster/internal/admin/federationapi"
 )
 
 // UseUploads sets the source of the host names in upload URLs, for the DNS records.
@@ -23,10 +24,10 @@ func (f *Feature) inUploadURLs(domain string) bool {
 
 // uploadRecords returns the address records for upload URLs that name the IM
 // domain itself, which the SRV records do not make resolvable. lookup resolves a node's host name.
-func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []Record) {
+func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []federationapi.Record) {
 	add := func(line string) {
-		if !slices.Contains(out, Record{Record: line}) {
-			out = append(out, Record{Record: line})
+		if !slices.Contains(out, federationapi.Record{Record: line}) {
+			out = append(out, federationapi.Record{Record: line})
 		}
 	}
 	for _, n := range nodes {

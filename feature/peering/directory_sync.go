@@ -12,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/jobs"
@@ -213,21 +214,14 @@ func (f *Feature) purge(ctx context.Context, id string) error {
 	return nil
 }
 
-// Synced is the result of peer.sync.
-type Synced struct {
-	Peer    string `json:"peer"`
-	Users   int    `json:"users"`
-	Changes int    `json:"changes"`
-}
-
 // resync fetches every bucket, whatever its stored digest.
-func (f *Feature) resync(ctx context.Context, in *Named) (*Synced, error) {
+func (f *Feature) resync(ctx context.Context, in *peeringapi.Named) (*peeringapi.Synced, error) {
 	p, err := f.find(in.Peer)
 	if err != nil {
 		return nil, err
 	}
 	digests := slices.Repeat([]uint64{1}, state.Buckets) // matches no bucket, not even an empty one
-	out := &Synced{Peer: p.Name}
+	out := &peeringapi.Synced{Peer: p.Name}
 	for more, rounds := true, 0; more && rounds < state.Buckets; rounds++ {
 		var changes int
 		if more, changes, err = f.pull(ctx, p.ID, digests, false); err != nil {

@@ -2,8 +2,10 @@ package peering
 
 import (
 	"context"
-	"muster/monitor/health"
 	"slices"
+
+	"muster/internal/admin/peeringapi"
+	"muster/monitor/health"
 )
 
 var (
@@ -41,14 +43,14 @@ func (f *Feature) Checks() []health.Check {
 			return nil, err
 		}
 		for _, p := range status.Peers {
-			all = append(all, p.health().Because(p.Problem))
+			all = append(all, healthOf(p).Because(p.Problem))
 		}
 		return append(all, ruleDuplicates.Result(status.Duplicates == 0, status.Duplicates).Explaining(alarmDuplicates)), nil
 	}}}
 }
 
-// health reports the first step that failed. A step that fails between only some nodes is a warning.
-func (p PeerStatus) health() health.Result {
+// healthOf reports the first step that failed. A step that fails between only some nodes is a warning.
+func healthOf(p peeringapi.PeerStatus) health.Result {
 	steps := []string{p.DNS, p.TCP, p.TLS, p.Sync}
 	if i := slices.Index(steps, StateFailed); i >= 0 {
 		return stepRules[i].Result(false, p.Peer).Explaining(alarmUnreachable+p.Peer, alarmCertificate+p.Peer, alarmSync+p.Peer)

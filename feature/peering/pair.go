@@ -14,6 +14,7 @@ import (
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
@@ -25,36 +26,6 @@ const (
 	maxTokenMinutes     = 7 * 24 * 60
 	defaultClusterPort  = "7400"
 )
-
-// Invite is the input of peer.invite.
-type Invite struct {
-	LocalName string `json:"local_name" label:"Name of this cluster" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
-	Minutes   int    `json:"minutes" label:"Validity in minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. 0 or omitted: 60."`
-}
-
-// Invitation is the result of peer.invite.
-type Invitation struct {
-	LocalName string    `json:"local_name"`
-	Address   string    `json:"address"`
-	Token     string    `json:"token"`
-	Expires   time.Time `json:"expires"`
-	Command   string    `json:"command"` // to run on the other cluster, which prompts for the token
-}
-
-// Add is the input of peer.add.
-type Add struct {
-	Address   string `json:"address" label:"Address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
-	Token     string `json:"token" label:"Token" required:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
-	LocalName string `json:"local_name" label:"Name of this cluster" optional:"" help:"Name by which peer clusters know this cluster, such as emea. Default: the name used so far, or else the cluster name."`
-}
-
-// Added is the result of peer.add.
-type Added struct {
-	Peer      string   `json:"peer"`
-	LocalName string   `json:"local_name"`
-	Domains   []string `json:"domains"`
-	Addresses []string `json:"addresses"`
-}
 
 var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 
@@ -86,7 +57,7 @@ func (f *Feature) prepare(name string) (*peeringpb.Cluster, error) {
 	return self, state.CheckLocalName(r, self.Name)
 }
 
-func (f *Feature) invite(ctx context.Context, in *Invite) (*Invitation, error) {
+func (f *Feature) invite(ctx context.Context, in *peeringapi.Invite) (*peeringapi.Invitation, error) {
 	minutes := in.Minutes
 	if minutes == 0 {
 		minutes = defaultTokenMinutes
@@ -104,13 +75,13 @@ func (f *Feature) invite(ctx context.Context, in *Invite) (*Invitation, error) {
 		return nil, err
 	}
 	here := max(0, slices.IndexFunc(self.Nodes, func(n *peeringpb.Node) bool { return n.Id == f.router.Node() }))
-	out := &Invitation{LocalName: self.Name, Address: self.Nodes[here].Address, Token: token.Reveal(), Expires: expires}
+	out := &peeringapi.Invitation{LocalName: self.Name, Address: self.Nodes[here].Address, Token: token.Reveal(), Expires: expires}
 	out.Command = "muster peer add " + out.Address
 	return out, nil
 }
 
 // add redeems a token. The inviting cluster commits first; if this one then fails, the same command can be repeated.
-func (f *Feature) add(ctx context.Context, in *Add) (*Added, error) {
+func (f *Feature) add(ctx context.Context, in *peeringapi.Add) (*peeringapi.Added, error) {
 	token, err := peerlink.ParseToken(in.Token)
 	if err != nil {
 		return nil, err
@@ -158,7 +129,7 @@ func (f *Feature) add(ctx context.Context, in *Add) (*Added, error) {
 		return nil, err
 	}
 	f.refresh()
-	out := &Added{Peer: peer.Name, LocalName: self.Name, Domains: peer.Domains}
+	out := &peeringapi.Added{Peer: peer.Name, LocalName: self.Name, Domains: peer.Domains}
 	for _, n := range peer.Nodes {
 		out.Addresses = append(out.Addresses, n.Address)
 	}
@@ -211,11 +182,6 @@ func (f *Feature) servePair(c *conn, payload []byte) (reply []byte, err error) {
 	return fsm.Encode(self), err
 }
 
-// Named is the input of operations on one peer.
-type Named struct {
-	Peer string `json:"peer" label:"Peer" arg:"" help:"Name of the peer."`
-}
-
 func (f *Feature) find(name string) (Peer, error) {
 	f.refresh() // the view may lag a change that the caller has just made on another node
 	if p, ok := f.PeerByName(strings.ToLower(strings.TrimSpace(name))); ok {
@@ -224,26 +190,14 @@ func (f *Feature) find(name string) (Peer, error) {
 	return Peer{}, errNoPeer
 }
 
-// Removed is the result of peer.remove.
-type Removed struct {
-	operation.Sentence
-	Peer string `json:"peer"`
-}
-
 var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this cluster there too, and delete the name from peering.accept_moves_from if it is listed.")
-
-// Removal is the input of peer.remove.
-type Removal struct {
-	Peer           string `json:"peer" label:"Peer" arg:"" help:"Name of the peer."`
-	AcceptFileLoss bool   `json:"accept_file_loss" label:"Remove the peer even if this deletes files that the peer's compliance records or legal holds require" help:"Remove the peer even if that deletes files which its compliance records or legal holds require."`
-}
 
 // BeforeRemove registers fn to refuse the removal of a peer that would lose files. Call it before the router starts.
 func (f *Feature) BeforeRemove(fn func(ctx context.Context, peerID string) error) {
 	f.beforeRemove = fn
 }
 
-func (f *Feature) remove(ctx context.Context, in *Removal) (*Removed, error) {
+func (f *Feature) remove(ctx context.Context, in *peeringapi.Removal) (*peeringapi.Removed, error) {
 	p, err := f.find(in.Peer)
 	if err == nil && f.beforeRemove != nil && !in.AcceptFileLoss {
 		err = f.beforeRemove(ctx, p.ID)
@@ -252,5 +206,5 @@ func (f *Feature) remove(ctx context.Context, in *Removal) (*Removed, error) {
 		return nil, err
 	}
 	defer f.refresh()
-	return &Removed{operation.Sentence{Text: textRemoved.Text(p.Name)}, p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
+	return &peeringapi.Removed{Sentence: operation.Sentence{Text: textRemoved.Text(p.Name)}, Peer: p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
 }

@@ -11,8 +11,8 @@ import (
 	"muster/feature/identity/peers/state"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/router"
 )
@@ -37,30 +37,6 @@ var (
 	textSchemes   = phrase.New("peer.schemes", "peer %s uses the IM address scheme %s and this cluster uses %s; change all clusters to the same scheme")
 	textSuspended = phrase.New("peer.suspended", "peering is suspended on a restored cluster until the restore is confirmed there with muster backup confirm-restore")
 )
-
-// Status is the result of peer.status.
-type Status struct {
-	operation.Remark
-	LocalName  string `json:"local_name"`
-	SyncAgent  string `json:"sync_agent"` // the node that runs it
-	Duplicates int    `json:"duplicates"`
-	operation.Verdict
-	Peers []PeerStatus `json:"peers"`
-}
-
-// PeerStatus summarizes the connections from all nodes to all nodes of a peer, and the directory sync.
-type PeerStatus struct {
-	Peer     string    `json:"peer"`
-	Domains  []string  `json:"domains"`
-	Nodes    int       `json:"nodes"`
-	Users    int       `json:"users"`
-	DNS      string    `json:"dns"`
-	TCP      string    `json:"tcp"`
-	TLS      string    `json:"tls"`
-	Sync     string    `json:"sync"`
-	Verified time.Time `json:"verified,omitzero"` // when the directory's digests last matched
-	Problem  string    `json:"problem"`
-}
 
 // nodeReport is one node's view of one peer.
 type nodeReport struct {
@@ -123,10 +99,10 @@ func stateOf(step stage, attempts ...attempt) string {
 	return StateUnknown
 }
 
-func (f *Feature) status(ctx context.Context, _ *struct{}) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *struct{}) (*peeringapi.Status, error) {
 	f.refresh()
 	r, peers := f.router.State(), f.Peers()
-	out := &Status{LocalName: state.LocalName(r), Duplicates: state.CountDuplicates(r), Peers: []PeerStatus{}}
+	out := &peeringapi.Status{LocalName: state.LocalName(r), Duplicates: state.CountDuplicates(r), Peers: []peeringapi.PeerStatus{}}
 	if len(peers) == 0 {
 		out.Text = textNoPeers.Text()
 		return out, nil
@@ -141,7 +117,7 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*Status, error) {
 		}
 	}
 	for _, p := range peers {
-		s := PeerStatus{Peer: p.Name, Domains: p.Domains, Nodes: len(p.Nodes), Users: state.Count(r, p.ID), Sync: StateUnknown}
+		s := peeringapi.PeerStatus{Peer: p.Name, Domains: p.Domains, Nodes: len(p.Nodes), Users: state.Count(r, p.ID), Sync: StateUnknown}
 		var attempts []attempt
 		var syncError string
 		for _, node := range slices.Sorted(maps.Keys(reports)) {

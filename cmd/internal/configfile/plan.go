@@ -8,6 +8,7 @@ import (
 	records "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -97,11 +98,11 @@ func (s *session) previewRetention(ctx context.Context, plan *Plan) error {
 		if change.Section != settings.name || !compliance.Previews(change.Name) {
 			continue
 		}
-		proposal := compliance.Proposal{Name: change.Name, Value: "default"}
+		proposal := complianceapi.Proposal{Name: change.Name, Value: "default"}
 		if change.Action != Remove {
 			proposal.Value, _, _ = config.Effective(after, change.Name, 0)
 		}
-		var preview compliance.Deletions
+		var preview complianceapi.Deletions
 		if err := s.Executor.Call(ctx, "retention.preview", proposal, &preview); err != nil {
 			return err
 		}

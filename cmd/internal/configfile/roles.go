@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
-	rolefeature "muster/feature/identity/roles"
+	"muster/internal/admin/rolesapi"
 	"muster/internal/jid"
 	"muster/internal/operation"
 )
@@ -19,7 +19,7 @@ var roleNames = []string{administrator, "help-desk", "compliance", "auditor", "r
 var roles = section[string]{
 	name: "roles",
 	read: func(ctx context.Context, s *session) (map[string]string, error) {
-		var list rolefeature.List
+		var list rolesapi.List
 		err := s.Executor.Call(ctx, "role.list", struct{}{}, &list)
 		items := map[string]string{}
 		for _, r := range list.Roles {
@@ -69,5 +69,5 @@ func setRole(ctx context.Context, s *session, user, old, role string) error {
 			return err
 		}
 	}
-	return s.Executor.Call(ctx, "role.set", rolefeature.Given{User: user, Role: role}, nil)
+	return s.Executor.Call(ctx, "role.set", rolesapi.Given{User: user, Role: role}, nil)
 }

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"muster/edges/http/adminapi"
-	"muster/feature/operations/checklist"
 	"muster/feature/operations/notify"
+	"muster/internal/admin/checklistapi"
 )
 
 // install takes the steps of the installation checklist that an administrator would. The certificate is complete already.
@@ -51,7 +51,7 @@ func (c *Cluster) install(ctx context.Context) error {
 
 // checkInstalled fails while an item of the checklist is not done. A cluster that is too small for failover keeps that item.
 func (c *Cluster) checkInstalled(ctx context.Context) error {
-	var list checklist.List
+	var list checklistapi.List
 	if err := c.Nodes[0].operate(ctx, "checklist.list", struct{}{}, &list); err != nil {
 		return err
 	}

@@ -10,11 +10,11 @@ import (
 	"muster/feature/compliance/walls"
 	"muster/feature/identity/cucm/state"
 	groups "muster/feature/identity/groups/state"
-	"muster/feature/presence/composed"
 	"muster/feature/telephony/cucm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/composedapi"
 	"muster/internal/operation"
 )
 
@@ -94,7 +94,7 @@ func testDNDIsWrittenToCUCM(t *testing.T) {
 	p.cm.Change("nophone", "ben")
 	p.await("its users do not come", func() bool { return p.status().State == cucm.StateGood })
 	override := func(name, state string) {
-		p.do("presence.override", &composed.Chosen{User: name + "@x.test", State: state})
+		p.do("presence.override", &composedapi.Chosen{User: name + "@x.test", State: state})
 	}
 	override("ann", "do-not-disturb")
 	override("ben", "do-not-disturb")

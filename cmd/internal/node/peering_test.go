@@ -21,6 +21,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/jid"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
@@ -80,15 +81,15 @@ func (p peerNode) call(name string, in, out any) error {
 	return p.router.Executor().Call(ctx, name, in, out)
 }
 
-func (p peerNode) status() (s peering.Status) {
+func (p peerNode) status() (s peeringapi.Status) {
 	p.check(p.call("peer.status", struct{}{}, &s))
 	return s
 }
 
 func (p peerNode) pair(name string, other peerNode, otherName string) {
-	var token peering.Invitation
-	p.check(p.call("peer.invite", peering.Invite{LocalName: name}, &token))
-	p.check(other.call("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: otherName}, nil))
+	var token peeringapi.Invitation
+	p.check(p.call("peer.invite", peeringapi.Invite{LocalName: name}, &token))
+	p.check(other.call("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: otherName}, nil))
 }
 
 func (p peerNode) create(names ...string) {

@@ -26,7 +26,7 @@ import (
 	dsig "github.com/russellhaering/goxmldsig"
 
 	"muster/cmd/internal/nodetest"
-	"muster/feature/identity/sso"
+	"muster/internal/admin/ssoapi"
 	"muster/internal/operation"
 )
 
@@ -79,14 +79,14 @@ func (l *lab) newIdP() *labIdP {
 	l.set("sso.urls", "https://"+l.HTTPS())
 	l.set("sso.oidc_issuer", p.server.URL)
 	l.set("sso.oidc_audience", "chat")
-	l.do("sso.import", &sso.Import{URL: p.server.URL + "/metadata"})
+	l.do("sso.import", &ssoapi.Import{URL: p.server.URL + "/metadata"})
 	p.audience = submatch(`"sp_entity_id": ?"(.*?)"`, l.admin("POST", "/operations/sso.status", "{}"))
 	return p
 }
 
 // enable passes the test login and enables SAML.
 func (p *labIdP) enable() *labIdP {
-	var test sso.TestLogin
+	var test ssoapi.TestLogin
 	p.l.check(json.Unmarshal([]byte(p.l.admin("POST", "/operations/sso.test-login", "{}")), &test))
 	b := p.browser()
 	if _, page := b.finish(b.start(strings.TrimPrefix(test.URL, "https://"+p.l.HTTPS()), "bob")); !strings.Contains(page, "Test login passed") {

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/sso"
 	"muster/fsm/user"
+	"muster/internal/admin/ssoapi"
 	"muster/internal/operation"
 )
 
@@ -315,10 +316,10 @@ func testSAMLRollover(t *testing.T, p *labIdP) {
 	if p.key.Store(next); before || !reported() {
 		t.Error("the check must report a published certificate only if it is not stored")
 	}
-	if l.do("sso.import", &sso.Import{Metadata: p.metadata(next), Keep: true}); !accepted(old) || !accepted(next) || alarmed() {
+	if l.do("sso.import", &ssoapi.Import{Metadata: p.metadata(next), Keep: true}); !accepted(old) || !accepted(next) || alarmed() {
 		t.Error("both certificates must work during a rollover")
 	}
-	if l.do("sso.import", &sso.Import{Metadata: p.metadata(next)}); accepted(old) || !accepted(next) || !alarmed() {
+	if l.do("sso.import", &ssoapi.Import{Metadata: p.metadata(next)}); accepted(old) || !accepted(next) || !alarmed() {
 		t.Error("only the new certificate must work, and its expiry must raise the alarm")
 	}
 }

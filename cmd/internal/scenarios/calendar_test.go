@@ -15,6 +15,7 @@ import (
 	"muster/feature/presence/composed"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/model/freebusy"
 	"muster/internal/operation"
@@ -201,7 +202,7 @@ func (*calendars) Examine(context.Context, string) []operation.Step { return nil
 
 func (w *world) stateOf(name string) composed.State {
 	w.t.Helper()
-	return w.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composed.Explained).State
+	return w.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composedapi.Explained).State
 }
 
 func (w *world) calendarStatus() *calendar.Status {

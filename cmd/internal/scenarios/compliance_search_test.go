@@ -11,6 +11,7 @@ import (
 	record "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 )
 
 func TestParticipantSearchIncludesReceivedRoomMessages(t *testing.T) {
@@ -131,9 +132,9 @@ func TestStoppedAttemptsAreRecorded(t *testing.T) {
 		w.filter.on.Store(true)
 		w.wantRecorded(func() { chatTo(carol, "bob@example.com", "secret") }, "stopped-policy carol>bob secret")
 		w.wantFound(map[string]any{"participant": "carol", "types": []string{"stopped"}}, "secret")
-		var audit compliance.AuditList
+		var audit complianceapi.AuditList
 		w.mustOfficer("audit", nil, &audit)
-		if !slices.ContainsFunc(audit.Entries, func(e compliance.AuditLine) bool { return e.Operation == "wall.set" }) {
+		if !slices.ContainsFunc(audit.Entries, func(e complianceapi.AuditLine) bool { return e.Operation == "wall.set" }) {
 			t.Errorf("officers do not see the wall: %+v", audit.Entries)
 		}
 	})

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/compliance"
 	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	message "muster/feature/messaging/message/state"
@@ -20,6 +19,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/log"
@@ -70,9 +70,9 @@ func (w *world) mustOfficer(op string, in map[string]any, out any) {
 	}
 }
 
-func (w *world) wantFound(in map[string]any, want ...string) compliance.Found {
+func (w *world) wantFound(in map[string]any, want ...string) complianceapi.Found {
 	w.t.Helper()
-	var found compliance.Found
+	var found complianceapi.Found
 	w.mustOfficer("search", in, &found)
 	if got := bodiesOf(found.Records); !slices.Equal(got, want) {
 		w.t.Errorf("search %v: %q, want %q", in, got, want)
@@ -80,7 +80,7 @@ func (w *world) wantFound(in map[string]any, want ...string) compliance.Found {
 	return found
 }
 
-func bodiesOf(lines []compliance.Line) (all []string) {
+func bodiesOf(lines []complianceapi.Line) (all []string) {
 	for _, l := range lines {
 		all = append(all, l.Body)
 	}
@@ -292,7 +292,7 @@ func TestLegalHoldAndRetention(t *testing.T) {
 		w.wantFound(map[string]any{"participant": "alicia", "with": "bob"}, "renamed", "合同 ＦＩＮＡＬ", "before the hold")
 		w.wantFound(map[string]any{"room": room.String(), "text": `"A TEMPORARY"`}, "in a temporary room")
 		found := w.wantFound(map[string]any{"text": "final 合同"}, "合同 ＦＩＮＡＬ")
-		var around compliance.Conversation
+		var around complianceapi.Conversation
 		w.mustOfficer("context", map[string]any{"id": found.Records[0].ID}, &around)
 		if got := bodiesOf(around.Records); !slices.Equal(got, []string{"before the hold", "合同 ＦＩＮＡＬ"}) {
 			t.Errorf("context: %q", got)
@@ -317,7 +317,7 @@ func TestExportNeedsSecondApprover(t *testing.T) {
 		alice := w.login("alice/x")
 		chatTo(alice, olga, "covered")
 		w.must(config.SetEntry("compliance.export_approval", "true", 0)) // also advances the time of the control log
-		var x compliance.Requested
+		var x complianceapi.Requested
 		if err := w.officer("token:tool", "export", map[string]any{"format": "json", "participant": "alice"}, &x); err != nil {
 			t.Fatal(err)
 		}
@@ -325,7 +325,7 @@ func TestExportNeedsSecondApprover(t *testing.T) {
 		chatTo(alice, olga, "later than the request")
 		var archive bytes.Buffer
 		download := func() error {
-			in := &compliance.Download{ID: fmt.Sprint(x.ID)}
+			in := &complianceapi.Download{ID: fmt.Sprint(x.ID)}
 			in.SetOutput(&archive)
 			o, _ := w.router.Executor().Lookup("compliance.download")
 			_, err := w.router.Executor().Do(asOfficer(olga), o, in)
@@ -355,10 +355,10 @@ func TestExportNeedsSecondApprover(t *testing.T) {
 		if w.officer(oscar, "reject", id, nil) != nil || download() == nil {
 			t.Error("a rejected export can be downloaded")
 		}
-		var audit compliance.AuditList
+		var audit complianceapi.AuditList
 		w.mustOfficer("audit", nil, &audit)
 		for _, op := range []string{"export", "approve", "download"} {
-			if !slices.ContainsFunc(audit.Entries, func(e compliance.AuditLine) bool {
+			if !slices.ContainsFunc(audit.Entries, func(e complianceapi.AuditLine) bool {
 				return e.Operation == "compliance."+op && e.Error == "" && strings.Contains(e.Subject, "participant=alice")
 			}) {
 				t.Errorf("%s is not audited with its criteria: %+v", op, audit.Entries)

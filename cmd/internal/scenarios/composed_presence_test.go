@@ -9,6 +9,7 @@ import (
 
 	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/presence/composed"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"
@@ -113,7 +114,7 @@ func TestSharedLine(t *testing.T) {
 			w.settle()
 			var got []string
 			for _, name := range []string{"alice", "bob", "carol"} {
-				got = append(got, string(w.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composed.Explained).State))
+				got = append(got, string(w.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composedapi.Explained).State))
 			}
 			if strings.Join(got, " ") != states {
 				t.Errorf("they are %v, want %s", got, states)

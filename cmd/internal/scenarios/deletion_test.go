@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/feature/compliance"
 	"muster/feature/compliance/deletiontest"
 	uploads "muster/feature/filetransfer/files"
 	files "muster/feature/filetransfer/files/state"
@@ -22,6 +21,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/simnet"
@@ -152,7 +152,7 @@ func TestEveryDeletionSparesProtectedData(t *testing.T) {
 			withDeletionWorld(t, path.files, func(w *deletionWorld) {
 				run := path.run
 				if run == nil {
-					var preview compliance.Deletions
+					var preview complianceapi.Deletions
 					err := w.call("retention.preview", map[string]any{"name": path.name, "value": path.value}, &preview)
 					if d := preview.Deletions; err != nil || len(d) != 1 || d[0].Count != path.counted || !d[0].Complete {
 						t.Errorf("preview: %+v, %v; want %d", preview, err, path.counted)
@@ -312,7 +312,7 @@ func TestCanceledJoin(t *testing.T) {
 		}
 		w.must(directory.RosterEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
 		time.Sleep(time.Minute)
-		var pending compliance.Deletions
+		var pending complianceapi.Deletions
 		err := w.call("retention.pending", nil, &pending)
 		if d := pending.Deletions; err != nil || len(d) != 1 || d[0].Name != "members:Interns" || d[0].Count != 1 || !strings.Contains(d[0].Summary, at("ben")) {
 			t.Errorf("pending: %+v, %v", pending, err)

@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endtime"
+	"muster/internal/admin/composedapi"
 	"muster/router/stanza"
 )
 
@@ -42,9 +43,9 @@ func (c *client) lastFrom(from string) (last *stanza.Packet) {
 	return last
 }
 
-func (w *world) explain(user string) *composed.Explained {
+func (w *world) explain(user string) *composedapi.Explained {
 	w.t.Helper()
-	return w.do("presence.explain", []string{"user=" + user}).(*composed.Explained)
+	return w.do("presence.explain", []string{"user=" + user}).(*composedapi.Explained)
 }
 
 // wantEnd checks alice's state and its end on XMPP, in presence.explain and in presence.list.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/compliance"
 	files "muster/feature/filetransfer/files/state"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/storage/fileid"
@@ -138,11 +138,11 @@ func TestFileRetractionInPeersRoom(t *testing.T) {
 }
 
 func (w *deletionWorld) exportWithFiles(participant string) fs.FS {
-	var x compliance.Requested
+	var x complianceapi.Requested
 	w.mustOfficer("export", map[string]any{"format": "json", "participant": participant, "files": true}, &x)
 
 	var out bytes.Buffer
-	in := &compliance.Download{ID: fmt.Sprint(x.ID)}
+	in := &complianceapi.Download{ID: fmt.Sprint(x.ID)}
 	in.SetOutput(&out)
 	download, _ := w.router.Executor().Lookup("compliance.download")
 	if _, err := w.router.Executor().Do(asOfficer(at("olga")), download, in); err != nil {

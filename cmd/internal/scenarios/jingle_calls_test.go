@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"muster/feature/compliance"
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/calls"
 	callstate "muster/feature/telephony/calls/state"
 	"muster/fsm/user"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/jid"
 )
 
@@ -146,7 +146,7 @@ func TestJingleCall(t *testing.T) {
 		w.establish()
 		w.bob.send(jingleIQ(callerJID, "session-terminate", "<reason><success/><text>sell now</text></reason>"))
 		w.wantCalls("answered")
-		var found compliance.Found
+		var found complianceapi.Found
 		w.mustOfficer("search", map[string]any{"types": []string{"chat"}}, &found)
 		for _, want := range []string{"[Call signaling: propose]", "[Call signaling: proceed]", "sell now"} {
 			if !strings.Contains(fmt.Sprint(found.Records), want) {
@@ -191,7 +191,7 @@ func TestJingleCall(t *testing.T) {
 		w.establish()
 		w.must(user.RenameEntry(at("bob"), at("robert")))
 		w.wantCalls("alice>robert.*answered")
-		var found compliance.Found
+		var found complianceapi.Found
 		if w.mustOfficer("search", map[string]any{"participant": at("robert"), "types": []string{"call"}}, &found); len(found.Records) != 1 {
 			w.t.Errorf("found %+v", found.Records)
 		}

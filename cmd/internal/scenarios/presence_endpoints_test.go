@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/presence/composed"
 	"muster/fsm/audit"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -57,7 +58,7 @@ func TestPresenceIsFollowed(t *testing.T) {
 			news, err := f.Next(t.Context(), time.Second)
 			var got []string
 			for _, n := range news {
-				p := n.(composed.Person)
+				p := n.(composedapi.Person)
 				got = append(got, fmt.Sprint(strings.TrimSuffix(p.User, "@"+domain), " ", p.State, " ", p.Shown))
 			}
 			if s := strings.Join(got, ", "); err != nil || s != what {
@@ -133,11 +134,11 @@ func TestEndpointIsRefused(t *testing.T) {
 			t.Errorf("the audit log has %s", got)
 		}
 		w.do("endpoint.set", []string{"user=" + alice, "endpoint=door", "state=busy"})
-		if why := w.do("presence.explain", []string{"user=" + alice}).(*composed.Explained); why.Why != `reported by the endpoint door; "busy" is the highest-priority state that applies (position 5 in the setting presence.order)` {
+		if why := w.do("presence.explain", []string{"user=" + alice}).(*composedapi.Explained); why.Why != `reported by the endpoint door; "busy" is the highest-priority state that applies (position 5 in the setting presence.order)` {
 			t.Error(why.Why)
 		}
 		w.do("presence.override", []string{"user=" + alice, "state=away"})
-		if got := w.do("presence.list", nil).(*composed.Roll); len(got.People) != 1 || got.People[0].State != composed.Away || got.More {
+		if got := w.do("presence.list", nil).(*composedapi.Roll); len(got.People) != 1 || got.People[0].State != composed.Away || got.More {
 			t.Errorf("%+v", got)
 		}
 	})

@@ -3,9 +3,9 @@ package scenarios_test
 import (
 	"testing"
 
-	"muster/feature/operations/backups"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
@@ -29,7 +29,7 @@ func TestConfirmRestoreWhileStarting(t *testing.T) {
 	}
 	w.runLeaderJobs()
 	defer w.close()
-	if operate[backups.Done](w, "backup.confirm-restore", &operation.None{}); restore.Pending(w.machine) {
+	if operate[backupsapi.Done](w, "backup.confirm-restore", &operation.None{}); restore.Pending(w.machine) {
 		t.Error("the started node did not confirm the restore")
 	}
 }

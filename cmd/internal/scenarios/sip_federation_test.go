@@ -14,11 +14,11 @@ import (
 
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
-	"muster/feature/federation"
 	"muster/feature/federation/sipfederation"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/federationapi"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/log"
@@ -425,7 +425,7 @@ func TestSIPFederationDNS(t *testing.T) {
 	g.must(cluster.UpdateEntry(1, n.ClusterAddr, map[string]string{"sip_federation": "imp1.example.com:5061"}))
 	g.must(config.SetEntry("federation.email_domains", "mail.example", 0))
 	zone := func() string {
-		return fmt.Sprint(operate[federation.Records](g.world, "federation.dns", &operation.None{}))
+		return fmt.Sprint(operate[federationapi.Records](g.world, "federation.dns", &operation.None{}))
 	}
 	if got := zone(); strings.Contains(got, "_sipfederationtls") {
 		t.Errorf("without a partner: %s", got)

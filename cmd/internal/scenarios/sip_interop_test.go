@@ -14,6 +14,7 @@ import (
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/phones"
 	"muster/fsm/config"
+	"muster/internal/admin/composedapi"
 	"muster/internal/jid"
 	"muster/internal/security/certs"
 )
@@ -32,7 +33,7 @@ func (o *office) poll(what string, holds func() bool) {
 func (o *office) becomes(want composed.State, inputs int) {
 	o.t.Helper()
 	o.poll(fmt.Sprintf("%s from %d sources", want, inputs), func() bool {
-		got := o.do("presence.explain", []string{"user=alice@example.com"}).(*composed.Explained)
+		got := o.do("presence.explain", []string{"user=alice@example.com"}).(*composedapi.Explained)
 		return got.State == want && len(got.Inputs) == inputs
 	})
 }

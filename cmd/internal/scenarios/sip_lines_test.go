@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	callmanager "muster/feature/identity/cucm/state"
-	"muster/feature/presence/composed"
+	"muster/internal/admin/composedapi"
 )
 
 // TestCallManagerLines: a phone that is known by the number which the call manager reports speaks for all who have it.
@@ -22,7 +22,7 @@ func TestCallManagerLines(t *testing.T) {
 	}
 	o.settle()
 	for _, name := range []string{"alice", "bob"} {
-		if got := string(o.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composed.Explained).State); !strings.Contains(got, "on-the-phone") {
+		if got := string(o.do("presence.explain", []string{"user=" + name + "@" + domain}).(*composedapi.Explained).State); !strings.Contains(got, "on-the-phone") {
 			t.Errorf("%s is %s", name, got)
 		}
 	}

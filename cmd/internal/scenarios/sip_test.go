@@ -18,6 +18,7 @@ import (
 	"muster/edges/sip"
 	"muster/feature/presence/composed"
 	"muster/fsm/config"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/certs"
@@ -285,7 +286,7 @@ func TestPublisherBeginsAnew(t *testing.T) {
 	publish(2, strings.Replace(idle, "<contact>sip:8001", "<contact>sip:mobile", 1))
 	publish(2, strings.Replace(idle, "@192.0.2.7", "@192.0.2.8", 2))                   // the other node of the call manager
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) { // the node that is asked hears of it soon
-		page := o.do("presence.explain", []string{"user=alice@example.com"}).(*composed.Explained)
+		page := o.do("presence.explain", []string{"user=alice@example.com"}).(*composedapi.Explained)
 		if page.State == composed.Available && len(page.Inputs) == 2 {
 			break
 		}

@@ -14,6 +14,7 @@ import (
 
 	"muster/feature/peering"
 	"muster/fsm/config"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/jid"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
@@ -88,8 +89,8 @@ func pairWorlds(t *testing.T, a, b *world, user string) {
 			w.must(config.SetEntry("peering.address", peerHost(id, name)+":1", id))
 		}
 	}
-	token := peerOperation(t, b, "peer.invite", &peering.Invite{LocalName: "b"}).(*peering.Invitation)
-	peerOperation(t, a, "peer.add", &peering.Add{Address: token.Address, Token: token.Token, LocalName: "a"})
+	token := peerOperation(t, b, "peer.invite", &peeringapi.Invite{LocalName: "b"}).(*peeringapi.Invitation)
+	peerOperation(t, a, "peer.add", &peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: "a"})
 	for _, n := range a.nodes {
 		for end := time.Now().Add(2 * time.Minute); !n.router.IsPeer(jid.MustParse(user + "@" + domain)); time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(end) {

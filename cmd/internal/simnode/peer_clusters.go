@@ -8,6 +8,7 @@ import (
 	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/fsm/user"
+	"muster/internal/admin/peeringapi"
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
 	"muster/log"
@@ -49,9 +50,9 @@ func (m *Mesh) Peer(clusters ...*Cluster) {
 	m.t.Helper()
 	for i, a := range clusters {
 		for _, b := range clusters[:i] {
-			var token peering.Invitation
-			a.MustDo("peer.invite", peering.Invite{LocalName: a.Name()}, &token)
-			b.MustDo("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: b.Name()}, nil)
+			var token peeringapi.Invitation
+			a.MustDo("peer.invite", peeringapi.Invite{LocalName: a.Name()}, &token)
+			b.MustDo("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: b.Name()}, nil)
 		}
 	}
 	m.Settle(clusters...)

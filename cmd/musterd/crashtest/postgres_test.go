@@ -17,9 +17,9 @@ import (
 
 	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/wire"
-	"muster/feature/compliance"
 	"muster/feature/compliance/postgres"
 	"muster/feature/compliance/postgres/postgrestest"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/testutil/freeport"
 )
 
@@ -206,9 +206,9 @@ func (s *databaseStage) checkHungDatabase() {
 
 // checkHoldWaits checks that a hold on moved history is secured only once the database, which is down, has done its part.
 func (s *databaseStage) checkHoldWaits() {
-	s.nodes[0].must(http.MethodPost, "/operations/compliance.hold", compliance.NewHold{Name: "case", JIDs: []string{"pat@partner.example"}}, nil)
+	s.nodes[0].must(http.MethodPost, "/operations/compliance.hold", complianceapi.NewHold{Name: "case", JIDs: []string{"pat@partner.example"}}, nil)
 	secured := func() bool {
-		var list struct{ Holds []compliance.HoldLine }
+		var list struct{ Holds []complianceapi.HoldLine }
 		s.nodes[0].must(http.MethodPost, "/operations/compliance.holds", struct{}{}, &list)
 		return list.Holds[0].Secured
 	}

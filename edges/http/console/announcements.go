@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"muster/internal/admin/announcementsapi"
 	"muster/internal/fault"
 )
 
@@ -22,8 +23,9 @@ func sendAnnouncement(q *request) error {
 	if body == "" || utf8.RuneCountInString(subject+body) > maxAnnouncement {
 		return q.again(newAnnouncement, fault.New(fault.BadRequest, opAnnounce, "", q.texts.say("announce.length", maxAnnouncement)))
 	}
-	var sent struct{ Online, ID int }
-	if err := q.call("announcement.send", map[string]any{"subject": subject, "body": body, "expires": q.PostFormValue("expires")}, &sent); err != nil {
+
+	sent, err := execute(q, announcementsapi.OpSend, announcementsapi.Draft{Subject: subject, Body: body, Expires: q.PostFormValue("expires")})
+	if err != nil {
 		return q.again(newAnnouncement, err)
 	}
 	q.remember(q.texts.count("announce.sent", sent.Online))

@@ -16,9 +16,11 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/restore"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/format/timetext"
 	"muster/internal/storage/backupfile"
+	"muster/router/secret"
 )
 
 // Backups are kept in folders of the nodes, and checked there.
@@ -79,7 +81,7 @@ func makeBackup(q *request) error {
 
 // writeBackup has this node write a backup into its folder.
 func writeBackup(q *request) error {
-	if err := q.call("backup.write", nil, nil); err != nil {
+	if _, err := query(q, backupsapi.OpWrite); err != nil {
 		return q.again(showBackups, err)
 	}
 	return q.done(Root+"backups", "backup.begun", q.c.o.Node)
@@ -87,7 +89,7 @@ func writeBackup(q *request) error {
 
 // confirmRestore confirms that this restored cluster replaces the original.
 func confirmRestore(q *request) error {
-	if err := q.call("backup.confirm-restore", nil, nil); err != nil {
+	if _, err := query(q, backupsapi.OpConfirmRestore); err != nil {
 		return q.again(showBackups, err)
 	}
 	return q.done(Root+"backups", "backup.confirmed")
@@ -116,7 +118,7 @@ func (q *request) setDaily(daily, passphrase string) error {
 	case daily != "" && passphrase == "" && !q.c.o.Backups.HasPassphrase():
 		return fault.New(fault.BadRequest, "backup.daily", "", q.texts.say("backup.needs"))
 	case passphrase != "":
-		if err := q.call("backup.passphrase", map[string]any{"passphrase": passphrase}, nil); err != nil {
+		if err := secret.All()["backup_passphrase"].Store(q.Context(), q.c.o.Executor, passphrase); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/internal/admin/checklistapi"
+	"muster/internal/operation"
 	"muster/monitor/health"
 )
 
@@ -22,8 +24,7 @@ type checklistItem struct {
 var itemIcons = map[health.ItemState]string{health.ItemDone: "ok", health.ItemOpen: "info", health.ItemDismissed: "offline", health.ItemUnknown: "unknown"}
 
 func (q *request) checklist(ctx context.Context) (all []checklistItem, err error) {
-	var list struct{ Items []health.Item }
-	err = q.c.o.Executor.Call(ctx, "checklist.list", nil, &list)
+	list, err := checklistapi.OpList.Do(ctx, q.c.o.Executor, struct{}{})
 	for _, one := range list.Items {
 		item := checklistItem{Item: one, Icon: itemIcons[one.State]}
 		path, _, _ := strings.Cut(one.Page, "?")
@@ -60,9 +61,9 @@ func showChecklist(q *request) error {
 }
 
 // changeChecklist dismisses or restores an item, and shows the page on which that can be undone.
-func changeChecklist(operation string) func(*request) error {
+func changeChecklist(o operation.Declaration[checklistapi.Choice, checklistapi.Done]) func(*request) error {
 	return func(q *request) error {
-		if err := q.call(operation, map[string]any{"item": q.PostFormValue("item")}, nil); err != nil {
+		if _, err := submit(q, o); err != nil {
 			return q.again(showChecklist, err)
 		}
 		return q.done(Root+"checklist", "checklist.saved")

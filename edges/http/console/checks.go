@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/admin/federationapi"
 	"muster/internal/operation"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -18,7 +19,7 @@ type checksPage struct {
 	Hardening              bool
 	Skipped, Attested      []string
 	Passed, Warned, Failed int
-	Records                []struct{ Record, Note string } // for the DNS zone
+	Records                []federationapi.Record // for the DNS zone
 }
 
 // finding is a result that needs attention.
@@ -64,10 +65,7 @@ func checkLogin(q *request) error {
 
 func (q *request) showHealth(r health.Report) error {
 	page := q.resultsOf(r)
-	var dns struct {
-		Records []struct{ Record, Note string }
-	}
-	_ = q.call("federation.dns", nil, &dns) // the checks are useful without them
+	dns, _ := query(q, federationapi.OpDNS) // the checks are useful without them
 	page.Records = dns.Records
 	return q.page("checks", page)
 }

@@ -3,43 +3,32 @@ package console
 import (
 	"mime"
 	"net/url"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
 
 	"muster/edges/http"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/format/timetext"
+	"muster/internal/operation"
 )
 
 const complianceRoot = Root + "compliance"
 
-type complianceStatus struct {
-	Enabled  bool
-	Approval bool `json:"export_approval"`
-	Holds    int
-	Securing int `json:"holds_securing"`
-	Pending  int `json:"exports_pending"`
+type recordsPage struct {
+	complianceapi.Found
+	Status   complianceapi.Status
+	Ran      bool
+	Criteria map[string]string
+	Zone     string
+	NextURL  string
+	Current  string // no record is marked
 }
 
-type recordsPage struct {
-	Text, Next, Stanza string
-	Records            []struct {
-		ID, Type, From, To, Room, Body string
-		Time                           time.Time
-	}
-
-	Gaps []struct {
-		Reason       string
-		Since, Until time.Time
-	}
-
-	Status   complianceStatus  `json:"-"`
-	Ran      bool              `json:"-"`
-	Criteria map[string]string `json:"-"`
-	Zone     string            `json:"-"`
-	NextURL  string            `json:"-"`
-	Current  string            `json:"-"` // ID of the record whose context is shown
+type contextPage struct {
+	complianceapi.Conversation
+	Zone    string
+	Current string // ID of the record whose context is shown
 }
 
 // Types are the choices of the search form.
@@ -51,96 +40,96 @@ func (recordsPage) Types() []string {
 func (v *view) Exact(at time.Time) string { return timetext.Format(at.In(v.q.zone)) }
 
 // criteria returns the search form as it was filled in, and as the input of an operation. Dates are in the reader's zone.
-func (q *request) criteria() (form map[string]string, in map[string]any) {
-	form, in = map[string]string{}, map[string]any{}
+func (q *request) criteria() (form map[string]string, in complianceapi.Search) {
+	form = map[string]string{}
 	for _, name := range []string{"participant", "with", "domain", "room", "since", "until", "text", "types"} {
-		value := strings.TrimSpace(q.FormValue(name))
-		if value == "" {
-			continue
+		if value := strings.TrimSpace(q.FormValue(name)); value != "" {
+			form[name] = value
 		}
-		form[name], in[name] = value, value
-		switch name {
-		case "types":
-			in[name] = []string{value}
-		case "room":
-			in[name] = withDomain(value, q.roomService())
-		case "since", "until":
-			in[name] = timetext.Resolve(value, q.zone, name == "until")
-		}
+	}
+
+	in = complianceapi.Search{Participant: form["participant"], With: form["with"], Domain: form["domain"], Text: form["text"],
+		Room: withDomain(form["room"], q.roomService())}
+	if form["since"] != "" {
+		in.Since = timetext.Resolve(form["since"], q.zone, false)
+	}
+	if form["until"] != "" {
+		in.Until = timetext.Resolve(form["until"], q.zone, true)
+	}
+	if form["types"] != "" {
+		in.Types = []string{form["types"]}
 	}
 	return form, in
 }
 
 // searchRecords shows the search form, and its result once it is submitted.
 func searchRecords(q *request) error {
-	form, in := q.criteria()
-	page := recordsPage{Criteria: form, Zone: q.zone.String()}
-	if err := q.call("compliance.status", nil, &page.Status); err != nil {
+	status, err := query(q, complianceapi.OpStatus)
+	if err != nil {
 		return err
 	}
-	if query := q.URL.Query(); query.Has("text") {
-		in["after"] = query.Get("after")
-		q.problem = q.call("compliance.search", in, &page)
-		if page.Ran = q.problem == nil; page.Next != "" {
-			query.Set("after", page.Next)
-			page.NextURL = complianceRoot + "?" + query.Encode()
+
+	form, in := q.criteria()
+	page := recordsPage{Status: status, Criteria: form, Zone: q.zone.String()}
+	if values := q.URL.Query(); values.Has("text") {
+		in.After = values.Get("after")
+		page.Found, q.problem = execute(q, complianceapi.OpSearch, in)
+		page.Ran = q.problem == nil
+		if page.Next != "" {
+			values.Set("after", page.Next)
+			page.NextURL = complianceRoot + "?" + values.Encode()
 		}
 	}
 	return q.page("compliance", page)
 }
 
 func showContext(q *request) error {
-	page := recordsPage{Current: q.PathValue("id"), Zone: q.zone.String()}
-	if err := q.call("compliance.context", map[string]any{"id": page.Current}, &page); err != nil {
+	id := q.PathValue("id")
+	around, err := execute(q, complianceapi.OpContext, complianceapi.Around{ID: id})
+	if err != nil {
 		return err
 	}
-	return q.page("compliancecontext", page)
+	return q.page("compliancecontext", contextPage{around, q.zone.String(), id})
 }
 
 // complianceChange runs an operation of a compliance page and returns there with what it says.
-func (q *request) complianceChange(name string, in map[string]any, page string, form func(*request) error) error {
-	var out struct{ Text string }
-	if err := q.call(name, in, &out); err != nil {
+func complianceChange[In any, Out operation.Summarized](q *request, o operation.Declaration[In, Out], in In, page string, form func(*request) error) error {
+	out, err := execute(q, o, in)
+	if err != nil {
 		return q.again(form, err)
 	}
-	q.remember(q.texts.server(out.Text))
+	q.remember(q.texts.server(out.Summary()))
 	return q.leave(complianceRoot + page)
 }
 
 func showHolds(q *request) error {
-	var page struct {
-		Holds []struct {
-			Name, By, Reason string
-			JIDs, Groups     []string
-			Secured          bool
-			Created          time.Time
-		}
-	}
-	if err := q.call("compliance.holds", nil, &page); err != nil {
+	holds, err := query(q, complianceapi.OpHolds)
+	if err != nil {
 		return err
 	}
-	return q.page("complianceholds", page)
+	return q.page("complianceholds", holds)
 }
 
 func placeHold(q *request) error {
-	return q.complianceChange("compliance.hold", map[string]any{"name": q.PostFormValue("name"), "jids": splitList(q.PostFormValue("jids")),
-		"group": q.PostFormValue("group"), "reason": q.PostFormValue("reason")}, "/holds", showHolds)
+	in := complianceapi.NewHold{Name: q.PostFormValue("name"), JIDs: splitList(q.PostFormValue("jids")), Group: q.PostFormValue("group"),
+		Reason: q.PostFormValue("reason")}
+	return complianceChange(q, complianceapi.OpHold, in, "/holds", showHolds)
 }
 
 func releaseHold(q *request) error {
-	return q.complianceChange("compliance.release", map[string]any{"name": q.PostFormValue("hold"), "reason": q.PostFormValue("why")}, "/holds", showHolds)
+	in := complianceapi.Release{Name: q.PostFormValue("hold"), Reason: q.PostFormValue("why")}
+	return complianceChange(q, complianceapi.OpRelease, in, "/holds", showHolds)
 }
 
-func showRetention(q *request) error {
+func showRetention(q *request) (err error) {
 	var page struct {
-		Default string
-		Rules   []struct{ Scope, Name, Period string }
-		Pending deletionList `json:"-"`
+		complianceapi.RuleList
+		Pending complianceapi.Deletions
 	}
-	if err := q.call("retention.pending", nil, &page.Pending); err != nil {
+	if page.Pending, err = query(q, complianceapi.OpRetentionPending); err != nil {
 		return err
 	}
-	if err := q.call("compliance.rules", nil, &page); err != nil {
+	if page.RuleList, err = query(q, complianceapi.OpRules); err != nil {
 		return err
 	}
 	return q.page("complianceretention", page)
@@ -150,67 +139,55 @@ func setRetention(q *request) error {
 	if w := q.warnOfDeletion(q.ruleChange()); w != nil {
 		return q.confirmDeletion(w, complianceRoot+"/retention")
 	}
-	return q.complianceChange("compliance.retain", map[string]any{"scope": q.PostFormValue("scope"), "name": q.PostFormValue("name"),
-		"period": q.PostFormValue("period")}, "/retention", showRetention)
+
+	in := complianceapi.NewRule{Scope: q.PostFormValue("scope"), Name: q.PostFormValue("name"), Period: q.PostFormValue("period")}
+	return complianceChange(q, complianceapi.OpRetain, in, "/retention", showRetention)
+}
+
+type exportsPage struct {
+	complianceapi.ExportList
+	Me string
 }
 
 func showExports(q *request) error {
-	var page struct {
-		Exports []struct {
-			ID, Records, Percent                                            int
-			Status, Format, Criteria, Reason, Requester, Approver, Checksum string
-			Warning                                                         string
-			Gaps                                                            []string
-			Created                                                         time.Time
-		}
-		Me string `json:"-"`
-	}
-	if err := q.call("compliance.exports", nil, &page); err != nil {
+	exports, err := query(q, complianceapi.OpExports)
+	if err != nil {
 		return err
 	}
-	page.Me = q.who.User
-	return q.page("complianceexports", page)
+	return q.page("complianceexports", exportsPage{exports, q.who.User})
 }
 
 func requestExport(q *request) error {
-	_, in := q.criteria()
-	in["format"], in["files"], in["reason"] = q.PostFormValue("format"), q.PostForm.Has("files"), q.PostFormValue("reason")
-	return q.complianceChange("compliance.export", in, "/exports", searchRecords)
+	_, c := q.criteria()
+	in := complianceapi.NewExport{
+		Participant: c.Participant, With: c.With, Domain: c.Domain, Room: c.Room, Since: c.Since, Until: c.Until, Text: c.Text, Types: c.Types,
+
+		Format: q.PostFormValue("format"),
+		Files:  q.PostForm.Has("files"),
+		Reason: q.PostFormValue("reason"),
+	}
+	return complianceChange(q, complianceapi.OpExport, in, "/exports", searchRecords)
 }
 
-func decideExport(operation string) func(*request) error {
+func decideExport(o operation.Declaration[complianceapi.Decision, complianceapi.Decided]) func(*request) error {
 	return func(q *request) error {
 		id, _ := strconv.Atoi(q.PathValue("id")) // 0 is refused
-		return q.complianceChange(operation, map[string]any{"id": id}, "/exports", showExports)
+		return complianceChange(q, o, complianceapi.Decision{ID: id}, "/exports", showExports)
 	}
 }
 
 func downloadExport(q *request) error {
-	o, err := q.c.o.Executor.Lookup("compliance.download")
-	if err != nil {
-		return err
-	}
-	in, file := reflect.New(o.Input()).Interface(), http.NewDownload(q.w)
-	if err := convert(map[string]any{"id": q.PathValue("id")}, in); err != nil {
-		return err
-	}
-	in.(http.Streamed).SetOutput(file)
-	q.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "muster-export-" + url.PathEscape(q.PathValue("id")) + ".zip"}))
-	_, err = q.c.o.Executor.Do(q.Context(), o, in)
+	id, file := q.PathValue("id"), http.NewDownload(q.w)
+	q.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "muster-export-" + url.PathEscape(id) + ".zip"}))
+	_, err := execute(q, complianceapi.OpDownload, complianceapi.Download{ID: id, To: file})
 	return file.Finish(err)
 }
 
 func showComplianceAudit(q *request) error {
-	var page struct {
-		Entries []struct {
-			By, Operation, Subject, Error string
-			Time                          time.Time
-		}
-		Next uint64
-	}
 	before, _ := strconv.Atoi(q.FormValue("before")) // 0: from the newest
-	if err := q.call("compliance.audit", map[string]any{"before": before}, &page); err != nil {
+	entries, err := execute(q, complianceapi.OpAudit, complianceapi.AuditQuery{Before: before})
+	if err != nil {
 		return err
 	}
-	return q.page("complianceaudit", page)
+	return q.page("complianceaudit", entries)
 }

@@ -220,9 +220,31 @@ func execute[In, Out any](q *request, o operation.Declaration[In, Out], in In) (
 	return o.Do(q.Context(), q.c.o.Executor, in)
 }
 
-// call runs a feature's operation as the logged-in user. out may be nil.
-func (q *request) call(name string, in map[string]any, out any) error {
-	return q.c.o.Executor.Call(q.Context(), name, in, out)
+// query runs an operation without input, or with its defaults.
+func query[In, Out any](q *request, o operation.Declaration[In, Out]) (Out, error) {
+	var none In
+	return execute(q, o, none)
+}
+
+// optional returns a result for a page's field that is nil without one.
+func optional[Out any](out Out, err error) (*Out, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &out, nil
+}
+
+// submit runs an operation with a posted form whose fields are named like those of its input.
+func submit[In, Out any](q *request, o operation.Declaration[In, Out]) (out Out, err error) {
+	if err := q.ParseForm(); err != nil {
+		return out, err
+	}
+
+	in, err := o.Fill(q.PostForm)
+	if err != nil {
+		return out, err
+	}
+	return execute(q, o, *in.(*In))
 }
 
 // explainSize replaces the error of reading an oversized request.

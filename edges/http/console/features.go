@@ -294,15 +294,6 @@ func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// convert copies a value into one of another type through JSON.
-func convert(from, to any) error {
-	text, err := json.Marshal(from)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, to)
-}
-
 // runView runs an operation with the given form values and keeps its output in v.
 func (q *request) runView(ctx context.Context, v *operationView, values map[string][]string) error {
 	in, err := v.Fill(values)

@@ -9,6 +9,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/ssoapi"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/monitor"
@@ -34,7 +35,7 @@ type integrationPage struct {
 	TestInput  string
 	Tested     *operationView
 	Tasks      []operationView
-	SSO        *ssoStatus // only on that integration's page
+	SSO        *ssoapi.Status // only on that integration's page
 
 	in integration
 }

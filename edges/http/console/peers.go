@@ -2,32 +2,18 @@ package console
 
 import (
 	"strings"
-	"time"
 
+	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 )
-
-// peerStatus is the result of peer.status.
-type peerStatus struct {
-	LocalName  string `json:"local_name"`
-	SyncAgent  string `json:"sync_agent"`
-	Duplicates int
-	Peers      []peerRow
-}
-
-type peerRow struct {
-	Peer, Problem       string
-	Domains             []string
-	Nodes, Users        int
-	DNS, TCP, TLS, Sync string
-	Verified            time.Time
-}
 
 // peerStep is one of the steps that the status shows separately.
 type peerStep struct{ Name, State string }
 
-// Steps returns the steps in the order in which they depend on each other.
-func (p peerRow) Steps() []peerStep {
+// PeerSteps returns a peer's steps in the order in which they depend on each other.
+func (*view) PeerSteps(p peeringapi.PeerStatus) []peerStep { return stepsOf(p) }
+
+func stepsOf(p peeringapi.PeerStatus) []peerStep {
 	return []peerStep{{"dns", p.DNS}, {"tcp", p.TCP}, {"tls", p.TLS}, {"sync", p.Sync}}
 }
 
@@ -45,42 +31,38 @@ func (s peerStep) Icon() string {
 }
 
 // peerStatus asks all nodes. Without peers or the right to see them, it is empty.
-func (q *request) peerStatus() (s peerStatus) {
+func (q *request) peerStatus() (s peeringapi.Status) {
 	if q.mayRun("peer.status") {
-		_ = q.call("peer.status", nil, &s) // the page is useful without it
+		s, _ = query(q, peeringapi.OpStatus) // the page is useful without it
 	}
 	return s
 }
 
 type peersPage struct {
-	peerStatus
-	Invitation struct {
-		Address, Token string
-		Expires        time.Time
-	} // shown once
+	peeringapi.Status
+	Invitation peeringapi.Invitation // shown once
 }
 
 func showPeers(q *request) error { return q.showPeers(peersPage{}) }
 
-func (q *request) showPeers(page peersPage) error {
-	if err := q.call("peer.status", nil, &page.peerStatus); err != nil {
+func (q *request) showPeers(page peersPage) (err error) {
+	if page.Status, err = query(q, peeringapi.OpStatus); err != nil {
 		return err
 	}
 	return q.page("peers", page)
 }
 
 func invitePeer(q *request) error {
-	var page peersPage
-	if err := q.call("peer.invite", map[string]any{"local_name": q.PostFormValue("local_name")}, &page.Invitation); err != nil {
+	invitation, err := submit(q, peeringapi.OpInvite)
+	if err != nil {
 		return q.again(showPeers, err)
 	}
-	return q.showPeers(page)
+	return q.showPeers(peersPage{Invitation: invitation})
 }
 
 func addPeer(q *request) error {
-	var added struct{ Peer string }
-	in := map[string]any{"address": q.PostFormValue("address"), "token": q.PostFormValue("token"), "local_name": q.PostFormValue("local_name")}
-	if err := q.call("peer.add", in, &added); err != nil {
+	added, err := submit(q, peeringapi.OpAdd)
+	if err != nil {
 		return q.again(showPeers, err)
 	}
 	return q.done(Root+"peers", "peers.added", added.Peer)
@@ -88,7 +70,7 @@ func addPeer(q *request) error {
 
 func syncPeer(q *request) error {
 	name := q.PostFormValue("peer")
-	if err := q.call("peer.sync", map[string]any{"peer": name}, nil); err != nil {
+	if _, err := execute(q, peeringapi.OpSync, peeringapi.Named{Peer: name}); err != nil {
 		return q.again(showPeers, err)
 	}
 	return q.done(Root+"peers", "peers.synced", name)
@@ -99,7 +81,7 @@ func removePeer(q *request) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != name {
 		return q.again(showPeers, fault.New(fault.BadRequest, "peer.remove", name, q.texts.say("peers.confirm", name)))
 	}
-	if err := q.call("peer.remove", map[string]any{"peer": name}, nil); err != nil {
+	if _, err := execute(q, peeringapi.OpRemove, peeringapi.Removal{Peer: name}); err != nil {
 		return q.again(showPeers, err)
 	}
 	return q.done(Root+"peers", "peers.removed", name)
@@ -113,7 +95,7 @@ func (q *request) peerSystems() (all []system) {
 			line.Icon = "warn"
 		}
 		var steps []string
-		for _, s := range p.Steps() {
+		for _, s := range stepsOf(p) {
 			steps = append(steps, q.texts.say("peers."+s.Name)+" "+q.texts.word("peerstate", s.State))
 			if s.State == "failed" {
 				line.Icon = "bad"

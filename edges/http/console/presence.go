@@ -1,46 +1,45 @@
 package console
 
 import (
+	"cmp"
 	"html/template"
 	"net/url"
 	"strings"
 	"time"
+
+	"muster/internal/admin/composedapi"
 )
 
 const presencePerPage = 100 // users
 
 type presencePage struct {
-	People []struct{ User, State, Shown, Since string }
-	More   bool
-	Next   string `json:"-"`
+	composedapi.Roll
+	Next string
 
-	One *struct { // the user who was looked up
-		User, State, Shown, Why string
-		Until, Absence, Deputy  string
-		Inputs                  []presenceSource
-	} `json:"-"`
-	States []string `json:"-"` // that an override can set
+	One    *composedapi.Explained // the user who was looked up
+	States []string               // that an override can set
 }
 
-type presenceSource struct{ Source, Name, Client, State, Note, Since string }
-
 // composedPresence is the one presence that pages give for a user. State is "" if it is unknown.
-type composedPresence struct{ State, Shown, Why string }
+type composedPresence struct {
+	State composedapi.State
+	Shown, Why string
+}
 
 // Note returns the status text, if there is one.
 func (p composedPresence) Note() string {
-	if p.Shown == languages["en"].word("composed", p.State) {
+	if p.Shown == languages["en"].word("composed", string(p.State)) {
 		return ""
 	}
 	return p.Shown
 }
 
 func (q *request) presenceOf(user string) composedPresence {
-	var list struct{ People []composedPresence }
-	if err := q.call("presence.list", map[string]any{"users": []string{user}}, &list); err != nil || len(list.People) == 0 {
+	list, err := execute(q, composedapi.OpList, composedapi.People{Users: []string{user}})
+	if err != nil || len(list.People) == 0 {
 		return composedPresence{}
 	}
-	return list.People[0]
+	return composedPresence{State: list.People[0].State, Shown: list.People[0].Shown}
 }
 
 // Composed returns the symbol and the name of a composed presence.
@@ -51,23 +50,12 @@ func (v *view) Composed(p composedPresence) template.HTML {
 	return v.State(v.ComposedIcon(p.State), v.W("composed", p.State))
 }
 
-type presenceTracePage struct {
-	Text, Watcher, Contact, Composed string
-
-	Direct   string `json:"sip_and_temporary"`
-	Inputs   []presenceSource
-	Sessions []struct {
-		Client, State, Why string
-		Sent               []string
-	}
-}
-
 // tracePresence shows the form, and its result once both users are given.
 func tracePresence(q *request) error {
-	var page *presenceTracePage
+	var page *composedapi.Traced
 	watcher, contact := strings.TrimSpace(q.FormValue("watcher")), strings.TrimSpace(q.FormValue("contact"))
 	if watcher != "" && contact != "" {
-		q.problem = q.call("presence.trace", map[string]any{"watcher": watcher, "contact": contact}, &page)
+		page, q.problem = optional(execute(q, composedapi.OpTrace, composedapi.Pair{Watcher: watcher, Contact: contact}))
 	}
 	return q.page("presencetrace", page)
 }
@@ -76,12 +64,12 @@ func tracePresence(q *request) error {
 func showPresence(q *request) error {
 	page := presencePage{}
 	if who := withDomain(q.FormValue("user"), q.domain()); who != "" {
-		if err := q.call("presence.explain", map[string]any{"user": who}, &page.One); err != nil {
-			q.problem = err
-		}
+		var err error
+		page.One, err = optional(execute(q, composedapi.OpExplain, composedapi.Who{User: who}))
+		q.problem = cmp.Or(err, q.problem)
 	}
 	if page.One != nil {
-		if o, err := q.operation("presence.override"); err == nil && q.may(o.Role) {
+		if o := composedapi.OpOverride; q.may(o.Role) {
 			for _, f := range o.Fields() {
 				if f.Name == "state" {
 					page.States = f.Values
@@ -90,7 +78,9 @@ func showPresence(q *request) error {
 		}
 		return q.page("presence", page)
 	}
-	if err := q.call("presence.list", map[string]any{"after": q.FormValue("after"), "limit": presencePerPage}, &page); err != nil {
+
+	var err error
+	if page.Roll, err = execute(q, composedapi.OpList, composedapi.People{After: q.FormValue("after"), Limit: presencePerPage}); err != nil {
 		return err
 	}
 	if page.More && len(page.People) > 0 {
@@ -100,10 +90,7 @@ func showPresence(q *request) error {
 }
 
 func overridePresence(q *request) error {
-	if err := q.ParseForm(); err != nil {
-		return err
-	}
-	if _, err := q.runWith(q.Context(), "presence.override", q.PostForm); err != nil {
+	if _, err := submit(q, composedapi.OpOverride); err != nil {
 		return q.again(showPresence, err)
 	}
 	return q.done(Root+"presence?user="+url.QueryEscape(q.PostForm.Get("user")), "viewer.saved")
@@ -116,12 +103,12 @@ func (v *view) Time(text string) time.Time {
 }
 
 // ComposedIcon is the symbol of a composed presence state.
-func (v *view) ComposedIcon(state string) string {
+func (v *view) ComposedIcon(state composedapi.State) string {
 	switch state {
 	case "available":
 		return "online"
 	case "away", "offline":
-		return state
+		return string(state)
 	case "out-of-office":
 		return "away"
 	case "on-the-phone":

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/internal/admin/reportsapi"
 	"muster/internal/fault"
 	"muster/internal/format/report"
 )
@@ -34,8 +35,7 @@ func showReports(q *request) error {
 
 // keepReport makes a report and keeps it.
 func keepReport(q *request) error {
-	var r struct{ ID string }
-	err := q.call("report.make", map[string]any{"kind": q.PostFormValue("kind"), "keep": true}, &r)
+	r, err := execute(q, reportsapi.OpMake, reportsapi.Wanted{Kind: q.PostFormValue("kind"), Keep: true})
 	if err != nil {
 		return q.again(showReports, err)
 	}
@@ -44,7 +44,7 @@ func keepReport(q *request) error {
 
 func dropReport(q *request) error {
 	id := q.PathValue("id")
-	if err := q.call("report.delete", map[string]any{"id": id}, nil); err != nil {
+	if _, err := execute(q, reportsapi.OpDelete, reportsapi.Named{ID: id}); err != nil {
 		return err
 	}
 	return q.done(Root+"reports", "reports.dropped")

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 )
 
@@ -12,27 +13,20 @@ import (
 // deleteField confirms the changes whose fingerprint it holds.
 const deleteField = "confirm-deletion"
 
-// retentionChange is the input of retention.preview.
-type retentionChange struct{ name, value string }
-
-type deletionList struct{ Deletions []deletionLine }
-
-type deletionLine struct{ Name, Summary string }
-
 // deletionWarning says what a posted form would delete.
 type deletionWarning struct {
-	deletionList
-	Token string
-	Form  url.Values
-	Back  string
+	Deletions []complianceapi.Deletion
+	Token     string
+	Form      url.Values
+	Back      string
 }
 
 // warnOfDeletion returns what changes would delete; nil if nothing, or if the form confirms it.
-func (q *request) warnOfDeletion(changes ...retentionChange) *deletionWarning {
+func (q *request) warnOfDeletion(changes ...complianceapi.Proposal) *deletionWarning {
 	w := &deletionWarning{}
 	for _, c := range changes {
 		if found := q.deletionsOf(c); len(found) > 0 {
-			w.Deletions, w.Token = append(w.Deletions, found...), fingerprint(w.Token+c.name+"="+c.value)
+			w.Deletions, w.Token = append(w.Deletions, found...), fingerprint(w.Token+c.Name+"="+c.Value)
 		}
 	}
 	if w.Token == "" || w.Token == q.PostFormValue(deleteField) {
@@ -42,9 +36,8 @@ func (q *request) warnOfDeletion(changes ...retentionChange) *deletionWarning {
 }
 
 // deletionsOf previews a change. If that fails, the change has to be confirmed as if it deleted data.
-func (q *request) deletionsOf(c retentionChange) []deletionLine {
-	var found deletionList
-	err := q.call("retention.preview", map[string]any{"name": c.name, "value": c.value}, &found)
+func (q *request) deletionsOf(c complianceapi.Proposal) []complianceapi.Deletion {
+	found, err := execute(q, complianceapi.OpRetentionPreview, c)
 	if err == nil {
 		return found.Deletions
 	}
@@ -52,19 +45,19 @@ func (q *request) deletionsOf(c retentionChange) []deletionLine {
 	case fault.NotFound, fault.BadRequest, fault.NotAcceptable, fault.Conflict, fault.Forbidden:
 		return nil // it is not about retention, or the change itself is refused for the same reason
 	}
-	return []deletionLine{{c.name, q.texts.say("retention.unchecked", c.name, fault.Public(err))}}
+	return []complianceapi.Deletion{{Name: c.Name, Summary: q.texts.say("retention.unchecked", c.Name, fault.Public(err))}}
 }
 
-func changesOf(settings []settingView) (all []retentionChange) {
+func changesOf(settings []settingView) (all []complianceapi.Proposal) {
 	for _, v := range settings {
-		all = append(all, retentionChange{v.Name, v.Edited})
+		all = append(all, complianceapi.Proposal{Name: v.Name, Value: v.Edited})
 	}
 	return all
 }
 
 // ruleChange returns the change that a form for compliance.retain asks for.
-func (q *request) ruleChange() retentionChange {
-	return retentionChange{q.PostFormValue("scope") + ":" + q.PostFormValue("name"), q.PostFormValue("period")}
+func (q *request) ruleChange() complianceapi.Proposal {
+	return complianceapi.Proposal{Name: q.PostFormValue("scope") + ":" + q.PostFormValue("name"), Value: q.PostFormValue("period")}
 }
 
 // confirmDeletion shows a page that posts the form again. The form must have no secrets.
@@ -84,5 +77,5 @@ func (q *request) refuseDeletion(w *deletionWarning) error {
 func (v *view) Deletion() *deletionWarning { return v.q.deletion }
 
 func cancelDeletion(q *request) error {
-	return q.complianceChange("retention.cancel", map[string]any{"name": q.PostFormValue("limit")}, "/retention", showRetention)
+	return complianceChange(q, complianceapi.OpRetentionCancel, complianceapi.Cancellation{Name: q.PostFormValue("limit")}, "/retention", showRetention)
 }

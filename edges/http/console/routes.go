@@ -2,6 +2,9 @@ package console
 
 import (
 	"muster/edges/http/adminapi"
+	"muster/internal/admin/checklistapi"
+	"muster/internal/admin/complianceapi"
+	"muster/internal/admin/ssoapi"
 )
 
 // anyRole marks a route that presents no single operation and is open to every role.
@@ -17,8 +20,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "logout", anyRole, logout},
 		{"POST " + Root + "language", anyRole, chooseLanguage},
 		{"GET " + Root + "checklist", "checklist.list", showChecklist},
-		{"POST " + Root + "checklist/dismiss", "checklist.dismiss", changeChecklist("checklist.dismiss")},
-		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist("checklist.restore")},
+		{"POST " + Root + "checklist/dismiss", "checklist.dismiss", changeChecklist(checklistapi.OpDismiss)},
+		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist(checklistapi.OpRestore)},
 
 		{"GET " + Root + "recommendations", "recommendation.list", showRecommendations},
 		{"GET " + Root + "recommendations/employees", "recommendation.employees", showEmployeeRecommendations},
@@ -87,8 +90,8 @@ func init() { // the handlers show links to one another
 		{"POST " + complianceRoot + "/retention/cancel", "retention.cancel", cancelDeletion},
 		{"GET " + complianceRoot + "/exports", "compliance.exports", showExports},
 		{"POST " + complianceRoot + "/exports", "compliance.export", requestExport},
-		{"POST " + complianceRoot + "/exports/{id}/approve", "compliance.approve", decideExport("compliance.approve")},
-		{"POST " + complianceRoot + "/exports/{id}/reject", "compliance.reject", decideExport("compliance.reject")},
+		{"POST " + complianceRoot + "/exports/{id}/approve", "compliance.approve", decideExport(complianceapi.OpApprove)},
+		{"POST " + complianceRoot + "/exports/{id}/reject", "compliance.reject", decideExport(complianceapi.OpReject)},
 		{"POST " + complianceRoot + "/exports/{id}/download", "compliance.download", downloadExport},
 		{"GET " + complianceRoot + "/audit", "compliance.audit", snapshot(showComplianceAudit)},
 
@@ -102,8 +105,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "sso/metadata", "sso.metadata", downloadSPMetadata},
 		{"POST " + Root + "sso/import", "sso.import", importIdPMetadata},
 		{"POST " + Root + "sso/test", "sso.test-login", startTestLogin},
-		{"POST " + Root + "sso/enable", "sso.enable", switchSSO("sso.enable", "sso.enabled")},
-		{"POST " + Root + "sso/disable", "sso.disable", switchSSO("sso.disable", "sso.disabled")},
+		{"POST " + Root + "sso/enable", "sso.enable", switchSSO(ssoapi.OpEnable, "sso.enabled")},
+		{"POST " + Root + "sso/disable", "sso.disable", switchSSO(ssoapi.OpDisable, "sso.disabled")},
 		{"GET " + Root + "tokens", "token.list", showTokens},
 		{"POST " + Root + "tokens", "token.create", createToken},
 		{"POST " + Root + "tokens/revoke", "token.revoke", revokeToken},

@@ -9,6 +9,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/complianceapi"
 	"muster/log"
 )
 
@@ -210,9 +211,9 @@ func (q *request) setSetting(name, value, node string) error {
 // revertSetting gives a setting the value that it had before, or its default.
 func revertSetting(q *request) error {
 	name, node := q.PostFormValue("name"), q.PostFormValue("node")
-	change := retentionChange{name, q.PostFormValue("value")}
+	change := complianceapi.Proposal{Name: name, Value: q.PostFormValue("value")}
 	if q.PostFormValue("reset") != "" {
-		change.value = "default"
+		change.Value = "default"
 	}
 	if w := q.warnOfDeletion(change); w != nil {
 		return q.confirmDeletion(w, q.settingsURL())

@@ -3,24 +3,19 @@ package console
 import (
 	"net/url"
 
+	"muster/internal/admin/ssoapi"
 	"muster/internal/fault"
 	"muster/internal/format/text"
+	"muster/internal/operation"
 )
 
 // The setup steps on the page of the single sign-on integration.
 
 const ssoPagePath = "integrations/sso"
 
-// ssoStatus is what the page needs of sso.status.
-type ssoStatus struct {
-	Enabled bool   `json:"saml_enabled"`
-	Tested  bool   `json:"test_passed"`
-	IdP     string `json:"idp_entity_id"`
-}
-
-func (q *request) ssoStatus() (s ssoStatus) {
-	_ = q.call("sso.status", nil, &s) // the page's status section shows the error
-	return s
+func (q *request) ssoStatus() ssoapi.Status {
+	status, _ := query(q, ssoapi.OpStatus) // the page's status section shows the error
+	return status
 }
 
 func showSSOSetup(q *request) error {
@@ -29,8 +24,8 @@ func showSSOSetup(q *request) error {
 }
 
 func downloadSPMetadata(q *request) error {
-	var metadata struct{ Text string }
-	if err := q.call("sso.metadata", nil, &metadata); err != nil {
+	metadata, err := query(q, ssoapi.OpMetadata)
+	if err != nil {
 		return q.again(showSSOSetup, err)
 	}
 	q.w.Header().Set("Content-Disposition", `attachment; filename="muster-sp-metadata.xml"`)
@@ -46,7 +41,7 @@ func importIdPMetadata(q *request) error {
 	if err != nil {
 		err = fault.New(fault.BadRequest, "sso.import", name, q.texts.say("sso.nottext"))
 	} else {
-		err = q.call("sso.import", map[string]any{"metadata": document, "url": q.PostFormValue("url"), "keep_certificates": q.PostFormValue("keep") != ""}, nil)
+		_, err = execute(q, ssoapi.OpImport, ssoapi.Import{Metadata: document, URL: q.PostFormValue("url"), Keep: q.PostFormValue("keep") != ""})
 	}
 	if err != nil {
 		return q.again(showSSOSetup, err)
@@ -56,8 +51,8 @@ func importIdPMetadata(q *request) error {
 
 // startTestLogin tests under the host name that the administrator uses.
 func startTestLogin(q *request) error {
-	var test struct{ URL string }
-	if err := q.call("sso.test-login", nil, &test); err != nil {
+	test, err := query(q, ssoapi.OpTestLogin)
+	if err != nil {
 		return q.again(showSSOSetup, err)
 	}
 	u, err := url.Parse(test.URL)
@@ -67,9 +62,9 @@ func startTestLogin(q *request) error {
 	return q.handOff(u.RequestURI())
 }
 
-func switchSSO(name, done string) func(*request) error {
+func switchSSO(o operation.Declaration[operation.None, ssoapi.Done], done string) func(*request) error {
 	return func(q *request) error {
-		if err := q.call(name, nil, nil); err != nil {
+		if _, err := query(q, o); err != nil {
 			return q.again(showSSOSetup, err)
 		}
 		return q.done(Root+ssoPagePath, done)

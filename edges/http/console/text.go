@@ -70,11 +70,7 @@ func (t *texts) say(key string, args ...any) string {
 	if len(args) == 0 || !strings.Contains(text, "%") {
 		return text
 	}
-	for i, a := range args {
-		if n, ok := a.(int); ok {
-			args[i] = number(n)
-		}
-	}
+	groupDigits(args)
 	return fmt.Sprintf(text, args...)
 }
 
@@ -88,11 +84,7 @@ func (t *texts) count(key string, n int, args ...any) string {
 		one = t.say(key)
 	}
 	args = append([]any{number(n)}, args...)
-	for i, a := range args {
-		if n, ok := a.(int); ok {
-			args[i] = number(n)
-		}
-	}
+	groupDigits(args)
 	if !strings.Contains(one, "%") {
 		return one
 	}
@@ -174,4 +166,16 @@ func (t *texts) span(d time.Duration) string {
 		return t.count("time.hours", int(d/time.Hour))
 	}
 	return t.count("time.days", int(d/(24*time.Hour)))
+}
+
+// groupDigits replaces the numbers among a text's values with their written form.
+func groupDigits(args []any) {
+	for i, a := range args {
+		switch n := a.(type) {
+		case int:
+			args[i] = number(n)
+		case int64:
+			args[i] = number(n)
+		}
+	}
 }

@@ -1,46 +1,34 @@
 package console
 
-import "time"
+import (
+	"muster/internal/admin/rolesapi"
+)
 
 type tokensPage struct {
-	Tokens []struct {
-		Name, Role, Owner string
-		Created, Expires  time.Time
-	}
-	New struct{ Name, Token string } `json:"-"` // shown once
+	rolesapi.TokenList
+	New rolesapi.MadeToken // shown once
 }
 
 func showTokens(q *request) error { return q.showTokens(tokensPage{}) }
 
-func (q *request) showTokens(page tokensPage) error {
-	if err := q.call("token.list", nil, &page); err != nil {
+func (q *request) showTokens(page tokensPage) (err error) {
+	if page.TokenList, err = query(q, rolesapi.OpTokenList); err != nil {
 		return err
 	}
 	return q.page("tokens", page)
 }
 
 func createToken(q *request) error {
-	o, err := q.operation("token.create")
-	if err != nil {
-		return err
-	}
-	if err := q.ParseForm(); err != nil {
-		return err
-	}
-	in, err := o.Fill(q.PostForm)
-	var page tokensPage
-	if err == nil {
-		err = q.c.o.Executor.Call(q.Context(), o.Name, in, &page.New)
-	}
+	made, err := submit(q, rolesapi.OpTokenCreate)
 	if err != nil {
 		return q.again(showTokens, err)
 	}
 	clear(q.PostForm) // the form is empty again
-	return q.showTokens(page)
+	return q.showTokens(tokensPage{New: made})
 }
 
 func revokeToken(q *request) error {
-	if err := q.call("token.revoke", map[string]any{"name": q.PostFormValue("token")}, nil); err != nil {
+	if _, err := execute(q, rolesapi.OpTokenRevoke, rolesapi.TokenName{Name: q.PostFormValue("token")}); err != nil {
 		return q.again(showTokens, err)
 	}
 	return q.done(Root+"tokens", "tokens.revoked", q.PostFormValue("token"))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pquerna/otp"
 
+	"muster/internal/admin/rolesapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -117,11 +118,7 @@ type totpPage struct {
 	Required      bool
 	Nonce         string
 	Enroll        *enrollment
-	Users         []struct {
-		User, Role  string
-		Enrolled    bool
-		LockedUntil time.Time `json:"locked_until"`
-	}
+	rolesapi.TOTPList
 }
 
 // totpSeed binds a seed to a session and its generation, so that no form value can reveal an enrolled key.
@@ -143,7 +140,8 @@ func withTOTP(do func(*request) error) func(*request) error {
 func showTOTP(q *request) error {
 	page := totpPage{SSO: q.who.SSO != "", Required: q.c.totpRequired(q.who.User)}
 	if q.mayRun("totp.list") {
-		if err := q.call("totp.list", nil, &page); err != nil {
+		var err error
+		if page.TOTPList, err = query(q, rolesapi.OpTOTPList); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,11 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/accountapi"
+	"muster/internal/admin/composedapi"
+	"muster/internal/admin/jabberapi"
+	"muster/internal/admin/rolesapi"
+	"muster/internal/admin/rosterapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -133,15 +138,7 @@ type userPage struct {
 	Mine     bool // the reader may change this account
 	Last     bool // it is the last administrator
 	Roles    []string
-	Jabber   *jabberUser // nil: the Jabber login is off, or the reader may not see it
-}
-
-type jabberUser struct {
-	Profile     string `json:"profile"`
-	PrimaryLine string `json:"primary_line"`
-	Reached     string `json:"last_login_step"`
-	Stopped     string `json:"login_stopped"`
-	Unanswered  string `json:"nodes_not_answering"`
+	Jabber   *jabberapi.UserServices // nil: the Jabber login is off, or the reader may not see it
 }
 
 // openSession is a session with what it shows, if it shows something.
@@ -150,15 +147,13 @@ type openSession struct {
 	Shown *adminapi.Session
 }
 
+// rosterItem has another name than its field Contact, which would otherwise be hidden.
+type rosterItem = rosterapi.Contact
+
 type contact struct {
-	Contact      string   `json:"contact"`
-	Name         string   `json:"name"`
-	Groups       []string `json:"groups"`
-	Subscription string   `json:"subscription"`
-	Asked        bool     `json:"asked"`
-	Requested    bool     `json:"requested"`
-	Shown        composedPresence
-	Ours         bool // a user of the cluster
+	rosterItem
+	Shown composedPresence
+	Ours  bool // a user of the cluster
 }
 
 // limit is how much of what somebody may have is taken.
@@ -184,20 +179,23 @@ func showUser(q *request) error {
 			page.Open = append(page.Open, about(o, u))
 		}
 	}
-	var list struct{ Contacts []contact }
-	if err := q.call("roster.list", map[string]any{"user": u.JID}, &list); err != nil {
+
+	list, err := execute(q, rosterapi.OpList, rosterapi.Query{User: u.JID})
+	if err != nil {
 		return err
 	}
-	for i := range list.Contacts {
-		c := &list.Contacts[i]
-		if c.Ours = user.Exists(q.c.o.State, c.Contact); c.Ours {
+	for _, item := range list.Contacts {
+		c := contact{rosterItem: item, Ours: user.Exists(q.c.o.State, item.Contact)}
+		if c.Ours {
 			c.Shown = q.presenceOf(c.Contact)
 		}
+		page.Contacts = append(page.Contacts, c)
 	}
-	page.Contacts = list.Contacts
-	_ = q.call("presence.explain", map[string]any{"user": u.JID}, &page.One) // without it the page says the rest
+
+	explained, _ := execute(q, composedapi.OpExplain, composedapi.Who{User: u.JID}) // without it the page says the rest
+	page.One = composedPresence{explained.State, explained.Shown, explained.Why}
 	if jabber, _, _ := config.Effective(q.c.o.State, "jabber.enabled", 0); jabber == "true" && q.mayRun("jabber.user") {
-		_ = q.call("jabber.user", map[string]any{"user": u.JID}, &page.Jabber) // the page works without it
+		page.Jabber, _ = optional(execute(q, jabberapi.OpUser, jabberapi.OfUser{User: u.JID})) // the page works without it
 	}
 	page.Limits = []limit{{"sessions", "session.max_per_user", len(page.Open), q.setting("session.max_per_user")}}
 	if most := q.setting("roster.max_contacts"); most > 0 {
@@ -367,8 +365,8 @@ func editUser(q *request) error {
 }
 
 func renameUser(q *request) error {
-	var out struct{ User string }
-	if err := q.call("user.rename", map[string]any{"user": q.PathValue("user"), "to": q.PostFormValue("to")}, &out); err != nil {
+	out, err := execute(q, accountapi.OpRename, accountapi.Rename{User: q.PathValue("user"), To: q.PostFormValue("to")})
+	if err != nil {
 		return q.again(userForm("renameuser"), err)
 	}
 	return q.done(userURL(out.User), "user.renamed")
@@ -423,7 +421,7 @@ func setRole(q *request) error {
 		}
 	}
 	if !admin {
-		if err := q.call("role.set", map[string]any{"user": name, "role": role}, nil); err != nil {
+		if _, err := execute(q, rolesapi.OpRoleSet, rolesapi.Given{User: name, Role: role}); err != nil {
 			return q.again(showUser, err)
 		}
 	}

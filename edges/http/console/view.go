@@ -9,6 +9,7 @@ import (
 	nethttp "net/http"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -82,7 +83,9 @@ func (q *request) again(form func(*request) error, err error) error {
 func (v *view) T(key string, args ...any) string { return v.q.texts.say(key, args...) }
 
 // N returns a text about a number of things.
-func (v *view) N(key string, n int, args ...any) string { return v.q.texts.count(key, n, args...) }
+func (v *view) N(key string, n any, args ...any) string {
+	return v.q.texts.count(key, int(reflect.ValueOf(n).Int()), args...)
+}
 
 // W returns the translation of a word of the server's own.
 func (v *view) W(section string, word any) string { return v.q.texts.word(section, fmt.Sprint(word)) }

@@ -14,6 +14,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/admin/jabberapi"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -35,17 +36,7 @@ var stepTexts = [auth.JabberSteps]struct{ name, silence string }{
 	auth.JabberSession:         {"XMPP session", ""},
 }
 
-// LoginStep is a step of a Jabber login.
-type LoginStep struct {
-	Step    string    `json:"step"`
-	Time    time.Time `json:"time"`
-	Node    string    `json:"node"`
-	Address string    `json:"ip_address"`
-	Client  string    `json:"client"` // with its mechanism
-	Problem string    `json:"problem"`
-}
-
-type loginSteps [auth.JabberSteps]LoginStep
+type loginSteps [auth.JabberSteps]jabberapi.LoginStep
 
 // loginTrace has at most one record for each existing user.
 type loginTrace struct {
@@ -78,7 +69,7 @@ func (f *Feature) NoteStep(step auth.JabberStep, v history.Visit) {
 		clear(u.steps[step:])
 	}
 
-	u.steps[step] = LoginStep{Step: stepTexts[step].name, Time: time.Now().UTC(), Address: v.Address,
+	u.steps[step] = jabberapi.LoginStep{Step: stepTexts[step].name, Time: time.Now().UTC(), Address: v.Address,
 		Client: printable(v.Client + " " + v.Mechanism), Problem: printable(v.Reason)}
 	f.trace.users[v.User] = u
 }
@@ -137,7 +128,7 @@ func (t *loginTrace) userChanged(c fsm.Change) {
 }
 
 // addLatestLogin says how far a user's latest login got, and why it stopped.
-func (f *Feature) addLatestLogin(ctx context.Context, u jid.JID, out *UserServices) {
+func (f *Feature) addLatestLogin(ctx context.Context, u jid.JID, out *jabberapi.UserServices) {
 	var latest loginSteps
 	out.Unanswered = askNodes(ctx, f.router, askSteps, u.String(), func(node string, steps loginSteps) {
 		for i, s := range steps {

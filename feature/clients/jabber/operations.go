@@ -9,6 +9,7 @@ import (
 	"muster/feature/clients/jabber/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/admin/jabberapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -24,7 +25,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile, operation.Commits),
 		operation.New("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign, operation.Changes),
 		operation.New("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign, operation.Changes),
-		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user, and how far the latest login got.", f.showUser),
+		jabberapi.OpUser.Handle(f.showUser),
 		operation.New("jabber.status", operation.Reader, "Show the local service profiles, and the requests of Cisco Jabber clients that Muster does not support.", f.status),
 		operation.New("jabber.check", operation.HelpDesk, "List users who cannot control a desk phone: no CTI server in the service profile, or no CTI-enabled primary line.", f.check),
 	}
@@ -94,25 +95,17 @@ func (in *ProfileFields) applyTo(p *state.Profile) error {
 
 // Profile is a service profile.
 type Profile struct {
-	Profile        string   `json:"profile"`
-	Description    string   `json:"description"`
-	VoicemailPilot string   `json:"voicemail_pilot"`
-	SearchBases    string   `json:"search_bases"`
-	Servers        []Server `json:"uc_services"`
-}
-
-// Server is a UC service. Those of one type are in order of priority.
-type Server struct {
-	Type     string `json:"type"`
-	Host     string `json:"host"`
-	Port     int    `json:"port"`
-	Protocol string `json:"protocol"`
+	Profile        string             `json:"profile"`
+	Description    string             `json:"description"`
+	VoicemailPilot string             `json:"voicemail_pilot"`
+	SearchBases    string             `json:"search_bases"`
+	Servers        []jabberapi.Server `json:"uc_services"`
 }
 
 func describe(p *state.Profile) *Profile {
-	out := &Profile{p.GetName(), p.GetDescription(), p.GetVoicemailPilot(), strings.Join(p.GetSearchBases(), "; "), []Server{}}
+	out := &Profile{p.GetName(), p.GetDescription(), p.GetVoicemailPilot(), strings.Join(p.GetSearchBases(), "; "), []jabberapi.Server{}}
 	for _, s := range p.GetServers() {
-		out.Servers = append(out.Servers, Server{s.Type, s.Host, int(s.Port), s.Protocol})
+		out.Servers = append(out.Servers, jabberapi.Server{Type: s.Type, Host: s.Host, Port: int(s.Port), Protocol: s.Protocol})
 	}
 	return out
 }
@@ -235,29 +228,7 @@ func (f *Feature) user(text string) (jid.JID, error) {
 	return u.Bare(), err
 }
 
-// OfUser is the input of jabber.user.
-type OfUser struct {
-	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-}
-
-// UserServices is the result of jabber.user.
-type UserServices struct {
-	Profile     string   `json:"profile"`
-	Source      string   `json:"source"` // assigned, cucm, cucm-default or default
-	PrimaryLine string   `json:"primary_line"`
-	Problem     string   `json:"problem"` // why desk phone control cannot work
-	Servers     []Server `json:"uc_services"`
-
-	VoicemailPilot string `json:"voicemail_pilot"`
-	SearchBases    string `json:"search_bases"`
-
-	Reached    string      `json:"last_login_step"` // "": no running node has seen a login
-	Stopped    string      `json:"login_stopped"`   // why; "": it is complete
-	Unanswered string      `json:"nodes_not_answering"`
-	Steps      []LoginStep `json:"login_steps"`
-}
-
-func (f *Feature) showUser(ctx context.Context, in *OfUser) (*UserServices, error) {
+func (f *Feature) showUser(ctx context.Context, in *jabberapi.OfUser) (*jabberapi.UserServices, error) {
 	u, err := f.user(in.User)
 	if err != nil {
 		return nil, err
@@ -270,8 +241,8 @@ func (f *Feature) showUser(ctx context.Context, in *OfUser) (*UserServices, erro
 	line, _ := primaryLine(r, u)
 	shown := describe(p)
 
-	out := &UserServices{Profile: shown.Profile, Source: source, PrimaryLine: line, Problem: ctiProblem(r, u, p),
-		Servers: shown.Servers, VoicemailPilot: shown.VoicemailPilot, SearchBases: shown.SearchBases, Steps: []LoginStep{}}
+	out := &jabberapi.UserServices{Profile: shown.Profile, Source: source, PrimaryLine: line, Problem: ctiProblem(r, u, p),
+		Servers: shown.Servers, VoicemailPilot: shown.VoicemailPilot, SearchBases: shown.SearchBases, Steps: []jabberapi.LoginStep{}}
 	f.addLatestLogin(ctx, u, out)
 	return out, nil
 }

@@ -10,6 +10,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/accountapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -29,30 +30,9 @@ var (
 	textPurged   = phrase.New("account.purged", "Erased %s. The messages are purged in the background.")
 )
 
-// DeletedQuery is the input of user.deleted.
-type DeletedQuery struct {
-	Prefix string `json:"prefix" label:"Beginning of the JID" arg:"" optional:"" help:"Only JIDs with this prefix."`
-}
-
-// DeletedUsers is the result of user.deleted.
-type DeletedUsers struct {
-	Users              []DeletedUser `json:"users"`
-	operation.Overflow               // the list is cut off: use a prefix
-}
-
-// DeletedUser is a line of DeletedUsers.
-type DeletedUser struct {
-	User    string    `json:"user"`
-	Name    string    `json:"name"`
-	Alias   string    `json:"alias"`
-	Deleted time.Time `json:"deleted"`
-	Expires time.Time `json:"expires"`
-	Held    bool      `json:"held"` // a legal hold prevents the purge
-}
-
-func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUsers, error) {
+func (f *Feature) listDeleted(ctx context.Context, in *accountapi.DeletedQuery) (*accountapi.DeletedUsers, error) {
 	r, prefix := f.reg.Router().State(), strings.ToLower(strings.TrimSpace(in.Prefix))
-	out, held := &DeletedUsers{Users: []DeletedUser{}}, compliance.HeldJIDs{}
+	out, held := &accountapi.DeletedUsers{Users: []accountapi.DeletedUser{}}, compliance.HeldJIDs{}
 	if operation.CallerOf(ctx).May(operation.Administrator) { // who would learn it from a refused purge
 		held = compliance.Held(r)
 	}
@@ -61,20 +41,14 @@ func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUs
 			return true
 		}
 		if out.More = len(out.Users) == listLimit; !out.More {
-			out.Users = append(out.Users, DeletedUser{d.Name, d.DisplayName, d.Alias, d.Time, d.Expires, held.Covers(d.Name, d.Alias)})
+			out.Users = append(out.Users, accountapi.DeletedUser{User: d.Name, Name: d.DisplayName, Alias: d.Alias, Deleted: d.Time, Expires: d.Expires, Held: held.Covers(d.Name, d.Alias)})
 		}
 		return !out.More
 	})
 	return out, nil
 }
 
-// Restore is the input of user.restore.
-type Restore struct {
-	User string `json:"user" label:"User" arg:"" help:"JID of the deleted user. If several deleted users had that JID, give the alias that muster user deleted shows."`
-	As   string `json:"as" label:"New JID" help:"Restore the user under this JID, for example because another account has the old one."`
-}
-
-func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
+func (f *Feature) restore(ctx context.Context, in *accountapi.Restore) (*accountapi.Renamed, error) {
 	r := f.reg.Router()
 	d, err := findDeleted(r.State(), "user.restore", in.User)
 	if err != nil {
@@ -92,7 +66,7 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Renamed{Sentence: operation.Sentence{Text: textRestored.Text(to)}, User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
+	out := &accountapi.Renamed{Sentence: operation.Sentence{Text: textRestored.Text(to)}, User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
 	if inPlace {
 		out.Text = textRestoredInPlace.Text(out.Text)
 	}

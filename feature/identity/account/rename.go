@@ -7,6 +7,7 @@ import (
 
 	callmanager "muster/feature/identity/cucm/state"
 	"muster/fsm/user"
+	"muster/internal/admin/accountapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -26,28 +27,15 @@ var (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("user.rename", operation.Administrator, "Change a user's JID and keep the roster, rooms, message archive and all other data.", f.rename, operation.Changes),
-		operation.New("user.deleted", operation.HelpDesk, "List the deleted users that can be restored.", f.listDeleted),
-		operation.New("user.restore", operation.Administrator, "Undo the deletion of a user, with the roster, message archive, rooms, files and ethical walls.", f.restore, operation.Changes),
+		accountapi.OpRename.Handle(f.rename),
+		accountapi.OpDeleted.Handle(f.listDeleted),
+		accountapi.OpRestore.Handle(f.restore),
 		operation.New("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge, operation.Commits),
 	}
 }
 
-// Rename is the input of user.rename.
-type Rename struct {
-	User string `json:"user" label:"User" arg:"" account:"" help:"Current JID of the user."`
-	To   string `json:"to" label:"New JID" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
-}
-
-// Renamed is the result of user.rename and user.restore.
-type Renamed struct {
-	operation.Sentence
-	User     string `json:"user"`     // new JID
-	Complete bool   `json:"complete"` // false: messages are still being moved
-}
-
-func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
-	from, to, err := in.jids()
+func (f *Feature) rename(ctx context.Context, in *accountapi.Rename) (*accountapi.Renamed, error) {
+	from, to, err := jidsOf(in)
 	if err != nil {
 		return nil, err
 	}
@@ -69,15 +57,15 @@ func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 			return nil, err
 		}
 	}
-	out := &Renamed{Sentence: operation.Sentence{Text: textRenamed.Text(from, to)}, User: to, Complete: f.awaitMessages(ctx, from, to)}
+	out := &accountapi.Renamed{Sentence: operation.Sentence{Text: textRenamed.Text(from, to)}, User: to, Complete: f.awaitMessages(ctx, from, to)}
 	if !out.Complete {
 		out.Text = textMoving.Text(out.Text)
 	}
 	return out, nil
 }
 
-// jids returns the old and the new JID in normal form.
-func (in *Rename) jids() (from, to string, err error) {
+// jidsOf returns the old and the new JID in normal form.
+func jidsOf(in *accountapi.Rename) (from, to string, err error) {
 	old, err := parseUser("user.rename", in.User)
 	if err != nil {
 		return "", "", err

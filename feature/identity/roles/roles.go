@@ -11,6 +11,7 @@ import (
 	"muster/feature/identity/roles/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/admin/rolesapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -69,9 +70,9 @@ func (f *Feature) Ended(session []byte, until time.Time) bool {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.tokenOperations(),
-		operation.New("role.list", operation.Auditor, "List users who have an administrative role.", f.list),
-		operation.New("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set, operation.Commits),
-		operation.New("totp.list", operation.Administrator, "List users who have a role, and whether they have enrolled a TOTP second factor.", f.listTOTP),
+		rolesapi.OpRoleList.Handle(f.list),
+		rolesapi.OpRoleSet.Handle(f.set),
+		rolesapi.OpTOTPList.Handle(f.listTOTP),
 		operation.New("totp.reset", operation.Administrator, "Remove a user's TOTP second factor and its lockout. Available only in the local CLI.", f.resetTOTP, operation.Commits),
 	)
 }
@@ -81,13 +82,7 @@ var words = map[string]operation.Role{
 	"none": "", "reader": operation.Reader, "auditor": operation.Auditor, "compliance": operation.Compliance, "help-desk": operation.HelpDesk,
 }
 
-// Given is who has which role.
-type Given struct {
-	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	Role string `json:"role" label:"Role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"Role to assign. A reader sees the cluster status, an auditor the audit log, and compliance the message content; help-desk manages users and logins. For full rights, use muster user admin."`
-}
-
-func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {
+func (f *Feature) set(ctx context.Context, in *rolesapi.Given) (*rolesapi.Given, error) {
 	u, err := jid.Parse(in.User)
 	if err != nil {
 		return nil, err
@@ -103,29 +98,23 @@ func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {
 	return in, f.router.Propose(ctx, state.SetEntry(u.Bare().String(), words[in.Role]))
 }
 
-// List is who may do what.
-type List struct {
-	Roles      []Given `json:"roles"`
-	FromGroups []Given `json:"from_groups,omitempty"`
-}
-
-func (f *Feature) list(context.Context, *operation.None) (*List, error) {
-	out, r := &List{Roles: []Given{}}, f.router.State()
+func (f *Feature) list(context.Context, *operation.None) (*rolesapi.List, error) {
+	out, r := &rolesapi.List{Roles: []rolesapi.Given{}}, f.router.State()
 	user.Scan(r, "", "", func(u user.User) bool {
 		if u.Admin {
-			out.Roles = append(out.Roles, Given{u.Name, string(operation.Administrator)})
+			out.Roles = append(out.Roles, rolesapi.Given{User: u.Name, Role: string(operation.Administrator)})
 		}
 		return true
 	})
 	state.Each(r, func(name string, role operation.Role) bool {
 		if u, ok := user.Get(r, name); ok && !u.Admin {
-			out.Roles = append(out.Roles, Given{name, string(role)})
+			out.Roles = append(out.Roles, rolesapi.Given{User: name, Role: string(role)})
 		}
 		return true
 	})
 	state.EachFromGroups(r, func(name string, role operation.Role) {
 		if u, _ := user.Get(r, name); !u.Admin {
-			out.FromGroups = append(out.FromGroups, Given{name, string(role)})
+			out.FromGroups = append(out.FromGroups, rolesapi.Given{User: name, Role: string(role)})
 		}
 	})
 	return out, nil

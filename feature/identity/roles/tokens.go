@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/identity/roles/state"
+	"muster/internal/admin/rolesapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -39,28 +40,13 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 
 func (f *Feature) tokenOperations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("token.list", operation.Administrator, "List REST API tokens.", f.listTokens),
-		operation.New("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken, operation.Commits),
-		operation.New("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken, operation.Commits),
+		rolesapi.OpTokenList.Handle(f.listTokens),
+		rolesapi.OpTokenCreate.Handle(f.createToken),
+		rolesapi.OpTokenRevoke.Handle(f.revokeToken),
 	}
 }
 
-// NewToken says which token is wanted.
-type NewToken struct {
-	Name string `json:"name" label:"Token name" arg:"" help:"Name of the token, such as monitoring."`
-	Role string `json:"role" label:"Role" enum:"reader,auditor,compliance,help-desk,administrator" default:"reader" help:"Role of the token (default: reader)."`
-	Days int    `json:"days" label:"Validity in days" help:"Lifetime in days, at most 732 (default: 365)."`
-}
-
-// MadeToken is a new token.
-type MadeToken struct {
-	Token   string    `json:"token"` // shown this once
-	Name    string    `json:"name"`
-	Role    string    `json:"role"`
-	Expires time.Time `json:"expires"`
-}
-
-func (f *Feature) createToken(ctx context.Context, in *NewToken) (*MadeToken, error) {
+func (f *Feature) createToken(ctx context.Context, in *rolesapi.NewToken) (*rolesapi.MadeToken, error) {
 	role := operation.Reader
 	if in.Role == "administrator" {
 		role = operation.Administrator
@@ -82,7 +68,7 @@ func (f *Feature) createToken(ctx context.Context, in *NewToken) (*MadeToken, er
 	if err := f.router.Propose(ctx, state.TokenEntry(t)); err != nil {
 		return nil, err
 	}
-	return &MadeToken{secret, t.Name, string(role), until}, nil
+	return &rolesapi.MadeToken{Token: secret, Name: t.Name, Role: string(role), Expires: until}, nil
 }
 
 // ownerFor returns the owner of a token that caller creates. A token created with another token has the same owner:
@@ -105,34 +91,15 @@ func (f *Feature) ownerFor(caller string) (string, error) {
 	return owner, nil
 }
 
-// TokenName names a token.
-type TokenName struct {
-	Name string `json:"name" label:"Token name" arg:"" help:"The token's name."`
-}
-
-func (f *Feature) revokeToken(ctx context.Context, in *TokenName) (*TokenName, error) {
+func (f *Feature) revokeToken(ctx context.Context, in *rolesapi.TokenName) (*rolesapi.TokenName, error) {
 	return in, f.router.Propose(ctx, state.RevokeEntry(in.Name))
 }
 
-// TokenList is all tokens.
-type TokenList struct {
-	Tokens []TokenLine `json:"tokens"`
-}
-
-// TokenLine is a token without its secret.
-type TokenLine struct {
-	Name    string    `json:"name"`
-	Role    string    `json:"role"`
-	Owner   string    `json:"owner"`
-	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires"`
-}
-
-func (f *Feature) listTokens(context.Context, *operation.None) (*TokenList, error) {
-	out := &TokenList{Tokens: []TokenLine{}}
+func (f *Feature) listTokens(context.Context, *operation.None) (*rolesapi.TokenList, error) {
+	out := &rolesapi.TokenList{Tokens: []rolesapi.TokenLine{}}
 	state.Tokens(f.router.State(), func(t state.Token) bool {
 		if time.Now().Before(t.Expires) {
-			out.Tokens = append(out.Tokens, TokenLine{t.Name, string(t.Role), t.Owner, t.Created, t.Expires})
+			out.Tokens = append(out.Tokens, rolesapi.TokenLine{Name: t.Name, Role: string(t.Role), Owner: t.Owner, Created: t.Created, Expires: t.Expires})
 		}
 		return true
 	})

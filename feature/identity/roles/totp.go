@@ -15,6 +15,7 @@ import (
 	"muster/feature/identity/roles/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/admin/rolesapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -177,28 +178,15 @@ func (f *Feature) resetTOTP(ctx context.Context, in *TOTPUser) (*TOTPUser, error
 	return in, f.router.Propose(ctx, state.RemoveTOTPEntry(in.User))
 }
 
-// TOTPList is the result of totp.list.
-type TOTPList struct {
-	Users []TOTPLine `json:"users"`
-}
-
-// TOTPLine is a user who has a role.
-type TOTPLine struct {
-	User        string    `json:"user"`
-	Role        string    `json:"role"`
-	Enrolled    bool      `json:"enrolled"`
-	LockedUntil time.Time `json:"locked_until,omitzero"`
-}
-
-func (f *Feature) listTOTP(ctx context.Context, in *operation.None) (*TOTPList, error) {
+func (f *Feature) listTOTP(ctx context.Context, in *operation.None) (*rolesapi.TOTPList, error) {
 	holders, err := f.list(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	out := &TOTPList{Users: []TOTPLine{}}
+	out := &rolesapi.TOTPList{Users: []rolesapi.TOTPLine{}}
 	for _, h := range append(holders.Roles, holders.FromGroups...) {
 		t := state.TOTPOf(f.router.State(), h.User)
-		line := TOTPLine{User: h.User, Role: h.Role, Enrolled: t.Enrolled()}
+		line := rolesapi.TOTPLine{User: h.User, Role: h.Role, Enrolled: t.Enrolled()}
 		if time.Now().Before(t.LockedUntil) {
 			line.LockedUntil = t.LockedUntil
 		}

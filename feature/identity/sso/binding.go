@@ -11,6 +11,7 @@ import (
 	"muster/feature/identity/sso/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/ssoapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -120,7 +121,7 @@ type Unbind struct {
 	All  bool   `json:"all,omitempty" label:"All accounts" help:"Unbind all accounts, for example after the identity provider was rebuilt."`
 }
 
-func (f *Feature) unbind(ctx context.Context, in *Unbind) (*Done, error) {
+func (f *Feature) unbind(ctx context.Context, in *Unbind) (*ssoapi.Done, error) {
 	var names []string
 	switch who, err := jid.Parse(in.User); {
 	case in.All == (in.User != ""):
@@ -137,5 +138,5 @@ func (f *Feature) unbind(ctx context.Context, in *Unbind) (*Done, error) {
 			return nil, err
 		}
 	}
-	return &Done{operation.Sentence{Text: textUnbound.Text(len(names))}}, nil
+	return &ssoapi.Done{Sentence: operation.Sentence{Text: textUnbound.Text(len(names))}}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"muster/feature/identity/sso/state"
 	"muster/feature/identity/sso/state/ssopb"
 	"muster/fsm/cluster"
+	"muster/internal/admin/ssoapi"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -21,47 +22,22 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("sso.status", operation.Reader, "Show the single sign-on configuration and the IdP's signing certificates.", f.status),
+		ssoapi.OpStatus.Handle(f.status),
 		operation.New("sso.check", operation.Reader, "Check the SAML IdP's metadata and certificates, and the OpenID Connect provider's keys.", f.check),
-		operation.New("sso.metadata", operation.Administrator, "Export the cluster's SAML SP metadata for the IdP. The first call creates the SP's key.", f.metadata, operation.Changes),
-		operation.New("sso.import", operation.Administrator, "Import the SAML IdP's metadata from a file or a URL.", f.importMetadata, operation.Changes),
-		operation.New("sso.test-login", operation.Administrator, "Create a URL for a SAML test login, which must pass before single sign-on can be enabled.", f.testLogin, operation.Changes),
-		operation.New("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable, operation.Commits),
-		operation.New("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable, operation.Commits),
+		ssoapi.OpMetadata.Handle(f.metadata),
+		ssoapi.OpImport.Handle(f.importMetadata),
+		ssoapi.OpTestLogin.Handle(f.testLogin),
+		ssoapi.OpEnable.Handle(f.enable),
+		ssoapi.OpDisable.Handle(f.disable),
 		operation.New("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery, operation.Commits),
 		operation.New("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind, operation.Changes),
 		operation.New("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove, operation.Changes),
 	}
 }
 
-// Done is the result of a change.
-type Done struct {
-	operation.Sentence
-}
-
-// Status is the result of sso.status.
-type Status struct {
-	Enabled      bool          `json:"saml_enabled"`
-	Tested       bool          `json:"test_passed"`
-	Recovery     bool          `json:"recovery_enabled"`
-	EntityID     string        `json:"sp_entity_id,omitempty"`
-	ACS          []string      `json:"acs_urls,omitempty"`
-	IdP          string        `json:"idp_entity_id,omitempty"`
-	MetadataURL  string        `json:"metadata_url,omitempty"`
-	Issuer       string        `json:"oidc_issuer,omitempty"`
-	Certificates []Certificate `json:"signing_certificates,omitempty"`
-}
-
-// Certificate is a signing certificate of the IdP.
-type Certificate struct {
-	Subject     string    `json:"subject"`
-	Expires     time.Time `json:"expires"`
-	Fingerprint string    `json:"fingerprint"` // SHA-256
-}
-
-func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
+func (f *Feature) status(context.Context, *operation.None) (*ssoapi.Status, error) {
 	c := state.Config(f.router.State())
-	out := &Status{Enabled: c.Enabled != 0, Tested: slices.Equal(c.Tested, f.fingerprint(c.Provider)), Recovery: c.Recovery,
+	out := &ssoapi.Status{Enabled: c.Enabled != 0, Tested: slices.Equal(c.Tested, f.fingerprint(c.Provider)), Recovery: c.Recovery,
 		IdP: c.Provider.GetEntityId(), MetadataURL: c.Provider.GetMetadataUrl(), Issuer: f.router.Live().String(setIssuer)}
 	if id, err := f.loadIdentity(); err == nil {
 		out.EntityID = f.entityID(id)
@@ -71,7 +47,7 @@ func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	}
 	for _, cert := range certificatesOf(c.Provider) {
 		sum := sha256.Sum256(cert.Raw)
-		out.Certificates = append(out.Certificates, Certificate{cert.Subject.String(), cert.NotAfter, hex.EncodeToString(sum[:])})
+		out.Certificates = append(out.Certificates, ssoapi.Certificate{Subject: cert.Subject.String(), Expires: cert.NotAfter, Fingerprint: hex.EncodeToString(sum[:])})
 	}
 	return out, nil
 }
@@ -115,30 +91,15 @@ func (f *Feature) check(ctx context.Context, _ *operation.None) (*operation.Test
 	return out, nil
 }
 
-func (f *Feature) metadata(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) metadata(ctx context.Context, _ *operation.None) (*ssoapi.Done, error) {
 	if err := f.ensureIdentity(ctx); err != nil {
 		return nil, err
 	}
 	document, err := f.Metadata()
-	return &Done{operation.Sentence{Text: string(document)}}, err
+	return &ssoapi.Done{Sentence: operation.Sentence{Text: string(document)}}, err
 }
 
-// Import is the input of sso.import.
-type Import struct {
-	Metadata string `json:"metadata" label:"IdP metadata (XML)" file:"File with the IdP's metadata (XML)." help:"The IdP's metadata (XML)."`
-	URL      string `json:"url" label:"URL" help:"URL of the IdP's metadata. It is downloaded again every hour."`
-	Keep     bool   `json:"keep_certificates" label:"Keep previous certificates" help:"Also keep the unexpired signing certificates of the previous file, for a rollover."`
-}
-
-// AuditSubject implements operation.Described.
-func (in *Import) AuditSubject() string {
-	if in.URL != "" {
-		return in.URL
-	}
-	return fmt.Sprintf("file with SHA-256 %x", sha256.Sum256([]byte(in.Metadata)))
-}
-
-func (f *Feature) importMetadata(ctx context.Context, in *Import) (*Status, error) {
+func (f *Feature) importMetadata(ctx context.Context, in *ssoapi.Import) (*ssoapi.Status, error) {
 	var (
 		p   *ssopb.Provider
 		err error
@@ -174,13 +135,7 @@ func (f *Feature) importMetadata(ctx context.Context, in *Import) (*Status, erro
 	return f.status(ctx, nil)
 }
 
-// TestLogin is the result of sso.test-login.
-type TestLogin struct {
-	operation.Sentence
-	URL string `json:"url"`
-}
-
-func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*TestLogin, error) {
+func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*ssoapi.TestLogin, error) {
 	host := f.reachableHost()
 	switch {
 	case state.Config(f.router.State()).Provider == nil:
@@ -188,19 +143,19 @@ func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*TestLogin,
 	case host == "":
 		return nil, fault.New(fault.NotAllowed, "sso.test-login", "", "no node has an HTTPS address: set https.listen or sso.urls")
 	}
-	return &TestLogin{operation.Sentence{Text: "Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator."}, "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
+	return &ssoapi.TestLogin{Sentence: operation.Sentence{Text: "Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator."}, URL: "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
 }
 
-func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done string) (*Done, error) {
-	return &Done{operation.Sentence{Text: done}}, f.router.Propose(ctx, state.ConfigureEntry(change))
+func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done string) (*ssoapi.Done, error) {
+	return &ssoapi.Done{Sentence: operation.Sentence{Text: done}}, f.router.Propose(ctx, state.ConfigureEntry(change))
 }
 
-func (f *Feature) enable(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) enable(ctx context.Context, _ *operation.None) (*ssoapi.Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Enabled: new(true), Tested: f.fingerprint(state.Config(f.router.State()).Provider)},
 		"Single sign-on is enabled. If the IdP fails, run muster sso recovery on.")
 }
 
-func (f *Feature) disable(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) disable(ctx context.Context, _ *operation.None) (*ssoapi.Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Enabled: new(false)}, "Single sign-on is disabled.")
 }
 
@@ -209,7 +164,7 @@ type Recovery struct {
 	State string `json:"state" label:"Recovery URL" arg:"" enum:"on,off" help:"Whether the recovery URL accepts passwords."`
 }
 
-func (f *Feature) recovery(ctx context.Context, in *Recovery) (*Done, error) {
+func (f *Feature) recovery(ctx context.Context, in *Recovery) (*ssoapi.Done, error) {
 	done := "The recovery URL is off."
 	if in.State == "on" {
 		done = "The recovery URL is on: " + endpointURL(f.reachableHost(), "/console/recovery")
@@ -217,7 +172,7 @@ func (f *Feature) recovery(ctx context.Context, in *Recovery) (*Done, error) {
 	return f.configure(ctx, &ssopb.Configure{Recovery: new(in.State == "on")}, done)
 }
 
-func (f *Feature) remove(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) remove(ctx context.Context, _ *operation.None) (*ssoapi.Done, error) {
 	done, err := f.configure(ctx, &ssopb.Configure{Remove: true}, "The SAML configuration is deleted.")
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"muster/feature/messaging/announcements/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/internal/admin/announcementsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -28,7 +29,7 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	send := operation.New(opSend, operation.Administrator, "Send an announcement to all online users, and optionally to offline users until it expires.", f.send, operation.Changes)
+	send := announcementsapi.OpSend.Handle(f.send)
 	send.AuditName = opBroadcast // the console lists these audit entries
 	return []operation.Operation{
 		send,
@@ -48,12 +49,7 @@ func (f *Feature) broadcastOperation() operation.Operation {
 type headline struct{ Domain, Subject, Body string }
 
 // AuditSubject implements operation.Described.
-func (h *headline) AuditSubject() string {
-	if h.Subject == "" {
-		return h.Body
-	}
-	return h.Subject + ": " + h.Body
-}
+func (h *headline) AuditSubject() string { return announcementsapi.AuditText(h.Subject, h.Body) }
 
 // broadcast sends a headline to every online user and returns their number.
 func (f *Feature) broadcast(ctx context.Context, in *headline) (*int, error) {
@@ -67,30 +63,7 @@ func (f *Feature) broadcast(ctx context.Context, in *headline) (*int, error) {
 	return new(len(users)), nil
 }
 
-// Draft is the input of announcement.send.
-type Draft struct {
-	Body    string `json:"body" label:"Message" arg:"" help:"Text of the announcement. At most 4,000 characters, including the subject."`
-	Subject string `json:"subject" label:"Subject" help:"Subject of the announcement."`
-	Expires string `json:"expires" label:"Expires" help:"Also deliver it to users who log in within this period (8h, 7d) or before this time (2030-01-31T18:00:00Z). Empty: only online users."`
-}
-
-// AuditSubject implements operation.Described.
-func (d *Draft) AuditSubject() string {
-	text := (&headline{Subject: d.Subject, Body: d.Body}).AuditSubject()
-	if d.Expires != "" {
-		return "[expires " + d.Expires + "] " + text
-	}
-	return text
-}
-
-// Sent is the result of announcement.send. Only a stored announcement has an ID and an expiry time.
-type Sent struct {
-	Online  int       `json:"online"`
-	ID      int       `json:"id,omitzero"`
-	Expires time.Time `json:"expires,omitzero"`
-}
-
-func (f *Feature) send(ctx context.Context, in *Draft) (_ *Sent, err error) {
+func (f *Feature) send(ctx context.Context, in *announcementsapi.Draft) (_ *announcementsapi.Sent, err error) {
 	a := state.Announcement{Subject: plainText(in.Subject), Body: plainText(in.Body), Created: time.Now()}
 	if a.Body == "" || utf8.RuneCountInString(a.Subject+a.Body) > maxLength {
 		return nil, fault.New(fault.BadRequest, opSend, "body", fmt.Sprintf("enter a message of at most %d characters, including the subject", maxLength))
@@ -100,7 +73,7 @@ func (f *Feature) send(ctx context.Context, in *Draft) (_ *Sent, err error) {
 		if err != nil {
 			return nil, err
 		}
-		return &Sent{Online: *online}, nil
+		return &announcementsapi.Sent{Online: *online}, nil
 	}
 	if a.Expires, err = parseExpiry(strings.TrimSpace(in.Expires), a.Created); err != nil {
 		return nil, err
@@ -112,7 +85,7 @@ func (f *Feature) send(ctx context.Context, in *Draft) (_ *Sent, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Sent{len(f.onlineUsers()), int(state.IDOf(results[0])), a.Expires}, nil
+	return &announcementsapi.Sent{Online: len(f.onlineUsers()), ID: int(state.IDOf(results[0])), Expires: a.Expires}, nil
 }
 
 // plainText normalizes line breaks, and replaces the characters that XML cannot carry with spaces.

@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
@@ -19,12 +20,12 @@ func (f *Feature) guarded() bool {
 	return me.Incarnation == 0 || restore.Pending(f.r.State())
 }
 
-func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*backupsapi.Done, error) {
 	if !restore.Pending(f.r.State()) {
 		if f.guarded() {
 			return nil, fault.New(fault.Unavailable, "backup.confirm-restore", "", "the node is still starting, so nothing was confirmed; retry when muster status shows it as ready")
 		}
-		return &Done{operation.Sentence{Text: "No restore is awaiting confirmation."}}, nil
+		return &backupsapi.Done{Sentence: operation.Sentence{Text: "No restore is awaiting confirmation."}}, nil
 	}
 	deferred := restore.CountDeferred(f.r.State())
 	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
@@ -34,7 +35,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*Done,
 	if deferred > 0 {
 		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
 	}
-	return &Done{operation.Sentence{Text: text}}, nil
+	return &backupsapi.Done{Sentence: operation.Sentence{Text: text}}, nil
 }
 
 func (f *Feature) restoreAlarms() []monitor.Alarm {

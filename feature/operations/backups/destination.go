@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/outside"
@@ -161,7 +162,7 @@ func (f *Feature) destinationOwner(string) secret.Owner {
 const testTime = 20 * time.Second
 
 // test lists the store, then writes, reads and deletes a small file.
-func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) test(ctx context.Context, _ *operation.None) (*backupsapi.Done, error) {
 	if f.host == nil {
 		return nil, errNoFolder
 	}
@@ -172,7 +173,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return nil, err
 	}
 	defer store.Close()
-	failed := func(step string, err error) (*Done, error) {
+	failed := func(step string, err error) (*backupsapi.Done, error) {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "backup.test", Subject: store.String(), Text: "cannot " + step + " " + store.String() + ": " + fault.Explain(err), Err: err}
 	}
 	if _, err := backupstore.Backups(ctx, store); err != nil {
@@ -182,7 +183,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return nil, err
 	}
 	if f.guarded() {
-		return &Done{operation.Sentence{Text: "This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}}, nil
+		return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}}, nil
 	}
 	name, content := "muster-test-"+f.node()+".txt", "Muster backup destination test\n"
 	if err := store.Put(ctx, name, int64(len(content)), strings.NewReader(content)); err != nil {
@@ -197,9 +198,9 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*Done, error) {
 		return failed("read from", err)
 	}
 	if err := store.Delete(ctx, name); errors.Is(err, backupstore.ErrLocked) {
-		return &Done{operation.Sentence{Text: "This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}}, nil
+		return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}}, nil
 	} else if err != nil {
 		return failed("delete from", err)
 	}
-	return &Done{operation.Sentence{Text: "This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}}, nil
+	return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}}, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
@@ -27,14 +28,14 @@ const (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return append(slices.Concat(secret.Operations[Done](storedPassphrase, f.passphraseOwner), secret.Operations[Done](destinationCredential, f.destinationOwner)),
+	return append(slices.Concat(secret.Operations[backupsapi.Done](storedPassphrase, f.passphraseOwner), secret.Operations[backupsapi.Done](destinationCredential, f.destinationOwner)),
 		operation.New("backup.list", operation.Administrator, "List stored backups with their restorable time ranges and verification results.", f.list),
 		operation.New("backup.check", operation.Administrator, "Verify a stored backup and show its contents.", f.checkKept),
-		operation.New("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow, operation.Changes),
+		backupsapi.OpWrite.Handle(f.writeNow),
 		operation.New("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow, operation.Changes),
 		operation.New("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup, operation.Changes),
 		operation.New("backup.init", operation.Administrator, "Resume backups after their storage was lost or replaced: create a repository at this node's backup location, or adopt the one found there.", f.initRepository, operation.Changes),
-		operation.New("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore, operation.Changes),
+		backupsapi.OpConfirmRestore.Handle(f.confirmRestore),
 		operation.New("backup.test", operation.Administrator, "Test this node's access to the backup directory or backup.destination.", f.test),
 	)
 }
@@ -310,16 +311,6 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 	return file, nil
 }
 
-// Written says which passphrase a backup gets.
-type Written struct {
-	Passphrase string `json:"passphrase" label:"Passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
-}
-
-// Done says what was done.
-type Done struct {
-	operation.Sentence
-}
-
 // WriteNow begins to write a backup into this node's folder. Folders tells how far that is, and an alarm if it fails.
 func (f *Feature) WriteNow(passphrase string) error {
 	switch {
@@ -355,7 +346,7 @@ func (f *Feature) hasPassphrase() bool {
 	return err == nil && text != ""
 }
 
-func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
+func (f *Feature) writeNow(ctx context.Context, in *backupsapi.Written) (*backupsapi.Done, error) {
 	if err := f.WriteNow(in.Passphrase); err != nil {
 		return nil, err
 	}
@@ -369,7 +360,7 @@ func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
 			text += " Warning: " + fault.Explain(err) + "."
 		}
 	}
-	return &Done{operation.Sentence{Text: text}}, nil
+	return &backupsapi.Done{Sentence: operation.Sentence{Text: text}}, nil
 }
 
 // HasPassphrase reports whether daily backups have one.

@@ -12,6 +12,7 @@ import (
 	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/storage/backupstore"
@@ -267,7 +268,7 @@ func (f *Feature) report(ctx context.Context, p state.Progress) error {
 	return f.propose(ctx, state.ProgressEntry(p))
 }
 
-func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*Done, error) {
+func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*backupsapi.Done, error) {
 	switch {
 	case f.host == nil:
 		return nil, errNoFolder
@@ -292,5 +293,5 @@ func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*Done,
 	}
 	f.reprobe.Store(true)
 	f.clearStray()
-	return &Done{operation.Sentence{Text: "Backups are stored in repository " + id + " in " + store.String() + "."}}, nil
+	return &backupsapi.Done{Sentence: operation.Sentence{Text: "Backups are stored in repository " + id + " in " + store.String() + "."}}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/admin/checklistapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -31,39 +32,23 @@ func dismissed(r fsm.Reader) []string { return strings.Fields(setDismissed.Get(r
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("checklist.list", operation.Reader, "Show which steps of the installation are done, open or dismissed.", f.list),
-		operation.New("checklist.dismiss", operation.Administrator, "Dismiss an item of the installation checklist that does not apply to this cluster.", f.dismiss, operation.Changes),
-		operation.New("checklist.restore", operation.Administrator, "Return a dismissed item to the installation checklist.", f.restore, operation.Changes),
+		checklistapi.OpList.Handle(f.list),
+		checklistapi.OpDismiss.Handle(f.dismiss),
+		checklistapi.OpRestore.Handle(f.restore),
 	}
 }
 
-// List is the result of checklist.list.
-type List struct {
-	Finished bool          `json:"finished"` // every item is done or dismissed
-	Items    []health.Item `json:"items"`
-}
-
-// Choice names an item.
-type Choice struct {
-	Item string `json:"item" label:"Checklist item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,backups" help:"Name of the checklist item."`
-}
-
-// Done is the result of a change.
-type Done struct {
-	operation.Sentence
-}
-
-func (f *Feature) list(ctx context.Context, _ *struct{}) (*List, error) {
+func (f *Feature) list(ctx context.Context, _ *struct{}) (*checklistapi.List, error) {
 	items := f.Checklist(ctx)
-	return &List{len(items) > 0 && !slices.ContainsFunc(items, health.Item.Pending), items}, nil
+	return &checklistapi.List{Finished: len(items) > 0 && !slices.ContainsFunc(items, health.Item.Pending), Items: items}, nil
 }
 
-func (f *Feature) dismiss(ctx context.Context, in *Choice) (*Done, error) {
-	return &Done{operation.Sentence{Text: textDismissed.Text(in.Item)}}, f.store(ctx, in.Item, true)
+func (f *Feature) dismiss(ctx context.Context, in *checklistapi.Choice) (*checklistapi.Done, error) {
+	return &checklistapi.Done{Sentence: operation.Sentence{Text: textDismissed.Text(in.Item)}}, f.store(ctx, in.Item, true)
 }
 
-func (f *Feature) restore(ctx context.Context, in *Choice) (*Done, error) {
-	return &Done{operation.Sentence{Text: textRestored.Text(in.Item)}}, f.store(ctx, in.Item, false)
+func (f *Feature) restore(ctx context.Context, in *checklistapi.Choice) (*checklistapi.Done, error) {
+	return &checklistapi.Done{Sentence: operation.Sentence{Text: textRestored.Text(in.Item)}}, f.store(ctx, in.Item, false)
 }
 
 func (f *Feature) store(ctx context.Context, item string, dismiss bool) error {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/admin/logsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -53,35 +54,12 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New(opSearch, operation.Administrator, "Search the recent server log of all nodes, newest first.", f.search, operation.Sensitive),
+		logsapi.OpSearch.Handle(f.search),
 	}
 }
 
-// Query selects log entries.
-type Query struct {
-	Search string `json:"search" label:"Search text" arg:"" optional:"" help:"Words that an entry must all contain, in any case."`
-	Node   string `json:"node" label:"Node" help:"Search only this node."`
-	Level  string `json:"level" label:"Level" enum:"debug,info,warn,error" help:"Minimum level (default: debug)."`
-	Until  string `json:"until" label:"Until" help:"Omit entries after this time, such as 2027-01-04T09:15:00Z."`
-	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of entries, up to 1000 (default: 200)."`
-}
-
-// Result is the merged log.
-type Result struct {
-	operation.Remark
-	Entries []Entry    `json:"entries"`
-	Nodes   []Coverage `json:"nodes"`
-	operation.Cutoff
-}
-
-// Coverage is the time of the oldest entry that a node retains.
-type Coverage struct {
-	Node  string    `json:"node"`
-	Since time.Time `json:"since,omitzero"`
-}
-
 func (f *Feature) answer(body []byte) []byte {
-	var q Query
+	var q logsapi.Query
 	if f.recent == nil || json.Unmarshal(body, &q) != nil {
 		return nil
 	}
@@ -89,7 +67,7 @@ func (f *Feature) answer(body []byte) []byte {
 	return out
 }
 
-func (f *Feature) search(ctx context.Context, in *Query) (*Result, error) {
+func (f *Feature) search(ctx context.Context, in *logsapi.Query) (*logsapi.Result, error) {
 	q := *in
 	q.Limit = min(cmp.Or(max(q.Limit, 0), defaultLimit), maxLimit)
 	if _, err := time.Parse(time.RFC3339, q.Until); err != nil && q.Until != "" {
@@ -117,8 +95,8 @@ func (f *Feature) search(ctx context.Context, in *Query) (*Result, error) {
 }
 
 // merge interleaves the nodes' entries. It stops where a truncated excerpt ends, so that the result has no gaps.
-func merge(excerpts []excerpt, limit int) *Result {
-	out := &Result{Entries: []Entry{}, Nodes: []Coverage{}}
+func merge(excerpts []excerpt, limit int) *logsapi.Result {
+	out := &logsapi.Result{Entries: []logsapi.Entry{}, Nodes: []logsapi.Coverage{}}
 	var silent []string
 	var floor time.Time
 	for _, x := range excerpts {
@@ -126,7 +104,7 @@ func merge(excerpts []excerpt, limit int) *Result {
 			silent = append(silent, x.node)
 			continue
 		}
-		out.Nodes = append(out.Nodes, Coverage{x.node, x.Since})
+		out.Nodes = append(out.Nodes, logsapi.Coverage{Node: x.node, Since: x.Since})
 		for _, e := range x.Entries {
 			e.Node = x.node
 			out.Entries = append(out.Entries, e)
@@ -135,8 +113,8 @@ func merge(excerpts []excerpt, limit int) *Result {
 			floor = x.Entries[n-1].Time
 		}
 	}
-	out.Entries = slices.DeleteFunc(out.Entries, func(e Entry) bool { return e.Time.Before(floor) })
-	slices.SortStableFunc(out.Entries, func(a, b Entry) int { return b.Time.Compare(a.Time) })
+	out.Entries = slices.DeleteFunc(out.Entries, func(e logsapi.Entry) bool { return e.Time.Before(floor) })
+	slices.SortStableFunc(out.Entries, func(a, b logsapi.Entry) int { return b.Time.Compare(a.Time) })
 	out.More = !floor.IsZero() || len(out.Entries) > limit
 	out.Entries = out.Entries[:min(limit, len(out.Entries))]
 	if len(silent) > 0 {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/internal/admin/logsapi"
 )
 
 func TestSearch(t *testing.T) {
@@ -17,7 +19,7 @@ func TestSearch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for q, want := range map[Query]string{
+	for q, want := range map[logsapi.Query]string{
 		{Limit: 9}:                                     `d,c "x",b,a,`,
 		{Limit: 1}:                                     "d,more",
 		{Limit: 9, Level: "warn"}:                      `d,c "x",`,

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"muster/internal/admin/logsapi"
 )
 
 // Limits that keep a node's answer small, in bytes of log text.
@@ -15,18 +17,9 @@ const (
 	maxExcerpt = 256 << 10
 )
 
-// Entry is a line of a node's log.
-type Entry struct {
-	Time    time.Time `json:"time"`
-	Node    string    `json:"node"`
-	Level   string    `json:"level"`
-	Event   string    `json:"event"`
-	Details string    `json:"details"`
-}
-
 // excerpt is one node's answer, newest first.
 type excerpt struct {
-	Entries []Entry
+	Entries []logsapi.Entry
 	Since   time.Time
 	More    bool
 
@@ -40,7 +33,7 @@ var (
 	jsonHead = regexp.MustCompile(`^\{"time":"([^"]+)","level":"([^"]+)","msg":("(?:[^"\\]|\\.)*"),?`)
 )
 
-func parse(line string) (e Entry, level slog.Level, ok bool) {
+func parse(line string) (e logsapi.Entry, level slog.Level, ok bool) {
 	head := textHead
 	if strings.HasPrefix(line, "{") {
 		head, line = jsonHead, strings.TrimSuffix(line, "}")
@@ -60,7 +53,7 @@ func parse(line string) (e Entry, level slog.Level, ok bool) {
 }
 
 // scan returns the newest entries of a log that match a query.
-func scan(log string, q Query) (out excerpt) {
+func scan(log string, q logsapi.Query) (out excerpt) {
 	minimum := slog.LevelDebug
 	if q.Level != "" {
 		_ = minimum.UnmarshalText([]byte(q.Level)) // validated by the operation, as is Until

@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/records/reports/state"
 	"muster/fsm"
+	"muster/internal/admin/reportsapi"
 	"muster/internal/fault"
 	"muster/internal/format/report"
 	"muster/internal/operation"
@@ -139,20 +140,6 @@ func (s *Shelf) Drop(ctx context.Context, id string) error {
 
 // The operations.
 
-// Wanted says which report.
-type Wanted struct {
-	Kind string `json:"kind" label:"Report" arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"Report type."`
-	Keep bool   `json:"keep" label:"Save the report" help:"Save the report in the cluster for later viewing and comparison."`
-}
-
-// Audited implements operation.Auditable.
-func (w *Wanted) Audited() bool { return w.Keep }
-
-// Named names a stored report.
-type Named struct {
-	ID string `json:"id" label:"ID" arg:"" help:"Name of the report, as shown by muster report saved."`
-}
-
 // Listed says which stored reports.
 type Listed struct {
 	Kind string `json:"kind" label:"Report" arg:"" optional:"" help:"Only reports of this type."`
@@ -163,43 +150,29 @@ type Heads struct {
 	Reports []report.Head `json:"reports"`
 }
 
-// Pair names two reports.
-type Pair struct {
-	Before string `json:"before" label:"Earlier report" arg:"" help:"Name of a stored report."`
-	After  string `json:"after" label:"Later report" arg:"" optional:"" help:"Name of a second saved report of the same type (default: the current state)."`
-}
-
-// Differences are what changed between two reports.
-type Differences struct {
-	Kind    string              `json:"kind"`
-	Before  string              `json:"before"`
-	After   string              `json:"after"`
-	Changes []report.Difference `json:"changes"`
-}
-
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	create := operation.New("report.make", operation.Reader, "Generate a report on the current state.", f.make)
+	create := reportsapi.OpMake.Handle(f.make)
 	create.AuditName = "report.keep"
 	return []operation.Operation{
 		create,
 		operation.New("report.saved", operation.Reader, "List saved reports.", withShelf(f, func(ctx context.Context, s *Shelf, in *Listed) (*Heads, error) {
 			return &Heads{s.Kept(ctx, in.Kind)}, nil
 		})),
-		operation.New("report.get", operation.Reader, "Show a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*report.Report, error) {
+		reportsapi.OpGet.Handle(withShelf(f, func(ctx context.Context, s *Shelf, in *reportsapi.Named) (*report.Report, error) {
 			r, err := s.Get(ctx, in.ID)
 			return &r, err
 		})),
-		operation.New("report.compare", operation.Reader, "Compare a saved report with another one or with the current state.", withShelf(f, func(ctx context.Context, s *Shelf, in *Pair) (*Differences, error) {
+		reportsapi.OpCompare.Handle(withShelf(f, func(ctx context.Context, s *Shelf, in *reportsapi.Pair) (*reportsapi.Differences, error) {
 			a, b, all, err := s.Compare(ctx, in.Before, in.After)
 			if all == nil {
 				all = []report.Difference{}
 			}
-			return &Differences{a.Kind, name(a), name(b), all}, err
+			return &reportsapi.Differences{Kind: a.Kind, Before: name(a), After: name(b), Changes: all}, err
 		})),
-		operation.New("report.delete", operation.Administrator, "Delete a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*Named, error) {
+		reportsapi.OpDelete.Handle(withShelf(f, func(ctx context.Context, s *Shelf, in *reportsapi.Named) (*reportsapi.Named, error) {
 			return in, s.Drop(ctx, in.ID)
-		}), operation.Changes),
+		})),
 	}
 }
 
@@ -210,8 +183,8 @@ func name(r report.Report) string {
 	return r.ID
 }
 
-func (f *Feature) make(ctx context.Context, in *Wanted) (*report.Report, error) {
-	return withShelf(f, func(ctx context.Context, s *Shelf, in *Wanted) (*report.Report, error) {
+func (f *Feature) make(ctx context.Context, in *reportsapi.Wanted) (*report.Report, error) {
+	return withShelf(f, func(ctx context.Context, s *Shelf, in *reportsapi.Wanted) (*report.Report, error) {
 		do := s.New
 		if in.Keep {
 			do = s.Keep

@@ -5,10 +5,16 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/internal/admin/composedapi"
 )
 
-// State is what somebody is doing, in one word.
-type State string
+type (
+	// State is a presence state.
+	State = composedapi.State
+	// Kind is a kind of source.
+	Kind = composedapi.Kind
+)
 
 // The states.
 const (
@@ -21,9 +27,6 @@ const (
 	Available    State = "available"
 	Offline      State = "offline"
 )
-
-// Kind says what an input comes from.
-type Kind string
 
 // The kinds of inputs.
 const (

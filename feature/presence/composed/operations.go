@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/feature/presence/endtime"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -14,40 +15,11 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("presence.explain", operation.Reader, "Show a user's composed presence, its sources and the rule that decided it.", f.explain),
-		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the presence that users' contacts see. REST API clients can also subscribe to changes.", f.list), f.followPeople),
-		operation.New("presence.trace", operation.HelpDesk, "Show which presence of a contact a watcher is sent, and why.", f.trace, operation.Sensitive),
-		operation.New("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override, operation.Changes),
+		composedapi.OpExplain.Handle(f.explain),
+		operation.Followed[composedapi.People, composedapi.Person](composedapi.OpList.Handle(f.list), f.followPeople),
+		composedapi.OpTrace.Handle(f.trace),
+		composedapi.OpOverride.Handle(f.override),
 	}
-}
-
-// Who names a user.
-type Who struct {
-	User string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
-}
-
-// Explained is a user's presence and where it comes from.
-type Explained struct {
-	User   string  `json:"user"`
-	State  State   `json:"state"`
-	Shown  string  `json:"shown"` // as people read it
-	Why    string  `json:"why"`
-	Inputs []Known `json:"inputs"`
-
-	Until   string `json:"until,omitempty"`   // when the state or the absence ends
-	Absence string `json:"absence,omitempty"` // the message of an absence, or an offline user's status message
-	Deputy  string `json:"deputy,omitempty"`
-}
-
-// Known is one thing that is known of the user.
-type Known struct {
-	Source Kind   `json:"source"`
-	Name   string `json:"name"`
-	State  State  `json:"state"`
-	Note   string `json:"note"`
-	Since  string `json:"since"`
-	Client string `json:"client,omitempty"` // the software of a session, if that is known
-	Until  string `json:"until,omitempty"`
 }
 
 func (f *Feature) user(address string) (jid.JID, error) {
@@ -64,7 +36,7 @@ func (f *Feature) user(address string) (jid.JID, error) {
 	return u.Bare(), nil
 }
 
-func (f *Feature) explain(ctx context.Context, in *Who) (*Explained, error) {
+func (f *Feature) explain(ctx context.Context, in *composedapi.Who) (*composedapi.Explained, error) {
 	u, err := f.user(in.User)
 	if err != nil {
 		return nil, err
@@ -72,10 +44,10 @@ func (f *Feature) explain(ctx context.Context, in *Who) (*Explained, error) {
 	return f.explained(u, f.clientNames(ctx, u)), nil
 }
 
-func (f *Feature) explained(u jid.JID, names clientNames) *Explained {
-	inputs, known := f.Inputs(u), []Known{}
+func (f *Feature) explained(u jid.JID, names clientNames) *composedapi.Explained {
+	inputs, known := f.Inputs(u), []composedapi.Known{}
 	for _, i := range inputs {
-		one := Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: endtime.Format(i.Since), Until: endtime.Format(i.Until)}
+		one := composedapi.Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: endtime.Format(i.Since), Until: endtime.Format(i.Until)}
 		if i.Kind == Client {
 			one.Client = names.of(u, i.Name)
 		}
@@ -83,17 +55,9 @@ func (f *Feature) explained(u jid.JID, names clientNames) *Explained {
 	}
 
 	now := f.Compose(names.rename(u, inputs))
-	out := &Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: known}
+	out := &composedapi.Explained{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State]), Why: now.Why, Inputs: known}
 	out.Until, out.Absence, out.Deputy = timing(now, f.noticeWith(u, now))
 	return out
-}
-
-// Chosen is a presence set by hand.
-type Chosen struct {
-	User    string `json:"user" label:"User" arg:"" account:"any" help:"JID of the user."`
-	State   string `json:"state" label:"Presence" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,out-of-office,away,available" help:"Presence shown to contacts. automatic: end the override."`
-	Note    string `json:"note" label:"Status text" help:"Status message shown to contacts."`
-	Minutes int    `json:"minutes" label:"Duration in minutes" help:"Duration of the override, in minutes (default: 480)."`
 }
 
 // Limits of an override.
@@ -104,7 +68,7 @@ const (
 	overrideID     = "override"   // among a user's inputs
 )
 
-func (f *Feature) override(ctx context.Context, in *Chosen) (*Chosen, error) {
+func (f *Feature) override(ctx context.Context, in *composedapi.Chosen) (*composedapi.Chosen, error) {
 	u, err := f.user(in.User)
 	switch {
 	case err != nil:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/fsm/user"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -21,47 +22,22 @@ const (
 	maxReaders    = 500 // who follow presence at this node
 )
 
-// People says whose presence is wanted.
-type People struct {
-	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"any" help:"JIDs of the users (default: all users who are not offline)."`
-	After string   `json:"after" label:"Start after this JID" help:"Start the list after this JID, to get the next page."`
-	Limit int      `json:"limit" label:"Maximum number of results" help:"Maximum number of users when no JIDs are given (default: 1000)."`
-}
-
-// Roll is the presence of people.
-type Roll struct {
-	People           []Person `json:"people"`
-	operation.Cutoff          // there are others after the last one
-}
-
-// Person is one user's presence.
-type Person struct {
-	User  string `json:"user"`
-	State State  `json:"state"`
-	Shown string `json:"shown"` // as people read it
-	Since string `json:"since"` // "": not known, or offline
-
-	Until   string `json:"until,omitempty"`   // when the state or the absence ends
-	Absence string `json:"absence,omitempty"` // the message of an absence, or an offline user's status message
-	Deputy  string `json:"deputy,omitempty"`
-}
-
-// looksLike reports whether two entries differ at most in when they began.
-func (p Person) looksLike(other Person) bool {
+// lookAlike reports whether two entries differ at most in when they began.
+func lookAlike(p, other composedapi.Person) bool {
 	p.Since = other.Since
 	return p == other
 }
 
-func (f *Feature) person(u jid.JID) Person {
+func (f *Feature) person(u jid.JID) composedapi.Person {
 	if f.OnPeer(u) {
 		v := f.PeerView(u, jid.JID{})
 		now := presenceIn(v.Document)
-		out := Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
+		out := composedapi.Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
 		out.Until, out.Absence, out.Deputy = timing(now, v.Absence)
 		return out
 	}
 	now := f.Of(u)
-	out := Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
+	out := composedapi.Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
 	out.Until, out.Absence, out.Deputy = timing(now, f.noticeWith(u, now))
 	if now.By != nil && !now.By.Since.IsZero() {
 		out.Since = now.By.Since.UTC().Format(time.RFC3339)
@@ -86,11 +62,11 @@ func (f *Feature) named(addresses []string) (all []jid.JID, err error) {
 	return all, nil
 }
 
-func (f *Feature) list(ctx context.Context, in *People) (*Roll, error) {
+func (f *Feature) list(ctx context.Context, in *composedapi.People) (*composedapi.Roll, error) {
 	if in.Limit < 0 || in.Limit > maxPeople || len(in.Users) > maxPeople {
 		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "a response is limited to 10000 users; request fewer users at a time")
 	}
-	out := &Roll{People: []Person{}}
+	out := &composedapi.Roll{People: []composedapi.Person{}}
 	if len(in.Users) > 0 {
 		all, err := f.named(in.Users)
 		f.Await(ctx, jid.JID{}, all...)
@@ -100,7 +76,7 @@ func (f *Feature) list(ctx context.Context, in *People) (*Roll, error) {
 		return out, err
 	}
 	limit := cmp.Or(in.Limit, defaultPeople)
-	f.present(in.After, func(p Person) bool {
+	f.present(in.After, func(p composedapi.Person) bool {
 		if out.More = len(out.People) == limit; out.More {
 			return false
 		}
@@ -111,7 +87,7 @@ func (f *Feature) list(ctx context.Context, in *People) (*Roll, error) {
 }
 
 // present calls fn for all who are not offline, in order of address behind one, until it returns false.
-func (f *Feature) present(after string, fn func(Person) bool) {
+func (f *Feature) present(after string, fn func(composedapi.Person) bool) {
 	user.Scan(f.router.State(), "", after, func(one user.User) bool {
 		u, err := jid.Parse(one.Name)
 		if err != nil || one.Name == after || !f.router.PresenceStore().Online(u) && !f.router.Soft().Online(u) {
@@ -130,16 +106,16 @@ type reader struct {
 
 	mu    sync.Mutex
 	due   map[jid.JID]bool
-	told  map[jid.JID]Person // what it knows; who is offline is not in it, unless named
-	begun bool               // it has been told what there was at first
+	told  map[jid.JID]composedapi.Person // what it knows; who is offline is not in it, unless named
+	begun bool                           // it has been told what there was at first
 }
 
-func (f *Feature) followPeople(_ context.Context, in *People) (operation.Follower, error) {
+func (f *Feature) followPeople(_ context.Context, in *composedapi.People) (operation.Follower, error) {
 	all, err := f.named(in.Users)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{f: f, wake: make(chan struct{}, 1), due: map[jid.JID]bool{}, told: map[jid.JID]Person{}}
+	r := &reader{f: f, wake: make(chan struct{}, 1), due: map[jid.JID]bool{}, told: map[jid.JID]composedapi.Person{}}
 	for _, u := range all {
 		if r.only == nil {
 			r.only = map[jid.JID]bool{}
@@ -150,7 +126,7 @@ func (f *Feature) followPeople(_ context.Context, in *People) (operation.Followe
 		return nil, fault.New(fault.Overloaded, "presence.list", "", "this node has too many presence event streams: use another node")
 	}
 	if r.only == nil { // who changes from now on is told of, whether it is seen here or not
-		f.present("", func(p Person) bool {
+		f.present("", func(p composedapi.Person) bool {
 			if u, err := jid.Parse(p.User); err == nil {
 				r.changed(u)
 			}
@@ -213,7 +189,7 @@ func (r *reader) Next(ctx context.Context, most time.Duration) ([]any, error) {
 			now := r.f.person(u)
 			r.mu.Lock()
 			had, known := r.told[u]
-			same := known && had.looksLike(now) || !known && r.only == nil && now.State == Offline
+			same := known && lookAlike(had, now) || !known && r.only == nil && now.State == Offline
 			if r.told[u] = now; now.State == Offline && r.only == nil {
 				delete(r.told, u)
 			}

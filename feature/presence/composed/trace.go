@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/blocking/reach"
+	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -25,33 +26,7 @@ type Delivery interface {
 // UseDelivery connects presence.trace to XMPP presence. Call it before the router starts.
 func (f *Feature) UseDelivery(d Delivery) { f.delivery = d }
 
-// Pair is the input of presence.trace.
-type Pair struct {
-	Watcher string `json:"watcher" label:"Watcher" arg:"" account:"any" help:"JID of the user who sees the presence."`
-	Contact string `json:"contact" label:"Contact" arg:"" account:"any" help:"JID of the user whose presence is shown."`
-}
-
-// Traced is the output of presence.trace.
-type Traced struct {
-	operation.Remark        // what limits the result
-	Watcher          string `json:"watcher"`
-	Contact          string `json:"contact"`
-	Composed         State  `json:"composed"`
-	Direct           State  `json:"sip_and_temporary"` // what the watcher's SIP and temporary subscriptions are sent
-
-	Sessions []Watching `json:"sessions"`
-	Inputs   []Known    `json:"inputs"` // of the contact
-}
-
-// Watching is what one of the watcher's sessions is sent through the roster.
-type Watching struct {
-	Client string   `json:"client"` // its software, or else its resource; "": any session
-	State  State    `json:"state"`
-	Sent   []string `json:"sent"` // each resource of the contact, with its state, status text and priority
-	Why    string   `json:"why"`
-}
-
-func (f *Feature) trace(ctx context.Context, in *Pair) (*Traced, error) {
+func (f *Feature) trace(ctx context.Context, in *composedapi.Pair) (*composedapi.Traced, error) {
 	watcher, contact, err := f.pair(in)
 	if err != nil {
 		return nil, err
@@ -59,7 +34,7 @@ func (f *Feature) trace(ctx context.Context, in *Pair) (*Traced, error) {
 
 	t := tracer{f, contact, f.clientNames(ctx, watcher, contact), operation.CallerOf(ctx).May(operation.Compliance)}
 	actual := f.explained(contact, t.names)
-	out := &Traced{Watcher: watcher.String(), Contact: actual.User, Composed: actual.State, Direct: Offline, Inputs: actual.Inputs}
+	out := &composedapi.Traced{Watcher: watcher.String(), Contact: actual.User, Composed: actual.State, Direct: Offline, Inputs: actual.Inputs}
 	if v := f.ViewOf(contact, watcher); v.Authorized && !f.Ignores(watcher, contact) {
 		out.Direct = StateShown(v.Document)
 	}
@@ -82,13 +57,13 @@ func (f *Feature) trace(ctx context.Context, in *Pair) (*Traced, error) {
 		out.Text = textWatcherOffline.Text()
 	}
 	if len(out.Sessions) == 0 {
-		out.Sessions = []Watching{t.session(watcher, 0)}
+		out.Sessions = []composedapi.Watching{t.session(watcher, 0)}
 	}
 	return out, nil
 }
 
 // pair resolves the input. Only the watcher may be on another server.
-func (f *Feature) pair(in *Pair) (watcher, contact jid.JID, err error) {
+func (f *Feature) pair(in *composedapi.Pair) (watcher, contact jid.JID, err error) {
 	remote := func(j jid.JID) bool { return j.Local != "" && f.router.IsRemote(j) }
 
 	watcher, err = f.user(in.Watcher)
@@ -114,8 +89,8 @@ type tracer struct {
 	seesPolicy bool // the caller may see walls, blocks and privacy lists
 }
 
-func (t tracer) session(client jid.JID, active uint64) Watching {
-	out := Watching{Client: cmp.Or(t.names[client.String()], client.Resource), Sent: []string{}}
+func (t tracer) session(client jid.JID, active uint64) composedapi.Watching {
+	out := composedapi.Watching{Client: cmp.Or(t.names[client.String()], client.Resource), Sent: []string{}}
 	rows := t.delivery.RowsSent(t.contact, client, active)
 	states := map[State]bool{}
 	for _, row := range rows {
