@@ -220,7 +220,7 @@ var listenerLine = regexp.MustCompile(`^  (\w*listen): (\S+) +# (.*?)(?:; "off" 
 func portsPage(t *testing.T, p *page) {
 	p.line("# Ports")
 	p.paragraph("## Inbound")
-	p.paragraph("Listeners are configured in [`musterd.yaml`](configuration.md) and use TCP unless noted. All except `cluster.listen` can be set to `off`.")
+	p.paragraph("Open these ports in your firewalls. Listeners are configured in [`musterd.yaml`](configuration.md) and use TCP unless noted. All except `cluster.listen` can be set to `off`.")
 	p.table("Key", "Default", "Purpose")
 	section := ""
 	for _, line := range strings.Split(bootstrap.Example(), "\n") {

@@ -37,8 +37,9 @@ type Section struct {
 	Anchor string
 	Level  int // of the heading; 0 for a row
 
-	text  string // without markup
-	lower string // text in lower case
+	text  string   // without markup
+	lower string   // text in lower case
+	words []string // see stemsOf
 }
 
 func render(files fs.FS, name string, source []byte) (*Page, error) {
@@ -117,6 +118,7 @@ func (p *Page) divide(document ast.Node, source []byte) {
 
 	for i, section := range p.Sections {
 		p.Sections[i].lower = strings.ToLower(section.text)
+		p.Sections[i].words = stemsOf(section.text)
 	}
 	if len(p.Sections) > 0 {
 		p.Title = p.Sections[0].Title

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -14,13 +13,6 @@ const (
 	maxHits      = 30 // sections in a result: about three screens
 	excerptWords = 36 // about three lines
 	excerptLead  = 6  // words before an excerpt's first match
-)
-
-// Weights of a term. Its occurrences in a section's text add less than 1.
-const (
-	headingWeight = 1.0
-	pageWeight    = 0.5
-	usualLength   = 600 // bytes of a section; a longer one needs more occurrences for the same weight
 )
 
 // Results are the sections that match a query, best first.
@@ -40,9 +32,6 @@ type Hit struct {
 	score float64
 }
 
-// rank favors the sections that have more of a query's words.
-func (h Hit) rank() float64 { return h.score * float64(h.terms) }
-
 // Word is a word of an excerpt.
 type Word struct {
 	Text  string
@@ -51,7 +40,7 @@ type Word struct {
 
 // Search returns the sections that have all words of a query, and those with some of them that rank higher than one of
 // these. If no section has all words, it returns those that have some.
-// A word matches in any letter case, and as the beginning of a longer one.
+// A word matches in any letter case, as the beginning of a longer one, and by its synonyms. See ranking.go for the order.
 func (m *Manual) Search(query string) (Results, error) {
 	pages, err := m.Pages()
 	if err != nil {
@@ -65,12 +54,10 @@ func (m *Manual) Search(query string) (Results, error) {
 		}
 	}
 	terms := termsOf(query)
-	for _, term := range terms {
-		addScores(hits, term)
-	}
+	score(hits, terms)
 
 	hits = slices.DeleteFunc(hits, func(h Hit) bool { return h.terms == 0 })
-	slices.SortStableFunc(hits, func(a, b Hit) int { return cmp.Compare(b.rank(), a.rank()) })
+	slices.SortStableFunc(hits, func(a, b Hit) int { return cmp.Compare(b.score, a.score) })
 
 	complete := false
 	for i, hit := range slices.Backward(hits) {
@@ -92,7 +79,7 @@ func (m *Manual) Search(query string) (Results, error) {
 }
 
 // fillers are the words of a question that say nothing about its subject.
-var fillers = strings.Fields("a an and are can do does for how i in is it my of on the to what when where which why")
+var fillers = strings.Fields("a an and are be by can do does for from how i in is it many much my of on the to too what when where which why with")
 
 // termsOf returns the distinct words of a query, in lower case and without their endings.
 func termsOf(query string) (terms []string) {
@@ -120,37 +107,6 @@ func stem(word string) string {
 		}
 	}
 	return word
-}
-
-// addScores credits a term to the sections that have it. The rarer it is, the more it counts.
-func addScores(hits []Hit, term string) {
-	weights := map[int]float64{}
-	for i, hit := range hits {
-		if weight := hit.weight(term); weight > 0 {
-			weights[i] = weight
-		}
-	}
-
-	for i, weight := range weights {
-		hits[i].terms++
-		hits[i].score += weight * math.Log1p(float64(len(hits))/float64(len(weights)))
-	}
-}
-
-func (h Hit) weight(term string) float64 {
-	n := float64(occurrences(h.Section.lower, term))
-	weight := n / (n + 1 + float64(len(h.Section.lower))/usualLength)
-
-	// A reference row ranks above the guide only for its whole name.
-	namesRow := h.Section.Level == 0 && stem(h.Section.Anchor) == term
-	inHeading := h.Section.Level > 0 && occurrences(strings.ToLower(h.Section.Title), term) > 0
-	if namesRow || inHeading {
-		weight += headingWeight
-	}
-	if occurrences(strings.ToLower(h.Page.Title), term) > 0 {
-		weight += pageWeight
-	}
-	return weight
 }
 
 // occurrences counts the words that begin with a term, so that "port" does not find "import".
