@@ -63,11 +63,6 @@ func (f *Feature) Checks() []health.Check {
 		return nil
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
-	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
-		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
-			return []health.Result{ruleRevocation.Result(false)}, nil
-		}})
-	}
 	early := !cluster.AtLeast(f.router.State(), log.AttachedAccounts) // who set a password is not stored yet
 	if early || slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
 		checks = append(checks, f.usersCheck(ruleUntied, func(u user.User) bool {
@@ -76,6 +71,11 @@ func (f *Feature) Checks() []health.Check {
 			}
 			return u.Directory.Attached && f.bindOnly(domainOf(u.Name))
 		}))
+	}
+	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
+		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
+			return []health.Result{ruleRevocation.Result(false)}, nil
+		}})
 	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.uncovered) {
 		checks = append(checks, f.usersCheck(ruleUncovered, func(u user.User) bool { return isAttached(u) && f.uncovered(domainOf(u.Name)) }))
