@@ -139,7 +139,7 @@ func (o Operation) check(in any) error {
 
 	for _, f := range o.fields {
 		if problem := f.problem(f.Of(in)); problem != "" {
-			return fault.New(fault.BadRequest, o.Name, f.Name, f.Name+problem)
+			return fault.New(fault.BadRequest, o.Name, f.Name, problem)
 		}
 	}
 	return nil
@@ -148,13 +148,13 @@ func (o Operation) check(in any) error {
 func (f Field) problem(value reflect.Value) string {
 	switch {
 	case value.IsZero() && f.Required():
-		return " is missing: " + f.Help
+		return f.Name + " is missing: " + f.Help
 	case value.IsZero() || f.Type != "string":
 	case f.Values != nil && !slices.Contains(f.Values, value.String()):
-		return " must be one of " + strings.Join(f.Values, ", ")
+		return f.Name + " must be one of " + strings.Join(f.Values, ", ")
 	case f.IsNumber():
 		if _, err := strconv.ParseInt(value.String(), 10, 64); err != nil {
-			return " must be a whole number"
+			return f.Label + ": the value must be a whole number"
 		}
 	}
 	return ""

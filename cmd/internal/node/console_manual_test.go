@@ -39,7 +39,7 @@ func TestConsoleServesTheManual(t *testing.T) {
 		{"manual?search=gone", nethttp.StatusOK, "<mark>&lt;gone/&gt;.</mark>"},
 		{"manual?search=%3Cb%3E", nethttp.StatusOK, "“&lt;b&gt;”"},
 		{"settings", nethttp.StatusOK, `href="/console/manual/operator/settings.md"`},
-		{"", nethttp.StatusOK, alarmHelp},
+		{"overview", nethttp.StatusOK, alarmHelp},
 		{"alarms", nethttp.StatusOK, alarmHelp},
 		{"checks", nethttp.StatusOK, alarmHelp},
 	} {

@@ -30,7 +30,9 @@ func (in *backupInput) AuditSubject() string { return in.name }
 
 func backupOperations(b Backups) []operation.Operation {
 	handle := func(d operation.Declaration[backupInput, operation.None], run func(context.Context, *backupInput) error) operation.Operation {
-		return d.Handle(func(ctx context.Context, in *backupInput) (*operation.None, error) { return &operation.None{}, run(ctx, in) })
+		return d.Handle(func(ctx context.Context, in *backupInput) (*operation.None, error) {
+			return &operation.None{}, run(ctx, in)
+		})
 	}
 	check := handle(backupStartCheck, func(ctx context.Context, in *backupInput) error {
 		return b.Check(ctx, in.node, in.name, in.passphrase)

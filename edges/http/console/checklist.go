@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/internal/admin/checklistapi"
 	"muster/internal/operation"
+	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
 

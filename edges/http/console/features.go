@@ -71,7 +71,25 @@ func capital(s string) string {
 // titleOf stands in for a missing label.
 func titleOf(name string) string { return capital(strings.ReplaceAll(name, "_", " ")) }
 
-func showFeatures(q *request) error { return q.page("features", q.features()) }
+type featuresPage struct {
+	Search   string
+	Pages    []navGroup
+	Features []feature
+}
+
+// showFeatures lists every page and operation that the reader may use, or those that match a search.
+func showFeatures(q *request) error {
+	page := featuresPage{Search: q.search(), Pages: q.pagesLike(q.search())}
+	for _, f := range q.features() {
+		f.Operations = slices.DeleteFunc(f.Operations, func(o operation.Operation) bool {
+			return !hasWords(page.Search, f.Title, o.Name, q.label(o), q.texts.server(o.Help))
+		})
+		if len(f.Operations) > 0 {
+			page.Features = append(page.Features, f)
+		}
+	}
+	return q.page("features", page)
+}
 
 type featurePage struct {
 	feature

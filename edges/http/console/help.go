@@ -106,6 +106,7 @@ var helpPages = map[string]string{
 	"do/time.status": "time.md",
 	"reports":        "console.md#save-and-compare-reports",
 	"diagnostics":    "health.md#troubleshooting",
+	"overview":       "health.md",
 	"features":       "console.md#run-any-operation",
 }
 
@@ -141,6 +142,9 @@ func (v *view) InManual() bool { return strings.HasPrefix(v.Path()+"/", manualRo
 
 // PageHelp is the URL of the page's Help link. For an unknown page, it leads to the contents.
 func (v *view) PageHelp() string {
+	if v.IsHelpDesk() && v.Path() == Root {
+		return v.manualURL("operator/help-desk.md")
+	}
 	return v.manualURL(cmp.Or(pageHelp(strings.TrimPrefix(v.Path(), Root)), manualContents))
 }
 

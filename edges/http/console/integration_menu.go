@@ -21,17 +21,9 @@ func (q *request) inMenu(in integration) bool {
 	return in.builtIn || q.configured(in)
 }
 
-// menu returns the navigation without the integrations that are off, except the one that is open.
-func (q *request) menu() []navGroup {
-	off := map[string]bool{}
-	for _, in := range integrations {
-		off[Root+in.path()] = !q.inMenu(in)
-	}
-	all := q.navigation()
-	for i := range all {
-		all[i].Links = slices.DeleteFunc(all[i].Links, func(l navLink) bool { return off[l.URL] && !l.Current })
-	}
-	return all
+// isUnusedIntegration reports whether a path is the page of an integration that is off.
+func (q *request) isUnusedIntegration(path string) bool {
+	return slices.ContainsFunc(integrations, func(in integration) bool { return in.path() == path && !q.inMenu(in) })
 }
 
 func showAddIntegration(q *request) error {

@@ -21,6 +21,7 @@ type manualPage struct {
 	Page    *manual.Page
 	Search  string
 	Results manual.Results
+	Pages   []navLink // of the console that match the search
 }
 
 func searchManual(q *request) error {
@@ -36,7 +37,7 @@ func searchManual(q *request) error {
 	if err != nil {
 		return err
 	}
-	return q.page("manual", manualPage{Search: search, Results: results})
+	return q.page("manual", manualPage{Search: search, Results: results, Pages: q.findPages(search)})
 }
 
 func showManual(q *request) error {

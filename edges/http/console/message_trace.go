@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -76,11 +77,16 @@ func (q *request) tracePage(query tracing.TraceQuery) (got tracing.Traces, err e
 }
 
 func (q *request) traceQuery() (tracing.TraceQuery, error) {
+	who, unclearUser := q.userNamed(q.FormValue("user"))
+	with, unclearWith := q.userNamed(q.FormValue("with"))
 	domains := config.Domains(q.c.o.State)
 	query := tracing.TraceQuery{
-		User:  operation.CompleteUser(q.FormValue("user"), domains),
-		With:  operation.CompleteUser(q.FormValue("with"), domains),
+		User:  operation.CompleteUser(who, domains),
+		With:  operation.CompleteUser(with, domains),
 		Since: q.c.now().Add(-tracedRecent),
+	}
+	if err := cmp.Or(unclearUser, unclearWith); err != nil {
+		return query, err
 	}
 
 	day, clock := q.FormValue("day"), q.FormValue("time")

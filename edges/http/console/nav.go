@@ -1,7 +1,6 @@
 package console
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -18,7 +17,7 @@ type navSection struct {
 	entries    []navEntry
 }
 
-// navigation is the console by task.
+// navigation lists every page by subject. See menu.go for those that the menu shows.
 var navigation = []navSection{
 	{"system", "nodes", []navEntry{
 		{"nav.nodes", "nodes", "node.list", []string{"invite", "groups"}},
@@ -26,7 +25,6 @@ var navigation = []navSection{
 		{"peers.title", "peers", "peer.status", []string{"features/peer", "do/peer."}},
 		{"nav.backups", "backups", "backup.list", []string{"do/backup."}},
 		{"nav.settings", "settings", "settings.list", nil},
-		{"system.recommendations", "recommendations", "recommendation.list", nil},
 	}},
 	{"users", "people", []navEntry{
 		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
@@ -71,7 +69,6 @@ var navigation = []navSection{
 	}},
 	{"integrations", "part", integrationEntries()},
 	{"security", "key", []navEntry{
-		{"nav.hardening", "hardening", "system.check-hardening", nil},
 		{"nav.certificates", "certificates", "certs.list", nil},
 		{"do.tls.status", "do/tls.status", "tls.status", []string{"do/tls."}},
 		{"feature.token", "tokens", "token.list", []string{"features/token", "do/token."}},
@@ -81,7 +78,11 @@ var navigation = []navSection{
 		{"nav.audit", "audit", "audit.list", []string{"do/audit."}},
 	}},
 	{"diagnostics", "checks", []navEntry{
+		{"nav.overview", overviewPath, "cluster.status", nil},
 		{"nav.checks", "checks", "system.check", nil},
+		{"system.checklist", "checklist", "checklist.list", nil},
+		{"system.recommendations", "recommendations", "recommendation.list", nil},
+		{"nav.hardening", "hardening", "system.check-hardening", nil},
 		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
 		{"feature.log", "logs", "log.search", []string{"do/log."}},
 		{"do.job.list", "do/job.list", "job.list", nil},
@@ -113,45 +114,10 @@ type navLink struct {
 	Current    bool
 }
 
-type navGroup struct {
-	Name, Icon string
-	Links      []navLink
-	Open       bool
-}
-
-// navigation returns the pages that the reader may open.
-func (q *request) navigation() (all []navGroup) {
-	current := entryOf(strings.TrimPrefix(q.URL.Path, Root)).path
-	for _, section := range navigation {
-		g := navGroup{Name: section.name, Icon: section.icon}
-		for _, e := range section.entries {
-			if q.mayRun(e.operation) {
-				g.Links = append(g.Links, navLink{q.texts.say(e.label), Root + e.path, e.path == current})
-				g.Open = g.Open || e.path == current
-			}
-		}
-		if len(g.Links) > 0 {
-			all = append(all, g)
-		}
-	}
-	return all
-}
-
 // mayRun reports whether this node has an operation and the reader may run it.
 func (q *request) mayRun(name string) bool {
 	o, err := q.c.o.Executor.Lookup(name)
 	return err == nil && q.may(o.Role)
-}
-
-// findPages returns the pages whose label matches a search.
-func (q *request) findPages(search string) (all []navLink) {
-	if search == "" {
-		return nil
-	}
-	for _, g := range q.navigation() {
-		all = append(all, slices.DeleteFunc(g.Links, func(l navLink) bool { return l.Current || !hasWords(search, l.Label) })...)
-	}
-	return all
 }
 
 // parentOf returns the task page that an operation's generated form leads back to.
@@ -162,6 +128,3 @@ func (q *request) parentOf(operation string) navLink {
 	}
 	return navLink{Label: q.texts.say(e.label), URL: Root + e.path}
 }
-
-// Navigation returns the groups of the side bar.
-func (v *view) Navigation() []navGroup { return v.q.menu() }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -33,6 +34,14 @@ type overviewPage struct {
 type system struct {
 	Name, Note, Icon, Text string
 	URL                    string
+}
+
+// start shows a role's first page.
+func start(q *request) error {
+	if q.role == operation.HelpDesk {
+		return q.page("finduser", judge(q.picture()))
+	}
+	return overview(q)
 }
 
 func overview(q *request) error {

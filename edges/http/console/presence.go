@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"html/template"
 	"net/url"
-	"strings"
 	"time"
 
 	"muster/internal/admin/composedapi"
@@ -22,7 +21,7 @@ type presencePage struct {
 
 // composedPresence is the one presence that pages give for a user. State is "" if it is unknown.
 type composedPresence struct {
-	State composedapi.State
+	State      composedapi.State
 	Shown, Why string
 }
 
@@ -53,7 +52,9 @@ func (v *view) Composed(p composedPresence) template.HTML {
 // tracePresence shows the form, and its result once both users are given.
 func tracePresence(q *request) error {
 	var page *composedapi.Traced
-	watcher, contact := strings.TrimSpace(q.FormValue("watcher")), strings.TrimSpace(q.FormValue("contact"))
+	watcher, unclearWatcher := q.userNamed(q.FormValue("watcher"))
+	contact, unclearContact := q.userNamed(q.FormValue("contact"))
+	q.problem = cmp.Or(unclearWatcher, unclearContact)
 	if watcher != "" && contact != "" {
 		page, q.problem = optional(execute(q, composedapi.OpTrace, composedapi.Pair{Watcher: watcher, Contact: contact}))
 	}

@@ -2,9 +2,9 @@ package console
 
 import (
 	"muster/edges/http/adminapi"
-	"muster/internal/admin/checklistapi"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/admin/ssoapi"
+	"muster/monitor/checklistapi"
 )
 
 // anyRole marks a route that presents no single operation and is open to every role.
@@ -15,7 +15,8 @@ var all []route
 
 func init() { // the handlers show links to one another
 	all = []route{
-		{"GET " + Root + "{$}", "cluster.status", overview},
+		{"GET " + Root + "{$}", "cluster.status", start},
+		{"GET " + Root + overviewPath, "cluster.status", overview},
 		{"GET " + Root + "live", "cluster.events", follow},
 		{"POST " + Root + "logout", anyRole, logout},
 		{"POST " + Root + "language", anyRole, chooseLanguage},

@@ -64,7 +64,7 @@ func listUsers(q *request) error {
 		page.Online = len(online)
 	}
 	nodes := q.nodeNames()
-	wanted := strings.ToLower(page.Search)
+	wanted := searchWords(page.Search)
 	user.Scan(q.c.o.State, "", after, func(u user.User) bool {
 		if u.Name == after || !matches(u, wanted) || !q.among(u, page.Which) {
 			return true
@@ -77,10 +77,6 @@ func listUsers(q *request) error {
 		return true
 	})
 	return q.page("users", page)
-}
-
-func matches(u user.User, wanted string) bool {
-	return wanted == "" || strings.Contains(strings.ToLower(u.Name+"\n"+u.DisplayName+"\n"+u.Email), wanted)
 }
 
 // among reports whether a user belongs to a part of the list.

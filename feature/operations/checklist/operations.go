@@ -8,11 +8,11 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/internal/admin/checklistapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/log"
+	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
 

@@ -19,6 +19,7 @@ var renamed = map[string]string{
 	"feature/records/state":        "feature/compliance/state",
 	"feature/operations/migration": "feature/transfer",
 	"feature/telephony/cucm":       "feature/sync",
+	"monitor/checklistapi":         "feature/checklist",
 	"feature/telephony/turn":       "feature/calls",
 }
 

@@ -1,5 +1,5 @@
 // Package checklistapi declares the operations on the installation checklist, with their inputs and results.
-// Package feature/operations/checklist implements them.
+// Package feature/operations/checklist implements them. It is not in internal/admin, because its result has types of package health.
 package checklistapi
 
 import (
