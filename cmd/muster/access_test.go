@@ -260,8 +260,10 @@ func populate(v reflect.Value) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		populate(v.Index(0))
 	case reflect.Struct:
-		for i := range v.NumField() {
-			populate(v.Field(i))
+		for f, field := range v.Fields() {
+			if f.Tag.Get("json") != "-" { // no part of the result
+				populate(field)
+			}
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
-	"muster/internal/admin/checklistapi"
+	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/nodetest"
-	"muster/internal/admin/checklistapi"
+	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
 

@@ -33,6 +33,9 @@ func (p textPrinter) print(result any) error {
 
 	if p.confirmation != "" && operation.SummaryOf(result) == "" {
 		fmt.Fprintln(p.out, oneLine(p.confirmation))
+		if reflect.ValueOf(result).Elem().IsZero() {
+			return nil
+		}
 	}
 	return p.printResult(result)
 }

@@ -60,8 +60,8 @@ type reportMakeCmd struct {
 
 // Run makes a report.
 func (c *reportMakeCmd) Run(a *app) error {
-	var r report.Report
-	if err := a.operate(a.ctx, "report.make", reportsapi.Wanted{Kind: c.Kind, Keep: c.Keep}, &r); err != nil {
+	r, err := call(a, reportsapi.OpMake, reportsapi.Wanted{Kind: c.Kind, Keep: c.Keep})
+	if err != nil {
 		return err
 	}
 	return c.print(a, r)
@@ -74,8 +74,8 @@ type reportGetCmd struct {
 
 // Run shows a stored report.
 func (c *reportGetCmd) Run(a *app) error {
-	var r report.Report
-	if err := a.operate(a.ctx, "report.get", reportsapi.Named{ID: c.ID}, &r); err != nil {
+	r, err := call(a, reportsapi.OpGet, reportsapi.Named{ID: c.ID})
+	if err != nil {
 		return err
 	}
 	r.ID = "" // it was named just now
@@ -90,8 +90,8 @@ type reportCompareCmd struct {
 
 // Run compares two reports.
 func (c *reportCompareCmd) Run(a *app) error {
-	var d reportsapi.Differences
-	if err := a.operate(a.ctx, "report.compare", reportsapi.Pair{Before: c.Before, After: c.After}, &d); err != nil {
+	d, err := call(a, reportsapi.OpCompare, reportsapi.Pair{Before: c.Before, After: c.After})
+	if err != nil {
 		return err
 	}
 	if c.JSON {

@@ -49,6 +49,7 @@ func TestBooleansTakeEverySpelling(t *testing.T) {
 		}{
 			"a": {"--members-only", true}, "b": {"--members-only true", true}, "c": {"--members-only=true", true},
 			"d": {"--members-only false", false}, "e": {"--members-only=false", false},
+			"f": {"--members-only=no", false}, "g": {"--members-only=YES", true},
 		} {
 			r.says("room create "+c.flag+" "+room+" --owner alice", "The room "+room+" was created.")
 			if r.show(room).MembersOnly != c.want {
@@ -66,7 +67,9 @@ func TestBooleansTakeEverySpelling(t *testing.T) {
 
 func TestAffiliationTellsUsersFromDomains(t *testing.T) {
 	withRoomRig(t, func(r roomRig) {
-		r.says("room create lobby --owner alice", "created")
+		if printed, _ := r.run("room create lobby --owner alice"); printed != "The room lobby was created.\n" {
+			r.t.Errorf("room create printed %q", printed)
+		}
 		r.says("room affiliation lobby bob outcast", "The affiliation of bob with lobby is now outcast.")
 		r.says("room affiliation lobby Bob.Smith member", "is now member")
 		r.says("room affiliation lobby spam.example outcast", "the whole domain spam.example")

@@ -204,8 +204,8 @@ type domainListCmd struct {
 // Run lists the domains.
 func (c *domainListCmd) Run(a *app) error {
 	if c.DNS {
-		var all federationapi.Records
-		if err := a.operate(a.ctx, "federation.dns", &operation.None{}, &all); err != nil {
+		all, err := call(a, federationapi.OpDNS, operation.None{})
+		if err != nil {
 			return err
 		}
 		for _, r := range all.Records {

@@ -3,8 +3,12 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"muster/internal/operation"
 )
 
 // A generated flag that is true or false takes every spelling: --hidden, --hidden true and --hidden=true.
@@ -27,15 +31,22 @@ func takeBoolean(scan *kong.Scanner) string {
 
 type switchMapper struct{}
 
-// Decode implements kong.Mapper. The node checks the value.
+// Decode implements kong.Mapper.
 func (switchMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+	next, _ := ctx.Scan.Peek().Value.(string)
 	if ctx.Scan.Peek().Value == "" { // as from a script's empty variable: the option is left out
 		ctx.Scan.Pop()
 		return nil
 	}
+	if slices.Contains(strings.Fields("yes no 1 0 true false"), strings.ToLower(next)) { // this flag has always taken the next argument
+		ctx.Scan.Pop()
+		ctx.Scan.PushTyped(next, kong.FlagValueToken)
+	}
 
-	target.SetString(takeBoolean(ctx.Scan))
-	return nil
+	var on bool
+	err := boolMapper{}.Decode(ctx, reflect.ValueOf(&on).Elem())
+	target.SetString(string(operation.SwitchOf(on)))
+	return err
 }
 
 type boolMapper struct{}

@@ -102,8 +102,8 @@ func (s *session) previewRetention(ctx context.Context, plan *Plan) error {
 		if change.Action != Remove {
 			proposal.Value, _, _ = config.Effective(after, change.Name, 0)
 		}
-		var preview complianceapi.Deletions
-		if err := s.Executor.Call(ctx, "retention.preview", proposal, &preview); err != nil {
+		preview, err := complianceapi.OpRetentionPreview.Do(ctx, s.Executor, proposal)
+		if err != nil {
 			return err
 		}
 		for _, deletion := range preview.Deletions {

@@ -69,5 +69,6 @@ func setRole(ctx context.Context, s *session, user, old, role string) error {
 			return err
 		}
 	}
-	return s.Executor.Call(ctx, "role.set", rolesapi.Given{User: user, Role: role}, nil)
+	_, err := rolesapi.OpRoleSet.Do(ctx, s.Executor, rolesapi.Given{User: user, Role: role})
+	return err
 }

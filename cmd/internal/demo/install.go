@@ -12,7 +12,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/notify"
-	"muster/internal/admin/checklistapi"
+	"muster/monitor/checklistapi"
 )
 
 // install takes the steps of the installation checklist that an administrator would. The certificate is complete already.
