@@ -15,6 +15,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/log"
 )
 
 func TestSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
@@ -193,19 +194,35 @@ func testHelpDeskCannotAdmitLeaver(t *testing.T) {
 func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "ldap")
-		no := false
-		l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))
-		l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("desk"), Name: "desk", Owner: "bob@x.test", Role: operation.HelpDesk, Expires: time.Now().Add(time.Hour)}))
 		l.set("directory.user_dn", "cn={user},dc=test")
-
-		reset := l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", "Bearer desk", "Content-Type", "application/json")
-		body, err := io.ReadAll(reset.Body)
-		l.check(err)
-		l.expect("the response", string(body), "keeps working if the LDAP entry")
-		l.expect("the login", l.plainLogin("lea", "local password"), "<success")
-
-		var report any
-		l.asAdministrator("system.check", nil, &report)
-		l.expect("the health check", fmt.Sprint(report), "disabled or deleted: 1.")
+		l.expectUntiedPassword()
 	})
+}
+
+func TestHelpDeskPasswordBeforeTheRaise(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLabAt(t, "ldap", log.AttachedAccounts-1)
+		withoutEntry := user.User{Name: "bot@x.test", IM: true}
+		withoutEntry.SHA256, withoutEntry.SHA1 = l.verifiers(labPassword)
+		l.commit(user.CreateEntry(withoutEntry))
+
+		l.expectUntiedPassword()
+	})
+}
+
+// expectUntiedPassword resets the user's password as help desk, and expects both warnings that it outlives the LDAP entry.
+func (l *lab) expectUntiedPassword() {
+	no := false
+	l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))
+	l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("desk"), Name: "desk", Owner: "bob@x.test", Role: operation.HelpDesk, Expires: time.Now().Add(time.Hour)}))
+
+	reset := l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", "Bearer desk", "Content-Type", "application/json")
+	body, err := io.ReadAll(reset.Body)
+	l.check(err)
+	l.expect("the response", string(body), "keeps working if the LDAP entry")
+	l.expect("the login", l.plainLogin("lea", "local password"), "<success")
+
+	var report any
+	l.asAdministrator("system.check", nil, &report)
+	l.expect("the health check", fmt.Sprint(report), "disabled or deleted: 1.")
 }

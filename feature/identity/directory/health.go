@@ -3,9 +3,12 @@ package directory
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/model/fact"
 	"muster/internal/operation"
 	"muster/log"
 	"muster/monitor/health"
@@ -29,22 +32,62 @@ var ruleUntied = health.Declare(health.Rule{Name: "ldap-help-desk-passwords", Gr
 	Problem: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
 	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) and cluster version 8 end with the entry."})
 
-// usersCheck returns a check that fails with the active users that match.
-func (f *Feature) usersCheck(rule health.Rule, matches func(user.User) bool) health.Check {
+// usersCheck returns a check that fails if find names any users.
+func usersCheck(rule health.Rule, find func(context.Context) []string) health.Check {
 	return health.Check{Name: rule.Name, Run: func(ctx context.Context) ([]health.Result, error) {
-		var names []string
-		user.Scan(f.router.State(), "", "", func(u user.User) bool {
-			if u.Active() && matches(u) {
-				names = append(names, u.Name)
-			}
-			return ctx.Err() == nil
-		})
+		names := find(ctx)
 		if ctx.Err() != nil || len(names) == 0 {
 			return nil, ctx.Err()
 		}
 
 		return []health.Result{rule.Result(false, len(names)).Because(health.ListUsers(ctx, names))}, nil
 	}}
+}
+
+func (f *Feature) activeUsers(ctx context.Context, matches func(user.User) bool) (names []string) {
+	user.Scan(f.router.State(), "", "", func(u user.User) bool {
+		if u.Active() && matches(u) {
+			names = append(names, u.Name)
+		}
+		return ctx.Err() == nil
+	})
+	return names
+}
+
+// uncoveredUsers returns the attached accounts that LDAP no longer governs.
+func (f *Feature) uncoveredUsers(ctx context.Context) []string {
+	return f.activeUsers(ctx, func(u user.User) bool { return isAttached(u) && f.uncovered(domainOf(u.Name)) })
+}
+
+// untiedUsers returns the attached accounts whose entries cannot be read.
+func (f *Feature) untiedUsers(ctx context.Context) []string {
+	return f.activeUsers(ctx, func(u user.User) bool { return u.Directory.Attached && f.bindOnly(domainOf(u.Name)) })
+}
+
+// detachedUsers replaces untiedUsers below log.AttachedAccounts, where a password erases what is stored about the entry.
+// It returns the users with a local password, except administrators and those of whom LDAP says that they have no entry.
+func (f *Feature) detachedUsers(ctx context.Context) []string {
+	names := f.activeUsers(ctx, func(u user.User) bool { return u.HasPassword() && !u.Admin && !f.uncovered(domainOf(u.Name)) })
+
+	var readable []jid.JID
+	for _, name := range names {
+		if who, err := jid.Parse(name); err == nil && f.accounts.Polls(who.Domain) {
+			readable = append(readable, who)
+		}
+	}
+	if len(readable) == 0 {
+		return names
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	slices.SortStableFunc(readable, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
+	states, _ := f.accounts.Accounts(ctx, readable) // without an answer, a user stays in the list
+
+	return slices.DeleteFunc(names, func(name string) bool {
+		who, _ := jid.Parse(name)
+		return states[who].Exists == fact.No
+	})
 }
 
 // uncovered reports whether a domain's users do not authenticate against LDAP.
@@ -63,22 +106,14 @@ func (f *Feature) Checks() []health.Check {
 		return nil
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
-	early := !cluster.AtLeast(f.router.State(), log.AttachedAccounts) // who set a password is not stored yet
-	if early || slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
-		checks = append(checks, f.usersCheck(ruleUntied, func(u user.User) bool {
-			if early {
-				return u.HasPassword() && u.Directory.ID != ""
-			}
-			return u.Directory.Attached && f.bindOnly(domainOf(u.Name))
-		}))
-	}
-	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
-		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
-			return []health.Result{ruleRevocation.Result(false)}, nil
-		}})
+	switch {
+	case !cluster.AtLeast(f.router.State(), log.AttachedAccounts):
+		checks = append(checks, usersCheck(ruleUntied, f.detachedUsers))
+	case slices.ContainsFunc(f.router.IMDomains(), f.bindOnly):
+		checks = append(checks, usersCheck(ruleUntied, f.untiedUsers))
 	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.uncovered) {
-		checks = append(checks, f.usersCheck(ruleUncovered, func(u user.User) bool { return isAttached(u) && f.uncovered(domainOf(u.Name)) }))
+		checks = append(checks, usersCheck(ruleUncovered, f.uncoveredUsers))
 	}
 	return checks
 }
