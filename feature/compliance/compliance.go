@@ -107,7 +107,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	const officer = operation.Compliance
-	download := complianceapi.OpDownload.Handle(f.download)
 	return append(f.retentionOperations(),
 		complianceapi.OpStatus.Handle(f.status),
 		complianceapi.OpSearch.Handle(f.search),
@@ -121,7 +120,7 @@ func (f *Feature) Operations() []operation.Operation {
 		complianceapi.OpExport.Handle(f.requestExport),
 		complianceapi.OpApprove.Handle(f.approve),
 		complianceapi.OpReject.Handle(f.reject),
-		download,
+		complianceapi.OpDownload.Handle(f.download),
 		complianceapi.OpAudit.Handle(f.listAudit),
 	)
 }

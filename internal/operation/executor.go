@@ -198,8 +198,8 @@ func (x *Executor) Run(ctx context.Context, declared Operation, in, out any) err
 	}
 
 	result, err := x.Do(ctx, o, in)
-	if err == nil {
-		reflect.ValueOf(out).Elem().Set(reflect.ValueOf(result).Elem())
+	if v := reflect.ValueOf(result); err == nil && !v.IsNil() {
+		reflect.ValueOf(out).Elem().Set(v.Elem())
 	}
 	return err
 }
