@@ -136,7 +136,7 @@ try {
   });
   await step("the Troubleshooter checks each of them", async () => {
     await stop(simulators[0]);
-    await open("Diagnostics", "Troubleshooter");
+    await open("Diagnostics", "Health checks");
     await says(page, "LDAP directory: the connection test failed");
     const all = await page.$eval("main", (el) => el.textContent);
     for (const name of ["Unified CM (CUCM)", "SIP trunks and gateways"]) assert(all.includes(name + ": the connection test passed"), name);
