@@ -196,6 +196,7 @@ func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
 		l := newLab(t, "ldap")
 		l.set("directory.user_dn", "cn={user},dc=test")
 		l.expectUntiedPassword()
+		l.expect("the health check", l.healthReport(), "disabled accounts cannot be detected")
 	})
 }
 
@@ -221,8 +222,11 @@ func (l *lab) expectUntiedPassword() {
 	l.check(err)
 	l.expect("the response", string(body), "keeps working if the LDAP entry")
 	l.expect("the login", l.plainLogin("lea", "local password"), "<success")
+	l.expect("the health check", l.healthReport(), "disabled or deleted: 1.")
+}
 
+func (l *lab) healthReport() string {
 	var report any
 	l.asAdministrator("system.check", nil, &report)
-	l.expect("the health check", fmt.Sprint(report), "disabled or deleted: 1.")
+	return fmt.Sprint(report)
 }

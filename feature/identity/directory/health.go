@@ -112,6 +112,11 @@ func (f *Feature) Checks() []health.Check {
 	case slices.ContainsFunc(f.router.IMDomains(), f.bindOnly):
 		checks = append(checks, usersCheck(ruleUntied, f.untiedUsers))
 	}
+	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
+		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
+			return []health.Result{ruleRevocation.Result(false)}, nil
+		}})
+	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.uncovered) {
 		checks = append(checks, usersCheck(ruleUncovered, f.uncoveredUsers))
 	}
