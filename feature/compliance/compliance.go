@@ -106,7 +106,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	const officer = operation.Compliance
 	return append(f.retentionOperations(),
 		complianceapi.OpStatus.Handle(f.status),
 		complianceapi.OpSearch.Handle(f.search),

@@ -31,7 +31,6 @@ var (
 )
 
 func (f *Feature) retentionOperations() []operation.Operation {
-	const officer = operation.Compliance
 	return []operation.Operation{
 		complianceapi.OpRetentionPreview.Handle(f.preview),
 		complianceapi.OpRetentionPending.Handle(f.listPending),
