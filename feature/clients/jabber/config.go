@@ -91,6 +91,10 @@ func (q *request) policyConfig() (p properties) {
 	p.addFlag("IM.enable", account.IM)
 	p.addFlag("Presence.enableGlobal", account.Presence)
 	p.addFlag("OfflineIM.suppress", q.setting("offline.enabled") == "false")
+	p.addFlag("AdhocSubscriptions.Enabled", q.router.Live().Bool(reach.AutoApprove))
+	p.add("AdhocSubscriptions.MaxNum", strconv.Itoa(temporary.MaxSubjects))
+	p.add("AdhocSubscriptions.TTL", "") // they last as long as their session
+
 	for _, policy := range policies {
 		p.addFlag(policy.property, q.router.Live().Bool(policy.setting))
 	}
@@ -99,10 +103,6 @@ func (q *request) policyConfig() (p properties) {
 	lower, upper := reloginLimits(cluster.Counts(q.router.State())[home.Node])
 	p.add("CUP.SRM.LowerFailoverLoginRetryLimit", strconv.Itoa(lower))
 	p.add("CUP.SRM.UpperFailoverLoginRetryLimit", strconv.Itoa(upper))
-
-	p.addFlag("AdhocSubscriptions.Enabled", q.router.Live().Bool(reach.AutoApprove))
-	p.add("AdhocSubscriptions.MaxNum", strconv.Itoa(temporary.MaxSubjects))
-	p.add("AdhocSubscriptions.TTL", "") // they last as long as their session
 	return p
 }
 
