@@ -2,11 +2,9 @@ package notify
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/format/email"
 	"muster/monitor"
@@ -19,10 +17,7 @@ var (
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
 		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")
 	setMaintenance = config.Duration("notify.maintenance_time", 0, 0, 24*time.Hour, config.Cluster,
-		"Time that a drain, a graceful stop, or the pause between two nodes of an upgrade may take before its alarms are sent. Failures are still sent after notify.after. 0: no extra time.").
-		Recommend(config.Advice{Value: (10 * time.Minute).String(), Suits: hasDestination,
-			Benefit:     "Restarts and upgrades that go as planned send no alarm notifications.",
-			Consequence: "A node that is stopped gracefully and stays down is reported after ten minutes."})
+		"Time that a drain, a graceful stop, or the pause between two nodes of an upgrade may take before its alarms are sent. Failures are still sent after notify.after. 0: no extra time. Recommended: 10m.")
 	setAuthorities = config.Certificates("notify.authorities",
 		"CA certificates (PEM) for verifying alarm destinations. Empty: use tls.trusted_cas and the system's CAs.")
 
@@ -169,9 +164,4 @@ func checkSNMP(text string) error {
 		return errors.New("must be a host and perhaps a port: snmp.example.com:162")
 	}
 	return nil
-}
-
-// hasDestination reports whether the cluster sends alarm notifications.
-func hasDestination(r fsm.Reader) bool {
-	return slices.ContainsFunc([]*config.StringSetting{setWebhook, setMailTo, setSyslog, setSNMP}, func(s *config.StringSetting) bool { return s.Get(r, 0) != "" })
 }
