@@ -61,6 +61,7 @@ type Actor struct {
 	unflushed       []*Attached      // sessions for which the actor has unsent updates, or unsent acknowledgements of the client's stanzas
 	parked          []event          // events deferred until this node's control log catches up or the user's sessions reattach
 	awaited         map[uint64]bool
+	wasIsolated     bool      // the actor has served only this node's sessions, and has not awaited the others since
 	values          []value   // per-feature state; so few that a slice is faster than a map
 	self            Ctx       // context for events that do not come from one of the user's sessions
 	from            jid.JID   // sender of the current stanza
@@ -224,6 +225,11 @@ func (a *Actor) runWoken(woken *Actor) {
 // handle runs one event. A panic ends the session that caused it; the actor goes on.
 func (a *Actor) handle(e *event) {
 	defer a.recovered(e)
+	if a.wasIsolated && !a.ReadOnly() {
+		a.wasIsolated = false
+		a.awaitSessions()
+	}
+
 	if early := e.epoch > a.r.applied.Load(); !a.moved && (early || a.mustWait(e)) {
 		a.park(*e, early)
 		return
@@ -290,8 +296,7 @@ func (a *Actor) park(e event, early bool) {
 	}
 }
 
-// begin initializes the actor and runs as its first event. If the presence store shows that the user has sessions, they
-// are about to attach to this actor. Incoming stanzas are deferred until they do, for at most attachWaitTimeout.
+// begin initializes the actor and runs as its first event.
 func (a *Actor) begin() {
 	a.begun = true
 	if a.service != nil {
@@ -299,10 +304,20 @@ func (a *Actor) begin() {
 		return
 	}
 	a.recheckHome()
-	if a.moved || a.ReadOnly() {
+	a.awaitSessions()
+}
+
+// awaitSessions runs when this node starts to act as the user's home, also after an isolation. The other sessions in the
+// presence store are about to attach. Incoming stanzas are deferred until they do, for at most attachWaitTimeout.
+func (a *Actor) awaitSessions() {
+	if a.moved || a.ReadOnly() || a.service != nil {
 		return
 	}
+
 	for _, row := range a.r.presenceStore.Heads(a.user) {
+		if slices.ContainsFunc(a.sessions, func(at *Attached) bool { return at.ID == row.Session }) {
+			continue
+		}
 		if n, ok := a.r.homes.Node(row.Node); ok && n.Up && n.Incarnation == row.Incarnation && row.Session != 0 {
 			if a.awaited == nil {
 				a.awaited = map[uint64]bool{}
@@ -371,6 +386,7 @@ func (a *Actor) recheckHome() {
 			a.epoch = home.Epoch
 		}
 		if a.ReadOnly() {
+			a.wasIsolated = true
 			a.dropRemote()
 		}
 		return
