@@ -56,7 +56,8 @@ type Kind struct {
 }
 
 // MapJID rewrites a service's JID in a user's data when the user moves to another cluster. The two clusters may know
-// the same service, such as a MUC room, under different JIDs.
+// the same service, such as a MUC room, under different JIDs. It returns "" for an account that the other cluster once
+// had and no longer lists. That account's rights must not move, because its JID's next holder would inherit them.
 type MapJID func(string) string
 
 // Value reads and writes one type of user data as a JSON object. When a user moves to a peer cluster, the objects of

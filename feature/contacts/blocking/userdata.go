@@ -71,7 +71,7 @@ func putPrivacy(who jid.JID, in privacyData, m userdata.MapJID) (entries []*log.
 
 func privacyValue(typ, value string, m userdata.MapJID) string {
 	if typ == state.ByJID {
-		return m(value)
+		return cmp.Or(m(value), value) // a list names addresses, whoever has them
 	}
 	return value
 }

@@ -36,9 +36,12 @@ type movedSubscriber struct {
 	Pending   bool
 }
 
-func getSubscribers(r fsm.Reader, who jid.JID, _ userdata.MapJID) (out movedSubscribers, have bool) {
+func getSubscribers(r fsm.Reader, who jid.JID, mapJID userdata.MapJID) (out movedSubscribers, have bool) {
 	for _, node := range state.List(r, who) {
 		for _, p := range state.Listed(r, who, node.Name) {
+			if mapJID(p.JID.String()) == "" {
+				continue
+			}
 			for _, s := range p.Subscriptions {
 				out.Subscribers = append(out.Subscribers, movedSubscriber{node.Name, s.JID.String(), s.Pending})
 			}

@@ -21,7 +21,7 @@ func (f *Feature) copyProfile(ctx context.Context, m *state.Move) error {
 		return err
 	}
 	for after := ""; ; {
-		xml, next, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, f.mapProfile(true))
+		xml, next, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, f.outwardProfile(m.Peer))
 		if err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func (f *Feature) sendValues(ctx context.Context, m *state.Move, method string, 
 	objects := []any{head}
 	for _, k := range f.accounts.Kinds() {
 		if k.Value != nil && k.Last == last {
-			object, _ := k.Value.Get(f.r.State(), jid.MustParse(m.User), func(text string) string { return f.aliases.MapJID(text, true) })
+			object, _ := k.Value.Get(f.r.State(), jid.MustParse(m.User), f.outwardJID(m.Peer))
 			objects = append(objects, object)
 		}
 	}
