@@ -172,12 +172,13 @@ type unfinished struct {
 }
 
 // loseSession makes the client log in again, and resend its unacknowledged messages. The server recognizes those that
-// it has stored (xmpp.md).
+// it has stored by the client's resource (xmpp.md). A client that gets a new one at each login resends nothing, because
+// that could duplicate a message (XEP-0198 section 4).
 func (d *device) loseSession() {
 	s := d.session
 	d.forgetSession()
 
-	messages := filter(s.unacked, func(o outgoing) bool { return o.token != nil && !o.token.bounced })
+	messages := filter(s.unacked, func(o outgoing) bool { return o.token != nil && !o.token.bounced && !d.generatesResource() })
 	d.unfinished = &unfinished{s.cluster, s.wantedRooms(), messages}
 }
 
