@@ -3,7 +3,6 @@ package operation
 import (
 	"slices"
 	"strings"
-
 )
 
 // TestReport is the output of a connection test.

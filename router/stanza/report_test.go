@@ -21,7 +21,7 @@ func TestIsReport(t *testing.T) {
 		`<message type='error'>` + receipt + `</message>`:                                        false,
 		`<message><markable xmlns='urn:xmpp:chat-markers:0'/></message>`:                         false,
 		`<message type='chat'><active xmlns='http://jabber.org/protocol/chatstates'/></message>`: false,
-		publish(NSDisplayed):        true,
+		publish(NSDisplayed):            true,
 		publish("urn:xmpp:bookmarks:1"): false,
 	} {
 		p, err := ParsePacket([]byte(xml))

@@ -213,8 +213,8 @@ var otherTables = map[string]string{
 	"integrations.suspensions": "ends within outbound.credentials_pause",
 
 	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history cluster.former-nodes": "the nodes are new",
-	"message.sessions message.inputs message.ended message.forgotten message.refusals":                                                                              "client sessions end",
-	"user.tombstones user.renames message.renames sync.about sync.dnd notify.open notify.cursors":                                                                   "progress of background work, which continues",
+	"message.sessions message.inputs message.ended message.forgotten message.refusals":                                                                                                   "client sessions end",
+	"user.tombstones user.renames message.renames sync.about sync.dnd notify.open notify.cursors":                                                                                        "progress of background work, which continues",
 }
 
 // unlistedTables can be read only with Exchange, a SIP trunk or a repeated import, so only their rows are compared.

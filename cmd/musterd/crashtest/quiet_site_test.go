@@ -154,7 +154,9 @@ func (s *healthySite) roll(binaries string) {
 		n.start()
 		n.awaitReady(readyTime)
 
-		back := func() bool { return s.allVote() && !strings.Contains(n.mustMuster("alarm", "list"), "node-failed-over") }
+		back := func() bool {
+			return s.allVote() && !strings.Contains(n.mustMuster("alarm", "list"), "node-failed-over")
+		}
 		if !eventually(readyTime, time.Second, back) {
 			s.t.Fatalf("the users of %s do not fall back", n.name)
 		}

@@ -3,7 +3,6 @@ package rooms
 import (
 	"slices"
 
-
 	"muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
 	"muster/internal/jid"
