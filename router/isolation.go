@@ -92,6 +92,9 @@ func (r *Router) updateIsolation() {
 	for _, s := range r.sessions.All() {
 		s.Follow()
 	}
+	if !isolated {
+		r.notifyRehome() // nodes may have changed while the features could reach none
+	}
 }
 
 // graceOver runs when this node has been isolated from the cluster for as long as the setting session.isolation_grace

@@ -65,8 +65,8 @@ func (r *Router) handleNodeCall(method string, body []byte) ([]byte, error) {
 	return h(body), nil
 }
 
-// OnRehome registers fn to run when a node goes down or comes up. MUC rooms and other services may then have moved to
-// different nodes. fn runs on its own goroutine.
+// OnRehome registers fn to run when a node goes down or comes up, or this one rejoins. MUC rooms and other
+// services may then have moved to different nodes. fn runs on its own goroutine.
 func (g *Registry) OnRehome(fn func()) { g.onRehome = append(g.onRehome, fn) }
 
 // notifyRehome runs the OnRehome handlers.

@@ -454,25 +454,41 @@ func (f *Feature) wakeRooms() {
 	f.waking = false
 }
 
-// wakeMoved has those rooms begin whose home is another node than when it ran last. A room whose occupants are
+// nodeRun is a node between a start and its end. A room does not outlive it.
+type nodeRun struct {
+	node        uint32
+	incarnation uint64
+}
+
+// wakeMoved has those rooms begin whose home has changed or restarted since it last woke them. A room whose occupants are
 // all away has to begin too, because only a running room replaces a lost copy.
 func (f *Feature) wakeMoved() {
-	now := map[jid.JID]uint32{}
+	now := map[jid.JID]nodeRun{}
 	for _, room := range append(f.r.JoinedServices(), f.heldRooms()...) {
 		if _, seen := now[room]; seen {
 			continue
 		}
-		home, ok := f.r.ServiceHome(room)
-		if now[room] = home; ok && f.homes[room] != home {
-			for _, m := range f.r.JoinedSessions(room) {
-				f.report(room, router.Member{Session: m.Session, Claims: m.Claims, JID: m.JID}, true)
-			}
-			ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
-			_, _ = f.r.Call(ctx, room, askWake, nil) // else it begins when somebody speaks
-			cancel()
+
+		id, ok := f.r.ServiceHome(room)
+		node, _ := cluster.NodeByID(f.r.State(), id)
+		now[room] = nodeRun{id, node.Incarnation}
+		if !ok || f.homes[room] != now[room] && !f.wake(room) {
+			now[room] = nodeRun{} // the next look tries again, unless somebody speaks first
 		}
 	}
 	f.homes = now
+}
+
+// wake has a room begin, and reports whether it has answered.
+func (f *Feature) wake(room jid.JID) bool {
+	for _, m := range f.r.JoinedSessions(room) {
+		f.report(room, router.Member{Session: m.Session, Claims: m.Claims, JID: m.JID}, true)
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
+	defer cancel()
+	_, err := f.r.Call(ctx, room, askWake, nil)
+	return err == nil
 }
 
 // tidyEvery is the time between two looks for rooms that nobody is in and that were not to stay.
