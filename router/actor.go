@@ -315,7 +315,7 @@ func (a *Actor) awaitSessions() {
 	}
 
 	for _, row := range a.r.presenceStore.Heads(a.user) {
-		if slices.ContainsFunc(a.sessions, func(at *Attached) bool { return at.ID == row.Session }) {
+		if a.attachmentOf(row.Session) != nil {
 			continue
 		}
 		if n, ok := a.r.homes.Node(row.Node); ok && n.Up && n.Incarnation == row.Incarnation && row.Session != 0 {
