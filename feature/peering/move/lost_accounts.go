@@ -1,52 +1,79 @@
 package move
 
 import (
+	"context"
 	"slices"
 
+	"muster/feature/peering/move/state"
 	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
-	"muster/router/userdata"
 )
 
 // This cluster revokes the rights of an account that a peer's restore has lost when the JID is reused. That peer has no
 // record of the account and cannot, so a move to it treats the account as deleted.
 
-// lostBy reports whether a JID belongs to an account that a peer once had and no longer lists.
-func (f *Feature) lostBy(peerID, text string) bool {
+// outward maps a user's data for one attempt to copy it to a peer.
+type outward struct {
+	f       *Feature
+	move    *state.Move
+	cursor  uint64 // how far this cluster had applied the peer's renames when the attempt began
+	dropped bool
+}
+
+func (f *Feature) outward(m *state.Move) *outward {
+	return &outward{f: f, move: m, cursor: user.RenameCursor(f.r.State(), m.Peer)}
+}
+
+// drops reports whether a JID belongs to an account that the peer once had and no longer lists.
+func (o *outward) drops(text string) bool {
 	who, err := jid.Parse(text)
-	return err == nil && user.FormerPeer(f.r.State(), who.Bare().String()) == peerID
+	lost := err == nil && user.FormerPeer(o.f.r.State(), who.Bare().String()) == o.move.Peer
+
+	o.dropped = o.dropped || lost
+	return lost
 }
 
-// outwardJID maps the JIDs in the values that move to a peer.
-func (f *Feature) outwardJID(peerID string) userdata.MapJID {
-	return func(text string) string {
-		if f.lostBy(peerID, text) {
-			return ""
-		}
-		return f.aliases.MapJID(text, true)
+// confirm fails if a dropped account may only have been renamed. The next attempt then copies its new JID.
+func (o *outward) confirm(ctx context.Context) error {
+	if !o.dropped {
+		return nil
 	}
+
+	err := o.f.call(ctx, o.move.Peer, methodCompare, rosterPairs{Position: o.cursor}, &comparison{})
+	if err == nil || fault.Is(err, fault.NotSupported) { // an earlier release
+		return nil
+	}
+	return &fault.Error{Code: fault.Unavailable, Op: "move.copy", Subject: o.move.User, Err: err,
+		Text: "the move continues once " + o.move.PeerName + " has delivered its renames and deletions of users; check muster status peer there"}
 }
 
-// outwardProfile rewrites the XML that moves to a peer.
-func (f *Feature) outwardProfile(peerID string) func(*stanza.Element) {
-	return func(profile *stanza.Element) {
-		for _, pubsub := range profile.All(stanza.NSPubSubOwner, "pubsub") {
-			f.dropLost(peerID, pubsub.All(stanza.NSPubSubOwner, "affiliations"), "jid")
-		}
-		for _, pubsub := range profile.All(stanza.NSPubSub, "pubsub") {
-			f.dropLost(peerID, pubsub.All(stanza.NSPubSub, "items"), "publisher")
-		}
-
-		f.mapProfile(true)(profile)
+// mapJID maps the JIDs in the declared values.
+func (o *outward) mapJID(text string) string {
+	if o.drops(text) {
+		return ""
 	}
+	return o.f.aliases.MapJID(text, true)
+}
+
+// mapProfile rewrites the XML.
+func (o *outward) mapProfile(profile *stanza.Element) {
+	for _, pubsub := range profile.All(stanza.NSPubSubOwner, "pubsub") {
+		o.dropLost(pubsub.All(stanza.NSPubSubOwner, "affiliations"), "jid")
+	}
+	for _, pubsub := range profile.All(stanza.NSPubSub, "pubsub") {
+		o.dropLost(pubsub.All(stanza.NSPubSub, "items"), "publisher")
+	}
+
+	o.f.mapProfile(true)(profile)
 }
 
 // dropLost removes the children of the lists whose attribute names a lost account.
-func (f *Feature) dropLost(peerID string, lists []*stanza.Element, attr string) {
+func (o *outward) dropLost(lists []*stanza.Element, attr string) {
 	for _, list := range lists {
 		list.Children = slices.DeleteFunc(list.Children, func(child stanza.Node) bool {
-			return child.Elem != nil && f.lostBy(peerID, child.Elem.Attr(attr))
+			return child.Elem != nil && o.drops(child.Elem.Attr(attr))
 		})
 	}
 }

@@ -17,17 +17,23 @@ const entriesPerRecord = 256
 
 // copyProfile sends the declared user data. The roster and the messages have calls of their own.
 func (f *Feature) copyProfile(ctx context.Context, m *state.Move) error {
-	if err := f.sendValues(ctx, m, methodSettings, refOf(m), false); err != nil {
+	mapping := f.outward(m)
+	if err := f.sendValues(ctx, mapping, methodSettings, refOf(m), false); err != nil {
 		return err
 	}
+
 	for after := ""; ; {
-		xml, next, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, f.outwardProfile(m.Peer))
+		xml, next, err := f.accounts.ExportProfile(ctx, jid.MustParse(m.User), after, mapping.mapProfile)
 		if err != nil {
 			return err
 		}
+
 		out := profilePart{refOf(m), xml}
 		if after = next; after == "" {
-			return f.sendValues(ctx, m, methodProfile, out, true)
+			if err := f.sendValues(ctx, mapping, methodProfile, out, true); err != nil {
+				return err
+			}
+			return mapping.confirm(ctx)
 		}
 		if err := f.call(ctx, m.Peer, methodProfile, out, nil); err != nil {
 			return err
@@ -36,11 +42,11 @@ func (f *Feature) copyProfile(ctx context.Context, m *state.Move) error {
 }
 
 // sendValues sends the fields of head and of the declared values as one object. A peer ignores fields that it does not know.
-func (f *Feature) sendValues(ctx context.Context, m *state.Move, method string, head any, last bool) error {
-	objects := []any{head}
+func (f *Feature) sendValues(ctx context.Context, mapping *outward, method string, head any, last bool) error {
+	m, objects := mapping.move, []any{head}
 	for _, k := range f.accounts.Kinds() {
 		if k.Value != nil && k.Last == last {
-			object, _ := k.Value.Get(f.r.State(), jid.MustParse(m.User), f.outwardJID(m.Peer))
+			object, _ := k.Value.Get(f.r.State(), jid.MustParse(m.User), mapping.mapJID)
 			objects = append(objects, object)
 		}
 	}
