@@ -43,6 +43,11 @@ func (a *Actor) WantsCopies(at *Attached) bool {
 	return a.r.reg.copier != nil && a.r.reg.copier.Wants(at)
 }
 
+// WouldCopy reports whether a session gets the copy of a message that another of the user's resources receives.
+func (a *Actor) WouldCopy(at *Attached, p *stanza.Packet) bool {
+	return p.From != at.JID && a.WantsCopies(at) && a.r.reg.copier.Copies(p, false)
+}
+
 // BeginCopies says that a session may lack the copies of the messages that are stored so far.
 func (a *Actor) BeginCopies(at *Attached) {
 	if a.WantsCopies(at) && a.r.messages != nil {
@@ -85,8 +90,8 @@ func (at *Attached) wasGiven(number uint64) bool {
 // copiedInOrder reports whether a session was sent a message to another resource before any later one. That holds for
 // those that it has passed since it has had copies.
 func (a *Actor) copiedInOrder(at *Attached, p *stanza.Packet) bool {
-	toOther := p.To.Resource != "" && p.To.Resource != at.JID.Resource && p.From != at.JID
-	if !toOther || p.Number > at.followed || !a.WantsCopies(at) || !a.r.reg.copier.Copies(p, false) {
+	toOther := p.To.Resource != "" && p.To.Resource != at.JID.Resource
+	if !toOther || p.Number > at.followed || !a.WouldCopy(at, p) {
 		return false
 	}
 

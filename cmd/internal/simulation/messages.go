@@ -29,7 +29,7 @@ func (d *device) chatTo(to, address, extra string) *token {
 		return nil
 	}
 	t := d.write("chat", address, extra)
-	t.to, t.address = to, address
+	t.to = to
 	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && a.partyTo(t) })
 	return t
 }
@@ -135,19 +135,13 @@ func (w *world) checkDelivered(report reporter) {
 		if to == nil || t.rolledBack || w.versions[t.first:].any(func(f facts) bool { return f.walled(to, t.from) || f.blocks(to, t.from) }) {
 			continue // a new wall or block also stops offline messages
 		}
-		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) && !w.awaitsResumption(t) {
+		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) {
 			report("loss.delivery", "%v was acknowledged at %s, but neither delivered nor bounced", t, clock(t.acked))
 		}
 		if t.bounced && t.delivered {
 			w.checkBounced(report, t, "delivered")
 		}
 	}
-}
-
-// awaitsResumption reports whether a message is addressed to a session that may still resume. Devices that log in
-// meanwhile find it only in the archive (RFC 6121 section 8.5.3.1).
-func (w *world) awaitsResumption(t *token) bool {
-	return slices.ContainsFunc(w.sessions, func(s *session) bool { return s.jid == t.address && s.mayAppear() })
 }
 
 // checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be

@@ -14,7 +14,6 @@ type token struct {
 	from    *account
 	session *session
 	to      string // a chat's recipient, by name
-	address string // its bare or full JID
 	room    string
 	changes *token // the message that it corrects or retracts
 	retract bool

@@ -180,7 +180,7 @@ func (f *Feature) offerOne(c *router.Ctx, m *state.Message, original, copied boo
 		if f.copiesSent(m, p) {
 			c.Copy(at, p, true, m.Time)
 		}
-	case !forSession(c, p):
+	case !forSession(c, p) && (copied || !inherits(c, p, mode)):
 		if copied && f.r.FilterPersisted(c.User(), p).Passes() {
 			c.Copy(at, p, false, m.Time)
 		}
@@ -191,6 +191,12 @@ func (f *Feature) offerOne(c *router.Ctx, m *state.Message, original, copied boo
 		return f.give(c, at, p.IfLate(domain, m.Time))
 	}
 	return 0
+}
+
+// inherits reports whether a session with carbons gets a message that another has not confirmed, with its offline
+// messages. Otherwise it would get that message when the other session ends, after later ones (RFC 6120 section 10.1).
+func inherits(c *router.Ctx, p *stanza.Packet, mode string) bool {
+	return mode == backlogQueue && c.WouldCopy(c.Session, p)
 }
 
 // passedBy reports whether a message to another resource precedes what c's session has, and a client has confirmed it.

@@ -94,3 +94,24 @@ func TestArchiveAtLogin(t *testing.T) {
 		}
 	})
 }
+
+// A device with carbons gets what a sleeping one has not confirmed at its login, and not after later messages.
+func TestLoginBesideASleepingDevice(t *testing.T) {
+	serve(t, func(s *server) {
+		alice, laptop := s.online("alice@example.com/phone"), s.online("bob@example.com/laptop")
+		laptop.deaf = true
+		alice.send("<message type='chat' to='bob@example.com/laptop'><body>first</body></message>")
+		alice.send("<message type='chat' to='bob@example.com/laptop'><body>private</body><private xmlns='urn:xmpp:carbons:2'/></message>")
+		alice.send("<message type='chat' to='bob@example.com'><body>second</body></message>")
+
+		plain, phone := s.online("bob@example.com/plain"), s.login("bob@example.com/phone")
+		phone.send("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>")
+		phone.send("<presence/>")
+		phone.want("first", "second")
+		plain.want("second")
+
+		time.Sleep(time.Second)
+		laptop.leave()
+		phone.want("private")
+	})
+}
