@@ -58,7 +58,16 @@ func TestHelpDeskStartsAtASearch(t *testing.T) {
 		if found := r.linksIn(r.desk, "features?search=unlock", `id="pages"`, "</section>"); !slices.Equal(found, []string{"logins"}) {
 			t.Errorf("a search for a task finds %q", found)
 		}
+		if found := r.linksIn(r.desk, "features?search=reset+password", `id="pages"`, "</section>"); !slices.Equal(found, []string{"users"}) {
+			t.Errorf("a search in the help desk's own words finds %q", found)
+		}
 		r.awaitPage(r.desk, "overview", "Service is available")
+
+		r.awaitPage(r.desk, "presence/trace?watcher=alice&contact=Rob+Miller", "No user is named Rob Miller")
+		r.must("domain.add", object{"name": "second.test"})
+		r.createUser("alice@second.test", "")
+		r.awaitPage(r.desk, "presence/trace?watcher=mia&contact=bob", bob)
+		r.awaitPage(r.desk, "messages/trace?user=alice", "Several users are named alice, such as alice@")
 	})
 }
 
@@ -85,6 +94,9 @@ func TestEveryPageStaysReachable(t *testing.T) {
 		}
 		if found := r.linksIn(r.admin, "features?search=address+scheme", `id="pages"`, "</section>"); !slices.Equal(found, []string{"features/scheme"}) {
 			t.Errorf("the search finds %q", found)
+		}
+		if found := r.linksIn(r.admin, "features?search=ban+user", `id="pages"`, "</section>"); !slices.Contains(found, "rooms") {
+			t.Errorf("a search for a task finds %q", found)
 		}
 	})
 }

@@ -102,7 +102,8 @@ func (q *request) menuLink(e navEntry) (navLink, bool) {
 	return link, link.Current || !rare
 }
 
-// pagesLike returns the pages that have the words of a search in their label, their task's label or their operations.
+// pagesLike returns the pages that have the words of a search in their label, their task's label, their operations or the
+// texts of the section tasks.
 // For no words it returns all.
 func (q *request) pagesLike(search string) []navGroup {
 	return q.groups(func(e navEntry) (navLink, bool) {
@@ -110,7 +111,7 @@ func (q *request) pagesLike(search string) []navGroup {
 		if task, ok := tabbedTaskOf(e.path); ok {
 			taskLabel = q.texts.say(task.label)
 		}
-		return link, !link.Current && hasWords(search, link.Label, taskLabel, q.operationsOn(e))
+		return link, !link.Current && hasWords(search, link.Label, taskLabel, q.texts.lines["tasks."+e.path], q.operationsOn(e))
 	})
 }
 

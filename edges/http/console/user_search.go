@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/namematch"
+	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 // matches reports whether a user's JID, name and email address have all folded words, in any order.
@@ -20,31 +23,50 @@ func matches(u user.User, words []string) bool {
 }
 
 // userNamed returns the JID of the user whom the reader means by a JID, a username or a name such as "Okafor, Ben".
-// It returns a text that matches nobody as it is.
+// It returns a JID or a username that nobody has as it is, because a deleted user may have had it.
 func (q *request) userNamed(text string) (string, error) {
 	text = strings.TrimSpace(text)
-	asJID := withDomain(text, q.domain())
-	if len(searchWords(text)) == 0 || strings.Contains(text, "@") || user.Exists(q.c.o.State, bareOf(asJID)) {
+	if len(searchWords(text)) == 0 || strings.Contains(text, "@") {
 		return text, nil
 	}
 
+	domains := config.Domains(q.c.o.State)
+	found := q.usersWithUsername(text, domains)
+	if len(found) == 0 {
+		found = q.usersWithName(text)
+	}
+
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return "", fault.New(fault.BadRequest, "console.user", text, q.texts.say("finduser.several", text, strings.Join(found, ", ")))
+	case jid.ExplainUser(operation.CompleteUser(text, domains)) != "":
+		return "", fault.New(fault.BadRequest, "console.user", text, q.texts.say("finduser.nobody", text))
+	}
+	return text, nil
+}
+
+func (q *request) usersWithUsername(username string, domains []string) (found []string) {
+	for _, domain := range domains {
+		if name := bareOf(withDomain(username, domain)); user.Exists(q.c.o.State, name) {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// usersWithName returns the first few users whose display name has the words of a name.
+func (q *request) usersWithName(text string) (found []string) {
 	const listed = 5
 	words := searchWords(text)
-	var found []string
 	user.Scan(q.c.o.State, "", "", func(u user.User) bool {
 		if name := searchWords(u.DisplayName); !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(name, w) }) {
 			found = append(found, u.Name)
 		}
 		return len(found) < listed
 	})
-
-	switch len(found) {
-	case 0:
-		return text, nil
-	case 1:
-		return found[0], nil
-	}
-	return "", fault.New(fault.BadRequest, "console.user", text, q.texts.say("finduser.several", text, strings.Join(found, ", ")))
+	return found
 }
 
 // searchWords folds a search for a user, such as "Müller, Anna".
