@@ -87,5 +87,8 @@ func TestAffiliationTellsUsersFromDomains(t *testing.T) {
 		if printed, status := r.run("room affiliation lobby@conference.x.test bob none"); status == 0 || !strings.Contains(printed, "full JID") {
 			r.t.Errorf("a short name with two domains: status %d, %s", status, printed)
 		}
+		if printed, status := r.run("room create hall@conference.x.test --owner alice"); status == 0 || !strings.Contains(printed, "write name@domain") {
+			r.t.Errorf("an owner's short name with two domains: status %d, %s", status, printed)
+		}
 	})
 }

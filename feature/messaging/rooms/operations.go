@@ -152,7 +152,10 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 		return nil, err
 	}
 	owner, err := jid.Parse(q.Owner)
-	if err != nil || !f.r.IsMeshUser(owner.Bare()) {
+	if err != nil || owner.Local == "" {
+		return nil, fault.New(fault.NotFound, "room.create", q.Owner, jid.ExplainUser(q.Owner))
+	}
+	if !f.r.IsMeshUser(owner.Bare()) {
 		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is not a user of this cluster")
 	}
 	cfg := newConfig(f.r.Live())
