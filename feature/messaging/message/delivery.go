@@ -195,8 +195,9 @@ func (f *Feature) offerOne(c *router.Ctx, m *state.Message, original, copied boo
 
 // inherits reports whether a session with carbons gets a message that another has not confirmed, with its offline
 // messages. Otherwise it would get that message when the other session ends, after later ones (RFC 6120 section 10.1).
+// The message then leaves the queue, so the archive must have it for a resumption of its addressee.
 func inherits(c *router.Ctx, p *stanza.Packet, mode string) bool {
-	return mode == backlogQueue && c.WouldCopy(c.Session, p)
+	return mode == backlogQueue && c.WouldCopy(c.Session, p) && state.Archived(c.Messages(), c.User().String(), p.Number)
 }
 
 // passedBy reports whether a message to another resource precedes what c's session has, and a client has confirmed it.

@@ -102,6 +102,7 @@ func TestLoginBesideASleepingDevice(t *testing.T) {
 		laptop.deaf = true
 		alice.send("<message type='chat' to='bob@example.com/laptop'><body>first</body></message>")
 		alice.send("<message type='chat' to='bob@example.com/laptop'><body>private</body><private xmlns='urn:xmpp:carbons:2'/></message>")
+		alice.send("<message type='chat' to='bob@example.com/laptop'><body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/></message>")
 		alice.send("<message type='chat' to='bob@example.com'><body>second</body></message>")
 
 		plain, phone := s.online("bob@example.com/plain"), s.login("bob@example.com/phone")
@@ -112,6 +113,6 @@ func TestLoginBesideASleepingDevice(t *testing.T) {
 
 		time.Sleep(time.Second)
 		laptop.leave()
-		phone.want("private")
+		phone.want("private", "not archived")
 	})
 }
