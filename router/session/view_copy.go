@@ -224,7 +224,7 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 
 	entries, whole := c.changes, c.state != copied
 	if whole {
-		entries = s.view.entries()
+		entries = s.wholeCopy()
 	}
 	c.changes, c.state, c.queued = nil, copied, false
 
@@ -242,6 +242,18 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 		u.report = &viewReport{count, s.view.digest()}
 	}
 	return append(updates, u), s.gate.added
+}
+
+// wholeCopy lists the view for its keeper. A local sender whose withdrawal is unacknowledged counts as a contact, as in
+// an older copy: if it returns before that acknowledgement, no update follows. The caller must hold the s.out mutex.
+func (s *Session) wholeCopy() viewEntries {
+	all := s.view.entries()
+	for i, e := range all {
+		if e.origin == withdrawing && s.t.node.IsLocal(e.key.Value()) {
+			all[i].origin = fromSnapshot
+		}
+	}
+	return all
 }
 
 // sendUpdates returns the sessions of which the keeper has no copy to update.
