@@ -72,6 +72,8 @@ func (d *device) refused(failed *element) {
 		w.count("resumptions refused: expired")
 	case inPeerRoom && len(s.cluster.machines) == 1 && s.cluster.machines[0].stops.since(s.lost):
 		w.count("resumptions refused: in a peer's room, and the only node stopped")
+	case len(s.requests) > 0 && s.cluster.lostSeveral(s.lost.Add(-recoveryTime)): // see reset
+		w.count("resumptions refused: reset while the client was away")
 	case !s.outageSince(s.lost.Add(-commitWindow)):
 		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although its node has not failed", d, clock(s.lost))
 	case inPeerRoom:
