@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/router/frame"
+	"muster/router/link"
 	"muster/router/stanza"
 )
 
@@ -29,5 +31,38 @@ func TestHomeAwaitsSessionsAfterIsolation(t *testing.T) {
 		time.Sleep(time.Second)
 		phone.want("message groupchat bob/b m")
 		bob.want()
+	})
+}
+
+// A node that was declared down cannot know which frames arrived. Only IQs between clients have nobody else to answer them.
+func TestFencedNodeResendsNoFollowedIQ(t *testing.T) {
+	simulate(t, 2, func(g *rig) {
+		g.users(1, "alice", "bob")
+		time.Sleep(time.Second)
+		phone := g.online(2, "alice/phone")
+		time.Sleep(time.Second)
+		phone.take()
+
+		answer := func(from, id string) *stanza.Packet {
+			return stanza.WithInner(stanza.KindIQ, stanza.TypeResult, id, addr(from), addr("alice/phone"), nil)
+		}
+		update := frame.Update{Session: phone.s.ID(), Items: []frame.Item{
+			{Op: frame.OpDeliver, Packet: answer("bob", "account")}, {Op: frame.OpDeliver, Packet: answer("bob/b", "client")},
+		}}
+		lost := []link.Frame{
+			{Kind: frame.KindUpdate, Payload: update.Encode()},
+			{Kind: frame.KindRoute, Payload: frame.Route{Packet: answer("bob", "routed")}.Encode()},
+		}
+
+		home := g.nodes[1].r
+		home.Lost(2, lost)
+		time.Sleep(time.Second)
+		phone.want("iq result bob account", "iq result bob/b client", "iq result bob routed")
+
+		home.fenced.Store(1)
+		home.Lost(2, lost)
+		home.fenced.Store(0)
+		time.Sleep(time.Second)
+		phone.want("iq result bob/b client")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"muster/internal/fault"
 	"muster/router/frame"
 	"muster/router/link"
+	"muster/router/stanza"
 )
 
 // This file implements link.Handler for the links between nodes: connection setup, incoming frames, and recovery of the
@@ -177,7 +178,11 @@ func (r *Router) Lost(peer uint32, frames []link.Frame) {
 func (r *Router) recoverFrame(peer uint32, f link.Frame) error {
 	switch f.Kind {
 	case frame.KindRoute:
-		return with(frame.ParseRoute, f.Payload, func(f frame.Route) { r.forward(f.Packet, f.Hops, f.After.Stored) })
+		return with(frame.ParseRoute, f.Payload, func(f frame.Route) {
+			if !r.isOutdatedIQ(f.Packet) {
+				r.forward(f.Packet, f.Hops, f.After.Stored)
+			}
+		})
 	case frame.KindFanout:
 		return with(frame.ParseFanout, f.Payload, func(f frame.Fanout) {
 			for _, to := range f.To {
@@ -202,12 +207,24 @@ func (r *Router) recoverFrame(peer uint32, f link.Frame) error {
 	return nil
 }
 
+// isOutdatedIQ reports whether a node that was declared down must not send an IQ again. The other node may have received
+// it long ago, and the session's node recognizes a second answer only for some seconds. It answers a lost one itself.
+func (r *Router) isOutdatedIQ(p *stanza.Packet) bool {
+	return r.fenced.Load() != 0 && r.sessions.Follows(p)
+}
+
 // resendUpdate handles an update to a session that may have been lost when the link to the client's node was reset.
 //
 // An update that delivers a stanza or ends the session is sent again. Other updates are no longer needed, because the
 // session attaches again after the reset. If the client's node is down, the stanzas go back to the user's actor as
 // undelivered.
 func (r *Router) resendUpdate(peer uint32, f link.Frame, u frame.Update) {
+	outdated := func(it frame.Item) bool { return it.Op == frame.OpDeliver && r.isOutdatedIQ(it.Packet) }
+	if slices.ContainsFunc(u.Items, outdated) {
+		u.Items = slices.DeleteFunc(u.Items, outdated)
+		f.Payload = u.Encode() // a frame for an earlier release has one item, so none is left to send
+	}
+
 	needed := func(it frame.Item) bool {
 		return it.Op == frame.OpDeliver || it.Op == frame.OpBounce || it.Op == frame.OpEnd
 	}

@@ -38,6 +38,15 @@ func (t *Table) answersHere(to jid.JID) bool {
 	return to.IsZero() || to.Resource == "" && (t.node.IsLocal(to) || t.node.IsService(to) || t.node.IsPeer(to))
 }
 
+// Follows reports whether a stanza is a local client's request that its node follows, or the answer to one.
+func (t *Table) Follows(p *stanza.Packet) bool {
+	client, addressee := p.To, p.From
+	if p.IsRequest() {
+		client, addressee = p.From, p.To
+	}
+	return p.Kind == stanza.KindIQ && client.Resource != "" && t.node.IsLocal(client) && t.answersHere(addressee)
+}
+
 // noteRequest is called for a request that answersHere selects. The caller must hold the s.mu mutex.
 func (s *Session) noteRequest(id string, to jid.JID) {
 	r, known := s.requests[id]
