@@ -52,7 +52,7 @@ func (d *device) causeOf(jid string, last withdrawal) string {
 		return "a fact changed"
 	case inRoom && (sender.requests[room].sent.After(from) || w.hostOf(room) != s.cluster), !inRoom && sender.toggled.After(from):
 		return "the user hid or left"
-	case inRoom && w.thresholdOf(room) > 0:
+	case inRoom && (w.thresholdOf(room) > 0 || w.thresholdChangedSince(last.at.Add(-transitTime))):
 		return "the room crossed its presence threshold"
 	case !sender.device.managed() && sender.outageSince(from):
 		return "the session was not resumable"

@@ -65,6 +65,17 @@ func (w *world) thresholdOf(room string) int {
 	return threshold
 }
 
+// thresholdChangedSince reports whether the threshold has changed. A room updates its clients only some time later.
+func (w *world) thresholdChangedSince(from time.Time) bool {
+	key := fact{kind: thresholdFact}
+	for i, v := range w.versions[1:] {
+		if v.confirmed.After(from) && v.facts[key] != w.versions[i].facts[key] {
+			return true
+		}
+	}
+	return false
+}
+
 // hostOf returns a room's cluster, or nil.
 func (w *world) hostOf(room string) *cluster {
 	if room == peerRoom {
