@@ -207,10 +207,16 @@ func (r *Router) recoverFrame(peer uint32, f link.Frame) error {
 	return nil
 }
 
-// isOutdatedIQ reports whether a node that was declared down must not send an IQ again. The other node may have received
-// it long ago, and the session's node recognizes a second answer only for some seconds. It answers a lost one itself.
+// isOutdatedIQ reports whether an IQ must not be sent again, because the session's node could not recognize a second
+// answer. This node was declared down and may be late by any time, or the session's node has failed. In the first case
+// that node answers a lost request itself, and in the second the client repeats one that was not acknowledged.
 func (r *Router) isOutdatedIQ(p *stanza.Packet) bool {
-	return r.fenced.Load() != 0 && r.sessions.Follows(p)
+	if !r.sessions.Follows(p) {
+		return false
+	}
+
+	row, listed := r.presenceStore.Row(p.To.Bare(), p.To.Resource)
+	return r.fenced.Load() != 0 || listed && r.isDown(row.Node, row.Incarnation)
 }
 
 // resendUpdate handles an update to a session that may have been lost when the link to the client's node was reset.

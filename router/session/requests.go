@@ -20,10 +20,11 @@ const (
 
 // request is the state of an IQ ID. It outlasts the answer, so that a second one is recognized.
 type request struct {
-	to    jid.JID
-	open  int       // more than one if the client reuses the ID
-	seq   uint64    // of the latest request
-	since time.Time // when ExpireRequests found that one processed, or answered it; zero before
+	to      jid.JID
+	open    int       // more than one if the client reuses the ID
+	seq     uint64    // of the latest request
+	since   time.Time // when ExpireRequests found that one processed, or answered it; zero before
+	overdue bool      // this node has answered it, so the real answer may come at any time
 }
 
 // openRequest is an unanswered request in a Transfer.
@@ -71,6 +72,9 @@ func (s *Session) repeatsAnswer(p *stanza.Packet) bool {
 	defer s.mu.Unlock()
 	r, known := s.requests[p.ID]
 	if r.open == 0 {
+		if r.overdue {
+			s.requests[p.ID] = request{} // it now expires like any answered one
+		}
 		return known
 	}
 
@@ -103,10 +107,11 @@ func (s *Session) overdueRequests() (failures []*stanza.Packet) {
 			r.since = time.Now()
 			s.requests[id] = r
 		case time.Since(r.since) < answerTimeout:
+		case r.open == 0 && r.overdue:
 		case r.open == 0:
 			delete(s.requests, id)
 		default:
-			r.since = time.Now()
+			r.since, r.overdue = time.Now(), true
 			s.requests[id] = r
 			for range r.open {
 				failures = append(failures, s.unansweredError(id, r.to))

@@ -57,6 +57,7 @@ func TestLostAnswerBecomesOneError(t *testing.T) {
 		a.wait(2 * CopyEvery)
 		a.want(t, "iq error ann 1")
 
+		a.wait(3 * answerTimeout) // as when a node returns after an outage
 		a.answer("1", addr("ann"))
 		a.wait(3 * answerTimeout)
 		a.want(t)
