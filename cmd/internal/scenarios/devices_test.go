@@ -209,8 +209,8 @@ func TestMessageReroutedTwiceStaysQueued(t *testing.T) {
 		alice.send("<message type='chat' id='1' to='bob@example.com/laptop'><body>hi</body></message>")
 
 		tablet, phone := w.login("bob/tablet"), w.login("bob/phone")
+		phone.send("<presence/>") // before carbons, or it would get the first message now
 		phone.send(enableCarbons)
-		phone.send("<presence/>")
 		tablet.send("<presence/>")
 		alice.send("<message type='chat' id='2' to='bob@example.com/tablet'><body>hi</body></message>")
 		phone.confirm()
