@@ -244,12 +244,12 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 	return append(updates, u), s.gate.added
 }
 
-// wholeCopy lists the view for its keeper. A local sender whose withdrawal is unacknowledged counts as a contact, as in
+// wholeCopy lists the view for its keeper. A contact whose withdrawal is unacknowledged still counts as one, as in
 // an older copy: if it returns before that acknowledgement, no update follows. The caller must hold the s.out mutex.
 func (s *Session) wholeCopy() viewEntries {
 	all := s.view.entries()
 	for i, e := range all {
-		if e.origin == withdrawing && s.t.node.IsLocal(e.key.Value()) {
+		if e.origin == withdrawing && !s.view.others[e.key].outside && s.t.node.IsLocal(e.key.Value()) {
 			all[i].origin = fromSnapshot
 		}
 	}

@@ -35,3 +35,19 @@ func TestCopyListsAContactWhoReturnsBeforeTheAcknowledgement(t *testing.T) {
 		}
 	})
 }
+
+// No snapshot repeats directed presence, so its sender must be probed after a crash.
+func TestCopyListsNoDirectedPresenceAsAContact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		s, _, _ := g.login()
+		s.beginCopy()
+		s.Deliver(presence("alice/x", ""), nil)
+		s.Deliver(presence("alice/x", "unavailable"), nil)
+
+		updates, _ := s.appendUpdates(nil, s.copy.keeper)
+		if got := updates[0].entries; len(got) != 1 || got[0].origin != withdrawing {
+			t.Errorf("the keeper gets %+v", got)
+		}
+	})
+}

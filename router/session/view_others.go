@@ -24,6 +24,7 @@ type other struct {
 	peer    bool           // for fromSender: the sender belonged to a peer cluster
 	joining bool           // for fromRoom: the room has not answered the client's join
 	sender  uint64         // for local directed presence: the sending session, if it has a row
+	outside bool           // for withdrawing: its origin was fromSender
 	end     *stanza.Packet // the unavailable presence, until the client acknowledges it
 }
 
@@ -150,8 +151,9 @@ func (s *Session) noteWithdrawal(key resourceKey, p *stanza.Packet) {
 		return
 	}
 
-	e := other{origin: withdrawing, end: p}
-	if s.view.others[key].origin == fromRoom { // only the room can say why the client has left
+	old := s.view.others[key]
+	e := other{origin: withdrawing, outside: old.outside || old.origin == fromSender, end: p}
+	if old.origin == fromRoom { // only the room can say why the client has left
 		e.origin = fromRoom
 	}
 	s.view.setOther(key, e)
