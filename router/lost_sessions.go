@@ -81,6 +81,7 @@ func (r *Router) restoreGrace() {
 		switch {
 		case n.Up && id != r.node:
 			r.presenceStore.DropNode(id, n.Incarnation-1, 0)
+			r.lapseEarlierRuns(n)
 		case r.graceLeft(n) <= 0:
 			r.presenceStore.DropNode(id, n.Incarnation, 0)
 		default:
@@ -95,6 +96,15 @@ func (r *Router) restoreGrace() {
 			left = 0
 		}
 		r.keepRows(n, left)
+	}
+}
+
+// lapseEarlierRuns covers a node that has restarted just before this one. The grace period of its lost sessions may end
+// when this node is their home again. It began before that restart, so counting from there is never early.
+func (r *Router) lapseEarlierRuns(n cluster.Node) {
+	left := r.live.Duration(settingLinger) - time.Since(n.Since)
+	if left > 0 && r.reg.recorder != nil && len(r.reg.recorder.Of(n.ID, 0, n.Incarnation-1)) > 0 {
+		time.AfterFunc(left, func() { r.graceEnded(n.ID, 0, n.Incarnation-1) })
 	}
 }
 
