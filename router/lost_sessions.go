@@ -10,7 +10,7 @@ import (
 
 // A session is lost when its node's process has ended or was declared down. If it can be resumed, others go on seeing it
 // for session.resume_grace. It then lapses, for contacts, rooms and the recipients of directed presence together. The
-// presence store owns that period (presencestore.Store.DropNode).
+// presence store owns that period (presencestore.Store.AfterGrace).
 
 // Lapsed reports whether the grace period of the sessions of a node's incarnation has ended.
 func (r *Router) Lapsed(node uint32, incarnation uint64) bool {
@@ -104,7 +104,7 @@ func (r *Router) restoreGrace() {
 func (r *Router) lapseEarlierRuns(n cluster.Node) {
 	left := r.live.Duration(settingLinger) - time.Since(n.Since)
 	if left > 0 && r.reg.recorder != nil && len(r.reg.recorder.Of(n.ID, 0, n.Incarnation-1)) > 0 {
-		time.AfterFunc(left, func() { r.graceEnded(n.ID, 0, n.Incarnation-1) })
+		r.presenceStore.AfterGrace(left, func() { r.graceEnded(n.ID, 0, n.Incarnation-1) })
 	}
 }
 

@@ -18,8 +18,13 @@ func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) 
 	}
 
 	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && !sl.Lingers })
+	s.AfterGrace(linger, func() { s.endGrace(node, incarnation) })
+}
+
+// AfterGrace calls fn at the end of a grace period, which the LingerWhile callback can extend.
+func (s *Store) AfterGrace(linger time.Duration, fn func()) {
 	limit := time.Now().Add(max(linger, maxLinger))
-	time.AfterFunc(linger, func() { s.endLinger(node, incarnation, limit) })
+	time.AfterFunc(linger, func() { s.endLinger(limit, fn) })
 }
 
 // Restore adds the rows of lost sessions, which a starting node lacks. They are not replicated. Call DropNode afterwards.
@@ -57,12 +62,12 @@ const maxLinger = 5 * time.Minute
 // sessions stay online. Call LingerWhile before the first write.
 func (s *Store) LingerWhile(waiting func() bool) { s.waiting = waiting }
 
-func (s *Store) endLinger(node uint32, incarnation uint64, limit time.Time) {
+func (s *Store) endLinger(limit time.Time, fn func()) {
 	if s.waiting != nil && s.waiting() && time.Now().Before(limit) {
-		time.AfterFunc(time.Second, func() { s.endLinger(node, incarnation, limit) })
+		time.AfterFunc(time.Second, func() { s.endLinger(limit, fn) })
 		return
 	}
-	s.endGrace(node, incarnation)
+	fn()
 }
 
 func (s *Store) endGrace(node uint32, incarnation uint64) {
