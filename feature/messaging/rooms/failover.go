@@ -473,7 +473,7 @@ func (f *Feature) wakeMoved() {
 		node, _ := cluster.NodeByID(f.r.State(), id)
 		now[room] = nodeRun{id, node.Incarnation}
 		if !ok || f.homes[room] != now[room] && !f.wake(room) {
-			now[room] = nodeRun{} // the next call retries, unless somebody speaks first
+			now[room] = nodeRun{} // the next call retries, unless an occupant sends a message first
 		}
 	}
 	f.homes = now
