@@ -35,7 +35,9 @@ func (o operator) synchronizeCUCM() bool {
 	if !o.set("monitor.publisher_timeout", "30s") {
 		return false
 	}
-	defer o.reset("monitor.publisher_timeout")
+	if o.w.result.Counts["rollbacks"] == 0 { // otherwise the cluster may still have the server of such a moment
+		defer o.reset("monitor.publisher_timeout")
+	}
 
 	if !o.run("sync.connect", input{"name": name, "servers": server.Address, "user": "muster", "certificate": string(server.Certificate)}) {
 		return false
