@@ -55,6 +55,8 @@ type session struct {
 	outdated map[string]time.Time // since when each status in presence has been outdated
 	asked    []*request
 
+	resetByRoom bool
+
 	withdrawn   map[string]withdrawal // by full JID
 	calm        time.Time             // see noteCalm
 	calmVersion int

@@ -52,7 +52,7 @@ func (d *device) causeOf(jid string, last withdrawal) string {
 		return "a fact changed"
 	case inRoom && (sender.requests[room].sent.After(from) || w.hostOf(room) != s.cluster), !inRoom && sender.toggled.After(from):
 		return "the user hid or left"
-	case inRoom && (w.thresholdOf(room) > 0 || w.thresholdChangedSince(last.at.Add(-transitTime))):
+	case inRoom && w.thresholdOf(room) > 0:
 		return "the room crossed its presence threshold"
 	case !sender.device.managed() && sender.outageSince(from):
 		return "the session was not resumable"
@@ -62,6 +62,8 @@ func (d *device) causeOf(jid string, last withdrawal) string {
 		return "directed presence was asked for again"
 	case s.cluster.lostSeveral(from.Add(-resumeGrace)):
 		return "several nodes failed"
+	case inRoom && w.thresholdChangedSince(last.at.Add(-transitTime)):
+		return "the presence threshold had just been lifted"
 	}
 	return ""
 }

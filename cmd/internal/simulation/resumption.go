@@ -65,6 +65,7 @@ func (d *device) refused(failed *element) {
 	w, s := d.w, d.session
 	w.observe()
 	inPeerRoom := s.cluster == w.main && s.requests[peerRoom] != nil
+	nodeFailed := s.outageSince(s.lost.Add(-commitWindow))
 	switch {
 	case w.versions[s.first:].any(s.revokedBy):
 		w.count("resumptions refused: revoked")
@@ -72,9 +73,9 @@ func (d *device) refused(failed *element) {
 		w.count("resumptions refused: expired")
 	case inPeerRoom && len(s.cluster.machines) == 1 && s.cluster.machines[0].stops.since(s.lost):
 		w.count("resumptions refused: in a peer's room, and the only node stopped")
-	case len(s.requests) > 0 && s.cluster.lostSeveral(s.lost.Add(-recoveryTime)): // see reset
+	case !nodeFailed && s.resetByRoom && s.cluster.lostSeveral(s.lost.Add(-recoveryTime)): // a stream would have ended with <reset/>
 		w.count("resumptions refused: reset while the client was away")
-	case !s.outageSince(s.lost.Add(-commitWindow)):
+	case !nodeFailed:
 		w.violate("loss.session", "%v cannot resume the session that it lost at %s, although its node has not failed", d, clock(s.lost))
 	case inPeerRoom:
 		w.count("resumptions refused: in a peer's room")
@@ -141,6 +142,15 @@ func (d *device) reset() {
 		w.violate("loss.session", "the session of %v was reset, although at most one node has failed", d)
 	}
 	d.loseSession()
+}
+
+// noteRoomReset records that a room has logged the reset of a full JID's session.
+func (w *world) noteRoomReset(jid string) {
+	for _, s := range w.sessions {
+		if s.jid == jid {
+			s.resetByRoom = true
+		}
+	}
 }
 
 // rosterGroupChangedSince reports whether one of an account's roster groups has changed.

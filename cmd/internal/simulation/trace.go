@@ -49,11 +49,22 @@ func (t *trace) Handle(_ context.Context, r slog.Record) error {
 		if text := panics.Describe(r); text != "" {
 			t.w.violate("state.panic", "a node recovered from a panic: %s", text)
 		}
-		if i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "node" }); i >= 0 {
-			t.w.logged(r.Message, attrs[i].Value.String())
+		if node, ok := attrValue(attrs, "node"); ok {
+			t.w.logged(r.Message, node)
+		}
+		if jid, ok := attrValue(attrs, "session"); ok && r.Message == "room_occupant_reset" {
+			t.w.noteRoomReset(jid)
 		}
 	})
 	return nil
+}
+
+func attrValue(attrs []slog.Attr, key string) (value string, found bool) {
+	i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == key })
+	if i < 0 {
+		return "", false
+	}
+	return attrs[i].Value.String(), true
 }
 
 func (w *world) notef(format string, args ...any) {
