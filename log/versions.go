@@ -5,10 +5,15 @@ package log
 // and N+1 can run together until the cluster version is raised to N+1.
 type ClusterVersion uint32
 
-// The cluster versions that this binary can run.
+// The cluster versions of this release.
 const (
+	// OldestVersion is the lowest version whose log entries and stored data this release reads.
 	OldestVersion ClusterVersion = 1
-	NewestVersion ClusterVersion = 9
+	// ServingVersion is the newest version of the previous release. Older data is raised to it before any service or job
+	// starts, so only log handlers and readers of stored data meet a lower version.
+	ServingVersion ClusterVersion = 9
+	// NewestVersion is the version of new clusters.
+	NewestVersion ClusterVersion = 10
 )
 
 // Change describes behavior that differs from a given cluster version on. New entry kinds and new settings are not
@@ -144,7 +149,7 @@ var (
 	AmendmentIndex = gate(8, "A query for an old page of an archive skips the later messages that were stored from this version on, instead of reading them all.")
 )
 
-// Cluster version 9 is unreleased. Add its gates here.
+// The changes of cluster version 9.
 var (
 	RoomRepeats = gate(9, "A MUC room recognizes a message that a client sends again after logging in with another resource.")
 

@@ -30,9 +30,9 @@ func PreferredName(stored string) string {
 	return stored
 }
 
-// Lookup returns the declaration of a setting.
+// Lookup returns the declaration of a setting that is not retired.
 func Lookup(name string) (d Declaration, ok bool) {
-	if found := registry[name]; found != nil {
+	if found := registry[name]; found != nil && !found.retired {
 		return *found, true
 	}
 	return Declaration{}, false

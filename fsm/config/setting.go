@@ -50,6 +50,7 @@ type Declaration struct {
 	upgraded  string               // the default on clusters that were created before the setting; "": the same
 	origins   []log.ClusterVersion // of the clusters that have that default; nil: those older than the setting
 	advice    *Advice
+	retired   bool
 	parse     func(value string) (any, error)
 	def       any
 	longSince log.ClusterVersion // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies
@@ -65,12 +66,14 @@ type Declaration struct {
 
 var registry = map[string]*Declaration{}
 
-// All returns every declared setting, sorted by name.
+// All returns every setting that is not retired, sorted by name.
 func All() []Declaration {
 	out := make([]Declaration, 0, len(registry))
 	// order: map iteration order does not matter, because the result is sorted below
 	for _, d := range registry {
-		out = append(out, *d)
+		if !d.retired {
+			out = append(out, *d)
+		}
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].Name < out[j].Name })
 	return out
@@ -87,6 +90,9 @@ func ValidateSetting(name, value string) error {
 	d := registry[name]
 	if d == nil {
 		return unknown(name)
+	}
+	if d.retired {
+		return d.errRetired()
 	}
 	if d.certificates {
 		if _, err := plainCertificates(name, value); err != nil {

@@ -97,6 +97,10 @@ var seventhSettings = strings.Fields(`
 var eighthSettings = strings.Fields(`
 	calls.meeting_token_lifetime jabber.cucm_tokens softphone.call_waiting softphone.call_with_prefix`)
 
+var ninthSettings = strings.Fields(`
+	chat.address chat.email chat.email_rate jabber.cut_and_paste jabber.local_history journal.client_id journal.token_url
+	notify.mail_client_id notify.mail_token_url notify.maintenance_time presence.away_when_lost presence.end_times`)
+
 // since returns the lowest cluster version that supports a setting. Names that start with "test." are reserved for
 // tests.
 func since(name string) log.ClusterVersion {
@@ -117,6 +121,8 @@ func since(name string) log.ClusterVersion {
 		return 7
 	case slices.Contains(eighthSettings, name):
 		return 8
+	case slices.Contains(ninthSettings, name):
+		return 9
 	}
-	return 9
+	return 10
 }
