@@ -86,16 +86,16 @@ func testCASettings(t *testing.T) {
 	cli("settings", "set", names[0], "--file", p7b)
 	r.wantSetting(names[0], inP7B)
 	for file, want := range map[string]string{p7b: inP7B, r.file("both.pem", key+cert): cert} {
-		r.verdictOf(r.browse(admin, "UPLOAD integrations/ldap?"+url.Values{"file:directory.authorities": {file}}.Encode()))
-		r.wantSetting("directory.authorities", want)
+		r.verdictOf(r.browse(admin, "UPLOAD integrations/ldap?"+url.Values{"file:ldap.authorities": {file}}.Encode()))
+		r.wantSetting("ldap.authorities", want)
 	}
 	interfaces["REST"](names[0], strings.Join(strings.Split(key, "\n")[1:4], "\n")) // a key without its BEGIN line
 	for via, send := range interfaces {
-		if ok, answer := send("directory.domains", "X.test, other.test"); !ok || via != "console" && !strings.Contains(answer, "other.test is not an IM domain") {
+		if ok, answer := send("ldap.domains", "X.test, other.test"); !ok || via != "console" && !strings.Contains(answer, "other.test is not an IM domain") {
 			t.Errorf("an unknown domain via %s: %.300q", via, answer)
 		}
-		r.wantSetting("directory.domains", "x.test, other.test")
-		cli("settings", "reset", "directory.domains")
+		r.wantSetting("ldap.domains", "x.test, other.test")
+		cli("settings", "reset", "ldap.domains")
 	}
 
 	// These are the entries that earlier releases wrote.

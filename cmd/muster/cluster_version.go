@@ -44,9 +44,6 @@ func (c *versionShowCmd) Run(a *app) error {
 	fmt.Fprintln(a.out)
 	t = newTable(a.out, "VERSION", "UNLOCKS", "")
 	for _, u := range v.Unlocks {
-		if u.What == "setting" {
-			u.Name = a.settingName(u.Name)
-		}
 		t.row(fmt.Sprint(u.Version), u.What, u.Name)
 	}
 	return t.flush()

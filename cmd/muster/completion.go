@@ -124,10 +124,7 @@ func completions(node *kong.Node, words []string) (out []string) {
 			all = append(all, valuesOf(node.Positional[at])...)
 			if node.Positional[at].Name == "name" && node.Parent != nil && node.Parent.Name == "settings" {
 				for _, s := range config.All() {
-					all = append(all, config.PreferredName(s.Name))
-					if s.Alias != "" && last != "" { // the stored name only once it is being typed
-						all = append(all, s.Name)
-					}
+					all = append(all, s.Name)
 				}
 			}
 		}

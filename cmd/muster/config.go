@@ -99,17 +99,11 @@ func (c configFlags) send(a *app, route string, acceptDeletion bool) (plan confi
 		return plan, printJSON(a.out, plan)
 	}
 	t := newTable(a.out)
-	name := func(change configfile.Change) string {
-		if a.showsOnTerminal() {
-			return oneLine(change.PreferredName())
-		}
-		return oneLine(change.Name)
-	}
 	for _, change := range plan.Changes {
-		t.row(change.Action, change.Section, name(change), oneLine(briefly(change.Detail)))
+		t.row(change.Action, change.Section, oneLine(change.Name), oneLine(briefly(change.Detail)))
 	}
 	for _, change := range plan.Unlisted {
-		t.row("keep", change.Section, name(change), "not in the file; --prune removes it")
+		t.row("keep", change.Section, oneLine(change.Name), "not in the file; --prune removes it")
 	}
 	err = t.flush()
 	for _, deletion := range plan.Deletions {

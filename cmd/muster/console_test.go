@@ -191,7 +191,7 @@ func (r *accessRig) savingSecrets() {
 	if _, page := r.console("integrations/alarms", nil); strings.Count(page, "A value is stored") != 3 {
 		r.t.Error("the SMTP password was not deleted")
 	}
-	if status, _ := r.console("integrations/ldap", url.Values{"directory.authorities": {"-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----"}}); status != http.StatusUnprocessableEntity {
+	if status, _ := r.console("integrations/ldap", url.Values{"ldap.authorities": {"-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----"}}); status != http.StatusUnprocessableEntity {
 		r.t.Errorf("a private key is answered with %d", status)
 	}
 }
@@ -202,8 +202,8 @@ func (r *accessRig) troubleshooter() {
 	if _, page := r.console("checks", nil); strings.Contains(page, "LDAP directory:") {
 		r.t.Error("LDAP is checked before it is configured")
 	}
-	r.console("integrations/ldap", url.Values{"directory.servers": {"ldaps://" + address}, "directory.base": {"dc=x"}})
-	defer r.must("settings.reset", object{"name": "directory.servers"})
+	r.console("integrations/ldap", url.Values{"ldap.servers": {"ldaps://" + address}, "ldap.base": {"dc=x"}})
+	defer r.must("settings.reset", object{"name": "ldap.servers"})
 	if _, page := r.console("checks", nil); !strings.Contains(page, "LDAP directory: the connection test failed") || !strings.Contains(page, address) {
 		r.t.Error("the Troubleshooter does not name the LDAP server")
 	}

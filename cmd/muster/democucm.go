@@ -88,10 +88,10 @@ func (c *demoCallManagerCmd) describe(a *app, s *callmanager.Server, file, muste
 		say("  %s cucm connect %s --servers %s --user muster --certificate=\"$(cat %s)\"", muster, c.Name, s.Address, file)
 		say("  echo %s | %s cucm password --callmanager %s", passwordOfTrial, muster, c.Name)
 	} else {
-		say("  %s settings set %s -- \"$(cat %s)\"", muster, a.settingName("callmanager.certificate"), file)
-		say("  %s settings set %s muster", muster, a.settingName("callmanager.user"))
+		say("  %s settings set cucm.certificate -- \"$(cat %s)\"", muster, file)
+		say("  %s settings set cucm.user muster", muster)
 		say("  echo %s | %s cucm password", passwordOfTrial, muster)
-		say("  %s settings set %s %s", muster, a.settingName("callmanager.servers"), s.Address)
+		say("  %s settings set cucm.servers %s", muster, s.Address)
 	}
 	say("  %s cucm test      shows each step", muster)
 	say("  %s cucm sync            runs a full synchronization and shows its progress", muster)

@@ -95,7 +95,7 @@ func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"complete -- sett": "settings\n", "complete -- settings set notify.web": "notify.webhook\n", "complete -- alarm test s": "syslog\nsnmp\n",
 		"complete -- user create --ad": "--admin\n", "complete -- completion f": "fish\n", "complete -- nonsense x": "",
-		"complete -- settings get ldap.ti": "ldap.timeout\n", "complete -- settings get directory.ti": "directory.timeout\n",
+		"complete -- settings get ldap.ti": "ldap.timeout\n",
 	} {
 		if got := s.must(strings.Fields(line)...); got != want {
 			t.Errorf("%s: %q, want %q", line, got, want)

@@ -149,12 +149,8 @@ func settingsPage(_ *testing.T, p *page) {
 		"Sizes take `kB`, `MB`, `GB` and `TB` (powers of 1000) or `KiB`, `MiB`, `GiB` and `TiB` (powers of 1024). A bare number is in the setting's own unit, to which a size is rounded up.")
 	p.paragraph("The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
 		"A setting marked *per node* can be overridden with `--node`. Addresses and file paths are in [`musterd.yaml`](configuration.md).")
-	p.paragraph("A typical site needs only the settings marked *common*. `ldap.*` and `cucm.*` are stored as `directory.*` and `callmanager.*`; [both names work](../operator/settings.md#names).")
+	p.paragraph("A typical site needs only the settings marked *common*.")
 	all := config.All()
-	for i := range all {
-		all[i].Name = config.PreferredName(all[i].Name)
-	}
-	slices.SortFunc(all, func(a, b config.Declaration) int { return strings.Compare(a.Name, b.Name) })
 	section := ""
 	for _, d := range all {
 		if prefix, _, _ := strings.Cut(d.Name, "."); prefix != section {
@@ -181,11 +177,7 @@ func settingsPage(_ *testing.T, p *page) {
 			def += "; [recommended](../operator/recommendations.md): " + code(shortDuration(a.Value))
 		}
 
-		description := prose(d.Doc)
-		if stored := config.StoredName(d.Name); stored != d.Name { // for a search by the name in an export or the audit log
-			description += " Stored as " + code(stored) + "."
-		}
-		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), description)
+		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), prose(d.Doc))
 	}
 }
 
@@ -245,8 +237,8 @@ func portsPage(t *testing.T, p *page) {
 	p.paragraph("Every node connects to the cluster port of every other node. Any node may open the following connections once they are configured.")
 	p.table("Destination", "Usual port", "Setting")
 	for _, r := range [][3]string{
-		{"LDAP", "636, or 389 with StartTLS", "directory.servers"},
-		{"CUCM (AXL)", "8443", "callmanager.servers"},
+		{"LDAP", "636, or 389 with StartTLS", "ldap.servers"},
+		{"CUCM (AXL)", "8443", "cucm.servers"},
 		{"Presence gateways (SIP)", "5060, or 5061 with TLS", "sip.gateways"},
 		{"OpenID Connect provider; SAML metadata URL", "443", "sso.oidc_issuer"},
 		{"Exchange or Microsoft 365", "443", "calendar.servers"},
@@ -268,7 +260,7 @@ func portsPage(t *testing.T, p *page) {
 		if fault.Is(config.ValidateSetting(r[2], ""), fault.NotFound) {
 			t.Errorf("there is no setting %s", r[2])
 		}
-		p.row(r[0], r[1], code(config.PreferredName(r[2])))
+		p.row(r[0], r[1], code(r[2]))
 	}
 	p.paragraph("External [file storage](../operator/files.md) and [backup destinations](../operator/backup.md) use the port in their URL.")
 }

@@ -18,12 +18,13 @@ import (
 	"muster/monitor/health"
 )
 
-// TestSettingNames covers the settings with two names. The texts that spell a name out are checked in internal/tidy.
+// TestSettingNames covers the settings that the log stores under another name.
 func TestSettingNames(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		r := newAccessRig(t)
 		s := &shell{t: t, data: r.config.Data}
-		nodetest.Step(t, "both are accepted", func() { r.bothNamesAreAccepted(s) })
+		nodetest.Step(t, "interfaces", func() { r.namesInInterfaces(s) })
+		nodetest.Step(t, "stored names", func() { r.storedNames(s) })
 		nodetest.Step(t, "errors", func() { r.namesInErrors(s) })
 		nodetest.Step(t, "health checks", func() { r.namesInChecks(s) })
 		nodetest.Step(t, "alarms", r.namesInAlarms)
@@ -39,7 +40,7 @@ func (r *accessRig) settingREST(name string, in object) string {
 	return answer
 }
 
-func (r *accessRig) bothNamesAreAccepted(s *shell) {
+func (r *accessRig) namesInInterfaces(s *shell) {
 	const value = "a-value"
 	interfaces := map[string]struct {
 		set, reset func(name string)
@@ -60,7 +61,7 @@ func (r *accessRig) bothNamesAreAccepted(s *shell) {
 			reset: func(name string) { r.console("settings/revert", url.Values{"name": {name}, "reset": {"1"}}) },
 			get: func(name string) string {
 				_, page := r.console("settings?search="+name, nil)
-				_, field, _ := strings.Cut(page, `id="s-`+config.StoredName(name)+`"`)
+				_, field, _ := strings.Cut(page, `id="s-`+name+`"`)
 				field, _, _ = strings.Cut(field, ">")
 				return field
 			},
@@ -75,31 +76,46 @@ func (r *accessRig) bothNamesAreAccepted(s *shell) {
 	}
 
 	for via, through := range interfaces {
-		for _, name := range []string{"ldap.bind_dn", "directory.bind_dn", "cucm.user", "callmanager.user"} {
+		for _, name := range []string{"ldap.bind_dn", "cucm.user"} {
 			through.set(name)
-			r.wantSetting(config.StoredName(name), value)
+			r.wantSetting(name, value)
 			if got := through.get(name); !strings.Contains(got, value) {
 				r.t.Errorf("%s via %s: %.300q", name, via, got)
 			}
 
 			through.reset(name)
-			r.wantSetting(config.StoredName(name), "")
+			r.wantSetting(name, "")
 		}
 	}
 
-	for _, name := range []string{"ldap.bind_dn", "directory.bind_dn"} {
-		_, page := r.console("audit?search="+name, nil)
-		contains(r.t, page, "directory.bind_dn = "+value)
+	_, page := r.console("audit?search=ldap.bind_dn", nil)
+	contains(r.t, page, "ldap.bind_dn = "+value)
+}
+
+func (r *accessRig) storedNames(s *shell) {
+	s.fails(fault.NotFound, "no such setting", "settings", "set", "directory.base", "o=x")
+	s.fails(fault.NotFound, "no such setting", "settings", "reset", "directory.base")
+
+	s.must("config", "apply", r.file("1.9.yaml", "settings: {directory.base: o=x, callmanager.user: axl}"))
+	export := s.must("config", "export")
+	contains(r.t, export, "ldap.base: o=x", "cucm.user: axl")
+	s.fails(fault.BadRequest, "ldap.base", "config", "apply", r.file("both.yaml", "settings: {directory.base: o=y, ldap.base: o=z}"))
+
+	_, page := r.console("settings", nil)
+	for _, shown := range []string{export, page, s.must("settings", "--json"), s.must("audit", "list", "--json")} {
+		if strings.Contains(shown, "callmanager.user") {
+			r.t.Errorf("the stored name is shown: %.300s", shown)
+		}
 	}
 }
 
 func (r *accessRig) namesInErrors(s *shell) {
-	s.fails(fault.NotAcceptable, "ldap.authorities", "settings", "set", "directory.authorities", "no certificate")
+	s.fails(fault.NotAcceptable, "ldap.authorities", "settings", "set", "ldap.authorities", "no certificate")
 	s.fails(fault.BadRequest, "settings ldap.timeout: must be", "config", "apply", r.file("cluster.yaml", "settings: {ldap.timeout: 1y}"))
 	contains(r.t, r.settingREST("settings.get", object{"name": "ldap.nope"}), "there is no setting ldap.nope")
 
 	plan, _, _ := s.run("config", "diff", "--json", r.file("cluster.yaml", "settings: {cucm.domain: nope.test}"))
-	contains(r.t, plan, `"name": "callmanager.domain"`, "cucm.domain: nope.test is not an IM domain")
+	contains(r.t, plan, `"name": "cucm.domain"`, "cucm.domain: nope.test is not an IM domain")
 }
 
 func (r *accessRig) namesInChecks(s *shell) {
@@ -112,13 +128,13 @@ func (r *accessRig) namesInChecks(s *shell) {
 	var report health.Report
 	r.check(json.Unmarshal([]byte(out), &report))
 
-	for _, stored := range []string{"directory.authorities", "callmanager.domain"} {
-		i := slices.IndexFunc(report.Results, func(result health.Result) bool { return result.Subject == stored })
+	for _, name := range []string{"ldap.authorities", "cucm.domain"} {
+		i := slices.IndexFunc(report.Results, func(result health.Result) bool { return result.Subject == name })
 		if i < 0 {
-			r.t.Errorf("no result has the subject %s: %s", stored, out)
+			r.t.Errorf("no result has the subject %s: %s", name, out)
 			continue
 		}
-		contains(r.t, report.Results[i].Title, config.PreferredName(stored))
+		contains(r.t, report.Results[i].Title, name)
 	}
 }
 
@@ -130,14 +146,14 @@ func (r *accessRig) namesInAlarms() {
 
 	// Only earlier releases stored such values.
 	ctx := operation.As(r.t.Context(), operation.Caller{Name: "local:0"})
-	for stored, value := range map[string]string{
-		"directory.authorities":   string(ca.PEM()) + string(key),
-		"callmanager.certificate": string(ca.PEM()[:200]),
+	for name, value := range map[string]string{
+		"ldap.authorities": string(ca.PEM()) + string(key),
+		"cucm.certificate": string(ca.PEM()[:200]),
 	} {
-		r.check(r.node.Router().Propose(ctx, config.SetEntry(stored, value, 0)))
-		r.await("the alarm for "+stored, func() bool {
+		r.check(r.node.Router().Propose(ctx, config.SetEntry(name, value, 0)))
+		r.await("the alarm for "+name, func() bool {
 			return slices.ContainsFunc(r.node.Alarms().Active(), func(a monitor.Alarm) bool {
-				return a.Name == "ca-setting/"+stored && strings.Contains(a.Reason, config.PreferredName(stored))
+				return a.Name == "ca-setting/"+name && strings.Contains(a.Reason, name)
 			})
 		})
 	}

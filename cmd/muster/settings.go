@@ -54,9 +54,8 @@ func (c *settingsGetCmd) Run(a *app) error {
 	}
 	for _, s := range list {
 		switch {
-		case s.Name != config.StoredName(c.Name):
+		case s.Name != c.Name:
 		case c.Verbose:
-			s.Name = c.Name
 			describeSetting(a, s)
 			return nil
 		default:
@@ -98,7 +97,7 @@ func (a *app) warnOfOverrides(name string) {
 		return
 	}
 	a.eachOverride(func(node string, s adminapi.Setting) {
-		if s.Name == config.StoredName(name) {
+		if s.Name == name {
 			fmt.Fprintf(a.errs, "warning: %s keeps its own value (%s); remove it with muster settings reset %s --node %[1]s\n", node, briefly(s.Value), name)
 		}
 	})
@@ -132,7 +131,7 @@ func (c *settingsSetCmd) value() (string, error) {
 	if c.Value != nil {
 		return *c.Value, nil
 	}
-	if config.IsCertificates(config.StoredName(c.Name)) {
+	if config.IsCertificates(c.Name) {
 		return readCAFile(c.File)
 	}
 	content, err := readTextFile(c.File)
@@ -161,7 +160,7 @@ func inWords(d config.Declaration, value string) string {
 
 // declaration returns the zero value for a setting that this release does not know.
 func declaration(name string) config.Declaration {
-	d, _ := config.Lookup(config.StoredName(name))
+	d, _ := config.Lookup(name)
 	return d
 }
 

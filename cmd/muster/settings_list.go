@@ -34,22 +34,13 @@ func (a *app) showsOnTerminal() bool {
 	return ok && isTerminal(f)
 }
 
-// settingName returns a setting's preferred name on a terminal, and its stored name in output that a script may read.
-func (a *app) settingName(stored string) string {
-	if a.showsOnTerminal() {
-		return config.PreferredName(stored)
-	}
-	return stored
-}
-
-// Run lists settings. Scripts get all of them, under their stored names and in fixed columns.
+// Run lists settings. Scripts get all of them, in fixed columns.
 func (c *settingsListCmd) Run(a *app) error {
 	list, err := c.read(a)
 	if err != nil {
 		return err
 	}
-	prefix := strings.TrimSuffix(config.StoredName(c.Prefix+"."), ".")
-	list = slices.DeleteFunc(list, func(s adminapi.Setting) bool { return !strings.HasPrefix(s.Name, prefix) })
+	list = slices.DeleteFunc(list, func(s adminapi.Setting) bool { return !strings.HasPrefix(s.Name, c.Prefix) })
 	if !c.Common && (c.All || c.JSON || c.Changed || c.Prefix != "" || !a.showsOnTerminal()) {
 		return c.print(a, list, a.showsOnTerminal())
 	}
@@ -60,7 +51,7 @@ func (c *settingsListCmd) Run(a *app) error {
 	fmt.Fprintf(a.out, "%s not shown. Use muster settings search WORD, or --all.\n", plural.Count(len(list)-len(shown), "advanced setting is", "advanced settings are"))
 	if c.Node == "" {
 		a.eachOverride(func(node string, s adminapi.Setting) {
-			fmt.Fprintf(a.out, "%s has its own value: %s = %s\n", node, cmp.Or(s.Alias, s.Name), oneLine(orDash(valueWithUnit(s))))
+			fmt.Fprintf(a.out, "%s has its own value: %s = %s\n", node, s.Name, oneLine(orDash(valueWithUnit(s))))
 		})
 	}
 	return nil
@@ -98,7 +89,7 @@ func (c *settingsSearchCmd) Run(a *app) error {
 	}
 	words := strings.Fields(strings.ToLower(strings.Join(c.Words, " ")))
 	return c.print(a, slices.DeleteFunc(list, func(s adminapi.Setting) bool {
-		text := strings.ToLower(strings.Join([]string{s.Name, s.Alias, s.Doc, valueWithUnit(s)}, " "))
+		text := strings.ToLower(strings.Join([]string{s.Name, s.Doc, valueWithUnit(s)}, " "))
 		return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 	}), true)
 }
@@ -119,9 +110,6 @@ func (c settingsListFlags) print(a *app, list []adminapi.Setting, readable bool)
 	}
 	if c.Verbose {
 		for _, s := range list {
-			if readable {
-				s.Name = cmp.Or(s.Alias, s.Name)
-			}
 			describeSetting(a, s)
 		}
 		return nil
@@ -154,7 +142,7 @@ func printSettingSummaries(a *app, list []adminapi.Setting) error {
 	}
 	t := newTable(a.out, "SETTING", "VALUE", "SOURCE", "DESCRIPTION")
 	for _, s := range list {
-		t.row(cmp.Or(s.Alias, s.Name), cut(oneLine(orDash(valueWithUnit(s))), settingValueWidth), s.Source, cut(afterSummary.ReplaceAllString(s.Doc, ""), settingSummaryWidth))
+		t.row(s.Name, cut(oneLine(orDash(valueWithUnit(s))), settingValueWidth), s.Source, cut(afterSummary.ReplaceAllString(s.Doc, ""), settingSummaryWidth))
 	}
 	err := t.flush()
 	fmt.Fprintln(a.out, "\nmuster settings get NAME -v shows the full value, description and default.")

@@ -20,7 +20,7 @@ func TestCommonSettingsExist(t *testing.T) {
 	}
 }
 
-// TestSettingForms checks the lists, aliases, trust store and YAML forms of settings on a real node.
+// TestSettingForms checks the lists, audit entries, trust store and YAML forms of settings on a real node.
 func TestSettingForms(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		r := newAccessRig(t)
@@ -33,7 +33,7 @@ func TestSettingForms(t *testing.T) {
 		r.file("key.pem", string(key))
 		nodetest.Step(t, "lists", func() { r.settingLists(s) })
 		nodetest.Step(t, "menu", r.integrationMenu)
-		nodetest.Step(t, "aliases", func() { r.settingAliases(s, strings.Split(string(key), "\n")[2]) })
+		nodetest.Step(t, "audit entries", func() { r.settingAuditEntries(s, strings.Split(string(key), "\n")[2]) })
 		nodetest.Step(t, "ordinary YAML", func() { r.ordinaryYAML(s, string(ca.PEM())) })
 		nodetest.Step(t, "ambiguous YAML", func() { r.ambiguousYAML(s) })
 	})
@@ -59,13 +59,13 @@ func (r *accessRig) settingLists(s *shell) {
 		}
 	}
 	contains(r.t, s.must("settings", "search", "Failover", "rate"), "ha.fallback_rate")
-	contains(r.t, s.must("settings", "search", "directory.timeout"), "ldap.timeout", "3 seconds")
-	contains(r.t, s.must("settings", "ldap"), "\ndirectory.timeout ")
+	contains(r.t, s.must("settings", "search", "ldap.timeout"), "ldap.timeout", "3 seconds")
+	contains(r.t, s.must("settings", "ldap"), "\nldap.timeout ")
 	if got := s.must("settings", "search"); got != s.must("settings", "list", "search") {
 		r.t.Errorf("search is no longer a prefix:\n%s", got)
 	}
 	_, page = r.console("settings?search=ldap.timeout", nil)
-	contains(r.t, page, `id="s-directory.timeout"`)
+	contains(r.t, page, `id="s-ldap.timeout"`)
 }
 
 func (r *accessRig) integrationMenu() {
@@ -84,7 +84,7 @@ func (r *accessRig) integrationMenu() {
 	}
 }
 
-func (r *accessRig) settingAliases(s *shell, keyLine string) {
+func (r *accessRig) settingAuditEntries(s *shell, keyLine string) {
 	set, err := r.x.Lookup("settings.set")
 	r.check(err)
 	for via, send := range map[string]func(name, value string){
@@ -100,12 +100,12 @@ func (r *accessRig) settingAliases(s *shell, keyLine string) {
 			s.must("settings", "reset", "cucm.user")
 			send("ldap.authorities", keyLine)
 		})
-		r.wantSetting("callmanager.user", "")
+		r.wantSetting("cucm.user", "")
 		audited := "\n"
 		for _, e := range entries {
 			audited += e.Subject + "\n"
 		}
-		contains(r.t, audited, "\ncallmanager.user = "+via+"\n", "\ncallmanager.user\n", "\ndirectory.authorities = [not recorded]\n")
+		contains(r.t, audited, "\ncucm.user = "+via+"\n", "\ncucm.user\n", "\nldap.authorities = [not recorded]\n")
 	}
 }
 
@@ -135,8 +135,8 @@ group_rights:
 `)
 	contains(r.t, s.must("config", "apply", path), "+"+alice, "disk.forecast_days@n1", "role=auditor create_rooms=true")
 	for name, want := range map[string]string{
-		"tls.trusted_cas": ca, "directory.authorities": ca + ca, "directory.kind": "active-directory", "directory.make_accounts": "true",
-		"directory.extra_bases": "ou=New York,dc=x;ou=b,dc=x", "rooms.anonymous": "true", "federation.policy": "off", "push.gateways": "a.test b.test",
+		"tls.trusted_cas": ca, "ldap.authorities": ca + ca, "ldap.kind": "active-directory", "ldap.make_accounts": "true",
+		"ldap.extra_bases": "ou=New York,dc=x;ou=b,dc=x", "rooms.anonymous": "true", "federation.policy": "off", "push.gateways": "a.test b.test",
 	} {
 		r.wantSetting(name, want)
 	}
@@ -144,7 +144,7 @@ group_rights:
 		r.t.Error("the node does not use the trust store")
 	}
 	contains(r.t, s.must("config", "apply", path), "No changes.")
-	contains(r.t, s.must("config", "export"), "\n  directory.kind: active-directory\n")
+	contains(r.t, s.must("config", "export"), "\n  ldap.kind: active-directory\n")
 }
 
 func (r *accessRig) ambiguousYAML(s *shell) {

@@ -283,9 +283,9 @@ func TestMoveIsRefused(t *testing.T) {
 		}
 
 		acceptMoves(b, "a")
-		a.Must(config.SetEntry("directory.accounts_interval", "0s", 0), config.SetEntry("directory.servers", "ldaps://127.0.0.1:1", 0)) // never contacted
+		a.Must(config.SetEntry("ldap.accounts_interval", "0s", 0), config.SetEntry("ldap.servers", "ldaps://127.0.0.1:1", 0)) // never contacted
 		refused("LDAP")
-		a.Must(config.ResetEntry("directory.servers", 0))
+		a.Must(config.ResetEntry("ldap.servers", 0))
 		b.Must(config.SetEntry("blocking.max_blocked", "1", 0))
 		askIQ(a.Login("alice", "desk", nil), "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='x@example.org'/><item jid='y@example.org'/></block>")
 		refused("y@example.org") // nothing is dropped to fit a quota

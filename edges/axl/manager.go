@@ -57,7 +57,7 @@ func (m *Manager) Resume() { m.system.Resume() }
 // Polling is outside.System.Polling for this CUCM cluster.
 func (m *Manager) Polling() (stop func()) { return m.system.Polling() }
 
-// New returns the call manager that the settings describe. secret is the password of callmanager.user; "" if none is set.
+// New returns the call manager that the settings describe. secret is the password of cucm.user; "" if none is set.
 func New(live *config.Live, secret func() (string, error)) *Manager {
 	return newManager(func() Account {
 		return Account{live.String(setServers), live.String(setUser), live.String(setCertificate)}

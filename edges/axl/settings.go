@@ -10,11 +10,11 @@ import (
 
 // The settings of the call manager. Their checks are simple and our own: every node applies them to the same entry.
 var (
-	setServers = config.String("callmanager.servers", "", checkServers, config.Cluster,
+	setServers = config.String("cucm.servers", "", checkServers, config.Cluster,
 		"Unified CM (CUCM) servers to synchronize users from over AXL, publisher first: cucm1.example.com or cucm1.example.com:8443. Empty: CUCM synchronization is off.").List(config.Commas)
-	setUser = config.String("callmanager.user", "", nil, config.Cluster,
+	setUser = config.String("cucm.user", "", nil, config.Cluster,
 		"CUCM application user for AXL. Requires the role Standard AXL API Access. Set its password with muster secret set cucm.")
-	setCertificate = config.Certificates("callmanager.certificate",
+	setCertificate = config.Certificates("cucm.certificate",
 		"CUCM Tomcat certificate or its CA certificate (PEM), for verifying the AXL servers. Empty: use tls.trusted_cas and the system's CAs.")
 )
 

@@ -41,7 +41,7 @@ func groupRow(r *nethttp.Request, _ fsm.Reader) fsm.Condition {
 
 func settingRow(r *nethttp.Request, s fsm.Reader) fsm.Condition {
 	n, _ := cluster.NodeByName(s, r.URL.Query().Get("node")) // none: the cluster's value
-	return fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(config.StoredName(r.PathValue("name")), n.ID)}
+	return fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(r.PathValue("name"), n.ID)}
 }
 
 // unset is the tag of what has no row: a setting with its default.

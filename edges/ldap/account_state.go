@@ -48,7 +48,7 @@ func flag(e *ldap.Entry, attribute string, bit int64) fact.Fact {
 	return fact.Unknown
 }
 
-// inAD reports whether an entry is from Active Directory. A site with its own filter need not have set directory.kind.
+// inAD reports whether an entry is from Active Directory. A site with its own filter need not have set ldap.kind.
 func (p *plan) inAD(e *ldap.Entry) bool {
 	return p.active != "" || has(e, "objectGUID") && has(e, "primaryGroupID")
 }

@@ -48,7 +48,7 @@ func TestAccounts(t *testing.T) {
 			want[address(tt.name)] = tt.want
 		}
 		f, authority := newFake(t, valid(), people...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		users := append(slices.Collect(maps.Keys(want)), address("twin"))
 		for _, sizeLimit := range []int{0, 3} {
 			f.mu.Lock()
@@ -64,7 +64,7 @@ func TestAccounts(t *testing.T) {
 			}
 		}
 		f.silence(true)
-		w.set("directory.timeout", "100ms")
+		w.set("ldap.timeout", "100ms")
 		if got, err := w.Accounts(t.Context(), users); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("unresponsive server: %v, %v", got, err)
 		}
@@ -76,7 +76,7 @@ func TestSearchAccountBindsAgain(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), staff()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		poll := func(binds int) {
 			t.Helper()
 			_, err := w.Accounts(t.Context(), []jid.JID{jid.MustParse("alice@corp.test")})
@@ -104,8 +104,8 @@ func TestADLDS(t *testing.T) {
 			rootDSE := fakePerson{attributes: map[string]string{"objectClass": "top", "supportedCapabilities": capability}}
 			entry := fakePerson{dn: "uid=ann", attributes: map[string]string{"uid": "ann"}}
 			f, authority := newFake(t, valid(), append(staff(), rootDSE, entry)...)
-			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port,
-				"directory.kind", "active-directory", "directory.filter", "(uid={user})")
+			w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port,
+				"ldap.kind", "active-directory", "ldap.filter", "(uid={user})")
 
 			got, err := w.Accounts(t.Context(), []jid.JID{ann})
 			if err != nil || got[ann].Exists != fact.Yes || got[ann].Blocked() != blocked {
@@ -122,7 +122,7 @@ func TestDirectoryURIScheme(t *testing.T) {
 		f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "uid=bo", attributes: map[string]string{"uid": "bo"}},
 			fakePerson{dn: "uid=ann", password: "secret", attributes: map[string]string{"uid": "ann", "mail": "Ann.Lee@mail.test", sipAttribute: "sip:alee@sip.test"}})...)
 		for attribute, uri := range map[string]jid.JID{"mail": jid.MustParse("ann.lee@mail.test"), sipAttribute: jid.MustParse("alee@sip.test")} {
-			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.uri_attribute", attribute)
+			w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.uri_attribute", attribute)
 			if got, err := w.Readdress(t.Context(), []jid.JID{ann, bo}, user.SchemeDirectoryURI, ""); err != nil || !maps.Equal(got, map[jid.JID]jid.JID{ann: uri}) {
 				t.Errorf("to %s: %v, %v", attribute, got, err)
 			}

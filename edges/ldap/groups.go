@@ -20,7 +20,7 @@ import (
 // fullAfter is the lifetime of the cache. A member's user name can change without a change of any group.
 const fullAfter = time.Hour
 
-// groupTimeouts multiplies directory.timeout for the members of one group, which can take megabytes.
+// groupTimeouts multiplies ldap.timeout for the members of one group, which can take megabytes.
 const groupTimeouts = 10
 
 // groupCache holds what earlier synchronizations have read, so that the next one reads only changed groups.

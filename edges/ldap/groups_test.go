@@ -39,7 +39,7 @@ func TestGroups(t *testing.T) {
 		}{{"one by one", 3, 0}, {"all at once", 2 * singly, 0}, {"more than the server gives at once", 2 * singly, singly}} {
 			f, authority := newFake(t, valid(), employ(tt.people)...)
 			f.most = tt.most
-			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.groups", "(cn=team)")
+			w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.groups", "(cn=team)")
 			read := func(anew bool) string {
 				heard := 0
 				all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, anew, func(people, _ int) { heard = people })
@@ -79,7 +79,7 @@ func TestGroupsThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), employ(3)...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.groups", "(cn=team)")
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.groups", "(cn=team)")
 		tell := func(int, int) {}
 		f.most = 1
 		if _, err := w.ReadGroups(t.Context(), nil, false, tell); !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Public(err), "size=unlimited") {
@@ -126,7 +126,7 @@ func TestMembershipIsComplete(t *testing.T) {
 		add(dns("printer"), "cn", "printer", "objectClass", "computer")
 		f, authority := newFake(t, valid(), entries...)
 		f.valuesPerRange = 2
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.kind", activeDirectory, "directory.policy_groups", "(cn=trading)")
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.kind", activeDirectory, "ldap.policy_groups", "(cn=trading)")
 		read := func() person.Group {
 			t.Helper()
 			all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {})
@@ -167,8 +167,8 @@ func TestSeveralBases(t *testing.T) {
 		}
 		f, authority := newFake(t, valid(), fakePerson{dn: bindDN, password: "search"}, entry("eve", "emea"), entry("amy", "apac"), entry("out", "other"), entry("twin", "emea"), entry("twin", "apac"))
 		f.scoped = true
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.base", "ou=emea,dc=corp",
-			"directory.extra_bases", "OU=APAC, DC=corp ;uid=eve,ou=emea,dc=corp;")
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.base", "ou=emea,dc=corp",
+			"ldap.extra_bases", "OU=APAC, DC=corp ;uid=eve,ou=emea,dc=corp;")
 		if all, err := w.ReadUsers(t.Context(), []string{"corp.test"}); err != nil || len(all) != 4 {
 			t.Errorf("users: %+v, %v", all, err)
 		}
@@ -177,7 +177,7 @@ func TestSeveralBases(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		w.set("directory.extra_bases", "ou=nope,dc=corp;ou=apac,dc=corp")
+		w.set("ldap.extra_bases", "ou=nope,dc=corp;ou=apac,dc=corp")
 		if _, err := w.check("amy", "x"); err != nil {
 			t.Errorf("a missing base stops the logins of another: %v", err)
 		}
@@ -192,7 +192,7 @@ func TestGroupOfSeveralMegabytes(t *testing.T) {
 	loopback.Simulate(t, func(t *testing.T) {
 		members := strings.Repeat(strings.Repeat("x", 1000)+"\n", 3000) + "ann"
 		f, authority := newFake(t, valid(), fakePerson{dn: bindDN, password: "search"}, fakePerson{dn: "cn=all,dc=corp", attributes: map[string]string{"cn": "all", "memberUid": members}})
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.policy_groups", "(cn=all)")
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.policy_groups", "(cn=all)")
 		if all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {}); err != nil || len(all) != 1 || len(all[0].Members) != 2 {
 			t.Errorf("%d groups, %v", len(all), err)
 		}
@@ -216,7 +216,7 @@ func TestGlobalCatalogLacksMembers(t *testing.T) {
 		} {
 			group := map[string]string{"cn": "team", "objectSid": "12345", "groupType": tt.groupType, "instanceType": tt.instanceType}
 			f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "cn=team," + tt.domain, attributes: group})...)
-			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+tt.port, "directory.groups", "(cn=team)")
+			w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+tt.port, "ldap.groups", "(cn=team)")
 			w.o.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 				return loopback.Of(t).Dial(ctx, "127.0.0.1:"+f.port)
 			}

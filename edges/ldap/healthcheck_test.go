@@ -15,7 +15,7 @@ func TestUnreadableBindPassword(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), staff()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		w.o.Secret = func() (string, error) {

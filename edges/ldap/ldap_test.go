@@ -47,7 +47,7 @@ func newWorld(t *testing.T, settings ...string) *world {
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "0123456789abcdef0123456789abcdef", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}))
 	w := &world{t: t, rig: rig, alarms: monitor.NewAlarms(nil)}
 	w.Directory = New(Options{Live: config.NewLive(rig.M, 1), Secret: func() (string, error) { return "search", nil }, Alarms: w.alarms, Dial: loopback.Of(t).Dial})
-	w.set("directory.base", "dc=corp", "directory.bind_dn", bindDN)
+	w.set("ldap.base", "dc=corp", "ldap.bind_dn", bindDN)
 	w.set(settings...)
 	return w
 }
@@ -71,13 +71,13 @@ func TestPasswords(t *testing.T) {
 	t.Parallel()
 	f, authority := newFake(t, valid(), staff()...)
 	for _, scheme := range []string{"ldap://", "ldaps://"} {
-		w := newWorld(t, "directory.timeout", "10s") // the maximum
+		w := newWorld(t, "ldap.timeout", "10s") // the maximum
 		w.o.Dial = nil
 		w.Directory = New(w.o)
 		if scheme == "ldaps://" {
 			f, authority = newSecure(t)
 		}
-		w.set("directory.authorities", authority, "directory.servers", scheme+"127.0.0.1:"+f.port)
+		w.set("ldap.authorities", authority, "ldap.servers", scheme+"127.0.0.1:"+f.port)
 		for _, tt := range []struct {
 			user, password string
 			want           fault.Code
@@ -120,14 +120,14 @@ func TestNamesWithoutSearch(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "alice@ad.corp", password: "w"})...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.user_dn", "uid={user},ou=people,dc=corp")
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, "ldap.user_dn", "uid={user},ou=people,dc=corp")
 		if _, err := w.check(`müller,\20(2)\20jörg`, "ü"); err != nil {
 			t.Error(err)
 		}
 		if _, err := w.check(`x,ou=people,dc=corp`, "x"); !fault.Is(err, fault.Unauthorized) || f.tried(`uid=x\,ou=people\,dc=corp,ou=people,dc=corp`) != 1 {
 			t.Errorf("a name changed the DN: %v", err)
 		}
-		w.set("directory.user_dn", "{user}@ad.corp")
+		w.set("ldap.user_dn", "{user}@ad.corp")
 		if _, err := w.check("alice", "w"); err != nil {
 			t.Error(err)
 		}
@@ -146,7 +146,7 @@ func TestFailover(t *testing.T) {
 		}
 		defer dead.Close()
 		f, authority := newFake(t, valid(), staff()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldaps://"+dead.Addr().String()+",ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldaps://"+dead.Addr().String()+",ldap://127.0.0.1:"+f.port)
 		if _, err := w.check("alice", "wonder land"); err != nil {
 			t.Fatal("a dead first server:", err)
 		}
@@ -170,7 +170,7 @@ func TestFailover(t *testing.T) {
 			t.Errorf("alarms without any server: %+v", a)
 		}
 		f.silence(false)
-		w.set("directory.servers", "ldap://127.0.0.1:"+f.port)
+		w.set("ldap.servers", "ldap://127.0.0.1:"+f.port)
 		w.watch(t.Context())
 		if a := w.alarms.Active(); len(a) != 0 {
 			t.Errorf("alarms once all is well: %+v", a)
@@ -189,7 +189,7 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 			{"unknown authority", f.port, old, "", "TLS", "unknown authority"},
 			{"nobody listens", "1", old, "", "connect", "refused"},
 		} {
-			w := newWorld(t, "directory.authorities", tt.authority, "directory.servers", "ldap://127.0.0.1:"+tt.port)
+			w := newWorld(t, "ldap.authorities", tt.authority, "ldap.servers", "ldap://127.0.0.1:"+tt.port)
 			steps := w.Examine(t.Context(), alice, tt.password)
 			last := steps[len(steps)-1]
 			if last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.result) {
@@ -200,7 +200,7 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 			}
 		}
 		f, authority := newFake(t, valid(), staff()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		for password, ok := range map[string]bool{"wonder land": true, "wrong": false} {
 			steps := w.Examine(t.Context(), alice, password)
 			if last := steps[len(steps)-1]; last.Step != "password" || last.OK != ok {
@@ -215,13 +215,13 @@ func TestExaminationReadsTheSearchBases(t *testing.T) {
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), staff()...)
 		for _, tt := range []struct{ setting, value, step string }{
-			{"directory.base", "ou=nope,dc=corp,dc=test", "user search base"},
-			{"directory.filter", "(nothing={user})", "user search base"},
-			{"directory.groups_base", "ou=nope,dc=corp,dc=test", "group search base"},
+			{"ldap.base", "ou=nope,dc=corp,dc=test", "user search base"},
+			{"ldap.filter", "(nothing={user})", "user search base"},
+			{"ldap.groups_base", "ou=nope,dc=corp,dc=test", "group search base"},
 		} {
-			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
+			w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
 			steps := w.Examine(t.Context(), jid.JID{}, "")
-			if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, config.PreferredName(tt.setting)) {
+			if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.setting) {
 				t.Errorf("%s: %+v", tt.setting, steps)
 			}
 		}

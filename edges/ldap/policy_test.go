@@ -26,8 +26,8 @@ func twoServers(t *testing.T) (w *world, first, second *fake) {
 	people := append(staff(), fakePerson{dn: "cn=team,dc=corp", attributes: map[string]string{"cn": "team", "member": aliceDN + "\ncn=eva,dc=child,dc=corp"}})
 	first, one := newFake(t, valid(), people...)
 	second, two := newFake(t, valid(), people...)
-	w = newWorld(t, "directory.authorities", one+two, "directory.remember", "0s", "directory.groups", "(cn=team)", "directory.timeout", "1s",
-		"directory.servers", "ldap://127.0.0.1:"+first.port+",ldap://127.0.0.1:"+second.port)
+	w = newWorld(t, "ldap.authorities", one+two, "ldap.remember", "0s", "ldap.groups", "(cn=team)", "ldap.timeout", "1s",
+		"ldap.servers", "ldap://127.0.0.1:"+first.port+",ldap://127.0.0.1:"+second.port)
 	if _, err := w.check("alice", "wonder land"); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestRejectedAccountIsTriedOnce(t *testing.T) {
 		_, _ = w.check("alice", "wonder land")
 		expect("after the pause", 3)
 
-		w.set("directory.user_dn", "uid={user},ou=people,dc=corp")
+		w.set("ldap.user_dn", "uid={user},ou=people,dc=corp")
 		if _, err := w.check("alice", "wonder land"); err != nil || w.system.Suspended() == nil {
 			t.Errorf("a direct bind does not need the suspended search account: %v", err)
 		}

@@ -14,7 +14,7 @@ import (
 	"muster/internal/jid"
 )
 
-var setURIAttribute = config.String("directory.uri_attribute", "mail", func(text string) error {
+var setURIAttribute = config.String("ldap.uri_attribute", "mail", func(text string) error {
 	if !isAttribute(text) {
 		return errors.New("must be an LDAP attribute, such as mail or msRTCSIP-PrimaryUserAddress")
 	}

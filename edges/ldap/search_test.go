@@ -35,7 +35,7 @@ func TestFind(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), colleagues()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		for _, tt := range []struct {
 			name, filter string
 			terms        map[string]string
@@ -54,17 +54,17 @@ func TestFind(t *testing.T) {
 			{"named by the part before the @", "(&(objectClass=person)(mail={user}@{domain}))", map[string]string{"first": "b"}, "bob"},
 			{"named by an address elsewhere", "(mail={user}@example.com)", map[string]string{"first": "b"}, ""},
 		} {
-			w.set("directory.filter", tt.filter)
+			w.set("ldap.filter", tt.filter)
 			found, err := w.Find(t.Context(), "corp.test", tt.terms, 10)
 			if err != nil || names(found) != tt.want {
 				t.Errorf("%s: %q, %v", tt.name, names(found), err)
 			}
 		}
-		w.set("directory.filter", "")
+		w.set("ldap.filter", "")
 		if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp.test"}, 1); err != nil || len(found) != 1 {
 			t.Errorf("at most one: %v, %v", found, err)
 		}
-		w.set("directory.domains", "other.test")
+		w.set("ldap.domains", "other.test")
 		if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp"}, 10); err != nil || len(found) != 0 {
 			t.Errorf("a domain that is not in the directory: %v, %v", found, err)
 		}
@@ -74,7 +74,7 @@ func TestFind(t *testing.T) {
 // TestActiveDirectoryFilter: its rules are not for the fake to judge, but the filter is one, and names are searched by their beginning.
 func TestActiveDirectoryFilter(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "directory.kind", activeDirectory)
+	w := newWorld(t, "ldap.kind", activeDirectory)
 	text := w.plan().matching("corp.test", map[string]string{"first": "a(b"})
 	if _, err := ldap.CompileFilter(text); err != nil || !strings.Contains(text, `(sn=a\28b*)`) || !strings.Contains(text, "(sAMAccountName=*)") || !strings.Contains(text, "userAccountControl") {
 		t.Errorf("%s: %v", text, err)
@@ -85,7 +85,7 @@ func TestCards(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), colleagues()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		bob := jid.MustParse("bob@corp.test")
 		card, err := w.Card(t.Context(), bob)
 		if err != nil || card.Text[person.Name] != "Bob (Bobby) Müller, Jr." || card.Text[person.Phone] != "+49 30 1" || card.Text[person.Department] != "Sales" || !bytes.HasPrefix(card.Photo, []byte("\x89PNG")) {
@@ -94,7 +94,7 @@ func TestCards(t *testing.T) {
 		if _, err := w.Card(t.Context(), jid.MustParse("nobody@corp.test")); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("nobody: %v", err)
 		}
-		w.set("directory.attributes", "phone=ipPhone, photo=")
+		w.set("ldap.attributes", "phone=ipPhone, photo=")
 		if card, err = w.Card(t.Context(), bob); err != nil || card.Text[person.Phone] != "77" || card.Photo != nil {
 			t.Errorf("with other attributes: %+v, %v", card, err)
 		}
@@ -106,7 +106,7 @@ func TestSlowDirectory(t *testing.T) {
 	t.Parallel()
 	loopback.Simulate(t, func(t *testing.T) {
 		f, authority := newFake(t, valid(), colleagues()...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		bob := jid.MustParse("bob@corp.test")
 		if _, err := w.Card(t.Context(), bob); err != nil {
 			t.Fatal(err)

@@ -13,35 +13,35 @@ import (
 // The settings of the company's directory. Their checks are simple and our own: every node applies them to the
 // same entry, whatever release of a library it was built with.
 var (
-	setServers = config.String("directory.servers", "", checkServers, config.Node,
+	setServers = config.String("ldap.servers", "", checkServers, config.Node,
 		"LDAP servers for authentication, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.").List(config.Commas)
-	setKind = config.Enum("directory.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
+	setKind = config.Enum("ldap.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
 		"LDAP server type. Selects the default user search filter and attribute mapping.")
-	setBase = config.String("directory.base", "", nil, config.Cluster,
+	setBase = config.String("ldap.base", "", nil, config.Cluster,
 		"LDAP search base for users, such as ou=people,dc=example,dc=com. Empty: no searches, so logins require ldap.user_dn.")
-	setFilter = config.String("directory.filter", "", checkFilter, config.Cluster,
+	setFilter = config.String("ldap.filter", "", checkFilter, config.Cluster,
 		"LDAP filter that finds a user. {address} is the JID of the user who logs in; {user} and {domain} are its two parts. Empty: "+presets[activeDirectory].filter+" for Active Directory, "+presets[openLDAP].filter+" for OpenLDAP.")
-	setUserDN = config.String("directory.user_dn", "", checkPattern, config.Cluster,
+	setUserDN = config.String("ldap.user_dn", "", checkPattern, config.Cluster,
 		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
-	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
+	setBindDN = config.String("ldap.bind_dn", "", nil, config.Cluster,
 		"Bind DN of the LDAP search account. Set its password with muster secret set ldap. Empty: search anonymously.")
-	setAuthorities = config.Certificates("directory.authorities",
+	setAuthorities = config.Certificates("ldap.authorities",
 		"CA certificates (PEM) for verifying LDAP servers: the text from BEGIN CERTIFICATE to END CERTIFICATE, not a path. Load a file with muster settings set ldap.authorities --file ca.pem. Empty: use tls.trusted_cas and the system's CAs.")
-	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
+	setTimeout = config.Duration("ldap.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
 		"Timeout for an LDAP request, after which the next server is tried.")
-	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
+	setRemember = config.Duration("ldap.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long. 0: no caching.")
-	setDomains = config.String("directory.domains", "", nil, config.Cluster,
+	setDomains = config.String("ldap.domains", "", nil, config.Cluster,
 		"IM domains whose users authenticate against LDAP. Empty: all domains.").List(config.Commas).Domains()
-	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
+	setAttributes = config.String("ldap.attributes", "", checkAttributes, config.Cluster,
 		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field. Empty: the standard attributes for ldap.kind.").Items(",")
-	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
+	setGroups = config.String("ldap.groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
-	setPolicyGroups = config.String("directory.policy_groups", "", checkGroups, config.Cluster,
+	setPolicyGroups = config.String("ldap.policy_groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups to synchronize without adding them to rosters, such as (cn=desk-*). You can use these groups, like those of ldap.groups, in ethical walls, retention rules and legal holds, and to grant roles and room membership. Empty: none.")
-	setExtraBases = config.String("directory.extra_bases", "", checkBases, config.Cluster,
+	setExtraBases = config.String("ldap.extra_bases", "", checkBases, config.Cluster,
 		"Further LDAP search bases for users and groups, separated by semicolons: ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com. Empty: none.").Items(";")
-	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,
+	setGroupsBase = config.String("ldap.groups_base", "", nil, config.Cluster,
 		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use ldap.base.")
 )
 

@@ -19,7 +19,7 @@ func TestReadUsers(t *testing.T) {
 			people = append(people, fakePerson{dn: "uid=" + name, attributes: map[string]string{"uid": name, "cn": name, "userAccountControl": "514"}})
 		}
 		f, authority := newFake(t, valid(), people...)
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		w := newWorld(t, "ldap.authorities", authority, "ldap.servers", "ldap://127.0.0.1:"+f.port)
 		got, err := w.ReadUsers(t.Context(), []string{"a.test", "b.test"})
 		if err != nil || len(got) <= pageSize {
 			t.Fatalf("%d entries, %v", len(got), err)

@@ -18,7 +18,7 @@ import (
 func Certificates(name, doc string) *StringSetting {
 	s := String(name, "", storedCertificates(name), Cluster, doc).Long()
 	s.d.certificates = true
-	if name == "callmanager.certificate" || name == "calendar.certificate" {
+	if name == "cucm.certificate" || name == "calendar.certificate" {
 		s.d.longSince = 6
 	}
 	return s
@@ -36,7 +36,7 @@ func plainCertificates(name, value string) (string, error) {
 	if strings.TrimSpace(value) == "" {
 		return "", nil
 	}
-	text, err := certs.ReadTrust(PreferredName(name), []byte(value))
+	text, err := certs.ReadTrust(name, []byte(value))
 	if err != nil {
 		return value, fault.New(fault.NotAcceptable, "setting.set", name, fault.Public(err))
 	}
@@ -46,7 +46,7 @@ func plainCertificates(name, value string) (string, error) {
 // ForAudit returns a setting's proposed value in a form that is safe for the audit log. An invalid value of a
 // certificate setting is replaced by a placeholder, because it could be a private key in any format.
 func ForAudit(name, value string) string {
-	if !IsCertificates(name) {
+	if !IsCertificates(CurrentName(name)) {
 		return value
 	}
 	text, err := plainCertificates(name, value)
@@ -67,7 +67,7 @@ type CertificateFault struct {
 // CertificateFaults returns the certificate settings whose stored value is malformed or contains a private key.
 func CertificateFaults(r fsm.Reader) (all []CertificateFault) {
 	r.Scan(SettingTable, nil, nil, func(k, v []byte) bool {
-		if name := fsm.SplitKey(k)[0]; IsCertificates(name) {
+		if name := CurrentName(fsm.SplitKey(k)[0]); IsCertificates(name) {
 			if _, err := plainCertificates(name, string(v)); err != nil {
 				all = append(all, CertificateFault{name, certs.HoldsKey(string(v)), err})
 			}
@@ -83,7 +83,7 @@ func CertificateFaults(r fsm.Reader) (all []CertificateFault) {
 // A certificate setting's value is parsed only if it contains a private key. Parsing every value would fail, because
 // the audit log truncates most certificates.
 func HideAuditedKeys(subject string) string {
-	if name, value, _ := strings.Cut(subject, " = "); IsCertificates(name) && certs.HoldsKey(value) {
+	if name, value, _ := strings.Cut(subject, " = "); IsCertificates(CurrentName(name)) && certs.HoldsKey(value) {
 		return name + " = " + certs.Visible(value)
 	}
 	return certs.HideKeys(subject)
@@ -109,7 +109,7 @@ func storedCertificates(name string) func(string) error {
 	switch {
 	case blank:
 		refusal = "must be certificates in PEM form, which begins with -----BEGIN CERTIFICATE-----"
-	case name == "callmanager.certificate", name == "calendar.certificate":
+	case name == "cucm.certificate", name == "calendar.certificate":
 		refusal = "must be a certificate in PEM, which begins with -----BEGIN CERTIFICATE-----"
 	case name == "backup.s3_authorities":
 		refusal = "must be PEM certificates, which begin with -----BEGIN CERTIFICATE-----"

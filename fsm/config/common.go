@@ -8,8 +8,8 @@ import (
 // common lists the settings that a typical site uses. It is one list so that its length stays in view: about 30.
 var common = strings.Fields(`
 	tls.trusted_cas
-	directory.kind directory.servers directory.bind_dn directory.base directory.filter directory.users_interval directory.groups
-	callmanager.servers callmanager.user callmanager.certificate sip.trunks jabber.enabled
+	ldap.kind ldap.servers ldap.bind_dn ldap.base ldap.filter ldap.users_interval ldap.groups
+	cucm.servers cucm.user cucm.certificate sip.trunks jabber.enabled
 	backup.daily backup.destination backup.folder backup.files backup.retention
 	notify.mail_server notify.mail_to notify.syslog
 	archive.max_age compliance.enabled compliance.retention

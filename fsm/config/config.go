@@ -7,6 +7,7 @@
 // on hot paths.
 //
 // Invariants:
+//   - Log entries, tables and the errors of handlers spell some names differently (names.go).
 //   - Every stored value has passed validation.
 //   - A setting with node scope may have a cluster-wide value and a value per node, which takes precedence.
 //   - A domain that is in use is never removed.
@@ -64,13 +65,13 @@ func RemoveDomainEntry(domain string) *log.Entry {
 
 // SetEntry gives a setting a value: for the whole cluster (node 0), or for one node.
 func SetEntry(name, value string, node uint32) *log.Entry {
-	return log.New(log.SettingSet, &configpb.Setting{Name: fsm.Text(name), Value: fsm.Text(value), Node: node})
+	return log.New(log.SettingSet, &configpb.Setting{Name: fsm.Text(storedName(name)), Value: fsm.Text(value), Node: node})
 }
 
 // ResetEntry returns the log entry that deletes a setting's value for one node, which then uses the cluster-wide value.
 // A node ID of 0 deletes the cluster-wide value instead, so that the default applies.
 func ResetEntry(name string, node uint32) *log.Entry {
-	return log.New(log.SettingReset, &configpb.Setting{Name: fsm.Text(name), Node: node})
+	return log.New(log.SettingReset, &configpb.Setting{Name: fsm.Text(storedName(name)), Node: node})
 }
 
 // Domains returns the IM domains in alphabetical order.
@@ -128,7 +129,7 @@ func removeDomain(tx *fsm.Tx, e *log.Entry, inUse []InUse) error {
 func SettingKey(name string, node uint32) []byte { return settingKey(name, node) }
 
 func settingKey(name string, node uint32) []byte {
-	return fsm.Key(name, strconv.FormatUint(uint64(node), 10))
+	return fsm.Key(storedName(name), strconv.FormatUint(uint64(node), 10))
 }
 
 func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
@@ -136,7 +137,7 @@ func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 	if err != nil {
 		return err
 	}
-	if err := d.check(body.Value, tx.Version()); err != nil {
+	if err := d.check(body.Name, body.Value, tx.Version()); err != nil {
 		return err
 	}
 	if err := d.checkGuard(tx, body.Value); err != nil {
@@ -163,8 +164,8 @@ func resetSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 // declared returns the declaration of the setting that a log entry changes. It fails if the setting does not exist at
 // the current cluster version. It also fails if the entry names a node but the setting is cluster-wide.
 func declared(tx *fsm.Tx, body *configpb.Setting) (*Declaration, error) {
-	d := registry[body.Name]
-	if d == nil || d.Since > tx.Version() {
+	d := registry[CurrentName(body.Name)]
+	if d == nil || storedName(d.Name) != body.Name || d.Since > tx.Version() {
 		return nil, unknown(body.Name)
 	}
 	if body.Node != 0 && d.Scope != Node {

@@ -24,10 +24,11 @@ func (s *StringSetting) Consistent(check func(r fsm.Reader, value string) error)
 // Force sets the setting's cluster-wide value even if the function registered with Guard forbids the change. It is for
 // other modules' log handlers that can make the change safely.
 func (s *StringSetting) Force(tx *fsm.Tx, e *log.Entry, value string) error {
-	if err := s.d.check(value, tx.Version()); err != nil {
+	name := storedName(s.d.Name)
+	if err := s.d.check(name, value, tx.Version()); err != nil {
 		return err
 	}
-	record(tx, e, &configpb.Setting{Name: s.d.Name}, &value)
+	record(tx, e, &configpb.Setting{Name: name}, &value)
 	tx.Put(SettingTable, settingKey(s.d.Name, 0), []byte(value))
 	return nil
 }

@@ -32,6 +32,7 @@ type Change struct {
 // History returns the latest setting changes, newest first. Changes are recorded only from cluster version 5 on.
 func History(r fsm.Reader) (all []Change) {
 	for _, row := range fsm.Rows[configpb.Change](r, historyTable, nil) {
+		row.Name = CurrentName(row.Name)
 		for _, value := range []*string{row.Before, row.After} {
 			if value != nil {
 				*value = visible(row.Name, *value)

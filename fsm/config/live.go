@@ -31,7 +31,7 @@ func NewLive(r fsm.Reader, node uint32) *Live {
 func (l *Live) Reload() {
 	values := map[string]any{}
 	l.r.Scan(SettingTable, nil, nil, func(k, _ []byte) bool {
-		if d := registry[fsm.SplitKey(k)[0]]; d != nil {
+		if d := registry[CurrentName(fsm.SplitKey(k)[0])]; d != nil {
 			values[d.Name] = nil
 		}
 		return true

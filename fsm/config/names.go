@@ -2,32 +2,40 @@ package config
 
 import "strings"
 
-// aliases lists the prefixes that have two spellings. The log, the audit log and all output for scripts use the stored
-// one. Administrators may type either, and are shown the preferred one, also in a sentence inside JSON.
-var aliases = []struct{ stored, preferred string }{
+// storedPrefixes lists the settings that log entries and tables hold under another prefix. That spelling is part of the
+// data format, and no interface shows or accepts it.
+var storedPrefixes = []struct{ stored, current string }{
 	{"directory.", "ldap."},
 	{"callmanager.", "cucm."},
 }
 
-// StoredName resolves a setting's name, or the start of one, as an administrator typed it: ldap.base becomes
-// directory.base. The other functions of this package take stored names.
-func StoredName(typed string) string {
-	for _, a := range aliases {
-		if rest, ok := strings.CutPrefix(typed, a.preferred); ok {
-			return a.stored + rest
+// storedName returns a setting's name in log entries and tables: ldap.base becomes directory.base.
+func storedName(name string) string {
+	for _, p := range storedPrefixes {
+		if rest, ok := strings.CutPrefix(name, p.current); ok {
+			return p.stored + rest
 		}
 	}
-	return typed
+	return name
 }
 
-// PreferredName is the inverse of StoredName. A text for administrators passes every name in a variable through it.
-func PreferredName(stored string) string {
-	for _, a := range aliases {
-		if rest, ok := strings.CutPrefix(stored, a.stored); ok {
-			return a.preferred + rest
+// CurrentName returns the name of a setting that was read from stored data: a key of SettingTable, or an audit entry
+// or exported configuration file of release 1.9 or earlier. Text after the name is retained.
+func CurrentName(stored string) string {
+	for _, p := range storedPrefixes {
+		if rest, ok := strings.CutPrefix(stored, p.stored); ok {
+			return p.current + rest
 		}
 	}
 	return stored
+}
+
+// CheckName returns fault.NotFound unless a setting has that name.
+func CheckName(name string) error {
+	if registry[name] == nil {
+		return unknown(name)
+	}
+	return nil
 }
 
 // Lookup returns the declaration of a setting that is not retired.

@@ -44,8 +44,7 @@ type Declaration struct {
 	Since   log.ClusterVersion `json:"since"` // lowest cluster version that supports the setting
 	Doc     string             `json:"doc"`
 
-	Alias  string `json:"alias,omitempty"`  // the preferred name, if it differs from the stored one
-	Common bool   `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
+	Common bool `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
 
 	upgraded  string               // the default on clusters that were created before the setting; "": the same
 	origins   []log.ClusterVersion // of the clusters that have that default; nil: those older than the setting
@@ -99,7 +98,7 @@ func ValidateSetting(name, value string) error {
 			return err
 		}
 	}
-	err := d.check(value, log.NewestVersion)
+	err := d.check(name, value, log.NewestVersion)
 	if err != nil && d.Type == "duration" { // give the administrator a clearer message; the text from d.check is replicated state and must be the same in all releases
 		return fault.New(fault.NotAcceptable, "setting.set", name, textDuration.Text(d.Display(d.Min), d.Display(d.Max)))
 	}
@@ -137,16 +136,17 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 	return d.DefaultOn(r), "default", true
 }
 
-func (d *Declaration) check(value string, version log.ClusterVersion) error {
+// check validates a value. name is the subject of the error: a handler passes the stored one.
+func (d *Declaration) check(name, value string, version log.ClusterVersion) error {
 	most := maxValue
 	if d.longSince != 0 && version >= d.longSince {
 		most = maxLong
 	}
 	if len(value) > most || !utf8.ValidString(value) {
-		return fault.New(fault.NotAcceptable, "setting.set", d.Name, "the value is too long or not UTF-8")
+		return fault.New(fault.NotAcceptable, "setting.set", name, "the value is too long or not UTF-8")
 	}
 	if _, err := d.parse(value); err != nil {
-		return fault.New(fault.NotAcceptable, "setting.set", d.Name, err.Error())
+		return fault.New(fault.NotAcceptable, "setting.set", name, err.Error())
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (d *Declaration) read(r fsm.Reader, node uint32) any {
 // declare adds a setting to the registry. An invalid or duplicate declaration is a programming error, so declare panics
 // at startup.
 func declare(d *Declaration) *Declaration {
-	if registry[d.Name] != nil || d.Name == "" || len(d.Name) > maxName || strings.ContainsAny(d.Name, "\x00 ") || d.Doc == "" || StoredName(d.Name) != d.Name {
+	if registry[d.Name] != nil || d.Name == "" || len(d.Name) > maxName || strings.ContainsAny(d.Name, "\x00 ") || d.Doc == "" || CurrentName(d.Name) != d.Name {
 		panic("config: bad or double declaration of " + d.Name)
 	}
 	def, err := d.parse(d.Default)
@@ -174,9 +174,6 @@ func declare(d *Declaration) *Declaration {
 	}
 	d.Since = since(d.Name)
 	d.Common = slices.Contains(common, d.Name)
-	if alias := PreferredName(d.Name); alias != d.Name {
-		d.Alias = alias
-	}
 	d.def = def
 	registry[d.Name] = d
 	return d

@@ -24,12 +24,12 @@ var firstSettings = strings.Fields(`
 	session.isolation_grace session.max_per_user session.resume_grace`)
 
 var secondSettings = strings.Fields(`
-	audit.max_notes bytestreams.connections callmanager.assignment callmanager.certificate callmanager.domain callmanager.interval
-	callmanager.servers callmanager.user callmanager.write_assignment calls.credentials calls.servers certificates.warn_days
+	audit.max_notes bytestreams.connections cucm.assignment cucm.certificate cucm.domain cucm.interval
+	cucm.servers cucm.user cucm.write_assignment calls.credentials calls.servers certificates.warn_days
 	chat.notice chat.notify_text components.delegations components.domains components.privileges console.idle_timeout console.notice
-	console.notice_read directory.attributes directory.authorities directory.base directory.bind_dn directory.domains
-	directory.filter directory.groups directory.groups_base directory.groups_interval directory.kind directory.make_accounts
-	directory.remember directory.servers directory.timeout directory.user_dn federation.authorities federation.dns
+	console.notice_read ldap.attributes ldap.authorities ldap.base ldap.bind_dn ldap.domains
+	ldap.filter ldap.groups ldap.groups_base ldap.groups_interval ldap.kind ldap.make_accounts
+	ldap.remember ldap.servers ldap.timeout ldap.user_dn federation.authorities federation.dns
 	federation.email_domains federation.hosts federation.max_stanza_bytes federation.max_streams federation.partners
 	federation.patience federation.peer_byte_rate federation.peer_overrun federation.peer_stanza_rate federation.peer_streams
 	federation.policy federation.refused federation.trust files.address files.check files.check_required files.check_time
@@ -56,9 +56,9 @@ var fifthSettings = strings.Fields(`
 	account.min_password_length backup.destination backup.files backup.s3_authorities backup.s3_key backup.s3_region
 	backup.sftp_host_key cache.size callcontrol.allowed_numbers callcontrol.blocked_numbers callcontrol.calls_per_hour
 	callcontrol.dialog_events callcontrol.enabled callcontrol.inbound callcontrol.line_prefix callcontrol.ring_timeout
-	callcontrol.trunks callmanager.deletion_window callmanager.use_groups callmanager.use_ldap_hosts callmanager.write_dnd
-	cluster.primary_site compliance.enabled compliance.export_approval compliance.retention directory.accounts_interval
-	directory.match_by_name directory.uri_attribute files.orphan_retention files.scrub_interval files.scrub_rate
+	callcontrol.trunks cucm.deletion_window cucm.use_groups cucm.use_ldap_hosts cucm.write_dnd
+	cluster.primary_site compliance.enabled compliance.export_approval compliance.retention ldap.accounts_interval
+	ldap.match_by_name ldap.uri_attribute files.orphan_retention files.scrub_interval files.scrub_rate
 	ha.cross_group_failover im.address_scheme jabber.default_profile jabber.enabled jabber.min_versions jabber.session_lifetime
 	offline.enabled outbound.credentials_pause outbound.proxy outbound.proxy_bypass outbound.proxy_user peering.accept_moves_from
 	peering.address policy.decide policy.notify policy.on_failure policy.servers policy.timeout postgresql.authorities
@@ -74,7 +74,7 @@ var fifthSettings = strings.Fields(`
 
 var sixthSettings = strings.Fields(`
 	backup.full_days backup.log_interval backup.verify_interval bots.message_rate bots.owner_webhooks calls.enabled calls.meeting_url
-	calls.screen_sharing compliance.published_items directory.deletion_window directory.users_domain directory.users_interval disk.forecast_days
+	calls.screen_sharing compliance.published_items ldap.deletion_window ldap.users_domain ldap.users_interval disk.forecast_days
 	journal.authorities journal.connections journal.from journal.max_lag journal.max_size journal.server journal.to journal.user
 	postgresql.log_outbound push.web push.web_authorities push.web_hosts replication.log_budget replication.log_retention
 	replication.transfer_rate retention.grace rooms.mesh_name sip.dial_rules sso.clock_tolerance sso.idp_initiated sso.require_for_chat
@@ -83,8 +83,8 @@ var sixthSettings = strings.Fields(`
 
 var seventhSettings = strings.Fields(`
 	account.deleted_retention account.refuse_inactive acme.accept_terms acme.authorities acme.directory acme.eab_key_id
-	acme.email acme.key_type acme.listen acme.names backup.deduplicate backup.retention callmanager.user_groups
-	calls.meeting_token checklist.dismissed console.require_totp directory.extra_bases directory.policy_groups
+	acme.email acme.key_type acme.listen acme.names backup.deduplicate backup.retention cucm.user_groups
+	calls.meeting_token checklist.dismissed console.require_totp ldap.extra_bases ldap.policy_groups
 	files.node_urls hardening.attest_disk hardening.attest_firewall hardening.attest_storage push.web_contact
 	rooms.group_chats_for_all rooms.max_group_chats rooms.member_bookmarks rooms.presence_threshold search.rate
 	session.bounce_without_quorum siem.authorities siem.max_queued siem.server softphone.allowed_numbers

@@ -73,9 +73,6 @@ func requireRole(by Caller, need Role) error {
 
 func (x *Executor) authorize(ctx context.Context, o Operation, in any) error {
 	by := CallerOf(ctx)
-	if a, ok := in.(Aliased); ok {
-		a.ResolveAliases()
-	}
 	accounts, malformed := x.normalize(o, in)
 	if err := requireRole(by, o.Role); err != nil {
 		return err

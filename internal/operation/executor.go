@@ -47,9 +47,6 @@ type Executor struct {
 
 // Optional methods of an operation's input and output.
 type (
-	// Aliased is an input that names something with several names. The executor has it choose the stored name first,
-	// so that authorization, the operation and the audit entry all see that one.
-	Aliased interface{ ResolveAliases() }
 	// Restricted is an input that can require another role in addition to the operation's.
 	Restricted interface{ RequiredRole() Role }
 	// Auditable is an input that decides whether this call is treated as Sensitive.

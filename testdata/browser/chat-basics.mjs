@@ -263,7 +263,7 @@ try {
   });
   await step("an LDAP user stays logged in until access is revoked", async () => {
     await until("LDAP is up", () => ldapOutput.includes("Ctrl-C"));
-    const set = (name, value = ldapOutput.match(new RegExp(`directory\\.${name} (\\S+)`))[1]) => muster("settings", "set", "directory." + name, "--", value);
+    const set = (name, value = ldapOutput.match(new RegExp(`ldap\\.${name} (\\S+)`))[1]) => muster("settings", "set", "ldap." + name, "--", value);
     set("authorities", readFileSync(join(dir, "directory", "ca.pem"), "utf8"));
     set("make_accounts", "true");
     set("match_by_name", "true"); // each start of the LDAP servers gives the entries new IDs
@@ -287,7 +287,7 @@ try {
   if (process.env.PICTURE) await page.screenshot({ path: process.env.PICTURE });
 }
 await browser.close();
-for (const name of ldapSettings) muster("settings", "reset", "directory." + name);
+for (const name of ldapSettings) muster("settings", "reset", "ldap." + name);
 if (ldap.exitCode === null && ldap.kill("SIGINT")) await once(ldap, "exit");
 for (const p of new Set(problems)) console.log("FAIL " + p);
 process.exit(problems.length ? 1 : 0);

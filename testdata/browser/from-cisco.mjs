@@ -104,12 +104,12 @@ try {
   await step("a configuration file connects LDAP, and the users are synchronized", async () => {
     /** @type {(interval: string) => string} */
     const configuration = (interval) => write("cluster.yaml", `settings:
-  directory.servers: ${ldap.url}
-  directory.authorities: ${JSON.stringify(ldap.ca)}
-  directory.base: ou=people,${SUFFIX}
-  directory.bind_dn: cn=muster,${SUFFIX}
-  directory.users_interval: ${interval}
-  directory.timeout: 10s
+  ldap.servers: ${ldap.url}
+  ldap.authorities: ${JSON.stringify(ldap.ca)}
+  ldap.base: ou=people,${SUFFIX}
+  ldap.bind_dn: cn=muster,${SUFFIX}
+  ldap.users_interval: ${interval}
+  ldap.timeout: 10s
 secrets:
   ldap: {file: ldap.password}
 `);

@@ -77,7 +77,7 @@ try {
     await fill("User to look up in the test (optional)", "user00001");
     await test("Test passed", "uid=user00001");
     await inspectPage(page, "a connection test", problems);
-    assert.equal(setting("directory.servers"), "", "a test saves nothing");
+    assert.equal(setting("ldap.servers"), "", "a test saves nothing");
     await save();
     await says(page, "A value is stored");
     muster("directory", "test", "user00001");
@@ -104,7 +104,7 @@ try {
     await fill("IM domain for CUCM users", "nope.test");
     await test("Test failed", "not an IM domain");
     await fill("IM domain for CUCM users", cluster().domain);
-    const interval = page.locator('[name="callmanager.interval"]');
+    const interval = page.locator('[name="cucm.interval"]');
     await interval.fill("45");
     await page.click(button("Save")); // rejected; the password must survive
     await page.waitForSelector(".field [aria-invalid]");
@@ -174,7 +174,7 @@ try {
   problems.push((await page.evaluate(() => document.body.innerText).catch(() => "")).slice(0, 2500));
 }
 await browser.close();
-for (const name of ["directory.servers", "callmanager.servers", "sip.gateways", "tls.trusted_cas"]) muster("settings", "reset", name);
+for (const name of ["ldap.servers", "cucm.servers", "sip.gateways", "tls.trusted_cas"]) muster("settings", "reset", name);
 await Promise.all(simulators.map(stop));
 for (const p of new Set(problems)) console.log("FAIL " + p);
 process.exit(problems.length ? 1 : 0);

@@ -86,9 +86,9 @@ async def public_client(manager: CallManager) -> str:
 
 async def people_come(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
     for name, value in (("user", manager.user), ("certificate", manager.certificate.read_text()), ("interval", "5s")):
-        admin("settings", "set", "callmanager." + name, "--", value)
+        admin("settings", "set", "cucm." + name, "--", value)
     admin("sync", "password", text=manager.password + "\n")
-    admin("settings", "set", "callmanager.servers", manager.address)
+    admin("settings", "set", "cucm.servers", manager.address)
     return admin("sync", "now").strip()
 
 
@@ -115,7 +115,7 @@ async def phones_and_nodes(cluster: Cluster, admin: Admin, manager: CallManager)
     node = cluster.nodes[-1]["name"]
     axl.assignPresenceUser(userid="user00501", server=node)
     axl.removePhone(name=device.group(1))
-    admin("settings", "set", "callmanager.assignment", "manual")
+    admin("settings", "set", "cucm.assignment", "manual")
     await until(lambda: re.search(rf"home +{node}", admin("user", "show", address)) and device.group(1) not in admin("user", "show", address), 30, "both arrive")
     return f"on {node}"
 
@@ -142,7 +142,7 @@ async def renamed(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
         await after.arrive(node)
         await until(lambda: profile in admin("sync", "profile", new), 15, "the service profile is assigned")
         axl.doChangeDNDStatus(userID="married", dndStatus="false")
-        admin("settings", "set", "callmanager.write_dnd", "true")
+        admin("settings", "set", "cucm.write_dnd", "true")
         after.send_presence(pshow="dnd")
         await until(dnd, 10, "do not disturb is on in CUCM")
         after.send_presence()
@@ -182,7 +182,7 @@ async def main(arguments: argparse.Namespace) -> int:
             await checks.attempt("a second call manager's people come, too", second_one(cluster, admin), 40)
     finally:
         for name in ("servers", "user", "certificate", "interval", "assignment", "write_dnd"):
-            admin("settings", "reset", "callmanager." + name)
+            admin("settings", "reset", "cucm." + name)
         manager.stop()
     return checks.close()
 

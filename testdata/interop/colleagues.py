@@ -39,7 +39,7 @@ class Company:
 
     def set(self, **values: str) -> None:
         for name, value in values.items():
-            self.admin("settings", "set", "directory." + name, "--", value)
+            self.admin("settings", "set", "ldap." + name, "--", value)
 
 
 def local(user: dict[str, str]) -> str:
@@ -130,7 +130,7 @@ async def main(arguments: argparse.Namespace) -> int:
         finally:
             company.slapd.stop()
             for name in ("groups", "servers", "authorities", "base", "bind_dn", "timeout", "make_accounts"):
-                company.admin("settings", "reset", "directory." + name)
+                company.admin("settings", "reset", "ldap." + name)
             await anna.leave()
             await bert.leave()
     return checks.close()

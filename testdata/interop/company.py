@@ -102,7 +102,7 @@ async def main(arguments: argparse.Namespace) -> int:
         await checks.attempt("without the call manager and the first directory server everybody goes on", all_goes_on(cluster, alice, bob, manager, directory))
         await checks.attempt("the console tells it", console_tells(cluster), 70)
     finally:
-        for name in ("directory.servers", "directory.authorities", "directory.base", "directory.bind_dn", "callmanager.servers", "callmanager.user", "callmanager.certificate"):
+        for name in ("ldap.servers", "ldap.authorities", "ldap.base", "ldap.bind_dn", "cucm.servers", "cucm.user", "cucm.certificate"):
             admin("settings", "reset", name)
         for beside in (manager, directory):
             beside.stop()

@@ -91,7 +91,7 @@ async def main(arguments):
                 ("authorities", (slapd.dir / "good.pem").read_text()), ("base", SUFFIX), ("bind_dn", f"cn=search,{SUFFIX}"), ("timeout", "1s"),
                 ("make_accounts", "true"), ("servers", f"ldaps://127.0.0.1:{dead.getsockname()[1]},ldap://127.0.0.1:{slapd.port}"),
             ):
-                admin("settings", "set", "directory." + name, "--", value)
+                admin("settings", "set", "ldap." + name, "--", value)
             admin("directory", "password", text="searching\n")
             await checks.attempt("people of the directory log in, with a dead server before it", everybody(cluster))
             await checks.attempt("a wrong password is refused", refused(cluster, "dora", "wrong"))
@@ -107,7 +107,7 @@ async def main(arguments):
         finally:
             slapd.stop()
             for name in ("servers", "authorities", "base", "bind_dn", "timeout", "make_accounts"):
-                admin("settings", "reset", "directory." + name)
+                admin("settings", "reset", "ldap." + name)
             for _, name, _ in PEOPLE:
                 with contextlib.suppress(AssertionError):
                     admin("user", "delete", "--yes", f"{name}@{cluster.domain}")

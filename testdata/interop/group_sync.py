@@ -32,7 +32,7 @@ class Node(Site):
 
     def configure(self, **settings: str) -> None:
         for name, value in settings.items():
-            self.muster("settings", "set", "directory." + name, "--", value)
+            self.muster("settings", "set", "ldap." + name, "--", value)
 
     def metrics(self) -> tuple[dict[str, float], float]:
         """Returns the metrics and the monotonic time of the request."""

@@ -16,7 +16,7 @@ from checks import expect
 from group_sync import Node, install, running_node
 from slapd import SUFFIX, Slapd, entry
 
-INTERVAL = 10  # seconds; the minimum of directory.groups_interval
+INTERVAL = 10  # seconds; the minimum of ldap.groups_interval
 MEMBERS = 20  # direct users of a small group
 NESTED = 10  # every tenth small group contains the next one, which contains the one after it
 FILTER = "(&(objectClass=groupOfNames)(cn=desk-*))"

@@ -35,10 +35,10 @@ func newWorld(t *testing.T, s *callmanager.Server, password string) *world {
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "0123456789abcdef0123456789abcdef", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}))
 	w := &world{t: t, rig: rig, live: config.NewLive(rig.M, 1)}
 	w.Manager = axl.New(w.live, func() (string, error) { return password, nil })
-	w.set("callmanager.user", "muster")
+	w.set("cucm.user", "muster")
 	if s != nil {
-		w.set("callmanager.servers", s.Address)
-		w.set("callmanager.certificate", string(s.Certificate))
+		w.set("cucm.servers", s.Address)
+		w.set("cucm.certificate", string(s.Certificate))
 	}
 	return w
 }
@@ -255,17 +255,17 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 	}{
 		{"all is well", "secret", "users", "3 users found", nil},
 		{"by name", "secret", "users", "3 users found", func(s *callmanager.Server, w *world) {
-			w.set("callmanager.servers", strings.Replace(s.Address, "127.0.0.1", "localhost", 1))
+			w.set("cucm.servers", strings.Replace(s.Address, "127.0.0.1", "localhost", 1))
 		}},
-		{"nobody listens", "secret", "TCP", "refused", func(_ *callmanager.Server, w *world) { w.set("callmanager.servers", refusing(t)) }},
-		{"unknown certificate", "secret", "TLS", "to trust it, add it to the setting cucm.certificate", func(_ *callmanager.Server, w *world) { w.set("callmanager.certificate", "") }},
+		{"nobody listens", "secret", "TCP", "refused", func(_ *callmanager.Server, w *world) { w.set("cucm.servers", refusing(t)) }},
+		{"unknown certificate", "secret", "TLS", "to trust it, add it to the setting cucm.certificate", func(_ *callmanager.Server, w *world) { w.set("cucm.certificate", "") }},
 		{"no password", "", "credentials", "muster secret set cucm", nil},
 		{"wrong password", "wrong", "credentials", "rejected the user name or the password", nil},
 		{"no role", "secret", "role", "Standard AXL API Access", func(s *callmanager.Server, _ *world) { s.Set("role", true) }},
 		{"old release", "secret", "HTTP", "none of the AXL versions", func(s *callmanager.Server, w *world) {
 			old := start(t, callmanager.Options{Versions: []string{"8.5"}})
-			w.set("callmanager.servers", old.Address)
-			w.set("callmanager.certificate", string(old.Certificate))
+			w.set("cucm.servers", old.Address)
+			w.set("cucm.certificate", string(old.Certificate))
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -297,7 +297,7 @@ func TestSecondServer(t *testing.T) {
 	t.Parallel()
 	s := start(t, callmanager.Options{People: 3})
 	w := newWorld(t, s, "secret")
-	w.set("callmanager.servers", refusing(t)+", "+s.Address)
+	w.set("cucm.servers", refusing(t)+", "+s.Address)
 	if c := w.connect(nil); c.Server != s.Address {
 		t.Errorf("connected with %s", c.Server)
 	}

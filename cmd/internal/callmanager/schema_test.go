@@ -62,8 +62,8 @@ func TestRequestsFitTheVendorsSchema(t *testing.T) {
 	}))
 	defer srv.Close()
 	w := newWorld(t, nil, "secret")
-	w.set("callmanager.certificate", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})))
-	w.set("callmanager.servers", srv.Listener.Addr().String())
+	w.set("cucm.certificate", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})))
+	w.set("cucm.servers", srv.Listener.Addr().String())
 	c := w.connect(nil)
 	at, err := c.Position(t.Context())
 	if err != nil {

@@ -86,7 +86,7 @@ func (s *session) warnOfDomains(ctx context.Context, plan *Plan) {
 		}
 		value, _, _ := config.Effective(after, change.Name, 0)
 		if warning := config.DomainWarning(after, change.Name, value); warning != "" {
-			plan.Warnings = append(plan.Warnings, change.PreferredName()+": "+warning)
+			plan.Warnings = append(plan.Warnings, change.Name+": "+warning)
 		}
 	}
 }

@@ -48,8 +48,9 @@ func flattenSettings(section *yaml.Node, found *problems, read caReader) *yaml.N
 	}
 	flat := &yaml.Node{Kind: yaml.MappingNode, Line: section.Line}
 	add := func(key string, line int, value *yaml.Node) {
+		key = config.CurrentName(key) // the file may be an export of release 1.9
 		name, _, _ := strings.Cut(key, "@")
-		if text, err := settingText(config.StoredName(name), value, read); err != nil {
+		if text, err := settingText(name, value, read); err != nil {
 			found.add(line, "settings "+key, err)
 		} else {
 			flat.Content = append(flat.Content, scalar("!!str", key, line), scalar("!!str", text, line))

@@ -35,7 +35,6 @@ var settings = section[settingValue]{
 		return flattenSettings(node, found, s.caFile)
 	},
 	canonical: func(_ *session, key *string, value *settingValue) error {
-		*key = config.StoredName(*key)
 		name, node, perNode := strings.Cut(*key, "@")
 		if perNode && node == "" {
 			return errors.New("a node name must follow the @")
@@ -58,14 +57,6 @@ var settings = section[settingValue]{
 		_, err := adminapi.OpSettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
-}
-
-// PreferredName is the name under which administrators are shown the changed item.
-func (c Change) PreferredName() string {
-	if c.Section == settings.name {
-		return config.PreferredName(c.Name)
-	}
-	return c.Name
 }
 
 // settingValue is a value as muster settings set takes it.

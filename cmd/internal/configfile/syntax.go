@@ -36,7 +36,7 @@ func (p *problems) add(line int, subject string, err error) {
 }
 
 func (c Change) problem(err error) string {
-	return problem(c.line, c.Section+" "+c.PreferredName(), err)
+	return problem(c.line, c.Section+" "+c.Name, err)
 }
 
 func problem(line int, subject string, err error) string {

@@ -191,7 +191,7 @@ func (n *Node) caSettingAlarms() {
 	for _, f := range config.CertificateFaults(n.machine) {
 		reason := textCADamaged.Text(fault.Public(f.Err))
 		if f.Key {
-			reason = textCAKey.Text(config.PreferredName(f.Name))
+			reason = textCAKey.Text(f.Name)
 		}
 		want[f.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: reason}
 	}

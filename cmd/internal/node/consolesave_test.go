@@ -33,18 +33,18 @@ func TestAtomicSave(t *testing.T) {
 		admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
 		err := x.Atomically(admin, func(ctx context.Context) error {
 			operate.Stage(ctx, []*log.Entry{cluster.SecretEntry("ldap.bind", []byte("sealed"))})
-			for _, name := range []string{"directory.base", "directory.bind_dn"} {
+			for _, name := range []string{"ldap.base", "ldap.bind_dn"} {
 				unset := http.WithCondition(ctx, fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(name, 0)})
 				if _, err := adminapi.OpSettingsSet.Do(unset, x, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: "dc=mine"}}); err != nil {
 					return err
 				}
 			}
 			if conflict {
-				w.Rig.Must(config.SetEntry("directory.bind_dn", "dc=theirs", 0))
+				w.Rig.Must(config.SetEntry("ldap.bind_dn", "dc=theirs", 0))
 			}
 			return nil
 		})
-		base, _, _ := config.Effective(w.Rig.M, "directory.base", 0)
+		base, _, _ := config.Effective(w.Rig.M, "ldap.base", 0)
 		_, secret := cluster.Secret(w.Rig.M, "ldap.bind")
 		if fault.Is(err, fault.Stale) != conflict || (base == "") != conflict || secret == conflict {
 			t.Errorf("conflict %v: error %v, base %q, secret stored %v", conflict, err, base, secret)
@@ -63,7 +63,7 @@ func TestFormsRejectInvalidValuesAndUnknownUsers(t *testing.T) {
 		form url.Values
 		want string
 	}{
-		{"integrations/cucm", url.Values{"callmanager.interval": {"45"}}, "from 5s to 24h; write a number with the unit"},
+		{"integrations/cucm", url.Values{"cucm.interval": {"45"}}, "from 5s to 24h; write a number with the unit"},
 		{"rooms/lobby@conference." + operatetest.Domain + "/members", url.Values{"jid": {"Alice;ghost"}, "affiliation": {"member"}}, "do not exist: ghost@"},
 	} {
 		r := d.ask(console.Root+tt.path, session, tt.form)
@@ -96,10 +96,10 @@ func TestSessionsShowTheirOwnClient(t *testing.T) {
 func TestFormsWarnOfUnknownDomains(t *testing.T) {
 	d := newDesk(t)
 	session := d.logIn("administrator")
-	if r := d.ask(console.Root+"settings", session, url.Values{"callmanager.domain": {"nope.test"}, "confirm": {"1"}}); r.StatusCode != nethttp.StatusSeeOther {
+	if r := d.ask(console.Root+"settings", session, url.Values{"cucm.domain": {"nope.test"}, "confirm": {"1"}}); r.StatusCode != nethttp.StatusSeeOther {
 		t.Fatalf("status %d", r.StatusCode)
 	}
-	for _, path := range []string{"integrations/cucm", "settings?search=callmanager.domain"} {
+	for _, path := range []string{"integrations/cucm", "settings?search=cucm.domain"} {
 		if !strings.Contains(text(t, d.ask(console.Root+path, session, nil)), "nope.test is not an IM domain") {
 			t.Errorf("%s has no warning", path)
 		}

@@ -46,7 +46,7 @@ func testCUCMConfigurationAndRenames(t *testing.T) {
 		t.Errorf("the default profile is %+v", got)
 	}
 
-	servers := func() string { value, _, _ := config.Effective(p.State(), "directory.servers", 0); return value }
+	servers := func() string { value, _, _ := config.Effective(p.State(), "ldap.servers", 0); return value }
 	ldap := func(hosts ...string) {
 		p.cm.Configure(func(c *callmanager.Config) { c.LDAPHosts = hosts })
 		p.reads(cucm.StateGood)
@@ -64,17 +64,17 @@ func testCUCMConfigurationAndRenames(t *testing.T) {
 		t.Errorf("ann has %+v, ben %+v", ann, ben)
 	}
 	if ldap("127.0.0.2"); servers() != "" {
-		t.Errorf("without a search base, directory.servers is %q", servers())
+		t.Errorf("without a search base, ldap.servers is %q", servers())
 	}
-	p.set("directory.accounts_interval", "0")
-	p.set("directory.base", "dc=example,dc=test")
+	p.set("ldap.accounts_interval", "0")
+	p.set("ldap.base", "dc=example,dc=test")
 	ldap("127.0.0.2")
 	if ldap("127.0.0.3"); servers() != "ldaps://127.0.0.3:636" || !p.do("sync.config", &operation.None{}).(*cucm.Configuration).LDAP[0].InUse {
-		t.Errorf("directory.servers is %q", servers())
+		t.Errorf("ldap.servers is %q", servers())
 	}
-	p.set("directory.servers", "ldaps://127.0.0.1:1")
+	p.set("ldap.servers", "ldaps://127.0.0.1:1")
 	if ldap("127.0.0.2"); servers() != "ldaps://127.0.0.1:1" {
-		t.Errorf("the local directory.servers became %q", servers())
+		t.Errorf("the local ldap.servers became %q", servers())
 	}
 
 	ann, _ := state.Get(p.State(), "ann@x.test")
@@ -98,7 +98,7 @@ func testDNDIsWrittenToCUCM(t *testing.T) {
 	}
 	override("ann", "do-not-disturb")
 	override("ben", "do-not-disturb")
-	p.set("callmanager.write_dnd", "true")
+	p.set("cucm.write_dnd", "true")
 	p.await("ann's is not written, or ben's refusal is not listed", func() bool { return p.cm.DND("ann") && p.problem("ben: do not disturb was not changed") })
 	override("ann", "automatic")
 	p.await("ann's is not turned off", func() bool { return !p.cm.DND("ann") && len(state.DNDSet(p.State(), "")) == 1 })
@@ -150,7 +150,7 @@ func testCUCMUserGroups(t *testing.T) {
 		})
 	}
 	configure("ann", "ben")
-	p.set("callmanager.user_groups", "sales desk, Missing")
+	p.set("cucm.user_groups", "sales desk, Missing")
 	p.wake()
 	await("ann@x.test ben@x.test")
 	p.await("the missing group is not reported", func() bool { return p.problem("no access control group Missing") })

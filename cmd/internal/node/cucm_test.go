@@ -43,10 +43,10 @@ func beside(t *testing.T, o callmanager.Options, faults ...string) *phoned {
 	p.start(Options{Config: c, Logger: nodetest.Logger()})
 	nodetest.AwaitReady(t, p)
 	p.do("sync.password", url.Values{"password": {o.Password}})
-	for name, value := range map[string]string{"callmanager.user": "muster", "callmanager.certificate": string(cm.Certificate)} {
+	for name, value := range map[string]string{"cucm.user": "muster", "cucm.certificate": string(cm.Certificate)} {
 		p.set(name, value)
 	}
-	p.set("callmanager.servers", cm.Address)
+	p.set("cucm.servers", cm.Address)
 	return p
 }
 
@@ -149,7 +149,7 @@ func testCallManagersPeopleAreUsers(t *testing.T) {
 	p.cm.Change("disable", "user00001")
 	p.cm.Restart() // the list of changes is lost
 	p.cm.Change("add", "new")
-	p.set("callmanager.interval", "5s") // counts at once, though it waits for longer now
+	p.set("cucm.interval", "5s") // counts at once, though it waits for longer now
 	p.await("the changes do not arrive", func() bool {
 		gone, _ := user.Get(p.State(), "user00001@x.test")
 		return !gone.IM && user.Exists(p.State(), "new@x.test")
@@ -242,7 +242,7 @@ func testSeveralCallManagers(t *testing.T) {
 	}
 	p.await("no alarm tells of her", func() bool { return p.alarm("sync-duplicates/berlin") })
 	p.cm.Change("disable", "ada")
-	p.set("callmanager.interval", "5s")
+	p.set("cucm.interval", "5s")
 	p.await("she is still told to be in both", func() bool { return len(p.status().Problems) == 0 })
 	if p.enabled() != 5 {
 		t.Errorf("ada moved to berlin, and there are %d users", p.enabled())
@@ -269,8 +269,8 @@ func testAssignmentIsWrittenBack(t *testing.T) {
 		t.Error("it writes to the call manager without having been told to")
 	}
 	p.cm.Change("assign", "user00002") // to imp9, which is no node
-	p.set("callmanager.assignment", "manual")
-	p.set("callmanager.write_assignment", "true")
+	p.set("cucm.assignment", "manual")
+	p.set("cucm.write_assignment", "true")
 	p.wake()
 	p.await("the node is not written back", func() bool { return p.cm.Assigned("user00001") == "n1" && p.cm.Assigned("user00003") == "n1" })
 	p.await("it does not say that imp9 is unknown", func() bool {
@@ -280,7 +280,7 @@ func testAssignmentIsWrittenBack(t *testing.T) {
 	if p.cm.Assigned("user00002") != "imp9" {
 		t.Error("what the call manager's administrators chose was overwritten")
 	}
-	p.set("callmanager.assignment", "balanced")
+	p.set("cucm.assignment", "balanced")
 	p.wake()
 	p.await("a balanced assignment is not written back", func() bool { return p.cm.Assigned("user00002") == "n1" })
 }

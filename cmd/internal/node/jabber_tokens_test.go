@@ -131,7 +131,7 @@ func TestJabberTokenDestinations(t *testing.T) { nodetest.Run(t, testJabberToken
 
 func testJabberTokenDestinations(t *testing.T) {
 	l := newTokenLab(t)
-	l.set("callmanager.servers", nodetest.Address(t)+","+l.cm.Address)
+	l.set("cucm.servers", nodetest.Address(t)+","+l.cm.Address)
 	l.contains("the first server is down", l.tokenLogin("lea", l.cm.IssueToken("lea", time.Hour)), "<session-key>")
 
 	issuer := "https://" + nodetest.Address(t)
@@ -146,7 +146,7 @@ func testJabberTokenDestinations(t *testing.T) {
 	l.tokenLogin("lea", providers)
 	l.bearerLogin(providers)
 
-	l.set("callmanager.certificate", l.settings["sip.authorities"])
+	l.set("cucm.certificate", l.settings["sip.authorities"])
 	l.contains("an untrusted certificate", l.tokenLogin("lea", l.cm.IssueToken("lea", time.Hour)), "503 ")
 	if l.cm.Requests("uds") != before {
 		t.Error("CUCM received the provider's token, or a token over untrusted TLS")

@@ -52,8 +52,8 @@ func newBank(t *testing.T) *bank {
 	b.change("desk", "info", "nested")
 	b.change("paul", "primaryGroupID", "2")
 
-	b.set("directory.accounts_interval", "1m")
-	b.set("directory.policy_groups", "(info=selected)")
+	b.set("ldap.accounts_interval", "1m")
+	b.set("ldap.policy_groups", "(info=selected)")
 	b.listenLDAP(b.search)
 	time.Sleep(time.Second)
 	b.check(b.synchronize())

@@ -80,7 +80,7 @@ func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
 
 func testNewAccountsStartBehindUnknownWalls(t *testing.T) {
 	b := newBank(t)
-	b.set("directory.make_accounts", "true")
+	b.set("ldap.make_accounts", "true")
 	b.set("register.enabled", "true")
 	paths := map[string]func(name string) error{
 		"login":    b.logIn,
@@ -185,7 +185,7 @@ func TestFirstLoginsShareReadings(t *testing.T) { nodetest.Run(t, testFirstLogin
 func testFirstLoginsShareReadings(t *testing.T) {
 	const users, groupSearches = 1000, 60
 	b := newBank(t)
-	b.set("directory.make_accounts", "true")
+	b.set("ldap.make_accounts", "true")
 	for i := range users {
 		b.addUser(fmt.Sprint("new", i))
 	}

@@ -54,7 +54,7 @@ func TestLDAPWithholdsAtRandom(t *testing.T) { nodetest.Run(t, testLDAPWithholds
 
 func testLDAPWithholdsAtRandom(t *testing.T) {
 	b := newBank(t)
-	b.set("directory.users_interval", "1h")
+	b.set("ldap.users_interval", "1h")
 	b.addUser("nina") // she has no account
 	b.change("nina", "userAccountControl", "514")
 	b.change("dora", "userAccountControl", "514")
@@ -207,8 +207,8 @@ func TestLDAPLoginsWithoutPolling(t *testing.T) { nodetest.Run(t, testLDAPLogins
 
 func testLDAPLoginsWithoutPolling(t *testing.T) {
 	b := newBank(t)
-	b.set("directory.accounts_interval", "0s")
-	b.set("directory.make_accounts", "true")
+	b.set("ldap.accounts_interval", "0s")
+	b.set("ldap.make_accounts", "true")
 	b.addUser("nina")
 	for _, name := range []string{"tara", "tim", "dora", "paul", "nina"} { // the node caches these logins
 		b.check(b.logIn(name))

@@ -184,7 +184,7 @@ func testLoginAtPeer(t *testing.T) {
 	}
 
 	home.startLDAP()
-	home.set("directory.make_accounts", "true")
+	home.set("ldap.make_accounts", "true")
 	home.ldap.Store("sAMAccountName", unknown)
 	front.expect("LDAP user without an account", front.plainLogin(unknown, labPassword), wrongPlain)
 	peerNode{home.Node, t}.create(unknown)

@@ -28,7 +28,7 @@ func adoptBackup(control fsm.Reader, r *backup.Report) []*log.Entry {
 		for _, name := range nodeSettings(control, n.ID) {
 			value, _, _ := config.Effective(control, name, n.ID)
 			r.NotRestored = append(r.NotRestored, fmt.Sprintf("setting %s=%q of node %s: set it again with muster settings set --node",
-				config.PreferredName(name), value, n.Name))
+				name, value, n.Name))
 		}
 	}
 	subject := fmt.Sprintf("cluster %s (%s), backup of %s", r.ClusterName, r.ClusterID, r.Moment().Format(time.RFC3339))
@@ -48,7 +48,7 @@ var readOperations = sync.OnceValue(func() map[string]bool {
 func nodeSettings(r fsm.Reader, node uint32) (names []string) {
 	r.Scan(config.SettingTable, nil, nil, func(k, _ []byte) bool {
 		if key := fsm.SplitKey(k); key[1] == strconv.FormatUint(uint64(node), 10) {
-			names = append(names, key[0])
+			names = append(names, config.CurrentName(key[0]))
 		}
 		return true
 	})

@@ -90,7 +90,7 @@ func testTrialRestore(t *testing.T) {
 	l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
 	for _, s := range [][2]string{{"files.bucket_key", s3.Key}, {"files.bucket_region", "here"}, {"files.bucket", s3.Address}, {"files.storage", "bucket"},
 		{"files.copies", l.sftpServer("files.copies_host_key", copies.Path)}, {"backup.destination", l.sftpServer("backup.sftp_host_key", stored.Path)}, {"backup.keep", "1"},
-		{"callmanager.user", "muster"}, {"callmanager.certificate", string(cm.Certificate)}, {"callmanager.servers", cm.Address}, {"callmanager.write_assignment", "true"}} {
+		{"cucm.user", "muster"}, {"cucm.certificate", string(cm.Certificate)}, {"cucm.servers", cm.Address}, {"cucm.write_assignment", "true"}} {
 		l.set(s[0], s[1])
 	}
 	l.enable("pws.enabled")

@@ -397,8 +397,8 @@ func TestRestoreTestIsComplete(t *testing.T) {
 
 // fill puts data into every feature, and returns probes of the credentials that clients and other systems then hold.
 func (l *lab) fill() map[string]func() bool {
-	l.set("directory.servers", "ldaps://"+l.listenClosed())
-	l.set("directory.groups", "(cn=*)")
+	l.set("ldap.servers", "ldaps://"+l.listenClosed())
+	l.set("ldap.groups", "(cn=*)")
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.RosterEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.set("compliance.enabled", "true")
 	l.commit(record.GapEntry(record.Gap{Kind: record.AcceptedLoss, Start: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), End: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}))

@@ -33,7 +33,7 @@ func undoneChange(restored fsm.Reader, c fsm.Change) (subject, change string) {
 			change = r.Cause.String() + " or renamed"
 		}
 	case c.Table == config.SettingTable: // settings grant access to trunks, components and partners
-		change = "the setting was changed"
+		subject, change = config.CurrentName(subject), "the setting was changed"
 	case c.Table == compliance.HoldTable:
 		change = holdChange(restored, c)
 	case !listed:

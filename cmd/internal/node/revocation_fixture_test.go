@@ -82,8 +82,8 @@ func newLabAt(t *testing.T, account string, version log.ClusterVersion) *lab {
 		"c2s.unlimited_networks": "127.0.0.0/8", "components.domains": "bot.x.test", "files.address": "https://" + l.HTTPS(),
 		"sip.trunks": "127.0.0.2", "sip.trunk_names": "peer.test", "sip.authorities": string(ca.PEM()),
 		"federation.policy": "partners", "federation.partners": "peer.test", "federation.authorities": string(ca.PEM()),
-		"federation.hosts": "peer.test=" + l.partner.Addr().String(), "directory.authorities": string(ca.PEM()),
-		"directory.kind": "active-directory", "directory.base": "dc=test", "directory.accounts_interval": "1s",
+		"federation.hosts": "peer.test=" + l.partner.Addr().String(), "ldap.authorities": string(ca.PEM()),
+		"ldap.kind": "active-directory", "ldap.base": "dc=test", "ldap.accounts_interval": "1s",
 	}
 	bob := user.User{Name: "bob@x.test", IM: true, Presence: true, Admin: true}
 	bob.SHA256, bob.SHA1 = l.verifiers(labPassword)
@@ -136,9 +136,9 @@ func (l *lab) startCUCM() {
 	l.cm = cm
 	l.t.Cleanup(func() { cm.Close() })
 	l.do("sync.password", url.Values{"password": {"secret"}})
-	l.set("callmanager.user", "muster")
-	l.set("callmanager.certificate", string(cm.Certificate))
-	l.set("callmanager.servers", cm.Address)
+	l.set("cucm.user", "muster")
+	l.set("cucm.certificate", string(cm.Certificate))
+	l.set("cucm.servers", cm.Address)
 	l.await("CUCM is never read", func() bool { return l.status().State == cucm.StateGood })
 }
 
@@ -178,7 +178,7 @@ func (l *lab) listenLDAP(search ldapSearch) {
 			go l.serveLDAP(c, search)
 		}
 	}()
-	l.set("directory.servers", "ldaps://"+ln.Addr().String())
+	l.set("ldap.servers", "ldaps://"+ln.Addr().String())
 }
 
 func (l *lab) serveLDAP(c net.Conn, search ldapSearch) {

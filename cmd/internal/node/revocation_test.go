@@ -182,8 +182,8 @@ func changeLDAP(attribute, value string) func(*lab) func() {
 // refuseBind disables the user in a directory that has no search account, so that only a login can notice it.
 func refuseBind(code uint16, diagnostic string) func(*lab) func() {
 	return func(l *lab) func() {
-		l.set("directory.remember", "0s")
-		l.set("directory.user_dn", "cn={user},dc=test")
+		l.set("ldap.remember", "0s")
+		l.set("ldap.user_dn", "cn={user},dc=test")
 		checks := part[*directory.Feature](l.Node).Checks()
 		l.expect("health check", fmt.Sprint(checks[len(checks)-1].Run(l.t.Context())), "disabled accounts cannot be detected")
 		l.bindError.Store(&ldap.Error{ResultCode: code, Err: errors.New(diagnostic)})
@@ -264,11 +264,11 @@ func TestLDAPTokensRequirePolling(t *testing.T) { nodetest.Run(t, testLDAPTokens
 
 func testLDAPTokensRequirePolling(t *testing.T) {
 	l := newLab(t, "ldap")
-	l.set("directory.make_accounts", "true")
+	l.set("ldap.make_accounts", "true")
 	l.commit(user.EraseEntry(labUser.String())) // the login that creates the account gets a token too
 	works := grantKinds[slices.IndexFunc(grantKinds, func(k grantKind) bool { return k.name == "FAST token" })].obtain(l)
 	l.await("the token never works", works)
-	l.set("directory.accounts_interval", "0s")
+	l.set("ldap.accounts_interval", "0s")
 	l.await("the token works without polling", func() bool { return !works() })
 	request := "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>"
 	if got := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, request), "(?s)(<success.*</success>)"); strings.Contains(got, "token=") {
@@ -281,7 +281,7 @@ func TestLDAPLoginCreatesNoDuplicate(t *testing.T) { nodetest.Run(t, testLDAPLog
 
 func testLDAPLoginCreatesNoDuplicate(t *testing.T) {
 	l := newLab(t, "ldap")
-	l.set("directory.make_accounts", "true")
+	l.set("ldap.make_accounts", "true")
 	l.commit(user.EraseEntry(labUser.String()), user.RemoteEntry(labUser.String(), "peer"))
 	if err := l.people.Check(t.Context(), labUser, labPassword); err == nil || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("got %v", err)

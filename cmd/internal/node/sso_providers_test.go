@@ -107,8 +107,8 @@ func TestLDAPStatusWithoutPolling(t *testing.T) { nodetest.Run(t, testLDAPStatus
 func testLDAPStatusWithoutPolling(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.await("the first poll does not run", func() bool { return l.user().Directory.ID != "" })
-	l.set("directory.accounts_interval", "24h")
-	l.set("directory.remember", "0s")
+	l.set("ldap.accounts_interval", "24h")
+	l.set("ldap.remember", "0s")
 	session, probes := l.session("desk"), map[string]func() bool{}
 	for _, kind := range grantKinds {
 		switch kind.name {
@@ -128,7 +128,7 @@ func testLDAPStatusWithoutPolling(t *testing.T) {
 	logIn := func() {
 		l.expect("login, which clears the cached status", l.plainLogin("lea", labPassword), "<success")
 	}
-	l.set("directory.accounts_interval", "0s")
+	l.set("ldap.accounts_interval", "0s")
 	expect("enabled", true)
 	logIn()
 	restore := changeLDAP("sAMAccountName", "other")(l)
@@ -141,7 +141,7 @@ func testLDAPStatusWithoutPolling(t *testing.T) {
 	expect("disabled", false)
 	l.await("the XMPP session survives", func() bool { return !session.pings() })
 
-	l.set("directory.user_dn", "cn={user},dc=test") // without a search account
+	l.set("ldap.user_dn", "cn={user},dc=test") // without a search account
 	for name, short := range map[string]bool{"lea": true, "bob": false} {
 		key, err := base64.RawURLEncoding.DecodeString(l.jabberKey(name, `force="false"`))
 		l.check(err)

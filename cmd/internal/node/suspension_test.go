@@ -70,7 +70,7 @@ func testAttachmentLastsWhileLDAPIsOff(t *testing.T) {
 	reset := func(password string) { b.check(b.resetAsHelpDesk("eve", password)) }
 
 	reset("the first password")
-	b.set("directory.servers", "")
+	b.set("ldap.servers", "")
 	b.await("LDAP stays on", func() bool { return !b.people.Serves("x.test") })
 	reset("the second password")
 
@@ -136,8 +136,8 @@ func testAttachedAccountStaysInLDAPDomains(t *testing.T) {
 	b := newBank(t)
 	b.commit(config.AddDomainEntry("ldap.test"))
 	b.commit(config.AddDomainEntry("local.test"))
-	b.set("directory.domains", "x.test,ldap.test")
-	b.set("callmanager.domain", "x.test")
+	b.set("ldap.domains", "x.test,ldap.test")
+	b.set("cucm.domain", "x.test")
 	b.addUser("lea")
 	b.commit(user.DeleteEntry(b.State(), labUser.String()))
 	b.startCUCM()
@@ -155,7 +155,7 @@ func testAttachedAccountStaysInLDAPDomains(t *testing.T) {
 		t.Errorf("a restore: %v", err)
 	}
 
-	b.set("callmanager.domain", "local.test")
+	b.set("cucm.domain", "local.test")
 	b.check(b.cm.Update("lea", "newUserid", "leah"))
 	b.wake()
 	b.await("CUCM's rename is not refused", func() bool {
@@ -165,7 +165,7 @@ func testAttachedAccountStaysInLDAPDomains(t *testing.T) {
 		t.Errorf("after CUCM's rename: %+v", b.account("lea"))
 	}
 
-	b.set("directory.domains", "ldap.test")
+	b.set("ldap.domains", "ldap.test")
 	b.await("no check reports the account outside LDAP's domains", func() bool {
 		var report any
 		admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
@@ -194,7 +194,7 @@ func testHelpDeskCannotAdmitLeaver(t *testing.T) {
 func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "ldap")
-		l.set("directory.user_dn", "cn={user},dc=test")
+		l.set("ldap.user_dn", "cn={user},dc=test")
 		l.expectUntiedPassword()
 		l.expect("the health check", l.healthReport(), "disabled accounts cannot be detected")
 	})

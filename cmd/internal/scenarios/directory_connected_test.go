@@ -39,7 +39,7 @@ func TestConnectedLDAPUsersWithoutPolling(t *testing.T) {
 		ldap := &ldapStatuses{}
 		w := newCluster(t, 2, equipment(func(_ *node, env *router.Env) { env.Parts = append([]any{ldap}, env.Parts...) }))
 		defer w.close()
-		w.must(config.SetEntry("directory.accounts_interval", "0s", 0))
+		w.must(config.SetEntry("ldap.accounts_interval", "0s", 0))
 		checked := map[string]bool{"available": true, "bound1": true, "bound2": true, "mobile": true, "offline": false}
 		for name := range checked {
 			w.must(user.CreateEntry(user.User{Name: name + "@" + domain, IM: true, Presence: true}))

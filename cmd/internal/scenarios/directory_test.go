@@ -102,7 +102,7 @@ func (w *world) change(wanted string, mute bool, groups ...person.Group) {
 	w.company.mu.Lock()
 	w.company.wanted, w.company.mute, w.company.groups = wanted, mute, groups
 	w.company.mu.Unlock()
-	w.must(config.SetEntry("directory.groups_interval", "1m", 0)) // settings changed: that is heard
+	w.must(config.SetEntry("ldap.groups_interval", "1m", 0)) // settings changed: that is heard
 	time.Sleep(10 * time.Minute)
 	w.settle()
 }

@@ -110,7 +110,7 @@ func TestLDAPUserSync(t *testing.T) {
 		w.wantAnswer("created: 5, updated: 0, renamed: 0, skipped: 3", "directory.sync-users")
 		w.do("roster.group-add", []string{"group=Team", "users=p0@" + domain, "users=p2@" + domain})
 
-		w.must(config.SetEntry("directory.users_interval", "1m", 0))
+		w.must(config.SetEntry("ldap.users_interval", "1m", 0))
 		w.settle()
 		w.noProbes.Store(true)
 		before := w.machine.Applied()
@@ -119,7 +119,7 @@ func TestLDAPUserSync(t *testing.T) {
 		}
 
 		// A swap, a new user with a name that was just vacated, and a rename to a JID that is taken. The poll notices them.
-		w.must(config.SetEntry("directory.users_interval", "24h", 0))
+		w.must(config.SetEntry("ldap.users_interval", "24h", 0))
 		all[0], all[1], all[2], all[5], all[3] = ldapEntry("0", "p1"), ldapEntry("1", "p0"), ldapEntry("2", "married"), ldapEntry("new", "p2"), ldapEntry("3", "local")
 		all[4].Name = "New\nName"
 		w.setLDAPUsers(all[:6]...)
@@ -151,7 +151,7 @@ func TestLDAPDeletionGuard(t *testing.T) {
 		w := newCluster(t, 2)
 		defer w.close()
 		all := ldapEntries(40)
-		w.must(config.SetEntry("directory.users_interval", "1h", 0))
+		w.must(config.SetEntry("ldap.users_interval", "1h", 0))
 		w.setLDAPUsers(all...)
 		w.setLDAPUsers()
 		w.wantSuspended(0)
@@ -159,7 +159,7 @@ func TestLDAPDeletionGuard(t *testing.T) {
 		w.setLDAPUsers(all[5:]...)
 		w.wantSuspended(5)
 		w.setLDAPUsers(all[10:]...) // few, but too many within the window
-		w.must(config.SetEntry("directory.deletion_window", "1m", 0))
+		w.must(config.SetEntry("ldap.deletion_window", "1m", 0))
 		w.die(1)
 		w.down(1)
 		w.setLDAPUsers(all[10:]...)
@@ -170,7 +170,7 @@ func TestLDAPDeletionGuard(t *testing.T) {
 		w.setLDAPUsers(all...)
 		w.wantSuspended(0)
 
-		w.must(config.SetEntry("directory.users_interval", "0s", 0)) // polling alone
+		w.must(config.SetEntry("ldap.users_interval", "0s", 0)) // polling alone
 		for _, tt := range [][2]int{{9, 0}, {8, 8}, {14, 14}} {
 			w.setLDAPUsers(all[tt[0]:]...)
 			w.wantSuspended(tt[1])
@@ -250,9 +250,9 @@ func TestLDAPRenameOfMovedUser(t *testing.T) {
 		b.addUser("pat", false)
 		b.startRecording(false) // raises the version of the message log
 		b.must(config.SetEntry("peering.accept_moves_from", "a", 0))
-		b.must(config.SetEntry("directory.accounts_interval", "24h", 0))
+		b.must(config.SetEntry("ldap.accounts_interval", "24h", 0))
 		pairWorlds(t, a, b, "pat")
-		a.must(config.SetEntry("directory.users_interval", "1m", 0))
+		a.must(config.SetEntry("ldap.users_interval", "1m", 0))
 		a.setLDAPUsers(ldapEntry("1", "dan"))
 		b.setLDAPUsers(ldapEntry("1", "dan"))
 		if err := a.call("user.move", map[string]any{"users": []string{at("dan")}, "to": "b"}, nil); err != nil {
@@ -273,7 +273,7 @@ func TestLDAPRenameOfMovedUser(t *testing.T) {
 		if user.Exists(a.machine, at("daniel")) || !user.Exists(a.machine, at("eve")) {
 			t.Error("the source must create eve only")
 		}
-		b.must(config.SetEntry("directory.users_interval", "1m", 0))
+		b.must(config.SetEntry("ldap.users_interval", "1m", 0))
 		b.setLDAPUsers(entries...)
 		if u, _ := user.Get(b.machine, at("daniel")); !u.Active() || user.Exists(b.machine, at("dan")) {
 			t.Errorf("the peer did not rename the account: %v", b.do("directory.users", nil))

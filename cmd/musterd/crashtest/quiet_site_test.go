@@ -121,13 +121,13 @@ func (s *healthySite) connectLDAP() {
 	})
 
 	first := s.nodes[0]
-	first.set("directory.authorities", string(s.ca.PEM()))
-	first.set("directory.base", d.Base())
-	first.set("directory.bind_dn", d.Reader())
+	first.set("ldap.authorities", string(s.ca.PEM()))
+	first.set("ldap.base", d.Base())
+	first.set("ldap.bind_dn", d.Reader())
 	first.must(http.MethodPost, "/operations/directory.password", map[string]string{"password": slapd.ReaderPassword}, nil)
-	first.set("directory.servers", server.URL)
-	first.set("directory.groups_base", d.Groups())
-	first.set("directory.groups", "(cn=team-*)")
+	first.set("ldap.servers", server.URL)
+	first.set("ldap.groups_base", d.Groups())
+	first.set("ldap.groups", "(cn=team-*)")
 	first.mustMuster("user", "create", "lea@"+domain, "--directory")
 }
 

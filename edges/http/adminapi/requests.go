@@ -203,9 +203,6 @@ type SettingOnNode struct {
 	Node string `query:"node" help:"Name of the node."`
 }
 
-// ResolveAliases implements operation.Aliased.
-func (in *SettingOnNode) ResolveAliases() { in.Name = config.StoredName(in.Name) }
-
 // AuditSubject implements operation.Described.
 func (in *SettingOnNode) AuditSubject() string { return (*NameOnNode)(in).AuditSubject() }
 
@@ -216,13 +213,9 @@ type SetSetting struct {
 	Body    SettingChange `body:""`
 }
 
-// ResolveAliases implements operation.Aliased.
-func (in *SetSetting) ResolveAliases() { in.Name = config.StoredName(in.Name) }
-
 // AuditSubject implements operation.Described.
 func (in *SetSetting) AuditSubject() string {
-	name := config.StoredName(in.Name) // a request can be rejected before it reaches the executor
-	return name + " = " + config.ForAudit(name, in.Body.Value) + labeled("on", in.Body.Node)
+	return in.Name + " = " + config.ForAudit(in.Name, in.Body.Value) + labeled("on", in.Body.Node)
 }
 
 // PutGroup creates or replaces a redundancy group.

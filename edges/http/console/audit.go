@@ -39,11 +39,12 @@ func (q *request) auditEntries(operation string) auditPage {
 	return page
 }
 
-// entryHasWords reports whether an audit entry matches a search. The change of a setting matches either of its names.
+// entryHasWords reports whether an audit entry matches a search. A setting's name also finds the entries that
+// earlier releases wrote for it.
 func entryHasWords(n audit.Event, search string) bool {
 	texts := []string{n.Actor, n.Operation, n.Subject, n.Text, n.From}
 	if strings.HasPrefix(n.Operation, "settings.") {
-		texts = append(texts, config.PreferredName(n.Subject))
+		texts = append(texts, config.CurrentName(n.Subject))
 	}
 	return hasWords(search, texts...)
 }

@@ -3,8 +3,6 @@ package console
 import (
 	"regexp"
 	"strings"
-
-	"muster/fsm/config"
 )
 
 // Server texts name CLI commands and setting keys. The console names its own pages and fields instead.
@@ -31,7 +29,7 @@ func (t *texts) forConsole(text string) string {
 // explain is forConsole for pages that show settings by their labels only.
 func (t *texts) explain(text string) string {
 	return keyPattern.ReplaceAllStringFunc(t.forConsole(text), func(key string) string {
-		if label, ok := t.lines["label."+config.StoredName(key)]; ok {
+		if label, ok := t.lines["label."+key]; ok {
 			return t.say("form.quoted", label)
 		}
 		return key

@@ -7,12 +7,11 @@ import (
 
 func TestExplainNamesFieldsInsteadOfCommands(t *testing.T) {
 	for text, want := range map[string]string{
-		"check callmanager.user, and set the password with muster secret set cucm": `check "AXL username", and set the password with the "AXL password" field`,
-		"Diagnose with muster test ldap and retry.":                                `Diagnose with "Test connection" on the LDAP page and retry.`,
-		"Set ldap.servers.":                                        `Set "LDAP servers".`,
-		"Set directory.servers.":                                   `Set "LDAP servers".`,
-		"run muster secret set cucm --callmanager berlin":          "run muster secret set cucm --callmanager berlin",
-		"ldap://directory.base and files.log.example.com are down": "ldap://directory.base and files.log.example.com are down",
+		"check cucm.user, and set the password with muster secret set cucm": `check "AXL username", and set the password with the "AXL password" field`,
+		"Diagnose with muster test ldap and retry.":                         `Diagnose with "Test connection" on the LDAP page and retry.`,
+		"Set ldap.servers.": `Set "LDAP servers".`,
+		"run muster secret set cucm --callmanager berlin":     "run muster secret set cucm --callmanager berlin",
+		"ldap://ldap.base and files.log.example.com are down": "ldap://ldap.base and files.log.example.com are down",
 	} {
 		if got := languages["en"].explain(text); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -31,11 +31,11 @@ type section struct {
 
 var integrations = []integration{
 	{
-		name: "ldap", area: "directory", switches: []string{"directory.servers"}, alarms: []string{"directory"},
+		name: "ldap", area: "ldap", switches: []string{"ldap.servers"}, alarms: []string{"directory"},
 		sections: []section{
-			{"connection", []string{"directory.kind", "directory.servers", "directory.authorities", "directory.bind_dn", "secret.ldap"}},
-			{"users", []string{"directory.base", "directory.extra_bases", "directory.filter", "directory.users_interval", "directory.make_accounts"}},
-			{"groups", []string{"directory.groups_base", "directory.groups", "directory.policy_groups"}},
+			{"connection", []string{"ldap.kind", "ldap.servers", "ldap.authorities", "ldap.bind_dn", "secret.ldap"}},
+			{"users", []string{"ldap.base", "ldap.extra_bases", "ldap.filter", "ldap.users_interval", "ldap.make_accounts"}},
+			{"groups", []string{"ldap.groups_base", "ldap.groups", "ldap.policy_groups"}},
 		},
 		system: "ldap",
 		status: "directory.groups", test: "directory.test", testInput: "user",
@@ -57,11 +57,11 @@ var integrations = []integration{
 		forms: []string{"features/sso", "do/sso."},
 	},
 	{
-		name: "cucm", area: "callmanager", switches: []string{"callmanager.servers"}, alarms: []string{"sync-"},
+		name: "cucm", area: "cucm", switches: []string{"cucm.servers"}, alarms: []string{"sync-"},
 		sections: []section{
-			{"connection", []string{"callmanager.servers", "callmanager.certificate", "callmanager.user", "secret.cucm"}},
-			{"synchronization", []string{"callmanager.domain", "callmanager.interval", "callmanager.assignment", "callmanager.write_assignment",
-				"callmanager.write_dnd", "callmanager.use_ldap_hosts", "callmanager.use_groups", "callmanager.deletion_window"}},
+			{"connection", []string{"cucm.servers", "cucm.certificate", "cucm.user", "secret.cucm"}},
+			{"synchronization", []string{"cucm.domain", "cucm.interval", "cucm.assignment", "cucm.write_assignment",
+				"cucm.write_dnd", "cucm.use_ldap_hosts", "cucm.use_groups", "cucm.deletion_window"}},
 		},
 		system: "cucm",
 		status: "sync.status", test: "sync.preflight",

@@ -82,8 +82,5 @@ func (c *settingChange) read(subject string, nodes map[uint32]string) {
 			}
 		}
 	}
-	c.Name, c.Value, _ = strings.Cut(subject, " = ")
+	c.Name, c.Value, _ = strings.Cut(config.CurrentName(subject), " = ")
 }
-
-// Preferred is the name under which the page shows the setting.
-func (c settingChange) Preferred() string { return config.PreferredName(c.Name) }

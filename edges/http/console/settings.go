@@ -48,7 +48,7 @@ var areaGroups = []struct{ name, areas string }{
 	{"messaging", "archive retention offline message rooms multicast bytestreams bots"},
 	{"presence", "presence"},
 	{"compliance", "compliance"},
-	{"integrations", "directory sso callmanager sip callcontrol softphone jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
+	{"integrations", "ldap sso cucm sip callcontrol softphone jabber pws calendar federation sipfederation components policy files postgresql journal push calls turn notify outbound"},
 	{"security", "tls console audit siem certificates acme"},
 }
 
@@ -140,7 +140,7 @@ func (q *request) settingWanted(v settingView, area string, page settingsPage) b
 	case page.Short() && !v.Common && !v.Changed(), page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
 		return false
 	}
-	return hasWords(page.Search, v.Name, v.Alias, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
+	return hasWords(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
 }
 
 // hasWords reports whether every word of a search occurs in one of the texts, in any letter case.
@@ -178,7 +178,7 @@ func saveSettings(q *request) error {
 	case 0:
 		return q.done(q.settingsURL(), "settings.unchanged")
 	case 1:
-		return q.done(q.settingsURL(), "settings.savedone", config.PreferredName(edited[0].Name), cmp.Or(abbreviate(edited[0].Edited), "–"))
+		return q.done(q.settingsURL(), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
 	}
 	return q.done(q.settingsURL(), "settings.saved", len(edited))
 }
@@ -227,5 +227,5 @@ func revertSetting(q *request) error {
 	if err != nil {
 		return q.again(showSettings, err)
 	}
-	return q.done(q.settingsURL(), "settings.reverted", config.PreferredName(name))
+	return q.done(q.settingsURL(), "settings.reverted", name)
 }

@@ -240,7 +240,7 @@ func newUser(q *request) error {
 // offersLDAP reports whether a form may switch an account to LDAP authentication.
 func (q *request) offersLDAP() bool {
 	node, _ := cluster.NodeByName(q.c.o.State, q.c.o.Node)
-	servers, _, _ := config.Effective(q.c.o.State, "directory.servers", node.ID)
+	servers, _, _ := config.Effective(q.c.o.State, "ldap.servers", node.ID)
 	return servers != "" && q.may(operation.Administrator)
 }
 

@@ -86,7 +86,7 @@ func describe(r fsm.Reader, name string) (a names.Account, keys []string) {
 		return a, []string{a.JID.Local}
 	}
 	if synced {
-		domain, _, _ := config.Effective(r, "callmanager.domain", 0)
+		domain, _, _ := config.Effective(r, "cucm.domain", 0)
 		if domain == "" {
 			domain = a.UserID.Domain
 		}

@@ -27,10 +27,10 @@ import (
 	"muster/router/jobs"
 )
 
-var setAccountsInterval = config.Duration("directory.accounts_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
+var setAccountsInterval = config.Duration("ldap.accounts_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 	"Interval at which one node polls LDAP for disabled, expired and deleted accounts and changed passwords, and revokes their access. 0: check only suspended users and those with an XMPP session, a push registration or a password from help desk, every 5 minutes.")
 
-var setMatchByName = config.Bool("directory.match_by_name", false, config.Cluster,
+var setMatchByName = config.Bool("ldap.match_by_name", false, config.Cluster,
 	"Match LDAP entries to accounts by name alone, ignoring objectGUID and entryUUID. Turn it on while you migrate to a new directory. A re-created entry then inherits the account with its data and role.")
 
 // Limits of account polling.

@@ -12,7 +12,7 @@ import (
 )
 
 // XMPP sessions and push registrations receive messages without presenting a credential again. Their users are
-// therefore checked even while directory.accounts_interval is 0.
+// therefore checked even while ldap.accounts_interval is 0.
 const (
 	connectedInterval = 5 * time.Minute // 750 searches in that time if 75,000 users are connected
 	sessionsTimeout   = 5 * time.Second // a node that does not respond is asked again in the next round

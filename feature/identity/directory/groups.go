@@ -24,7 +24,7 @@ import (
 // with what the log says and writes the difference, so it does not matter who
 // read last, or whether two nodes do for a moment. What the directory does not say stays as it is.
 
-var interval = config.Duration("directory.groups_interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
+var interval = config.Duration("ldap.groups_interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
 	"Interval at which LDAP groups are synchronized.")
 
 const (

@@ -102,7 +102,7 @@ func (f *Feature) bindOnly(domain string) bool {
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {
-	if !health.Configured(f.router.State(), f.router.Node(), "directory.servers") {
+	if !health.Configured(f.router.State(), f.router.Node(), "ldap.servers") {
 		return nil
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}

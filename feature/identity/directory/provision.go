@@ -12,7 +12,7 @@ import (
 	"muster/internal/model/fact"
 )
 
-var setMakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
+var setMakeAccounts = config.Bool("ldap.make_accounts", false, config.Cluster,
 	"Create an account automatically when an LDAP user logs in for the first time. Ignored while ldap.users_interval is set.")
 
 // Provision creates the account of a user whose LDAP password is correct, if the settings allow it.

@@ -25,11 +25,11 @@ import (
 // looks up each user by name, because a paged search may miss an entry that changes meanwhile.
 
 var (
-	setUsersInterval = config.Duration("directory.users_interval", 0, 0, 7*24*time.Hour, config.Cluster,
+	setUsersInterval = config.Duration("ldap.users_interval", 0, 0, 7*24*time.Hour, config.Cluster,
 		"Interval at which accounts are created, updated and renamed from the LDAP entries that match ldap.filter. 0: no scheduled user synchronization.")
-	setUsersDomain = config.String("directory.users_domain", "", nil, config.Cluster,
+	setUsersDomain = config.String("ldap.users_domain", "", nil, config.Cluster,
 		"IM domain for accounts created by LDAP user synchronization when the cluster has several IM domains and the LDAP entry does not determine one. Empty: such LDAP entries are skipped.").Domains()
-	setLossWindow = config.Duration("directory.deletion_window", 24*time.Hour, 0, state.MaxLossWindow, config.Cluster,
+	setLossWindow = config.Duration("ldap.deletion_window", 24*time.Hour, 0, state.MaxLossWindow, config.Cluster,
 		"Time window for detecting bulk deletions during LDAP user synchronization. If more than 20 % of all users disappear from LDAP within the window, suspending their accounts requires confirmation. 0: count each synchronization separately.")
 )
 

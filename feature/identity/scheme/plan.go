@@ -15,7 +15,7 @@ import (
 )
 
 // domainSetting holds the default domain, the domain of the user-id scheme.
-const domainSetting = "callmanager.domain"
+const domainSetting = "cucm.domain"
 
 // Where a user's new JID comes from.
 const (

@@ -55,7 +55,7 @@ func (f *Feature) userDomain() string {
 		return all[0]
 	}
 	if domain == "" && user.Scheme.Get(r, 0) == user.SchemeDirectoryURI {
-		domain, _, _ = config.Effective(r, "callmanager.domain", 0)
+		domain, _, _ = config.Effective(r, "cucm.domain", 0)
 	}
 	normal, _ := jid.New("", domain, "") // zero if there is none
 	return normal.Domain

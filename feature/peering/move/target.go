@@ -95,7 +95,7 @@ func (f *Feature) checkConsent(peer, name string) error {
 }
 
 func (f *Feature) usesLDAP() bool {
-	servers, _, _ := config.Effective(f.r.State(), "directory.servers", f.r.Node())
+	servers, _, _ := config.Effective(f.r.State(), "ldap.servers", f.r.Node())
 	return servers != ""
 }
 

@@ -16,9 +16,9 @@ import (
 )
 
 var (
-	setAssignment = config.Enum("callmanager.assignment", "balanced", []string{"balanced", "manual"}, config.Cluster,
+	setAssignment = config.Enum("cucm.assignment", "balanced", []string{"balanced", "manual"}, config.Cluster,
 		"Home node assignment for CUCM users. balanced: the cluster assigns them. manual: follow the IM and Presence server assigned in CUCM, if any.")
-	setWriteAssignment = config.Bool("callmanager.write_assignment", false, config.Cluster,
+	setWriteAssignment = config.Bool("cucm.write_assignment", false, config.Cluster,
 		"Write each user's home node back to CUCM. Requires AXL write access for cucm.user.")
 )
 

@@ -16,20 +16,20 @@ import (
 	"muster/log"
 )
 
-var setUseLDAP = config.Bool("callmanager.use_ldap_hosts", true, config.Cluster,
+var setUseLDAP = config.Bool("cucm.use_ldap_hosts", true, config.Cluster,
 	"Keep ldap.servers synchronized with the LDAP authentication servers configured in CUCM, unless an administrator has set ldap.servers. Requires ldap.base or ldap.user_dn.")
 
 // configEvery is the longest time between two reads of the configuration: AXL does not report changes of LDAP authentication.
 const configEvery = 15 * time.Minute
 
-const ldapSetting = "directory.servers"
+const ldapSetting = "ldap.servers"
 
 // configReader is a follower's state of reading service profiles, LDAP hosts and redundancy groups.
 type configReader struct {
 	due      time.Time
 	problems []string // of the last read
 
-	userGroups string // callmanager.user_groups at the last read
+	userGroups string // cucm.user_groups at the last read
 }
 
 // syncConfig reads CUCM's configuration if that is due, stores it, and applies that of the main CUCM cluster.
@@ -195,13 +195,13 @@ func whyNotLDAP(r fsm.Reader, stored, now *state.LDAP) string {
 		return "cucm.use_ldap_hosts is off"
 	case len(inForce) > 0 && !slices.Equal(inForce, state.LDAPServers(stored)):
 		return "ldap.servers is configured locally"
-	case setting(r, "directory.base") == "" && setting(r, "directory.user_dn") == "":
+	case setting(r, "ldap.base") == "" && setting(r, "ldap.user_dn") == "":
 		return "set ldap.base first"
 	}
 	return ""
 }
 
-// ldapEntry returns the entry that makes directory.servers follow CUCM; nil if there is nothing to do.
+// ldapEntry returns the entry that makes ldap.servers follow CUCM; nil if there is nothing to do.
 func ldapEntry(r fsm.Reader, stored, now *state.LDAP) *log.Entry {
 	key := config.SettingKey(ldapSetting, 0)
 	unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(r, config.SettingTable, key)}

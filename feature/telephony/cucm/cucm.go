@@ -31,9 +31,9 @@ import (
 )
 
 var (
-	setInterval = config.Duration("callmanager.interval", 45*time.Second, 5*time.Second, 24*time.Hour, config.Cluster,
+	setInterval = config.Duration("cucm.interval", 45*time.Second, 5*time.Second, 24*time.Hour, config.Cluster,
 		"Interval at which CUCM is polled for changes.")
-	setDomain = config.String("callmanager.domain", "", nil, config.Cluster,
+	setDomain = config.String("cucm.domain", "", nil, config.Cluster,
 		"Default domain: the IM domain of CUCM users when im.address_scheme is user-id. Empty: the cluster's only domain.").Domains()
 )
 

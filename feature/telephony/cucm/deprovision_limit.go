@@ -12,7 +12,7 @@ import (
 	"muster/internal/model/usersync"
 )
 
-var setLossWindow = config.Duration("callmanager.deletion_window", 24*time.Hour, 0, 30*24*time.Hour, config.Cluster,
+var setLossWindow = config.Duration("cucm.deletion_window", 24*time.Hour, 0, 30*24*time.Hour, config.Cluster,
 	"Time window for detecting bulk deprovisioning. If more than 20 % of a CUCM cluster's users are deprovisioned within the window, disabling their accounts requires muster cucm confirm. 0: count each poll separately.")
 
 // skip reports the users that CUCM refused to return, and keeps them from being disabled for their absence.

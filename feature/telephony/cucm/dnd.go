@@ -23,7 +23,7 @@ import (
 // report never counts, so CUCM's echo of a write cannot cause another. Presence only marks users; a goroutine with
 // its own AXL session does the rest.
 
-var setWriteDND = config.Bool("callmanager.write_dnd", false, config.Cluster,
+var setWriteDND = config.Bool("cucm.write_dnd", false, config.Cluster,
 	"Turn do not disturb on and off on a user's CUCM phones when the user sets it in a client. Requires AXL write access for cucm.user.")
 
 const (

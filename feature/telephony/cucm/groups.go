@@ -14,7 +14,7 @@ import (
 	"muster/log"
 )
 
-var setUseGroups = config.Bool("callmanager.use_groups", true, config.Cluster,
+var setUseGroups = config.Bool("cucm.use_groups", true, config.Cluster,
 	"Apply CUCM's presence redundancy groups, including their high availability flag, to nodes that are not in a locally configured group.")
 
 var (

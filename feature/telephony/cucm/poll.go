@@ -281,7 +281,7 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 // domain returns where people get their addresses.
 func (f *follower) domain() (string, error) { return f.checkDomain(f.r.Live().String(setDomain)) }
 
-// checkDomain resolves a value of callmanager.domain.
+// checkDomain resolves a value of cucm.domain.
 func (f *Feature) checkDomain(name string) (string, error) {
 	all := config.Domains(f.r.State())
 	switch {

@@ -17,7 +17,7 @@ import (
 	"muster/log"
 )
 
-var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
+var setUserGroups = config.String("cucm.user_groups", "", nil, config.Cluster,
 	"Names of the CUCM access control groups to synchronize as user groups, separated by commas. Empty: none.").Items(",")
 
 // syncUserGroups makes the stored groups of this CUCM cluster follow its access control groups, and returns what an

@@ -9,7 +9,7 @@ import (
 	"muster/internal/model/fact"
 )
 
-// Field is something that a directory knows of people. Its name stands in directory.attributes.
+// Field is something that a directory knows of people. Its name stands in ldap.attributes.
 type Field string
 
 // The fields.

@@ -33,7 +33,7 @@ func Authorities(r fsm.Reader, now time.Time) (all []health.Result) {
 				all = append(all, ruleTrustedCA.Result(false, subject))
 			}
 		} else if len(list) > 0 && !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }) {
-			all = append(all, failedSetting(ruleAuthorities, d.Name))
+			all = append(all, ruleAuthorities.Result(false, d.Name))
 		}
 	}
 	return all

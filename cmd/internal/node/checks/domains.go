@@ -15,7 +15,7 @@ func DomainSettings(r fsm.Reader) (all []health.Result) {
 	for _, d := range config.All() {
 		value, _, _ := config.Effective(r, d.Name, 0)
 		if warning := config.DomainWarning(r, d.Name, value); warning != "" {
-			all = append(all, failedSetting(ruleDomainSetting, d.Name).Because(warning))
+			all = append(all, ruleDomainSetting.Result(false, d.Name).Because(warning))
 		}
 	}
 	return all

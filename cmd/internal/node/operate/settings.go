@@ -23,7 +23,7 @@ func (o *Operator) getSetting(ctx context.Context, in *adminapi.SettingOnNode) (
 	}
 	i := slices.IndexFunc(all, func(s adminapi.Setting) bool { return s.Name == in.Name })
 	if i < 0 {
-		return adminapi.Setting{}, fault.New(fault.NotFound, "admin.setting", in.Name, "there is no setting "+config.PreferredName(in.Name))
+		return adminapi.Setting{}, fault.New(fault.NotFound, "admin.setting", in.Name, "there is no setting "+in.Name)
 	}
 	return all[i], nil
 }
@@ -85,7 +85,7 @@ func (o *Operator) resetSetting(ctx context.Context, in *adminapi.SettingOnNode)
 	if err != nil {
 		return adminapi.Done{}, err
 	}
-	if err := o.known(in.Name); err != nil {
+	if err := errors.Join(config.CheckName(in.Name), o.known(in.Name)); err != nil {
 		return adminapi.Done{}, err
 	}
 	return o.change(ctx, config.ResetEntry(in.Name, id))

@@ -83,7 +83,7 @@ func LDAPServers(ldap *LDAP) (urls []string) {
 	return urls
 }
 
-// URL returns an LDAP host in the form of the setting directory.servers.
+// URL returns an LDAP host in the form of the setting ldap.servers.
 func URL(h *LDAPHost) string {
 	scheme := "ldap://"
 	if h.Tls {
