@@ -43,6 +43,9 @@ func (tx *Tx) storeResult(key string, ordinal int, res Result) {
 	var text string
 	if res.Err != nil {
 		text = fault.Stored(res.Err)
+		if tx.Version() >= log.TextlessResults {
+			text = fault.StoredWithoutText(res.Err)
+		}
 		text = text[:min(len(text), math.MaxUint16)]
 	}
 	b := binary.BigEndian.AppendUint64(nil, res.Index)

@@ -50,8 +50,24 @@ func Stored(err error) string {
 	return Public(err)
 }
 
-// FromStored is the inverse of Stored. If the key is no longer declared with these arguments, the text shows both.
+// reasonMark starts a stored Reason, which may be empty. No text starts with it.
+const reasonMark = "\x01"
+
+// StoredWithoutText is Stored, with the Reason in place of an undeclared error's text.
+func StoredWithoutText(err error) string {
+	if stored := Stored(err); strings.HasPrefix(stored, storedMark) {
+		return stored
+	}
+	return reasonMark + string(ReasonOf(Reword(err)))
+}
+
+// FromStored is the inverse of Stored and StoredWithoutText. If the key is no longer declared with these arguments,
+// the text shows both.
 func FromStored(code Code, op, stored string) *Error {
+	if reason, ok := strings.CutPrefix(stored, reasonMark); ok {
+		return New(code, op, "", textFor(code, Reason(reason)))
+	}
+
 	coded, ok := strings.CutPrefix(stored, storedMark)
 	if !ok {
 		return New(code, op, "", stored)

@@ -29,3 +29,25 @@ func TestDeclaredErrorsAreStoredWithoutTheirText(t *testing.T) {
 		t.Errorf("an undeclared error is stored as %q", got)
 	}
 }
+
+func TestRefusalIsStoredWithoutItsText(t *testing.T) {
+	for _, tc := range []struct {
+		err    error
+		stored string
+		reason Reason
+	}{
+		{New(Conflict, "op", "", "any wording"), "\x01", ""},
+		{New(Conflict, "op", "", "the node has another pubsub#max_items"), "\x01precondition-not-met", PreconditionNotMet},
+		{errToy.New("", "a", "b"), "\x00test.toy \"a\" \"b\"", ""},
+	} {
+		stored := StoredWithoutText(tc.err)
+		if stored != tc.stored {
+			t.Errorf("%v is stored as %q, want %q", tc.err, stored, tc.stored)
+		}
+
+		retry := Reword(FromStored(Conflict, "op", stored))
+		if !Is(retry, Conflict) || ReasonOf(retry) != tc.reason || Public(retry) == "" {
+			t.Errorf("the retry of %v gets %v with the reason %q", tc.err, retry, ReasonOf(retry))
+		}
+	}
+}

@@ -7,6 +7,7 @@ var Refusals = []Refusal{
 	{"the node has another %s", "the node's configuration does not match the publish option %s", PreconditionNotMet},
 	{"an item has at most %s bytes here", "the item exceeds the limit of %s bytes", PayloadTooBig},
 	{"the node is full", "the node has reached its maximum number of items", NodeFull},
+	{"the sender or the recipient has just been renamed, moved or deleted; check the JID and try again", "the sender or the recipient has just been renamed, moved or deleted; check the JID and try again", JIDReleased},
 	{"the administrators decide what is archived here", "archive preferences are set by the administrator", ""},
 	{"the default is always, never or roster", "the default must be always, never or roster", ""},
 	{"the lists hold too many addresses", "the lists contain too many JIDs", ""},

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"errors"
+	"strings"
 
 	"muster/internal/phrase"
 )
@@ -14,6 +15,7 @@ const (
 	PreconditionNotMet Reason = "precondition-not-met" // a PEP node's configuration differs from the publish options
 	PayloadTooBig      Reason = "payload-too-big"      // a PEP item exceeds the size limit
 	NodeFull           Reason = "node-full"            // a PEP node has its maximum number of items
+	JIDReleased        Reason = "jid-released"         // a stanza's sender or recipient has given up its JID
 )
 
 // ReasonOf returns the reason of a log handler's refusal; "" if it has none.
@@ -54,4 +56,14 @@ func Reword(err error) error {
 		}
 	}
 	return err
+}
+
+// textFor returns the text for the retry of a refused entry. Reword finds the reason in it again.
+func textFor(code Code, reason Reason) string {
+	for _, r := range Refusals {
+		if reason != "" && r.Reason == reason {
+			return strings.ReplaceAll(r.Stored, "%s", "?")
+		}
+	}
+	return "the request was refused (" + code.String() + "), and the cause was lost with the first answer; repeat the request to see it"
 }
