@@ -65,6 +65,9 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay && time.Since(since) > alarmDelay: // earlier failures were the link's
 			raise(alarmSync+p.Name, monitor.Warning, textSync.Text(p.Name, sync.Error))
 		}
+		if problem := f.versionProblem(p); problem != "" {
+			raise(alarmVersion+p.Name, monitor.Warning, problem)
+		}
 		if problem := f.schemeProblem(p); problem != "" {
 			raise(alarmScheme+p.Name, monitor.Warning, problem)
 		}

@@ -74,6 +74,8 @@ type Feature struct {
 	local  localDirectory
 	synced sync.Map // peer ID → syncProgress, while this node pulls that peer's directory
 
+	versions sync.Map // peer ID → its log.ClusterVersion, while this node leads the control log
+
 	secrets router.Secrets
 
 	beforeRemove func(ctx context.Context, peerID string) error
@@ -114,6 +116,7 @@ func New() *Feature {
 	f := &Feature{calls: map[string]func(context.Context, Peer, []byte) ([]byte, error){}, streams: map[string]func(Peer, net.Conn){}}
 	f.view.Store(&view{})
 	f.Handle(methodPull, f.servePull)
+	f.Handle(methodVersion, f.serveVersion)
 	f.Handle(methodPinCA, f.servePinCA)
 	return f
 }
@@ -147,6 +150,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	})
 	reg.OnStop(f.stop)
 	reg.Schedule(f.syncJob())
+	reg.Schedule(f.versionJob())
 	reg.Schedule(f.rotationJob())
 	f.setupStatus(reg)
 	return nil

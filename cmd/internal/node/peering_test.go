@@ -22,6 +22,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/admin/peeringapi"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
@@ -209,4 +210,39 @@ func BenchmarkPeering(b *testing.B) {
 		slowest = max(slowest, time.Since(start))
 	}
 	b.ReportMetric(slowest.Seconds(), "new-user-max-s")
+}
+
+func TestPeerBelowTheServingVersionRaisesAnAlarm(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		network := simnet.New(1)
+		a := newPeerCluster(t, resolver{network.Host("a.test")}, "a.test")
+		b := newPeerCluster(t, resolver{network.Host("b.test")}, "b.test")
+		a.pair("a", b, "b")
+		expect := func(want string) {
+			t.Helper()
+			time.Sleep(70 * time.Second)
+			var got string
+			for _, alarm := range a.alarms.Active() {
+				if alarm.Name == "peer-version/b" {
+					got = alarm.Reason
+				}
+			}
+			if !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("the alarm says %q, want %q", got, want)
+			}
+		}
+		answer := func(reply string, err error) {
+			partsAs[*peering.Feature](b.Node)[0].Handle("cluster.version", func(context.Context, peering.Peer, []byte) ([]byte, error) {
+				return []byte(reply), err
+			})
+		}
+
+		expect("")
+		answer("8", nil)
+		expect("has cluster version 8, and peering requires 9")
+		answer("", fault.New(fault.NotSupported, "peer.accept", "", ""))
+		expect("muster cluster version raise")
+		answer("9", nil)
+		expect("")
+	})
 }
