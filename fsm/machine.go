@@ -90,7 +90,7 @@ type Module struct {
 	PeerDirectory PeerDirectory
 
 	// Upgraded migrates the module's rows in the entry that raises the control log's version from an earlier one. It may be nil.
-	Upgraded func(tx *Tx, from log.ClusterVersion)
+	Upgraded func(tx *Tx, from, to log.ClusterVersion)
 
 	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module
 	// that stores credentials or roles sets it, so that a restore does not revive them.

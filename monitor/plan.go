@@ -41,7 +41,8 @@ type ClusterFacts struct {
 	Witness          bool              // this node is a witness
 	Removed          bool              // this node was removed from the cluster
 	PublisherTimeout time.Duration     // how long the publisher waits before it starts services anyway (monitor.publisher_timeout)
-	Version          uint32            // the cluster's version
+	Version          uint32            // the lower of the two logs' cluster versions
+	Outdated         []string          // the members whose earlier release keeps the cluster below the serving version
 	Nodes            []NodeFacts       // every node, this one included
 	Stopped          map[string]string // services that an administrator stopped on this node: service name → that administrator
 	OverrideUntil    time.Time         // when an administrator's override of the startup checks (gates) expires
@@ -65,7 +66,7 @@ type ServiceFacts struct {
 type Facts struct {
 	Now      time.Time
 	Booted   time.Time // when the Runner started; startup timeouts are measured from this time
-	Oldest   uint32    // oldest cluster version that this binary supports
+	Oldest   uint32    // lowest cluster version at which this release serves
 	Newest   uint32
 	Logs     []LogFacts // replication progress of each Raft log, the control log first; never empty
 	Sync     SyncFacts
@@ -238,13 +239,36 @@ func (p *planner) gate(g Gate) verdict {
 	return verdict{reason: "waits for a gate that this release does not know: " + string(g)}
 }
 
+// versionGate cannot be overridden: services have no code for other cluster versions.
 func (p *planner) versionGate() verdict {
-	v := p.facts.Cluster.Version
-	if v < p.facts.Oldest || v > p.facts.Newest {
-		return verdict{hard: true, reason: textVersionUnsupported.Text(
-			v, p.facts.Oldest, p.facts.Newest)}
+	f := p.facts
+	switch {
+	case f.Cluster.Version > f.Newest:
+		return verdict{hard: true, reason: textVersionUnsupported.Text(f.Cluster.Version, f.Oldest, f.Newest)}
+	case f.Cluster.Version >= f.Oldest:
+		return verdict{open: true}
+	case len(f.Cluster.Outdated) > 0:
+		return verdict{hard: true, reason: OutdatedText(f.Cluster.Outdated)}
 	}
-	return verdict{open: true}
+
+	if l := p.behind(); !l.CaughtUp { // the version is not known yet
+		return verdict{hard: true, reason: catchingUp(l)}
+	}
+	return verdict{hard: true, reason: textGateRaising.Text(f.Cluster.Version, f.Oldest)}
+}
+
+// OutdatedText says why a node does not serve beside members that run a release before the previous one.
+func OutdatedText(members []string) string {
+	return textVersionOutdated.Text(strings.Join(members, ", "))
+}
+
+// versionAlarm is delayed for outdated members, because the nodes of a stopped cluster start one after another.
+func (p *planner) versionAlarm() {
+	f, v := p.facts, p.versionGate()
+	blocked := len(f.Cluster.Outdated) > 0 && f.Now.Sub(f.Booted) >= DelayAlarm
+	if !v.open && (blocked || f.Cluster.Version > f.Newest) {
+		p.raise(Alarm{Name: AlarmVersion, Severity: Critical, Reason: v.reason, Since: f.Now})
+	}
 }
 
 func (p *planner) logGate() verdict {
@@ -255,6 +279,10 @@ func (p *planner) logGate() verdict {
 	if l.CaughtUp {
 		return verdict{open: true}
 	}
+	return p.forcible(catchingUp(l))
+}
+
+func catchingUp(l LogFacts) string {
 	progress := textGateIndex.Text(l.Applied, l.Wanted)
 	if l.Wanted == 0 {
 		progress = textGateNoLeader.Text()
@@ -263,7 +291,7 @@ func (p *planner) logGate() verdict {
 	if l.Problem != "" {
 		reason += " (" + l.Problem + ")"
 	}
-	return p.forcible(reason)
+	return reason
 }
 
 // halted returns the first Raft log whose state machine has stopped at an entry that this release cannot apply. It
@@ -327,9 +355,7 @@ func (p *planner) alarms() {
 	if l, ok := p.halted(); ok {
 		p.raise(Alarm{Name: AlarmHalted, Severity: Critical, Reason: textLogHalted.Text(l.Name, l.Halted), Since: f.Now})
 	}
-	if v := p.versionGate(); !v.open {
-		p.raise(Alarm{Name: AlarmVersion, Severity: Critical, Reason: v.reason, Since: f.Now})
-	}
+	p.versionAlarm()
 	since := f.Booted
 	if f.Cluster.Withdrawn != "" {
 		since = f.Cluster.WithdrawnSince

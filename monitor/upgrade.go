@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"muster/fsm/cluster"
 )
@@ -12,6 +13,8 @@ type UpgradePlan struct {
 	Target string        `json:"target,omitempty"` // the release to upgrade to; empty if none was given and all nodes run the same one
 	Next   string        `json:"next,omitempty"`   // the node to upgrade next; empty if all run the target
 	Nodes  []UpgradeNode `json:"nodes"`
+
+	RaiseAt time.Time `json:"raise_at,omitzero"` // when the cluster version is raised automatically; absent if no raise is pending
 }
 
 // UpgradeNode is one node of an UpgradePlan.

@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/log"
 	"muster/replication/mesh"
 	"muster/replication/pki"
 )
@@ -224,19 +225,20 @@ type Status struct {
 
 // NodeHealth is the health report of one node, as returned by Group.Health.
 type NodeHealth struct {
-	Node      uint32            `json:"node"`
-	Name      string            `json:"name"`
-	Reachable bool              `json:"reachable"`
-	Version   string            `json:"version"`
-	Status    Status            `json:"status"`
-	Ping      time.Duration     `json:"ping_ns"`
-	Index     uint64            `json:"digest_index"`
-	Digests   []fsm.TableDigest `json:"digests,omitempty"`
-	Reason    string            `json:"reason,omitempty"`
-	Since     time.Time         `json:"since,omitzero"`
-	Rollbacks []Rollback        `json:"put_back,omitempty"` // nodes known to have lost committed records, for example by a VM snapshot rollback
-	Service   string            `json:"service,omitempty"`  // which critical service of the node is not running, and why; empty if all run
-	Notices   []Notice          `json:"notices,omitempty"`
+	Node      uint32             `json:"node"`
+	Name      string             `json:"name"`
+	Reachable bool               `json:"reachable"`
+	Version   string             `json:"version"`
+	Supports  log.ClusterVersion `json:"supports,omitempty"` // the release's newest cluster version; 0 from releases before 2.0
+	Status    Status             `json:"status"`
+	Ping      time.Duration      `json:"ping_ns"`
+	Index     uint64             `json:"digest_index"`
+	Digests   []fsm.TableDigest  `json:"digests,omitempty"`
+	Reason    string             `json:"reason,omitempty"`
+	Since     time.Time          `json:"since,omitzero"`
+	Rollbacks []Rollback         `json:"put_back,omitempty"` // nodes known to have lost committed records, for example by a VM snapshot rollback
+	Service   string             `json:"service,omitempty"`  // which critical service of the node is not running, and why; empty if all run
+	Notices   []Notice           `json:"notices,omitempty"`
 }
 
 // Notice is a node-local alarm that the other nodes report too, so that it is visible on every node.

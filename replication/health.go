@@ -12,6 +12,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/log"
 )
 
 const (
@@ -122,7 +123,7 @@ func (g *Group) Voters() []uint32 {
 // serveStatus handles the status RPC, which Health and the leader's peer checks use.
 func (g *Group) serveStatus(context.Context, uint32, []byte) ([]byte, error) {
 	mark := g.digests.last()
-	h := NodeHealth{Node: g.cfg.NodeID, Reachable: true, Version: g.cfg.Version, Status: g.Status(), Index: mark.Index, Digests: mark.Digests, Rollbacks: g.Rollbacks()}
+	h := NodeHealth{Node: g.cfg.NodeID, Reachable: true, Version: g.cfg.Version, Supports: log.NewestVersion, Status: g.Status(), Index: mark.Index, Digests: mark.Digests, Rollbacks: g.Rollbacks()}
 	h.Reason, h.Since = h.Status.Reason, h.Status.Since
 	if g.cfg.Service != nil {
 		h.Service = g.cfg.Service()

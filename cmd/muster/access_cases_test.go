@@ -166,21 +166,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	r.must("compliance.export", object{"format": "csv", "text": "record"})
 	rule := object{"scope": "domain", "name": "x.test", "period": "7y"}
 
-	const advised = "presence.auto_approve"
 	onLeave := object{"user": alice, "message": "On sabbatical"}
-	advice, unsetAdvised := object{"body": object{"names": []string{advised}}}, first("settings.reset", object{"name": advised})
-	onAdvice := func(verb string, before prepare) []accessCase {
-		return []accessCase{{in: advice, cli: "recommendation " + verb + " " + advised,
-			web: "POST recommendations/" + verb + "?name=" + advised, prepare: before}}
-	}
 
 	return map[string][]accessCase{
-		"recommendation.apply":     onAdvice("apply", unsetAdvised),
-		"recommendation.dismiss":   onAdvice("dismiss", both(unsetAdvised, first("recommendation.restore", advice))),
-		"recommendation.list":      {{cli: "checklist", web: "GET recommendations", shows: advised}},
-		"recommendation.employees": {{cli: "recommendation employees", web: "GET recommendations/employees", shows: "presence.end_times"}},
-		"recommendation.restore":   onAdvice("restore", first("recommendation.dismiss", advice)),
-
 		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
 		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
 		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
@@ -403,6 +391,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 			effect: has("presence.explain", ofAlice, "dentist", true)}},
 		"node.drain":        {{in: object{"name": "n1"}, cli: "node drain n1", web: "POST nodes/n1/drain", fails: "no other node"}},
 		"node.drain-cancel": {{in: object{"name": "n1"}, cli: "node drain --cancel n1", web: "POST nodes/n1/drain-cancel", noop: true}},
+		"upgrade.postpone":  {{cli: "upgrade postpone", web: "POST upgrade/postpone", fails: "no raise to postpone"}},
 		"upgrade.status":    {{cli: "upgrade status", web: "GET nodes", shows: "n1"}},
 		"node.site": {{in: object{"name": "n1", "body": object{"site": "east"}}, cli: "node site n1 east", web: "POST nodes/n1/site?site=east",
 			prepare: first("node.site", object{"name": "n1", "body": object{"site": ""}})}},

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"muster/edges/http/adminapi"
 	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
@@ -30,16 +29,11 @@ func (c *checklistListCmd) Run(a *app) error {
 		return err
 	}
 
-	recommended := a.recommendations()
 	if c.JSON {
-		return printJSON(a.out, struct {
-			checklistapi.List
-			Recommendations []adminapi.Recommendation `json:"recommendations,omitzero"`
-		}{list, recommended})
+		return printJSON(a.out, list)
 	}
 
 	printChecklist(a.out, list.Items, true)
-	printRecommendations(a.out, recommended)
 	return nil
 }
 

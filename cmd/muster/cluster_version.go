@@ -28,7 +28,7 @@ func (c *versionShowCmd) Run(a *app) error {
 	fmt.Fprintf(a.out, "Cluster version %d is in force", v.Version)
 	switch {
 	case v.Possible > v.Version:
-		fmt.Fprintf(a.out, "; every node can run %d: muster cluster version raise\n\n", v.Possible)
+		fmt.Fprintf(a.out, "; it is raised to %d automatically on %s, or now with muster cluster version raise\n\n", v.Possible, clock(v.RaiseAt))
 	case v.Newest > v.Version:
 		fmt.Fprintf(a.out, "; %d requires upgrading the nodes that do not support it\n\n", v.Newest)
 	default:
@@ -58,6 +58,5 @@ func (versionRaiseCmd) Run(a *app) error {
 		return err
 	}
 	fmt.Fprintf(a.out, "cluster version %d is in force\n", v.Version)
-	printRecommendations(a.errs, a.recommendations())
 	return nil
 }

@@ -86,7 +86,7 @@ func TestEveryPageStaysReachable(t *testing.T) {
 			}
 		}
 
-		if tabs := r.linksIn(r.admin, "hardening", `class="tabs task"`, "</nav>"); !slices.Equal(tabs, []string{"checks", "checklist", "recommendations", "hardening"}) {
+		if tabs := r.linksIn(r.admin, "hardening", `class="tabs task"`, "</nav>"); !slices.Equal(tabs, []string{"checks", "checklist", "hardening"}) {
 			t.Errorf("the tabs are %q", tabs)
 		}
 		if !slices.Contains(r.menuOf(r.admin, "features/scheme"), "features/scheme") {

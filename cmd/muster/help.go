@@ -37,7 +37,7 @@ type topic struct{ title, commands string }
 // topics groups the top-level commands. One that is missing here is listed under the last topic.
 var topics = []topic{
 	{"Install", "setup checklist size demo certs acme domain settings secret config cisco"},
-	{"Cluster", "cluster node publisher group assign ha upgrade recommendation services override time"},
+	{"Cluster", "cluster node publisher group assign ha upgrade services override time"},
 	{"Monitor", "status test check alarm integration job log replication report diagnose utils"},
 	{"Back up", "backup restore"},
 	{"Users", "user usergroup roster sessions login scheme"},

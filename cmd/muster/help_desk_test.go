@@ -293,3 +293,12 @@ func testTraceNamesTheFilterThatRefused(t *testing.T) {
 	r.say(r.alice, bob, "blocked", "")
 	lacks(t, r.awaitPage(r.admin, "messages/trace?user=alice&with=bob", "recipient blocks the sender"), "account is disabled")
 }
+
+func lacks(t *testing.T, text string, unwanted ...string) {
+	t.Helper()
+	for _, one := range unwanted {
+		if strings.Contains(text, one) {
+			t.Errorf("%q must not be in:\n%s", one, text)
+		}
+	}
+}

@@ -66,8 +66,6 @@ type cli struct {
 	Certs       certsCmd       `cmd:"" help:"Manage server certificates."`
 	Backup      backupCmd      `cmd:"" help:"Back up the cluster, or verify a backup."`
 
-	Recommendation recommendationCmd `cmd:"" aliases:"recommendations" help:"List, apply and dismiss recommended changes, such as those that finish an upgrade."`
-
 	Utils utilsCmd `cmd:"" help:"Check replication with the command names of Cisco IM and Presence."`
 
 	Diagnose diagnoseCmd `cmd:"" help:"Write a diagnostics archive with the state, logs and profiles of all nodes, without secrets."`

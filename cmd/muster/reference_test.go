@@ -168,14 +168,6 @@ func settingsPage(_ *testing.T, p *page) {
 		if d.Default != "" {
 			def = code(shortDuration(d.Default))
 		}
-		if old := d.UpgradedDefault(); d.UpgradedOrigins() != nil {
-			def += "; " + code(old) + " on clusters created with release 1.7 or 1.8"
-		} else if old != "" {
-			def += "; " + code(shortDuration(old)) + " on clusters created before release 1.7"
-		}
-		if a := d.Advice(); a != nil && a.Value != d.Default {
-			def += "; [recommended](../operator/recommendations.md): " + code(shortDuration(a.Value))
-		}
 
 		p.row(name, def, settingValues(d), fmt.Sprint(d.Since), prose(d.Doc))
 	}

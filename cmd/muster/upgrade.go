@@ -13,7 +13,22 @@ import (
 )
 
 type upgradeCmd struct {
-	Status upgradeStatusCmd `cmd:"" default:"withargs" help:"Show which node to upgrade next and whether it is safe to stop it now, and what is left to finish an upgrade."`
+	Status   upgradeStatusCmd   `cmd:"" default:"withargs" help:"Show which node to upgrade next and whether it is safe to stop it now, and when the cluster version is raised."`
+	Postpone upgradePostponeCmd `cmd:"" help:"Postpone the automatic raise of the cluster version, so that a rollback stays possible."`
+}
+
+type upgradePostponeCmd struct {
+	For time.Duration `default:"14d" placeholder:"DURATION" help:"Time from now before which the version is not raised; at most 90d."`
+}
+
+// Run postpones the raise.
+func (c *upgradePostponeCmd) Run(a *app) error {
+	out, err := call(a, adminapi.OpUpgradePostpone, adminapi.Postpone{For: c.For})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "The cluster version is not raised before %s.\n", clock(out.RaiseAt))
+	return nil
 }
 
 type upgradeStatusCmd struct {
@@ -29,15 +44,10 @@ func (c *upgradeStatusCmd) Run(a *app) error {
 		return err
 	}
 	next, found := planned(plan, plan.Next)
-	recommended := a.recommendations()
 	if c.JSON {
-		err = printJSON(a.out, struct {
-			monitor.UpgradePlan
-			Recommendations []adminapi.Recommendation `json:"recommendations,omitzero"`
-		}{plan, recommended})
+		err = printJSON(a.out, plan)
 	} else {
-		err = printUpgrade(a, plan, next, len(recommended) > 0 && recommended[0].Raise)
-		printUpgradeRecommendations(a.out, recommended)
+		err = printUpgrade(a, plan, next)
 	}
 	if err == nil && c.Check && found && !next.Safe {
 		return &outcome{failedStatus, "it is not safe to stop " + next.Node + ": " + next.Reason}
@@ -57,11 +67,12 @@ func planned(plan monitor.UpgradePlan, node string) (monitor.UpgradeNode, bool) 
 	return plan.Nodes[i], true
 }
 
-func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode, raisePending bool) error {
+func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode) error {
 	sameRelease := plan.Next == "" || plan.Target == ""
 	switch {
-	case sameRelease && raisePending:
-		fmt.Fprintln(a.out, "All nodes run the same release, but the upgrade is not finished: run muster cluster version raise.")
+	case sameRelease && !plan.RaiseAt.IsZero():
+		fmt.Fprintf(a.out, "All nodes run the same release. The cluster version is raised automatically on %s, once all nodes are up.\n", clock(plan.RaiseAt))
+		fmt.Fprintln(a.out, "A rollback works until then. To raise it now, run muster cluster version raise; to wait longer, muster upgrade postpone.")
 	case plan.Next == "":
 		fmt.Fprintf(a.out, "All nodes run release %s.\n", plan.Target)
 	case plan.Target == "":

@@ -9,14 +9,7 @@ import (
 // Only the node that keeps a session for resumption marks it as unreachable, so the clients of a failed node are not marked.
 
 var setAwayWhenLost = config.Bool("presence.away_when_lost", false, config.Cluster,
-	"Show a session as away and idle once its connection has been lost for a minute, until the client resumes it.").
-	Recommend(config.Advice{
-		Benefit: "A closed laptop no longer looks available until its session expires.",
-		Consequence: "Contacts learn within a minute or two that a user's device has lost its connection. A phone app " +
-			"that waits for push notifications is shown as away.",
-		Value:    "true",
-		Audience: config.OnlyEmployees,
-	})
+	"Show a session as away and idle once its connection has been lost for a minute, until the client resumes it.")
 
 // lostFor is after how long without a connection a session is unreachable.
 const lostFor = time.Minute

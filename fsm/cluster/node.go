@@ -60,7 +60,7 @@ func putVersion(tx *fsm.Tx, row *clusterpb.InfoRow, version uint32) {
 	tx.SetVersion(log.ClusterVersion(version))
 	for _, m := range tx.Modules() {
 		if m.Upgraded != nil {
-			m.Upgraded(tx, from)
+			m.Upgraded(tx, from, log.ClusterVersion(version))
 		}
 	}
 }

@@ -41,8 +41,9 @@ type InUse func(tx *fsm.Tx, domain string) error
 // is removed. Any of them can prevent the removal by returning an error.
 func Module(inUse ...InUse) fsm.Module {
 	return fsm.Module{
-		Name:   "fsm/config",
-		Tables: []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
+		Name:     "fsm/config",
+		Tables:   []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
+		Upgraded: storeImplied,
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    fsm.Handle(addDomain),
 			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },

@@ -32,14 +32,13 @@ func (l *Live) Reload() {
 	values := map[string]any{}
 	l.r.Scan(SettingTable, nil, nil, func(k, _ []byte) bool {
 		if d := registry[CurrentName(fsm.SplitKey(k)[0])]; d != nil {
-			values[d.Name] = nil
+			values[d.Name] = d.read(l.r, l.node)
 		}
 		return true
 	})
-	// order: map iteration order does not matter, because each iteration writes a different key
-	for name, d := range registry {
-		if _, stored := values[name]; stored || d.upgraded != "" {
-			values[name] = d.read(l.r, l.node)
+	for _, i := range implications {
+		if d := registry[i.name]; d != nil {
+			values[d.Name] = d.read(l.r, l.node)
 		}
 	}
 	l.values.Store(&values)
@@ -49,7 +48,7 @@ func (l *Live) Reload() {
 // called concurrently.
 func (l *Live) Update(changes []fsm.Change) bool {
 	for _, c := range changes {
-		if c.Table == SettingTable || c.Table == originTable {
+		if c.Table == SettingTable {
 			l.Reload()
 			return true
 		}

@@ -32,8 +32,10 @@ func CurrentName(stored string) string {
 
 // CheckName returns fault.NotFound unless a setting has that name.
 func CheckName(name string) error {
-	if registry[name] == nil {
+	if d := registry[name]; d == nil {
 		return unknown(name)
+	} else if d.retired {
+		return d.errRetired()
 	}
 	return nil
 }

@@ -46,9 +46,6 @@ type Declaration struct {
 
 	Common bool `json:"common,omitempty"` // a typical site uses it; otherwise it is advanced
 
-	upgraded  string               // the default on clusters that were created before the setting; "": the same
-	origins   []log.ClusterVersion // of the clusters that have that default; nil: those older than the setting
-	advice    *Advice
 	retired   bool
 	parse     func(value string) (any, error)
 	def       any
@@ -133,7 +130,10 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 	if b, ok := r.Get(SettingTable, settingKey(name, 0)); ok {
 		return visible(name, string(b)), "cluster", true
 	}
-	return d.DefaultOn(r), "default", true
+	if value, ok := implied(r, name); ok {
+		return value, "cluster", true
+	}
+	return d.Default, "default", true
 }
 
 // check validates a value. name is the subject of the error: a handler passes the stored one.

@@ -16,11 +16,7 @@ import (
 
 // DeletedRetention is the setting for how long a deletion can be undone.
 var DeletedRetention = config.Duration("account.deleted_retention", 30*24*time.Hour, 0, 3650*24*time.Hour, config.Cluster,
-	"Period for which a deleted user can be restored with all data. A change applies to later deletions. 0: erase the data at once, the default on clusters created before release 1.7.").OnUpgrade(0).
-	Recommend(config.Advice{
-		Benefit:     "A deleted user can be restored with all data for 30 days.",
-		Consequence: "The data of users who are deleted from now on is erased 30 days later, unless you purge it.",
-	})
+	"Period for which a deleted user can be restored with all data. A change applies to later deletions. 0: erase the data at once.")
 
 // DeletedTable lists the accounts that can be restored.
 var DeletedTable = fsm.NewTable("user.deleted").Since(SinceAccountIDs) // alias → Deleted

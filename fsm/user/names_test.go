@@ -76,43 +76,12 @@ func TestVersion6IgnoresNewFields(t *testing.T) {
 	}
 }
 
-var setNew = config.Bool("upgrade.new_behavior", true, config.Cluster, "For a test.").OnUpgrade(false)
-
-func TestUpgradedClusterKeepsItsDefault(t *testing.T) {
-	for _, created := range []log.ClusterVersion{log.NewestVersion - 1, log.NewestVersion} {
-		r := clusterAt(t, created)
-		node := cluster.Member{Name: "n2", ClusterAddr: "n2:7300", NewestVersion: log.NewestVersion}
-		r.Must(cluster.InitEntry(cluster.Init{ID: "restored", Replaces: "c-1", Version: log.NewestVersion, Node: node}))
-		if want := created == log.NewestVersion; setNew.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setNew) != want {
-			t.Errorf("created with version %d: want the default %v", created, want)
-		}
-	}
-}
-
-var setWithdrawn = config.Bool("upgrade.withdrawn_default", false, config.Cluster, "For a test.").OnCreatedAt(true, 7, 8)
-
-func TestWithdrawnDefaultStaysOnItsClusters(t *testing.T) {
-	for created, want := range map[log.ClusterVersion]bool{6: false, 7: true, 8: true, 9: false} {
-		r := clusterAt(t, created)
-		if created < log.NewestVersion {
-			r.Must(cluster.VersionEntry(log.NewestVersion))
-		}
-
-		if setWithdrawn.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setWithdrawn) != want {
-			t.Errorf("created with version %d: want the default %v", created, want)
-		}
-	}
-}
-
 // TestHolderOfVersion6IsEvicted: its correspondents' archives still name it.
 func TestHolderOfVersion6IsEvicted(t *testing.T) {
 	const name = "a@x.test"
 	r := clusterAt(t, 6)
 	r.Must(user.CreateEntry(user.User{Name: name}))
-	if user.DeletedRetention.Get(r.M, 0) != 0 {
-		t.Error("an upgraded cluster retains deleted users")
-	}
-	r.Must(user.PurgedEntry(user.Tombstone{Name: name, Index: r.Must(user.DeleteEntry(r.M, name)).Index}))
+	r.Must(user.PurgedEntry(user.Tombstone{Name: name, Index: r.Must(user.EraseEntry(name)).Index}))
 	r.Must(cluster.VersionEntry(7))
 	r.Must(user.CreateEntry(user.User{Name: name}), user.CreateEntry(user.User{Name: "b@x.test"}))
 	if pending := user.PendingRenames(r.M); len(pending) != 1 || pending[0].From != name || !user.IsAlias(pending[0].To) {

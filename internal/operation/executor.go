@@ -32,6 +32,8 @@ type Executor struct {
 	IsUser func(user jid.JID) bool
 	// Barrier waits until this node has applied every committed change. Nil if it never lags.
 	Barrier func(ctx context.Context) error
+	// Admit can refuse an authorized operation that changes state. It may be nil.
+	Admit func(ctx context.Context, o Operation) error
 	// Record appends an entry to the audit log in the name of the context's caller.
 	Record func(ctx context.Context, what, subject string, outcome error) error
 	// Trail audits changes. If it is nil, Record does so afterwards.
@@ -88,6 +90,9 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		o.Sensitive = true
 	}
 	err := x.guard(o, func() error { return x.authorize(ctx, o, in) })
+	if err == nil && o.Changes && x.Admit != nil {
+		err = x.Admit(ctx, o)
+	}
 
 	action := &Action{What: cmp.Or(o.AuditName, o.Name), Form: o.Form, Bulk: o.isBulk(in)}
 	tx, staged := ctx.Value(transactionKey{}).(*transaction)

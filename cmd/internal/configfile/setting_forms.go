@@ -50,6 +50,9 @@ func flattenSettings(section *yaml.Node, found *problems, read caReader) *yaml.N
 	add := func(key string, line int, value *yaml.Node) {
 		key = config.CurrentName(key) // the file may be an export of release 1.9
 		name, _, _ := strings.Cut(key, "@")
+		if _, retired := config.Retired(name); retired {
+			return
+		}
 		if text, err := settingText(name, value, read); err != nil {
 			found.add(line, "settings "+key, err)
 		} else {

@@ -26,7 +26,7 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"files.address", "https://" + first.Addresses.HTTPS},
 		{"notify.syslog", "udp://" + c.syslogAddress()},
 		{"compliance.enabled", "true"},
-		{"presence.auto_approve", "true"}, // this and the next four are the recommendations for employees without a mail server
+		{"presence.auto_approve", "true"}, // the choices for employees without a mail server
 		{"presence.away_when_lost", "true"},
 		{"presence.end_times", "true"},
 		{"presence.meeting_alone", "true"},

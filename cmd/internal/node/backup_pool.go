@@ -12,14 +12,7 @@ import (
 
 var deduplicateBackups = config.Bool("backup.deduplicate", false, config.Cluster,
 	"Whether stored full backups share unchanged database files (SSTables), so that each uploads only what changed. "+
-		"A stored .mbk file then needs the muster-files directory next to it; muster backup export creates a single file. "+
-		"On by default on clusters created with release 1.7 or 1.8.").OnCreatedAt(true, 7, 8).
-	Recommend(config.Advice{
-		Value:   "true",
-		Benefit: "Full backups store only the database files that have changed.",
-		Consequence: "A copy of one stored .mbk file no longer restores. Copy the whole directory, or export a backup " +
-			"as a single file.",
-	})
+		"A stored .mbk file then needs the muster-files directory next to it; muster backup export creates a single file.")
 
 // SingleFile implements backups.Host.
 func (archivist) SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error) {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -14,14 +13,10 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/operations/backups"
-	backupstate "muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
-	"muster/fsm/cluster/clusterpb"
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
-	"muster/log"
-	"muster/replication"
 	"muster/router"
 )
 
@@ -137,29 +132,12 @@ func testEveryNodeReportsStoppedBackups(t *testing.T) {
 	}
 }
 
-// initAt creates a cluster with an earlier cluster version.
-func (m *machine) initAt(version log.ClusterVersion) {
-	dir, member := m.conf.Data, nodetest.Member(m.conf)
-	f, err := replication.NewBootstrap("test", member, 1, "")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	var body clusterpb.Init
-	err = f.Entries[0].Unmarshal(&body)
-	body.Version = uint32(version)
-	f.Entries[0].Body = log.New(log.ClusterInit, &body).Body
-	if err = errors.Join(err, replication.CreateDataDir(dir), replication.SeedLog(dir, replication.MessageLog, 1, replication.MessageSeed()),
-		replication.SeedLog(dir, replication.ControlLog, 1, append(f.Entries, config.AddDomainEntry(nodetest.Domain))), f.Identity.Save(dir)); err != nil {
-		m.t.Fatal(err)
-	}
-}
-
 func TestUpgradeAdoptsBackups(t *testing.T) { nodetest.Run(t, testUpgradeAdoptsBackups) }
 
 func testUpgradeAdoptsBackups(t *testing.T) {
 	folder := t.TempDir()
 	m := newMachine(t, "n1")
-	m.initAt(backupstate.Since - 1)
+	m.seedRelease(6)
 	for _, months := range []int{-3, -2} {
 		if err := os.WriteFile(filepath.Join(folder, backupfile.Name("test", time.Now().AddDate(0, months, 0))), nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -174,12 +152,10 @@ func testUpgradeAdoptsBackups(t *testing.T) {
 		time.Sleep(time.Minute)
 		awaitBackupHealth(t, "", m)
 		got := m.backups().Folders(t.Context())[0]
-		if len(got.Backups) != 3 || got.Keep != 14 || strings.Count(toJSON(got), `"adopted"`) != adopted || (got.Repository != "") != (adopted > 0) {
+		if len(got.Backups) != 3 || strings.Count(toJSON(got), `"adopted"`) != adopted || (got.Repository != "") != (adopted > 0) {
 			t.Fatalf("want %d adopted backups: %+v", adopted, got)
 		}
 	}
-	expect(0)
-	m.must(cluster.VersionEntry(backupstate.Since))
 	expect(2)
 }
 

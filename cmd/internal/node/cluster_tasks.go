@@ -111,6 +111,10 @@ func (n *Node) previousRun() (cluster.Node, bool) {
 
 // proposeStart writes this node's start to the log: from then on it is a home again, with a new incarnation.
 func (n *Node) proposeStart(ctx context.Context) error {
+	if err := n.restartRollbackPeriod(ctx); err != nil {
+		return err
+	}
+
 	e := cluster.StartEntry(n.identity.NodeID, n.o.Release, log.NewestVersion)
 	res, err := n.propose(ctx, e)
 	if err != nil {

@@ -280,7 +280,7 @@ var open = []string{"GET /{$}", "GET static/{file}", "GET login", "POST login"}
 // everybody are the routes that each role may use; the others are for administrators alone, or for those of ofRole too.
 var (
 	everybody = []string{"GET {$}", "GET overview", "POST logout", "POST language", "GET totp", "POST totp", "POST totp/remove", "GET nodes", "GET nodes/{node}", "GET groups", "GET alarms", "GET checks", "GET reports", "POST reports", "GET reports/{name}", "GET reports/compare", "GET reports/saved/{id}", "GET settings",
-		"GET manual", "GET manual/{file...}", "GET checklist", "GET recommendations", "GET recommendations/employees", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
+		"GET manual", "GET manual/{file...}", "GET checklist", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
 		operation.HelpDesk: {"GET users", "GET deleted-users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks",

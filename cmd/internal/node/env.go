@@ -63,6 +63,12 @@ func (n *Node) change(ctx context.Context, entries ...*log.Entry) error {
 
 // runJobs runs the jobs that do not wait for the router. Services may wait for them, as for the first CUCM synchronization.
 func (n *Node) runJobs() {
+	for n.version() < log.ServingVersion { // a job could delete data under the rules of an earlier release
+		if !n.tick(dutyStep) {
+			return
+		}
+	}
+
 	n.router.Jobs().Run(n.ctx, func(where jobs.Placement) bool {
 		g := n.group
 		if where == jobs.MessageLeader {

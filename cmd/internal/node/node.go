@@ -273,6 +273,7 @@ func (n *Node) start() (err error) {
 	}
 	n.router.Jobs().Add(n.scrubJob())
 	n.router.Jobs().Add(n.reclaimJob())
+	n.router.Jobs().Add(n.raiseJob())
 	if err = n.openGroups(); err != nil {
 		return err
 	}
@@ -299,7 +300,7 @@ func (n *Node) start() (err error) {
 	}
 	n.background.Go(func() { n.trackCatchUp(n.group, &n.controlProgress) })
 	n.background.Go(func() { n.trackCatchUp(n.messages, &n.messageProgress) })
-	for _, duty := range []func(){n.watchPeers, n.measureScheduling, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
+	for _, duty := range []func(){n.watchPeers, n.measureScheduling, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseToServing, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
 		n.background.Go(duty)
 	}
 	n.background.Go(n.probeControlLog)

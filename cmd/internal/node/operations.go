@@ -13,6 +13,7 @@ import (
 func (n *Node) registerOperations() {
 	x := n.router.Executor()
 	x.Barrier = func(ctx context.Context) error { return reach(ctx, n.group) }
+	x.Admit = n.admitChange
 	x.Transaction = n.Operator().Transaction
 	x.Trail = n.startAuditTrail()
 	n.Operator().Register(x)

@@ -17,7 +17,7 @@ const maxNotices = 16
 
 // noticed are the alarms of a node's own that every node tells of, by the beginning of their names.
 // What the others see for themselves (a node that is down) is not among them.
-var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmStartBlocked, alarmDisk, alarmForecast, alarmReplication, alarmMessages, alarmLogBudget, alarmTransfer, monitor.AlarmHalted, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, cucm.AlarmPrefix, "postgresql-blocking", "acme-listen"}
+var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmStartBlocked, alarmDisk, alarmForecast, alarmReplication, alarmMessages, alarmLogBudget, alarmTransfer, monitor.AlarmHalted, monitor.AlarmVersion, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, cucm.AlarmPrefix, "postgresql-blocking", "acme-listen"}
 
 // jobAlarms are also reported by every node, because only the node that runs the job sees its outside system fail.
 // Notifications name them without a node.

@@ -64,7 +64,7 @@ func newLab(t *testing.T, account string) *lab { return newLabAt(t, account, log
 func newLabAt(t *testing.T, account string, version log.ClusterVersion) *lab {
 	ca := nodetest.NewCA(t)
 	c := nodetest.Config(t, "n1", nodetest.Domain, ca)
-	(&machine{t: t, conf: c}).initAt(version)
+	(&machine{t: t, conf: c}).seedRelease(version)
 	for _, listeners := range c.Edges {
 		for i := range listeners {
 			listeners[i].Address = nodetest.Address(t)

@@ -184,25 +184,6 @@ var (
 		operation.Confirms("{node} is the publisher"))
 )
 
-// Operations on recommendations. They take names and no "all", so that nothing is applied that the caller has not seen.
-var (
-	OpRecommendationList = operation.Declare[operation.None, []Recommendation]("recommendation.list", operation.Reader,
-		"List the pending raise of the cluster version and the recommended settings.",
-		operation.Route("GET /recommendations"))
-	OpRecommendationEmployees = operation.Declare[operation.None, []Recommendation]("recommendation.employees", operation.Reader,
-		"List the recommended settings for employees that are not set yet.",
-		operation.Route("GET /recommendations/employees"))
-	OpRecommendationApply = operation.Declare[ChooseRecommendations, Done]("recommendation.apply", operation.Administrator,
-		"Apply recommendations.",
-		operation.Route("POST /recommendations/apply"), operation.Changes)
-	OpRecommendationDismiss = operation.Declare[ChooseRecommendations, Done]("recommendation.dismiss", operation.Administrator,
-		"Dismiss recommendations.",
-		operation.Route("POST /recommendations/dismiss"), operation.Changes)
-	OpRecommendationRestore = operation.Declare[ChooseRecommendations, Done]("recommendation.restore", operation.Administrator,
-		"Undo the dismissal of recommendations.",
-		operation.Route("POST /recommendations/restore"), operation.Changes)
-)
-
 // Operations that show the state of replication.
 var (
 	OpClusterStatus = operation.Declare[operation.None, Status]("cluster.status", operation.Reader,
@@ -275,6 +256,9 @@ var (
 	OpUpgradeStatus = operation.Declare[UpgradeTo, monitor.UpgradePlan]("upgrade.status", operation.Reader,
 		"Show which node to upgrade next, and which nodes are safe to stop now.",
 		operation.Route("GET /upgrade"))
+	OpUpgradePostpone = operation.Declare[Postpone, Postponed]("upgrade.postpone", operation.Administrator,
+		"Postpone the automatic raise of the cluster version, so that a rollback stays possible.",
+		operation.Route("POST /upgrade/postpone"), operation.Changes)
 )
 
 // Operations on users.

@@ -258,6 +258,13 @@ var integrations = []integration{
 		forms: []string{"features/push", "do/push."},
 	},
 	{
+		name: "employees", builtIn: true, switches: []string{"presence.auto_approve", "presence.end_times", "presence.meeting_alone"},
+		sections: []section{
+			{"colleagues", []string{"presence.auto_approve", "presence.end_times", "presence.meeting_alone"}},
+			{"closedchat", []string{"push.web", "chat.email"}},
+		},
+	},
+	{
 		name: "missed-email", switches: []string{"chat.email"}, alarms: []string{"missed-email-", "job-failed/missed-email"},
 		system:   "missed-email",
 		sections: []section{{"email", []string{"chat.email", "chat.email_rate", "chat.address"}}},

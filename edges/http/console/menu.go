@@ -24,7 +24,7 @@ var tabbedTasks = []tabbedTask{
 	{"nav.imports", []string{"import", "rosters/import", "cisco", "migration", "do/user.move", "features/move"}},
 	{"nav.files", []string{"features/file", "do/file.log"}},
 	{"nav.bots", []string{"features/bot", "features/webhook"}},
-	{"nav.health", []string{"checks", "checklist", "recommendations", "hardening"}},
+	{"nav.health", []string{"checks", "checklist", "hardening"}},
 }
 
 // rarePages are in the menu only while they are open.

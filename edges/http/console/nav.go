@@ -81,7 +81,6 @@ var navigation = []navSection{
 		{"nav.overview", overviewPath, "cluster.status", nil},
 		{"nav.checks", "checks", "system.check", nil},
 		{"system.checklist", "checklist", "checklist.list", nil},
-		{"system.recommendations", "recommendations", "recommendation.list", nil},
 		{"nav.hardening", "hardening", "system.check-hardening", nil},
 		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
 		{"feature.log", "logs", "log.search", []string{"do/log."}},

@@ -349,3 +349,13 @@ func raiseVersion(q *request) error {
 	}
 	return q.done(Root+"nodes", "nodes.raised", int(v.Version))
 }
+
+// postponeStep is the time from now to which the console's button postpones the raise.
+const postponeStep = 14 * 24 * time.Hour
+
+func postponeRaise(q *request) error {
+	if _, err := execute(q, adminapi.OpUpgradePostpone, adminapi.Postpone{For: postponeStep}); err != nil {
+		return q.again(showNodes, err)
+	}
+	return q.done(Root+"nodes", "nodes.postponed")
+}

@@ -26,8 +26,6 @@ type overviewPage struct {
 	Systems  []system
 	Users    int
 	Sessions int
-
-	RaisePending bool
 }
 
 // system is a line about something that the cluster needs or is connected with.
@@ -61,7 +59,6 @@ func overview(q *request) error {
 	page.Charts, page.Systems = charts(q.c.watch.since(chartSpan), now), q.systems(p)
 	pending, line := q.pendingItems()
 	page.Pending, page.Systems = pending, append(page.Systems, line)
-	q.addRecommendations(&page)
 	hideUnknownLag(page.Charts, p)
 	return q.page("overview", page)
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"muster/edges/http/adminapi"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/admin/ssoapi"
 	"muster/monitor/checklistapi"
@@ -23,12 +22,6 @@ func init() { // the handlers show links to one another
 		{"GET " + Root + "checklist", "checklist.list", showChecklist},
 		{"POST " + Root + "checklist/dismiss", "checklist.dismiss", changeChecklist(checklistapi.OpDismiss)},
 		{"POST " + Root + "checklist/restore", "checklist.restore", changeChecklist(checklistapi.OpRestore)},
-
-		{"GET " + Root + "recommendations", "recommendation.list", showRecommendations},
-		{"GET " + Root + "recommendations/employees", "recommendation.employees", showEmployeeRecommendations},
-		{"POST " + Root + "recommendations/apply", "recommendation.apply", changeRecommendations(adminapi.OpRecommendationApply)},
-		{"POST " + Root + "recommendations/dismiss", "recommendation.dismiss", changeRecommendations(adminapi.OpRecommendationDismiss)},
-		{"POST " + Root + "recommendations/restore", "recommendation.restore", changeRecommendations(adminapi.OpRecommendationRestore)},
 
 		{"GET " + Root + "users", "user.list", listUsers},
 		{"GET " + Root + "users/new", "user.create", newUser},
@@ -130,6 +123,7 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "invite", "node.token", makeInvitation},
 		{"POST " + Root + "rebalance", "assign.rebalance", rebalance},
 		{"POST " + Root + "version", "cluster.version", raiseVersion},
+		{"POST " + Root + "upgrade/postpone", "upgrade.postpone", postponeRaise},
 		{"GET " + Root + "groups", "group.list", showGroups},
 		{"POST " + Root + "groups", "group.put", putGroup},
 		{"POST " + Root + "groups/mode", "assign.mode", setMode},

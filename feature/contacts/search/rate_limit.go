@@ -10,12 +10,7 @@ import (
 )
 
 var searchRate = config.Int("search.rate", 10, 0, 10_000, config.Cluster,
-	"Rate limit for user searches and name lookups, in requests per second and user. Burst: 60 times this value. 0: no limit.").OnUpgrade(0).
-	Recommend(config.Advice{
-		Benefit: "One account cannot overload a node with user searches.",
-		Consequence: "A client that sends more than 10 searches or name lookups per second, after a burst of 600, gets" +
-			" errors.",
-	})
+	"Rate limit for user searches and name lookups, in requests per second and user. Burst: 60 times this value. 0: no limit.")
 
 // burstTime is the period whose requests a user may send at once.
 const burstTime = time.Minute

@@ -17,13 +17,7 @@ import (
 
 // In Active Directory, the IM domain's own name points to the domain controllers.
 var nodeURLs = config.Bool("files.node_urls", true, config.Cluster,
-	"Whether upload links use the node's host name instead of the IM domain while files.address is empty. Off by default on clusters created before release 1.7.").OnUpgrade(false).
-	Recommend(config.Advice{
-		Benefit: "Upload links work even if the IM domain's name points elsewhere, as in Active Directory.",
-		Consequence: "Clients must resolve each node's host name, and its certificate must cover that name. A link " +
-			"fails while its node is down.",
-		Suits: func(r fsm.Reader) bool { return address.Get(r, 0) == "" },
-	})
+	"Whether upload links use the node's host name instead of the IM domain while files.address is empty.")
 
 // defaultHost returns the host and port of a node's upload URLs without files.address. The host is "" for the user's
 // IM domain, which also replaces an IP address: certificates rarely cover one. The port is "" without an HTTPS listener.

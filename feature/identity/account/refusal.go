@@ -10,11 +10,7 @@ import (
 )
 
 var setRefuse = config.Bool("account.refuse_inactive", true, config.Cluster,
-	"Bounce messages to users who are disabled, or suspended because of their LDAP entry. If off, they are stored as offline messages. Off by default on clusters created before release 1.7.").OnUpgrade(false).
-	Recommend(config.Advice{
-		Benefit:     "Senders learn that a disabled or suspended user does not receive their messages.",
-		Consequence: "These messages bounce, so a user who is enabled again does not get them.",
-	})
+	"Bounce messages to users who are disabled, or suspended because of their LDAP entry. If off, they are stored as offline messages.")
 
 // refuseInactive bounces a new message to an account that cannot log in. Messages that are already stored, the server's
 // own notices and those that follow a moving account stay, since the user may be enabled again.

@@ -19,13 +19,7 @@ import (
 )
 
 var setBind = config.Bool("sso.bind_subjects", true, config.Cluster,
-	"Bind each account to the identity provider's permanent user ID (subject) at its first login, and then refuse other subjects with the same user name. This keeps a new employee with a reused name out of the old account. Off by default on clusters created before release 1.7.").OnUpgrade(false).
-	Recommend(config.Advice{
-		Benefit: "With single sign-on, a new employee with a reused user name cannot log in to the predecessor's " +
-			"account.",
-		Consequence: "A user whose ID at the identity provider changes cannot use single sign-on until an " +
-			"administrator removes the binding.",
-	})
+	"Bind each account to the identity provider's permanent user ID (subject) at its first login, and then refuse other subjects with the same user name. This keeps a new employee with a reused name out of the old account.")
 
 var (
 	textOtherSubject = phrase.New("sso.other-subject", "the account %s belongs to another user of the identity provider; if it is yours, ask your administrator to run muster sso unbind")

@@ -36,11 +36,7 @@ import (
 )
 
 var bookmarkMembers = config.Bool("rooms.member_bookmarks", true, config.Cluster,
-	"Give each member of a persistent MUC room a bookmark, so that all clients join the room. Enabling it includes existing members. Group chats always get one. Off by default on clusters created before release 1.7.").OnUpgrade(false).
-	Recommend(config.Advice{
-		Benefit:     "Members of a persistent MUC room join it on all their clients.",
-		Consequence: "Existing members get the bookmark once, even if they had left the room.",
-	})
+	"Give each member of a persistent MUC room a bookmark, so that all clients join the room. Enabling it includes existing members. Group chats always get one.")
 
 // bulkPause separates the steps of a large comparison, so that it leaves the CPU and the control log to other work.
 const bulkPause = 10 * time.Millisecond

@@ -30,14 +30,7 @@ import (
 
 var (
 	setEnabled = config.Bool("chat.email", false, config.Cluster,
-		"Email users about chats, mentions and calls that stay unread for 15 minutes while they are present on no device. It uses notify.mail_server.").
-		Recommend(config.Advice{
-			Benefit:     "Users learn of messages and calls while the web chat is closed, even without Web Push.",
-			Consequence: "The mail system learns who wrote to whom and in which room, and also the text if chat.notify_text is on.",
-			Value:       "true",
-			Audience:    config.OnlyEmployees,
-			Suits:       func(r fsm.Reader) bool { return setting(r, "notify.mail_server") != "" },
-		})
+		"Email users about chats, mentions and calls that stay unread for 15 minutes while they are present on no device. It uses notify.mail_server. The mail system learns who wrote to whom and in which room, and also the text if chat.notify_text is on.")
 	setRate = config.Int("chat.email_rate", 30, 1, 6000, config.Cluster,
 		"Maximum number of emails about missed messages per minute, for the whole cluster. The default is the limit of an Exchange Online mailbox.")
 	setAddress = config.String("chat.address", "", checkAddress, config.Cluster,

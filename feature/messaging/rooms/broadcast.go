@@ -16,11 +16,7 @@ import (
 const defaultThreshold = 1000
 
 var broadcastThreshold = config.Int("rooms.presence_threshold", defaultThreshold, 0, 10_000, config.Cluster,
-	"Number of occupants above which a MUC room broadcasts only the presence of moderators. 0: no threshold, which is the default on upgraded clusters.").OnUpgrade(0).
-	Recommend(config.Advice{
-		Benefit:     "Joining a MUC room with more than 1,000 occupants causes far less load.",
-		Consequence: "In such a room, clients are sent only the presence of moderators.",
-	})
+	"Number of occupants above which a MUC room broadcasts only the presence of moderators. 0: no threshold.")
 
 // shrinkDelay is how long a large room waits before it broadcasts everybody again. After a meeting it is empty by then.
 const shrinkDelay = 5 * time.Second

@@ -26,11 +26,7 @@ var (
 	maxGroupChats = config.Int(state.GroupChatLimitSetting, 500, 0, 10_000, config.Cluster,
 		"Maximum group chats (unnamed MUC rooms) per creating user. They do not count toward rooms.max_persistent. 0: users cannot create group chats.")
 	groupChatsForAll = config.Bool("rooms.group_chats_for_all", true, config.Cluster,
-		"Allow all users to create group chats even if rooms.create is administrators. Off by default on clusters created before release 1.7.").OnUpgrade(false).
-		Recommend(config.Advice{
-			Benefit:     "Users can start group chats even where only administrators may create MUC rooms.",
-			Consequence: "The setting rooms.create no longer restricts group chats.",
-		})
+		"Allow all users to create group chats even if rooms.create is administrators.")
 )
 
 const (

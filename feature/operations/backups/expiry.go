@@ -36,6 +36,7 @@ func (f *Feature) deletionTime() time.Time { return compliance.DeletionTime(f.r.
 func (f *Feature) planRetention(ctx context.Context, repo repository) (backupstore.Plan, error) {
 	p := backupstore.Policy{Owner: f.owner(), Now: f.deletionTime(), Unadopted: !state.Attached(f.r.State(), repo.id), Damaged: f.unrecordedDamage()}
 	p.Period, p.Keep = state.Retention(f.r.State(), f.r.Node())
+	p.MinBackups = state.MinBackups(f.r.State(), f.r.Node())
 	p.Unscheduled = len(state.Scheduled(f.r.State())) == 0
 	return p.Plan(ctx, repo)
 }

@@ -6,19 +6,17 @@ import (
 	"strings"
 
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
-	"muster/log"
 	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
 
 // The setting accepts unknown names, so that a later release can add items without changing its validation.
 var setDismissed = config.String("checklist.dismissed", "", func(string) error { return nil }, config.Cluster,
-	"Items of the installation checklist that do not apply to this cluster: voters (three voting nodes), uploads (DNS and certificate for upload URLs), certificates (valid server certificates), alarms (a tested alarm destination), compliance (recording is on) or backups (scheduled and verified). It also lists dismissed recommendations. Empty: all apply.").List(config.Spaces)
+	"Items of the installation checklist that do not apply to this cluster: voters (three voting nodes), uploads (DNS and certificate for upload URLs), certificates (valid server certificates), alarms (a tested alarm destination), compliance (recording is on), backups (scheduled and verified) or employees (presence and notifications are decided). Empty: all apply.").List(config.Spaces)
 
 const maxAttempts = 10 // of a dismissal that races with others
 
@@ -51,31 +49,19 @@ func (f *Feature) restore(ctx context.Context, in *checklistapi.Choice) (*checkl
 	return &checklistapi.Done{Sentence: operation.Sentence{Text: textRestored.Text(in.Item)}}, f.store(ctx, in.Item, false)
 }
 
+// store dismisses or restores an item by compare-and-swap, so that no concurrent change is lost.
 func (f *Feature) store(ctx context.Context, item string, dismiss bool) error {
-	propose := func(e *log.Entry) error { return f.r.Propose(ctx, e) }
-	return SetDismissed(f.r.State(), propose, []string{item}, dismiss)
-}
-
-// IsDismissed reports whether an item or a recommendation is dismissed.
-func IsDismissed(r fsm.Reader, name string) bool { return slices.Contains(dismissed(r), name) }
-
-// SetDismissed dismisses or restores items or recommendations by compare-and-swap, so that no concurrent change is lost.
-func SetDismissed(state fsm.Reader, propose func(*log.Entry) error, items []string, dismiss bool) error {
-	key := config.SettingKey(setDismissed.Name(), 0)
-	info, _ := cluster.Get(state)
-	if err := config.CheckVersion(setDismissed.Name(), info.Version); err != nil {
-		return fault.Reword(err)
-	}
+	state, key := f.r.State(), config.SettingKey(setDismissed.Name(), 0)
 	for attempt := 1; ; attempt++ {
 		unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(state, config.SettingTable, key)}
-		names := slices.DeleteFunc(dismissed(state), func(name string) bool { return slices.Contains(items, name) })
+		names := slices.DeleteFunc(dismissed(state), func(name string) bool { return name == item })
 		if dismiss {
-			names = append(names, items...)
+			names = append(names, item)
 		}
 		slices.Sort(names)
-		entry, err := fsm.If(unchanged, config.SetEntry(setDismissed.Name(), strings.Join(slices.Compact(names), " "), 0))
+		entry, err := fsm.If(unchanged, config.SetEntry(setDismissed.Name(), strings.Join(names, " "), 0))
 		if err == nil {
-			err = propose(entry)
+			err = f.r.Propose(ctx, entry)
 		}
 		if !fault.Is(err, fault.Stale) || attempt == maxAttempts {
 			return err

@@ -57,6 +57,7 @@ func (f facts) steps() []step {
 		{"alarms", titleAlarms.Text(), "integrations/alarms", f.Alarms},
 		{"compliance", titleCompliance.Text(), "settings?search=compliance", f.compliance},
 		{"backups", titleBackups.Text(), "backups", f.Backups},
+		{"employees", titleEmployees.Text(), "integrations/employees", f.employees},
 	}
 }
 

@@ -16,8 +16,8 @@ var (
 		"Minimum severity of alarms sent by webhook, email, syslog and SNMP.")
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
 		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")
-	setMaintenance = config.Duration("notify.maintenance_time", 0, 0, 24*time.Hour, config.Cluster,
-		"Time that a drain, a graceful stop, or the pause between two nodes of an upgrade may take before its alarms are sent. Failures are still sent after notify.after. 0: no extra time. Recommended: 10m.")
+	setMaintenance = config.Duration("notify.maintenance_time", 10*time.Minute, 0, 24*time.Hour, config.Cluster,
+		"Time that a drain, a graceful stop, or the pause between two nodes of an upgrade may take before its alarms are sent. Failures are still sent after notify.after. 0: no extra time.")
 	setAuthorities = config.Certificates("notify.authorities",
 		"CA certificates (PEM) for verifying alarm destinations. Empty: use tls.trusted_cas and the system's CAs.")
 

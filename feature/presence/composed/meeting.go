@@ -13,13 +13,7 @@ import (
 const meetingID = "calendar"
 
 var setMeetingAlone = config.Bool("presence.meeting_alone", false, config.Cluster,
-	"Show a user as in a meeting or out of office even when no client is online and no phone is in use.").
-	Recommend(config.Advice{
-		Benefit:     "A colleague who has closed the laptop for a meeting is shown as in a meeting instead of offline.",
-		Consequence: "Whoever may see a user's presence learns of that user's meetings at any hour, even while the user is logged out.",
-		Value:       "true",
-		Audience:    config.OnlyEmployees,
-	})
+	"Show a user as in a meeting or out of office even when no client is online and no phone is in use. Whoever may see the user's presence then learns of meetings at any hour.")
 
 // Meet sets a user's current calendar period; the zero one clears it. Faults: as Publish.
 func (f *Feature) Meet(ctx context.Context, u jid.JID, period freebusy.Span) error {

@@ -23,14 +23,7 @@ const nsChat = "urn:muster:chat"
 
 // Published is the setting that shows end times.
 var Published = config.Bool("presence.end_times", false, config.Cluster,
-	"Show contacts when a meeting, an out-of-office period, a timed status, an override or an endpoint's state ends. Meetings within five minutes of each other then count as one, and an out-of-office period is also shown while the user is offline.").
-	Recommend(config.Advice{
-		Benefit: "Users see when they can reach a colleague, such as \"In a meeting until 10:00\".",
-		Consequence: "Whoever may see a user's presence learns when that user's meetings and out-of-office periods " +
-			"end, but never their subjects. Users can opt out of calendar presence. Federated domains get no end times.",
-		Value:    "true",
-		Audience: config.OnlyEmployees,
-	})
+	"Show contacts when a meeting, an out-of-office period, a timed status, an override or an endpoint's state ends. Meetings within five minutes of each other then count as one, and an out-of-office period is also shown while the user is offline. Subjects are never shown, and federated domains get no end times.")
 
 // Element returns the child element for an end time; nil for the zero time.
 func Element(end time.Time) []byte {

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/sip/csta"
 )
@@ -24,13 +23,7 @@ var (
 	setUserCalls = config.Int("softphone.max_calls_per_user", 2, 1, 16, config.Cluster,
 		"Maximum number of simultaneous softphone calls per user, including those that are ringing.")
 	setCallWaiting = config.Bool("softphone.call_waiting", false, config.Cluster,
-		"Let a second call ring in the web chat during a call, if one of the two is a telephone call. Otherwise the second caller gets a busy signal.").
-		Recommend(config.Advice{
-			Benefit:     "Softphone users can answer a second call, as in Cisco Jabber.",
-			Consequence: "The PBX forwards a second caller only when the call is declined or not answered, and no longer at once.",
-			Value:       "true",
-			Suits:       func(r fsm.Reader) bool { return setEnabled.Get(r, 0) },
-		})
+		"Let a second call ring in the web chat during a call, if one of the two is a telephone call. Otherwise the second caller gets a busy signal.")
 	setClusterCalls = config.Int("softphone.max_calls", 200, 1, 20_000, config.Cluster,
 		"Maximum number of simultaneous softphone calls in the cluster, including those that are ringing.")
 

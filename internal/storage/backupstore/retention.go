@@ -16,6 +16,7 @@ type Policy struct {
 	// Keep is backup.keep, or 0 if that does not apply. At least Keep scheduled backups stay. Manual backups, which
 	// otherwise never expire, are limited to Keep too.
 	Keep        int
+	MinBackups  int               // at least this many scheduled backups stay, whatever their age
 	Unscheduled bool              // the cluster has no schedule, so its adopted backups count as manual
 	Unadopted   bool              // the cluster has not recorded its earlier backups yet
 	Damaged     map[string]Damage // by backup, besides what the repository records
@@ -98,7 +99,7 @@ func (p Policy) horizon(oldestFirst []backupfile.File, c Catalog) time.Time {
 	count := 0
 	for _, b := range slices.Backward(oldestFirst) {
 		if p.scheduled(b) && !p.damaged(b, c) {
-			if count++; count >= p.Keep && !p.within(b.Taken) {
+			if count++; count >= max(p.Keep, p.MinBackups) && !p.within(b.Taken) {
 				return b.Taken
 			}
 		}

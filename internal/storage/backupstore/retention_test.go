@@ -52,7 +52,7 @@ func stock(t *testing.T, s Store, now time.Time, labels string) map[string]strin
 func TestRetention(t *testing.T) {
 	for name, tc := range map[string]struct {
 		stored, damaged string
-		keep            int
+		keep, min       int
 		deleted         string
 	}{
 		"the backup before the period stays":       {stored: "s29 s22 s15 s8 s1", deleted: "s29 s22"},
@@ -60,6 +60,7 @@ func TestRetention(t *testing.T) {
 		"only scheduled backups expire":            {stored: "m60 a50 f40 s30 s20", deleted: "s30"},
 		"a damaged backup replaces none":           {stored: "s29 s22 s15", damaged: "s15", deleted: "s29"},
 		"extra backups do not shorten backup.keep": {stored: "s22 s15 s8 s4 s3 m2 f1", keep: 3, deleted: "s22"},
+		"a pause expires only the surplus":         {stored: "m95 s90 s80 s70 s1", min: 3, deleted: "s90"},
 		"backup.keep is a minimum":                 {stored: "a70 a60 s50 s1", keep: 3, deleted: "a70"},
 		"backup.keep limits manual backups":        {stored: "s15 m4 m3 m2", keep: 2, deleted: "m4"},
 		"also adopted ones, without a schedule":    {stored: "a3 a2 m1", keep: 2, deleted: "a3"},
@@ -67,7 +68,7 @@ func TestRetention(t *testing.T) {
 		"a backup without a log replaces no base":  {stored: "s20 a15 s1", keep: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, p := Directory{Path: t.TempDir()}, Policy{Owner: acme, Now: time.Now(), Period: 14 * day, Keep: tc.keep, Unscheduled: !strings.Contains(tc.stored, "s")}
+			s, p := Directory{Path: t.TempDir()}, Policy{Owner: acme, Now: time.Now(), Period: 14 * day, Keep: tc.keep, MinBackups: tc.min, Unscheduled: !strings.Contains(tc.stored, "s")}
 			labels := stock(t, s, p.Now, tc.stored)
 			for name, label := range labels {
 				if label == tc.damaged {

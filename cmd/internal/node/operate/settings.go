@@ -41,7 +41,6 @@ func (o *Operator) Settings(ctx context.Context, node string) ([]adminapi.Settin
 	var out []adminapi.Setting
 	for _, d := range config.All() {
 		value, source, _ := config.Effective(o.p.State, d.Name, id)
-		d.Default = d.DefaultOn(o.p.State)
 		out = append(out, adminapi.Setting{Declaration: d, Value: value, Source: source, InWords: d.Words(value)})
 	}
 	return out, nil

@@ -30,6 +30,12 @@ func (o *Operator) Drain(ctx context.Context, node string, on bool) (adminapi.Do
 
 // Upgrade plans an upgrade to the given release, or else to the one that is being rolled out.
 func (o *Operator) Upgrade(ctx context.Context, in *adminapi.UpgradeTo) (monitor.UpgradePlan, error) {
-	o.current(ctx)
-	return o.p.Topology().PlanUpgrade(in.To, monitor.FaultTolerance(HAFacts(o.p.State, o.p.Liveness()))), nil
+	v, err := o.version(ctx)
+	if err != nil {
+		return monitor.UpgradePlan{}, err
+	}
+
+	plan := o.p.Topology().PlanUpgrade(in.To, monitor.FaultTolerance(HAFacts(o.p.State, o.p.Liveness())))
+	plan.RaiseAt = v.RaiseAt
+	return plan, nil
 }

@@ -24,6 +24,7 @@ func (o *Operator) version(ctx context.Context) (adminapi.ClusterVersion, error)
 		out.Nodes = append(out.Nodes, adminapi.NodeVersion{Name: n.Name, Software: n.Software, Newest: uint32(n.NewestVersion), Up: n.Up})
 		out.Possible = min(out.Possible, uint32(n.NewestVersion))
 	}
+	out.RaiseAt = o.pendingRaise(out)
 	return out, nil
 }
 

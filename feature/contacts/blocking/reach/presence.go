@@ -14,15 +14,7 @@ import (
 
 // AutoApprove is the setting that replaces the approval of subscriptions among the cluster's users.
 var AutoApprove = config.Bool("presence.auto_approve", false, config.Cluster,
-	"Automatically approve XMPP and SIP presence subscription requests that local users receive from users of this cluster or a peer cluster. Blocking, privacy lists and ethical walls still apply.").
-	Recommend(config.Advice{
-		Benefit: "Users see a colleague's presence without asking for approval, also in search results, as Cisco " +
-			"Jabber users expect.",
-		Consequence: "Every user of this cluster and its peers can see any user's presence, unless a block, privacy " +
-			"list or ethical wall prevents it. Approved subscriptions remain if you turn it off again.",
-		Value:    "true",
-		Audience: config.AlsoEmployees,
-	})
+	"Automatically approve XMPP and SIP presence subscription requests that local users receive from users of this cluster or a peer cluster. Every such user can then see any user's presence, unless a block, privacy list or ethical wall prevents it. Approved subscriptions remain if you turn it off again.")
 
 // Subscription completes a subscription stanza's request with what the recipient's rules and the settings say.
 func Subscription(r *router.Router, q roster.Request) roster.Request {

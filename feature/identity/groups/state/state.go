@@ -51,7 +51,7 @@ func Module() fsm.Module {
 	}
 }
 
-func upgrade(tx *fsm.Tx, from log.ClusterVersion) {
+func upgrade(tx *fsm.Tx, from, _ log.ClusterVersion) {
 	migrate(tx, from)
 	migrateFormerGroups(tx, from)
 }

@@ -30,14 +30,7 @@ import (
 
 var (
 	setEnabled = config.Bool("push.web", false, config.Cluster,
-		"Notify web chat users whose tab is closed, through their browser vendor's push service (Web Push). The service cannot read the notifications.").
-		Recommend(config.Advice{
-			Benefit: "Users are notified of messages and calls while the web chat's tab is closed.",
-			Consequence: "The nodes connect to the push services of Google, Mozilla, Microsoft and Apple. These cannot " +
-				"read a notification, but learn when a browser receives one.",
-			Value:    "true",
-			Audience: config.OnlyEmployees,
-		})
+		"Notify web chat users whose tab is closed, through their browser vendor's push service (Web Push). The service cannot read the notifications, but learns when a browser receives one.")
 	setHosts = config.String("push.web_hosts", "fcm.googleapis.com *.push.services.mozilla.com *.notify.windows.com *.push.apple.com", checkHosts, config.Cluster,
 		"Web Push services that browsers may subscribe to: HOST or *.DOMAIN, with :PORT unless it is 443. Empty: none.").List(config.Spaces)
 	setAuthorities = config.Certificates("push.web_authorities",

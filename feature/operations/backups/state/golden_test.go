@@ -65,3 +65,20 @@ func TestRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDefaultPeriodKeepsAMinimum(t *testing.T) {
+	rig := newRig(t)
+	for _, step := range []struct {
+		name, value string
+		want        int
+	}{
+		{"backup.daily", "02:30", 14},
+		{"backup.full_days", "7", 2},
+		{"backup.retention", "336h", 0},
+	} {
+		rig.Must(config.SetEntry(step.name, step.value, 0))
+		if got := state.MinBackups(rig.M, 1); got != step.want {
+			t.Errorf("%+v: got %d", step, got)
+		}
+	}
+}

@@ -25,27 +25,10 @@ var (
 
 var (
 	retention = config.Duration("backup.retention", 14*day, 0, maxDays*day, config.Cluster,
-		"Retention period of scheduled backups and the archived log. Manual backups stay until they are deleted. 0: retain a number of backups instead (backup.keep), which also applies if you have set only backup.keep.").OnUpgrade(0).
-		Recommend(config.Advice{
-			Benefit: "The last 14 days stay restorable, however many backups are written.",
-			Consequence: "Older scheduled backups are deleted. Manual backups no longer expire, so a script that writes " +
-				"them must also delete them.",
-			Suits: hasDefaultCount,
-		})
+		"Retention period of scheduled backups and the archived log. Manual backups stay until they are deleted. By default, the backups of 14 days also stay if the schedule has paused. 0: retain a number of backups instead (backup.keep), which also applies if you have set only backup.keep.")
 	keep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
 		"Number of scheduled full backups to retain. As many manual backups (muster backup write) are retained in addition. This number applies instead of the period in backup.retention if backup.retention is 0, or if you have set backup.keep and never set backup.retention. Otherwise it has no effect, and manual backups never expire.")
 )
-
-// hasDefaultCount reports whether every node retains the default number of daily backups. On any other cluster, the
-// default period could delete backups that the administrator has chosen to retain.
-func hasDefaultCount(r fsm.Reader) bool {
-	for _, n := range cluster.Nodes(r) {
-		if _, source, _ := config.Effective(r, keep.Name(), n.ID); source != "default" {
-			return false
-		}
-	}
-	return FullDays.Get(r, 0) == 1
-}
 
 var clockPattern = regexp.MustCompile(`^([01][0-9]|2[0-3]):[0-5][0-9]$`)
 
@@ -68,6 +51,16 @@ func Retention(r fsm.Reader, node uint32) (period time.Duration, count int) {
 	}
 	n := keep.Get(r, node)
 	return time.Duration(min((n-1)*FullDays.Get(r, node), maxDays)) * day, int(n)
+}
+
+// MinBackups returns how many scheduled backups stay although they precede the default retention period, so that a
+// pause of the schedule does not expire all but one. A period that an administrator has set applies exactly.
+func MinBackups(r fsm.Reader, node uint32) int {
+	period, count := Retention(r, node)
+	if _, source, _ := config.Effective(r, retention.Name(), 0); source != "default" || count > 0 {
+		return 0
+	}
+	return int(period/day) / int(FullDays.Get(r, 0))
 }
 
 // Scheduled returns the nodes that have a backup schedule, by ID. A witness has none.

@@ -148,7 +148,11 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 			maps.Copy(all, w.NodeAlarms)
 			return all
 		},
-		Seal:   func(_, secret string) ([]byte, error) { return []byte(secret), nil },
+		Seal: func(_, secret string) ([]byte, error) { return []byte(secret), nil },
+		Open: func(name string) (string, error) {
+			stored, _ := cluster.Secret(w.Rig.M, name)
+			return string(stored), nil
+		},
 		Logger: slog.New(slog.DiscardHandler),
 		Trace:  func(context.Context, tracing.TraceQuery) tracing.Traces { return w.Traces },
 	})

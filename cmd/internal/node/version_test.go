@@ -1,0 +1,193 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/node/operate"
+	"muster/cmd/internal/nodetest"
+	"muster/edges/http/adminapi"
+	"muster/fsm/cluster"
+	"muster/fsm/cluster/clusterpb"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/log"
+	"muster/monitor"
+	"muster/replication"
+)
+
+// seedRelease writes the data directory of a release whose newest cluster version is given.
+func (m *machine) seedRelease(version log.ClusterVersion, more ...*log.Entry) {
+	dir, member := m.conf.Data, nodetest.Member(m.conf)
+	f, err := replication.NewBootstrap("test", member, 1, "")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+
+	var body clusterpb.Init
+	err = f.Entries[0].Unmarshal(&body)
+	body.Version, body.Node.NewestVersion = uint32(version), uint32(version)
+	f.Entries[0].Body = log.New(log.ClusterInit, &body).Body
+	messages := replication.MessageSeed()
+	messages[0].Body = cluster.MessageVersionEntry(version).Body
+	control := append(append(f.Entries, config.AddDomainEntry(nodetest.Domain)), more...)
+
+	err = errors.Join(err, replication.CreateDataDir(dir), replication.SeedLog(dir, replication.MessageLog, 1, messages),
+		replication.SeedLog(dir, replication.ControlLog, 1, control), f.Identity.Save(dir))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *machine) asAdministrator() context.Context {
+	return operation.As(m.t.Context(), operation.Caller{Name: "test", Surface: "cli", Role: operation.Administrator})
+}
+
+func (m *machine) raiseAt() time.Time {
+	plan, err := adminapi.OpUpgradeStatus.Do(m.asAdministrator(), m.router.Executor(), adminapi.UpgradeTo{})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return plan.RaiseAt
+}
+
+// dueIn shortens the rollback period, because a week of heartbeats takes too long even on virtual time.
+func (m *machine) dueIn(d time.Duration) {
+	const name = "upgrade.raise-time"
+	sealed, err := vault{m.Node}.Seal(name, time.Now().Add(d).Format(time.RFC3339))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.must(cluster.SecretEntry(name, sealed))
+}
+
+func (m *machine) wantVersion(want log.ClusterVersion, when string) {
+	m.t.Helper()
+	if control, messages := m.machine.Version(), m.messageMachine.Version(); control != want || messages != want {
+		m.t.Fatalf("%s: the logs have versions %d and %d, want %d", when, control, messages, want)
+	}
+}
+
+func TestOldDataIsRaisedBeforeServicesStart(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		m := newMachine(t, "n1")
+		m.seedRelease(3)
+		m.boot()
+		nodetest.AwaitReady(t, m.Node)
+
+		m.wantVersion(log.ServingVersion, "when ready")
+		if left := time.Until(m.raiseAt()); left > operate.RollbackPeriod || left < operate.RollbackPeriod-time.Minute {
+			t.Errorf("the raise is due in %s", left)
+		}
+	})
+}
+
+func TestOutdatedMemberBlocksEverythingButItsRemoval(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		m := newMachine(t, "n1")
+		token := cluster.HashToken([]byte("t"))
+		m.seedRelease(8, cluster.TokenEntry(token, time.Now().Add(time.Hour)),
+			cluster.JoinEntry(token, cluster.Member{Name: "old", ClusterAddr: nodetest.Address(t), NewestVersion: 8}))
+		m.boot()
+		time.Sleep(monitor.DelayAlarm + 5*time.Second)
+
+		m.wantVersion(8, "beside an outdated member")
+		if m.serves() || m.incarnation() != 0 {
+			t.Errorf("serves: %v, start entry at %d", m.serves(), m.incarnation())
+		}
+		for _, job := range m.router.Jobs().Statuses() {
+			if job.Running {
+				t.Errorf("the job %s runs", job.Name)
+			}
+		}
+		for _, want := range []string{monitor.AlarmVersion, "on old is older than 1.9", "upgrade all nodes to it first", "stop all nodes"} {
+			if alarms := toJSON(m.alarms.Active()); !strings.Contains(alarms, want) {
+				t.Errorf("%q is missing in %s", want, alarms)
+			}
+		}
+		x := m.router.Executor()
+		if _, err := adminapi.OpDomainAdd.Do(m.asAdministrator(), x, adminapi.ByDomain{Name: "y.test"}); !fault.Is(err, fault.NotAllowed) {
+			t.Errorf("a change got %v", err)
+		}
+
+		if _, err := adminapi.OpNodeRemove.Do(m.asAdministrator(), x, adminapi.RemoveNode{Name: "old"}); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.AwaitReady(t, m.Node)
+		m.wantVersion(log.ServingVersion, "after the removal")
+		nodetest.Await(t, "no job runs", func() bool { return m.router.Jobs().Status("cluster-version").Running })
+	})
+}
+
+func TestVersionIsRaisedAfterTheRollbackPeriod(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		m := newMachine(t, "n1")
+		m.seedRelease(log.ServingVersion)
+		m.boot()
+		nodetest.AwaitReady(t, m.Node)
+		postpone := func(d time.Duration) error {
+			_, err := adminapi.OpUpgradePostpone.Do(m.asAdministrator(), m.router.Executor(), adminapi.Postpone{For: d})
+			return err
+		}
+		restart := func() {
+			nodetest.Stop(t, m.Node)
+			m.boot()
+			nodetest.AwaitReady(t, m.Node)
+		}
+
+		if err := postpone(time.Hour); !fault.Is(err, fault.NotAcceptable) {
+			t.Errorf("a postponement to an earlier time got %v", err)
+		}
+		m.dueIn(time.Minute)
+		if err := postpone(4 * time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		due := m.raiseAt()
+		restart()
+		if got := m.raiseAt(); !got.Equal(due) {
+			t.Errorf("a restart moved the raise from %s to %s", due, got)
+		}
+		time.Sleep(time.Until(due) - time.Second)
+		m.wantVersion(log.ServingVersion, "before the postponed time")
+
+		m.must(cluster.StartEntry(m.identity.NodeID, "1.9.0", log.ServingVersion)) // a rollback
+		time.Sleep(2 * raiseCheck)
+		m.wantVersion(log.ServingVersion, "after a rollback")
+		restart()
+		if left := time.Until(m.raiseAt()); left < operate.RollbackPeriod-time.Minute {
+			t.Errorf("after the second upgrade, the raise is due in %s", left)
+		}
+
+		m.dueIn(0)
+		time.Sleep(3 * raiseCheck)
+		m.wantVersion(log.NewestVersion, "after the due time")
+		if err := postpone(time.Hour); !fault.Is(err, fault.Conflict) || !m.raiseAt().IsZero() {
+			t.Errorf("after the raise: %v, due at %s", err, m.raiseAt())
+		}
+	})
+}
+
+func TestRaiseWaitsForANodeThatIsDown(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		m := newMachine(t, "n1")
+		m.seedRelease(log.ServingVersion)
+		m.boot()
+		nodetest.AwaitReady(t, m.Node)
+		m.admit("n2")
+		third := m.admit("n3")
+		nodetest.AwaitReady(t, third.Node)
+
+		nodetest.Stop(t, third.Node)
+		m.dueIn(0)
+		time.Sleep(2 * raiseCheck)
+		m.wantVersion(log.ServingVersion, "while a node is down")
+
+		third.boot()
+		time.Sleep(2 * raiseCheck)
+		third.wantVersion(log.NewestVersion, "after its return")
+	})
+}

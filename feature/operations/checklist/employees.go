@@ -1,0 +1,40 @@
+package checklist
+
+import (
+	"context"
+	"strings"
+
+	"muster/fsm/config"
+	"muster/internal/phrase"
+)
+
+var (
+	titleEmployees = phrase.New("checklist.employees", "Choose what employees see of each other, and how they are notified")
+	textUndecided  = phrase.New("checklist.employees.undecided", "These settings are off until you decide, because each discloses something: %s. Read their descriptions, and set each to true or false, or dismiss this item to leave them off.")
+)
+
+// employeeChoices are a site's policy. Each description says who learns what.
+var employeeChoices = []struct{ setting, needs string }{
+	{"presence.auto_approve", ""},
+	{"presence.end_times", ""},
+	{"presence.meeting_alone", ""},
+	{"push.web", ""},
+	{"chat.email", "notify.mail_server"},
+}
+
+func (f facts) employees(context.Context) (string, error) {
+	var undecided []string
+	for _, choice := range employeeChoices {
+		_, source, _ := config.Effective(f.state, choice.setting, 0)
+		needed, _, _ := config.Effective(f.state, choice.needs, 0)
+		possible := choice.needs == "" || needed != ""
+		if possible && source == "default" {
+			undecided = append(undecided, choice.setting)
+		}
+	}
+
+	if len(undecided) == 0 {
+		return "", nil
+	}
+	return textUndecided.Text(strings.Join(undecided, ", ")), nil
+}
