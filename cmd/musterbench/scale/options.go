@@ -52,7 +52,7 @@ type Options struct {
 	Dataset
 	Teams
 	Behavior
-	Login          string            `help:"Log in with a roster request and presence over direct TLS (minimal), as the web chat does (webchat), or as that of release 1.7.0 did (webchat-1.7)." enum:"minimal,webchat,webchat-1.7" default:"minimal"`
+	Login          string            `help:"Log in with a roster request and presence over direct TLS (minimal), or as the web chat does (webchat)." enum:"minimal,webchat" default:"minimal"`
 	Certificate    string            `help:"Give the nodes a certificate with this type of key." enum:"ecdsa,rsa" default:"ecdsa"`
 	AllHands       int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
 	LargeGroup     int               `help:"Give the shared roster group of the large-group phase this many members." default:"1000"`

@@ -66,7 +66,7 @@ func newSession(p *pool, user int) *session {
 			}
 			return client.Dial(ctx, p.options(user, node), domain)
 		}
-		order := nodeOrder(p.config.Nodes, len(p.sessions)%p.config.Nodes, page.Connection.Shuffles)
+		order := nodeOrder(p.config.Nodes, len(p.sessions)%p.config.Nodes)
 		s.dialer = &dialer{Connection: page.Connection, open: open, failed: p.dialFailed, order: order}
 		s.SetupTimeout = pageSetup
 	}

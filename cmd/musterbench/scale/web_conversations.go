@@ -81,18 +81,14 @@ func (t *tab) list(first string) {
 		}
 	}
 
-	pages := 0
 	var next func(fin []byte)
 	next = func(fin []byte) {
-		pages++
 		if after := string(wire.Text(fin, "last")); after != "" {
 			stanza := strings.Replace(first, "</max>", "</max><after>"+after+"</after>", 1)
 			if entries >= recentConversations {
 				stanza = strings.Replace(stanza, "unread-only='false'", "unread-only='true'", 1)
 			}
 			t.ask(&webRequest{stanza: stanza, result: take, done: next})
-		} else if pages > 1 && t.page.RepeatsFirstPage {
-			t.ask(&webRequest{stanza: first})
 		}
 	}
 	t.ask(&webRequest{stanza: first, result: take, done: next})

@@ -34,11 +34,8 @@ func (b busyNodes) spared(node int) bool {
 }
 
 // nodeOrder returns the order in which a page that origin has served tries the nodes.
-func nodeOrder(nodes, origin int, shuffled bool) []int {
+func nodeOrder(nodes, origin int) []int {
 	order := rand.Perm(nodes)
-	if !shuffled {
-		slices.Sort(order)
-	}
 	return append([]int{origin}, slices.DeleteFunc(order, func(node int) bool { return node == origin })...)
 }
 
@@ -104,10 +101,7 @@ func (d *dialer) next() (node int, wait <-chan time.Time) {
 
 	node = d.order[(d.first+d.tried)%len(d.order)]
 	d.tried++
-	if d.HeadStart > 0 {
-		wait = time.After(d.HeadStart.Duration())
-	}
-	return node, wait
+	return node, time.After(d.HeadStart.Duration())
 }
 
 func (d *dialer) try(ctx context.Context, node int) attempt {

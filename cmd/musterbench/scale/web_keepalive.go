@@ -47,16 +47,14 @@ func (t *tab) hear(frame []byte) {
 }
 
 func (t *tab) checkConnection(ctx context.Context, now time.Time) {
-	quiet, patient := now.Sub(t.heard), t.page.Connection.MaxPatience > 0
+	quiet := now.Sub(t.heard)
 	overdue := !t.asked.IsZero() && min(quiet, now.Sub(t.asked)) > max(ackTimeout, t.ackTimeout)
 
 	switch {
 	case t.dialer == nil, t.replacement != nil:
-	case overdue && patient:
-		t.seekReplacement(ctx)
 	case overdue:
-		t.Disconnect()
-	case quiet > silence && (t.asked.IsZero() || !patient):
+		t.seekReplacement(ctx)
+	case quiet > silence && t.asked.IsZero():
 		t.expectAck(now)
 		t.RequestAck()
 	}

@@ -73,7 +73,6 @@ func TestResumptionReadsTheListOnlyAfterAChange(t *testing.T) {
 		"missed message":   {"webchat", map[string][]string{check: {archiveResult(message)}}, 1},
 		"missed marker":    {"webchat", map[string][]string{"max_items": {"<iq type='result' id='$id'><stanza-id id='a1'/></iq>"}}, 1},
 		"failed check":     {"webchat", map[string][]string{check: {"<iq type='error' id='$id'/>"}}, 1},
-		"release 1.7":      {"webchat-1.7", nil, 1},
 	} {
 		s := newScriptedTab(t, c.login)
 		s.serve(t, false, nil)
@@ -85,10 +84,8 @@ func TestResumptionReadsTheListOnlyAfterAChange(t *testing.T) {
 
 func TestListOfTwoPages(t *testing.T) {
 	script := map[string][]string{"</max></set></inbox>": {"<iq type='result' id='$id'><last>cursor</last></iq>"}}
-	for login, want := range map[string]int{"webchat": 2, "webchat-1.7": 3} {
-		if got := newScriptedTab(t, login).serve(t, false, script); got != want {
-			t.Errorf("%s: %d requests", login, got)
-		}
+	if got := newScriptedTab(t, "webchat").serve(t, false, script); got != 2 {
+		t.Errorf("%d requests", got)
 	}
 }
 
@@ -183,12 +180,11 @@ func TestDialer(t *testing.T) {
 		{"webchat", []time.Duration{silent, 0, 0}, "node 1 after 4s, 0 failed"},
 		{"webchat", []time.Duration{dead, 14, 14}, "node 1 after 14s, 0 failed"},
 		{"webchat", []time.Duration{dead, silent, 6}, "node 2 after 10s, 0 failed"},
-		{"webchat-1.7", []time.Duration{silent, 7, 2}, "node 2 after 14s, 1 failed"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, start := testPool(t), time.Now()
 			p.down = 0
-			d := dialer{Connection: webchat.Pages[c.login].Connection, order: nodeOrder(3, 0, false), failed: p.dialFailed}
+			d := dialer{Connection: webchat.Pages[c.login].Connection, order: []int{0, 1, 2}, failed: p.dialFailed}
 			d.open = func(ctx context.Context, node int) (*client.Conn, error) {
 				if c.opens[node] == dead {
 					return nil, io.EOF

@@ -1,7 +1,7 @@
 // Package webchat is the model of what the web chat sends at a login and a resumption, and of how it connects.
 //
 // The load generator follows it, and testdata/browser/chat-login.mjs checks that the page does the same. Both read
-// page.json. page-1.7.json describes the page of that release, for comparisons.
+// page.json.
 package webchat
 
 import (
@@ -15,17 +15,13 @@ import (
 	"time"
 )
 
-var (
-	//go:embed page.json
-	current []byte
-	//go:embed page-1.7.json
-	release17 []byte
-)
+//go:embed page.json
+var current []byte
 
 // Pages holds the models, by the value of --login.
-var Pages = map[string]*Page{"webchat": parse(current), "webchat-1.7": parse(release17)}
+var Pages = map[string]*Page{"webchat": parse(current)}
 
-// Page is the behavior of one release's web chat. Its stanzas are templates for Values.Expand.
+// Page is the behavior of the web chat. Its stanzas are templates for Values.Expand.
 type Page struct {
 	Login      [][]string // a round begins when the previous one is answered
 	Resumption []string
@@ -33,25 +29,23 @@ type Page struct {
 	Reload     []string // follows if it has missed something
 	Open       string   // loads a page of a chat
 
-	RepeatsFirstPage bool     // of a conversation list that has several
-	Retried          []string // namespaces of the requests that are repeated after a temporary failure
-	Features         []string // those that cause work for the server, sorted
-	Connection       Connection
+	Retried    []string // namespaces of the requests that are repeated after a temporary failure
+	Features   []string // those that cause work for the server, sorted
+	Connection Connection
 
 	capsHash string
 }
 
 // Connection describes how a page finds a node.
 type Connection struct {
-	Shuffles    bool   // the nodes, except the one that served the page
-	HeadStart   Millis // after which the next node is tried as well; 0: one at a time
+	HeadStart   Millis // after which the next node is tried as well
 	ConnectTime Millis // for the WebSocket to open
 	LoginTime   Millis
 	HiddenDelay Millis   // at most, before a hidden tab reconnects
 	Pauses      []Millis // by the number of failed rounds over all nodes
 	QueuedTime  Millis   // a connection that is closed later than this was in a login queue
 	BusyPauses  []Millis // at most, by the number of times that a node has closed a queued connection
-	MaxPatience Millis   // for an acknowledgement from a slow node; 0: a silent connection is closed without a replacement
+	MaxPatience Millis   // for an acknowledgement from a slow node
 }
 
 // Millis is a time in milliseconds.
