@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/auth/sasl"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/security/scram"
 )
@@ -41,9 +40,6 @@ func (s *Service) commitVerifiers(ctx context.Context, a sasl.Account, sha256, s
 	}
 	entry := user.CompleteEntry(u, sha256, sha1)
 	if u.SHA256.IsZero() || u.SHA1.IsZero() {
-		if !cluster.AtLeast(s.o.State, user.SinceEpochs) {
-			return nil // older nodes would take it for a password change
-		}
 		entry = user.UpgradeEntry(u, sha256, sha1)
 	}
 	results, err := s.o.Propose(ctx, entry)

@@ -68,7 +68,7 @@ func (s *Service) Redirect(ctx context.Context, who jid.JID, refusal error) erro
 	switch to, err := s.o.Peers.Locate(ctx, who); {
 	case err == nil:
 		return redirected(who.String(), to)
-	case fault.Is(err, fault.NotFound), fault.Is(err, fault.NotSupported):
+	case fault.Is(err, fault.NotFound):
 		return refusal
 	default:
 		return &fault.Error{Code: fault.Unavailable, Op: "auth.redirect", Subject: who.String(), Err: err, Text: "the peer cluster that hosts this account is unavailable: try again in a moment"}

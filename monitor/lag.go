@@ -15,12 +15,6 @@ type LagVerdict struct {
 	Outdated bool          // the node may have missed a revocation, and must accept no credentials
 }
 
-// FailsService reports whether the node must report its lag as a failed service. A control log leader of release 1.7
-// reads no lag from heartbeats, and would otherwise move users to this node.
-func (v LagVerdict) FailsService(earlierReleaseLeads bool) bool {
-	return v.Behind && (!v.Excused || earlierReleaseLeads)
-}
-
 // LogProgress is this node's applied index in one log, and the highest of any node.
 type LogProgress struct{ Applied, Highest uint64 }
 

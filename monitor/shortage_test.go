@@ -205,16 +205,6 @@ func TestOnlyAnUnexcusedControlLogLagEndsLogins(t *testing.T) {
 	}
 }
 
-func TestExcusedLagIsReportedToAnEarlierRelease(t *testing.T) {
-	excused := LagVerdict{Behind: true, Excused: true}
-	if !excused.FailsService(true) || excused.FailsService(false) {
-		t.Error("only a leader of release 1.7 must be told of an excused lag")
-	}
-	if !(LagVerdict{Behind: true}).FailsService(false) || (LagVerdict{}).FailsService(true) {
-		t.Error("without an excuse, exactly the nodes that are behind must report it")
-	}
-}
-
 func TestOldReportShowsNoLeader(t *testing.T) {
 	other := NodeState{Ready: true}
 	other.Logs[ControlLog].Leader = 2

@@ -328,7 +328,7 @@ func leaderCode(err error) fault.Code {
 // forward sends a record to the leader and waits for the outcome.
 func (g *Group) forward(leader uint32, record []byte, entries int, urgent bool) applied {
 	name := "propose"
-	if !urgent && g.cfg.Machine.Version() >= log.DeferredWrites {
+	if !urgent {
 		name = "propose-deferred"
 	}
 

@@ -100,7 +100,7 @@ func (g *Group) reportRollback(p Rollback) {
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 	defer cancel()
-	if _, err := g.Call(ctx, p.Node, "put-back", b); err != nil && !fault.Is(err, fault.NotSupported) { // older releases lack this RPC
+	if _, err := g.Call(ctx, p.Node, "put-back", b); err != nil {
 		g.cfg.Logger.Info("put_back_not_told", "log", g.cfg.Name, "peer", p.Node, "err", err)
 	}
 }

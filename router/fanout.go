@@ -7,7 +7,6 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -235,7 +234,7 @@ func (a *Actor) RouteAll(to jid.JID, ps []*stanza.Packet) {
 		}
 		home, where := r.locate(to.Bare())
 		switch {
-		case where == elsewhere && r.supportsBatchFrames(home.Node):
+		case where == elsewhere:
 			r.sendBatch(home, to, ps)
 			return
 		case where == here && r.postAll(to, ps, 0):
@@ -268,14 +267,6 @@ func (a *Actor) receiveAll(to jid.JID, ps []*stanza.Packet) {
 		a.r.count.routed[p.Kind&3].Add(1)
 		a.handle(&event{kind: eventRouted, p: addressed(p, to)})
 	}
-}
-
-// batchFrameMinVersion is the cluster version that a node must support to accept frame.Batch. Earlier releases drop it.
-const batchFrameMinVersion = log.ClusterVersion(3)
-
-func (r *Router) supportsBatchFrames(node uint32) bool {
-	n, ok := r.homes.Node(node)
-	return ok && n.NewestVersion >= batchFrameMinVersion
 }
 
 // maxBatchFrameBytes is the approximate size limit for the stanzas in one frame.Batch.

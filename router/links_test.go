@@ -32,21 +32,16 @@ func frames() map[byte][]byte {
 		frame.KindCall:         frame.Call{To: bob, Method: "m"}.Encode(),
 		frame.KindReplyPart:    frame.Reply{ID: 1}.Encode(),
 		frame.KindReply:        frame.Reply{ID: 1}.Encode(),
-		frame.KindHandover:     frame.Handover{Session: 1}.Encode(),
 		frame.KindPause:        frame.Input{Session: 1}.Encode(),
 		frame.KindPromote:      frame.EncodeUser(bob),
 		frame.KindUpdate:       frame.Update{Session: 1, Generation: 1, Items: items}.Encode(),
 	}
 	for _, f := range []frame.Input{
 		{Kind: frame.KindInput, Seq: 1, Packet: p}, {Kind: frame.KindUndelivered, Packet: p}, {Kind: frame.KindUnbind}, {Kind: frame.KindConfirmed, Packet: p},
-		{Kind: frame.KindPublished}, {Kind: frame.KindMore}, {Kind: frame.KindHandedOff},
+		{Kind: frame.KindPublished}, {Kind: frame.KindMore}, {Kind: frame.KindRelease},
 	} {
 		f.Session = 1
 		all[f.Kind] = f.Encode()
-	}
-	for _, it := range items {
-		f, _ := frame.Legacy(1, 1, it)
-		all[f.Kind] = f.Payload
 	}
 	return all
 }

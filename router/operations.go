@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/fsm/audit"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -66,10 +65,7 @@ func (r *Router) Audit(ctx context.Context, what, subject string, outcome error)
 }
 
 func (r *Router) recordAudit(ctx context.Context, what, subject string, outcome error) error {
-	n := audit.Event{Operation: what, Subject: subject}
-	if cluster.AtLeast(r.State(), 5) {
-		n.From = operation.CallerOf(ctx).IP()
-	}
+	n := audit.Event{Operation: what, Subject: subject, From: operation.CallerOf(ctx).IP()}
 	if outcome != nil {
 		n.Code, n.Text = fault.CodeOf(outcome), fault.Public(outcome)
 	}
@@ -77,9 +73,6 @@ func (r *Router) recordAudit(ctx context.Context, what, subject string, outcome 
 	defer cancel()
 	by, at := operation.CallerOf(ctx), time.Now()
 	err := r.Propose(ctx, audit.Entry(n))
-	if fault.Is(err, fault.NotSupported) { // cluster version 1 has no audit log
-		return nil
-	}
 	if err != nil && r.auditSpool != nil {
 		n.Time, n.Actor, n.Surface = at, by.Name, by.Surface
 		r.auditSpool.SpoolAudit(n)

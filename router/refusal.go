@@ -7,7 +7,6 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/stanza"
 )
@@ -16,8 +15,7 @@ import (
 // handled until its session has the error. DESIGN.md, Delivery, has the argument.
 
 const (
-	postponeFor       = 250 * time.Millisecond
-	sinceBouncedFrame = log.ClusterVersion(7) // nodes that support it answer frame.OpBounce
+	postponeFor = 250 * time.Millisecond
 )
 
 // refusal is the part of Attached that this file owns.
@@ -100,7 +98,7 @@ func (at *Attached) bouncedBy(p *stanza.Packet) bool {
 // wait until the error has arrived: once a later message is stored, the log takes a replay of this one for a duplicate.
 func (a *Actor) bounceInput(at *Attached, p *stanza.Packet) {
 	it := frame.Item{Op: frame.OpBounce, N: at.current, Packet: p}
-	if n, _ := a.r.homes.Node(at.Node); at.session == nil && n.NewestVersion >= sinceBouncedFrame {
+	if at.session == nil {
 		it.M = 1
 		at.refusal.awaited++
 		a.holdInput(at)

@@ -8,7 +8,6 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/presencestore"
 	"muster/router/session"
@@ -119,9 +118,7 @@ func (a *Actor) attachClaimed(req *attachRequest, move session.Move, got *Record
 	if complete {
 		req.Attrs[session.QueueAttr] = session.FormatQueueAttr(old.QueueClaim(), got.Claims)
 	}
-	if move.Basis != nil || (sessionNode{a.r}).ClusterVersion() >= log.ClaimFence { // the errors arrive together with the count that covers them
-		req.Bounces, got.Bounces = got.Bounces, nil
-	}
+	req.Bounces, got.Bounces = got.Bounces, nil
 
 	at := a.add(req, got.Resource)
 	at.durable = got.Handled
@@ -229,8 +226,6 @@ func (r *Router) Retain(ctx context.Context, q ResumeRequest, claims uint64) (Ow
 	case rec == nil:
 	case r.isolated.Load() && !r.recovering.Load():
 		err = isolatedFault("session.resume", q.User)
-	case (sessionNode{r}).ClusterVersion() < log.ClaimFence:
-		err = rec.Flush(ctx)
 	default:
 		err = rec.Retain(ctx, q.User, Claim{q.ID, q.Key, r.node, r.Incarnation(), q.Requested(), q.After}, claims)
 	}

@@ -8,7 +8,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 )
 
@@ -123,9 +122,6 @@ func (r *Router) callOnce(ctx context.Context, q rpc) callResponse {
 
 // callPeer sends an RPC to another node, or to an actor there.
 func (r *Router) callPeer(ctx context.Context, home cluster.Home, q rpc) callResponse {
-	if err := r.checkRPCSupport(home.Node, q.method); err != nil {
-		return callResponse{err: err}
-	}
 	ch := make(chan callResponse, 1)
 	r.count.calls.Add(1)
 	id := r.calls.add(home.Node, q.urgent, ch)
@@ -147,17 +143,6 @@ func (r *Router) awaitResponse(ctx context.Context, ch <-chan callResponse, meth
 		return callResponse{err: ErrStopped}
 	}
 	return callResponse{err: fault.New(fault.Timeout, "router.ask", method, "the request timed out; try again")}
-}
-
-// rpcMinVersion is the cluster version that a node must support to handle RPCs. The first release drops them.
-const rpcMinVersion = log.ClusterVersion(2)
-
-// checkRPCSupport returns an error if a node is too old to handle RPCs, so that the caller does not wait in vain.
-func (r *Router) checkRPCSupport(node uint32, method string) error {
-	if n, ok := r.homes.Node(node); ok && n.NewestVersion < rpcMinVersion {
-		return fault.New(fault.NotSupported, "router.ask", method, "node "+n.Name+" runs a release that does not support this request; upgrade it first")
-	}
-	return nil
 }
 
 // callLocal queues an RPC for an actor on this node. It returns the actor if the caller must run it, else nil.
@@ -318,16 +303,12 @@ func (as *outboundCalls) lost(node uint32) {
 }
 
 const (
-	maxReplyPart   = 512 << 10 // bytes of a response per frame
-	sinceReplyPart = log.ClusterVersion(7)
+	maxReplyPart = 512 << 10 // bytes of a response per frame
 )
 
 // sendReply sends a response, in several frames if it is large. If the link fails, the peer retries or times out.
 func (r *Router) sendReply(peer uint32, id uint64, a callResponse) {
 	for ; len(a.body) > maxReplyPart; a.body = a.body[maxReplyPart:] {
-		if n, _ := r.homes.Node(peer); n.NewestVersion < sinceReplyPart {
-			break
-		}
 		if r.links.Send(peer, frame.KindReplyPart, frame.Reply{ID: id, Body: a.body[:maxReplyPart]}.Encode(), true) != nil {
 			return
 		}

@@ -10,40 +10,23 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
-	"muster/internal/fault"
 	"muster/log"
 	"muster/router/homes"
 )
 
-// routerWithOlderPeer returns a router with two known nodes: n1 of this release, and n2, which supports only the given
-// cluster version.
-func routerWithOlderPeer(t *testing.T, version log.ClusterVersion) *Router {
+// routerWithPeer returns a router with two known nodes.
+func routerWithPeer(t *testing.T) *Router {
 	g := fsmtest.New(t, cluster.Module(), config.Module())
-	g.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Version: version, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+	g.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
 	token := cluster.HashToken([]byte("token"))
 	g.Must(cluster.TokenEntry(token, time.Now().Add(time.Hour)))
-	g.Must(cluster.JoinEntry(token, cluster.Member{Name: "n2", ClusterAddr: "n2:1", NewestVersion: version}))
+	g.Must(cluster.JoinEntry(token, cluster.Member{Name: "n2", ClusterAddr: "n2:1", NewestVersion: log.NewestVersion}))
 	return &Router{node: 1, homes: homes.New(g.M)}
-}
-
-// TestCallNodeOfTheFirstRelease checks that an RPC fails immediately if the target node would drop it.
-func TestCallNodeOfTheFirstRelease(t *testing.T) {
-	if _, err := routerWithOlderPeer(t, 1).CallNode(t.Context(), 2, "q", nil); !fault.Is(err, fault.NotSupported) || !strings.Contains(fault.Public(err), "node n2") {
-		t.Errorf("got %v", err)
-	}
-}
-
-// TestBatchFramesForAnOlderNode checks that a release without frame.Batch is sent the stanzas individually.
-func TestBatchFramesForAnOlderNode(t *testing.T) {
-	r := routerWithOlderPeer(t, 2)
-	if r.supportsBatchFrames(2) || !r.supportsBatchFrames(1) {
-		t.Errorf("the older node takes them: %v, the other one: %v", r.supportsBatchFrames(2), r.supportsBatchFrames(1))
-	}
 }
 
 // TestCallOnAStoppedRouter checks that the error is not Timeout, which callers would retry in a busy loop.
 func TestCallOnAStoppedRouter(t *testing.T) {
-	r := routerWithOlderPeer(t, log.NewestVersion)
+	r := routerWithPeer(t)
 	r.ctx, r.cancel = context.WithCancel(t.Context())
 	r.cancel()
 	if _, err := r.Call(r.ctx, addr("bob"), "q", nil); !errors.Is(err, ErrStopped) {

@@ -159,7 +159,7 @@ func TestServiceActorMoves(t *testing.T) {
 // nodes.
 func TestServiceActorsAreSpread(t *testing.T) {
 	node := func(id uint32, up bool) cluster.Node {
-		return cluster.Node{ID: id, Up: up, Revision: uint64(id), NewestVersion: cluster.ServiceActorsSince}
+		return cluster.Node{ID: id, Up: up, Revision: uint64(id)}
 	}
 	all := cluster.PlacementOf([]cluster.Node{node(1, true), node(2, true), node(3, true)})
 	less := cluster.PlacementOf([]cluster.Node{node(1, true), node(2, false), node(3, true)})
@@ -177,10 +177,6 @@ func TestServiceActorsAreSpread(t *testing.T) {
 		if n < 900 || n > 1100 {
 			t.Errorf("node %d has %d of 3000 places", id, n)
 		}
-	}
-	old := cluster.Node{ID: 1, Up: true, NewestVersion: 1}
-	if home, ok := cluster.PlacementOf([]cluster.Node{old}).Home("x"); ok {
-		t.Errorf("a node of an earlier release holds places: %+v", home)
 	}
 }
 

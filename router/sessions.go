@@ -10,7 +10,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -189,14 +188,6 @@ func (n sessionNode) Members() map[uint32]cluster.Node { return n.homes.Nodes() 
 
 // IsService implements session.Node.
 func (n sessionNode) IsService(j jid.JID) bool { return n.Resolve(j).Class == ServiceJID }
-
-// ClusterVersion implements session.Node.
-func (n sessionNode) ClusterVersion() log.ClusterVersion {
-	if n.ctx.Err() != nil { // the database may be closed
-		return 0
-	}
-	return cluster.Version(n.state)
-}
 
 // IsIsolated implements session.Node.
 func (n sessionNode) IsIsolated() bool { return n.isolated.Load() }

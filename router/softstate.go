@@ -21,12 +21,8 @@ const softExpiryInterval = time.Second
 // Register the store's OnChange handlers before calling Router.Start.
 func (r *Router) Soft() *presencestore.Store { return r.soft }
 
-// shareSoft streams this node's soft state (temporary in-memory data, see Router.Soft) to another node. Nodes that run
-// Muster's first release are skipped, because they do not support soft state.
+// shareSoft streams this node's soft state (temporary in-memory data, see Router.Soft) to another node.
 func (r *Router) shareSoft(peer uint32) {
-	if n, ok := r.homes.Node(peer); ok && n.NewestVersion < rpcMinVersion {
-		return
-	}
 	if stream := r.links.Stream(peer, frame.KindSoft); stream != nil {
 		r.soft.Subscribe(peer, presencestore.Position{}, stream)
 	}

@@ -56,10 +56,6 @@ func (r *Router) TerminateSessions(ctx context.Context, who jid.JID) (confirmed 
 func (r *Router) terminateAt(ctx context.Context, node uint32, who jid.JID) bool {
 	for ctx.Err() == nil && (node == r.node || r.upInLog(node)) {
 		_, err := r.CallNode(ctx, node, callTerminate, who.Append(nil))
-		if fault.Is(err, fault.NotSupported) { // up to release 1.7.0, only the home node can end them
-			r.EndSessions(who, who.Resource, stanza.StreamReset, terminateReason)
-			return true
-		}
 		if err == nil {
 			return true
 		}

@@ -80,7 +80,6 @@ var errForward = fault.New(fault.Unavailable, "sasl.forward", "", PeerUnavailabl
 type forwarding struct {
 	cluster  string // that verifies the login; "": this one
 	active   bool   // all messages go there; otherwise only a password that LDAP has rejected
-	disabled bool   // the cluster cannot verify forwarded logins
 	messages [][]byte
 	nonce    string
 	user     jid.JID // not zero: this exchange replays a login that a peer cluster forwarded
@@ -91,7 +90,7 @@ func (f *forwarding) replays() bool { return !f.user.IsZero() }
 // route returns errForward if a peer cluster verifies the user's login.
 func (e *Exchange) route(user jid.JID) error {
 	f := &e.forwarding
-	if e.exists || e.a.o.Forwarder == nil || f.disabled || f.replays() {
+	if e.exists || e.a.o.Forwarder == nil || f.replays() {
 		return nil
 	}
 	var listed bool
@@ -112,13 +111,9 @@ func (e *Exchange) dispatch(ctx context.Context, handle handler, msg []byte) (lo
 		}
 	}
 	r, err := e.forward(ctx, msg)
-	unsupported := fault.Is(err, fault.NotSupported) && len(f.messages) == 1
 	switch {
-	case !f.active && (unsupported || r.Failure == NotAuthorized):
+	case !f.active && r.Failure == NotAuthorized:
 		return local
-	case unsupported:
-		*f = forwarding{disabled: true}
-		return handle(e, ctx, msg)
 	case err != nil:
 		return Step{Failure: TemporaryAuthFailure, Text: PeerUnavailable, Reason: fault.Public(err)}
 	case r.Redirect != nil:

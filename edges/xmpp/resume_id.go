@@ -8,21 +8,16 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )
 
-// issueResumeID returns an ID that only the JID's present account can use. Earlier releases cannot verify such an ID,
-// so below their cluster version it is bound to the JID alone.
+// issueResumeID returns an ID that only the JID's present account can use.
 func (s *Server) issueResumeID(session uint64, who jid.JID) string {
-	if !cluster.AtLeast(s.o.State, user.SinceAccountIDs) {
-		return newResumeID(s.o.Key, session, who)
-	}
 	return newResumeID(s.accountKey(who), session, who)
 }
 
-// readResumeID is parseResumeID for both forms of issueResumeID.
+// readResumeID also accepts an ID that is bound to the JID alone: its session began below cluster version 7.
 func (s *Server) readResumeID(id string, who jid.JID) (session uint64, random []byte, ok bool) {
 	if session, random, ok = parseResumeID(s.accountKey(who), id, who); ok {
 		return session, random, true

@@ -84,7 +84,7 @@ func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
 		off = off[1:]
 	}
 	all := slices.Concat(off, accepted, expired, stored.others, restoreGaps(control, s))
-	if info, _ := cluster.Get(control); !state.Extended(control) || !info.Upgraded.IsZero() {
+	if info, _ := cluster.Get(control); !info.Upgraded.IsZero() {
 		all = append(all, state.Gap{Kind: state.HistoryUnrecorded, End: info.Upgraded})
 	}
 	for _, g := range reported {
@@ -157,7 +157,7 @@ func offPeriods(control fsm.Reader) []state.Gap {
 // Only a message log that has run since then, under ExtendedSince or later, knows of every message that it has deleted.
 func wasInstallation(control, messages fsm.Reader, g state.Gap) bool {
 	info, _ := cluster.Get(control)
-	if !state.Extended(control) || !info.Upgraded.IsZero() || len(restore.Get(control).Sources) > 0 ||
+	if !info.Upgraded.IsZero() || len(restore.Get(control).Sources) > 0 ||
 		!g.Start.IsZero() || g.End.IsZero() || g.End.Sub(info.Created) >= installation {
 		return false
 	}
@@ -224,9 +224,6 @@ func (f *Feature) gapKeeping() router.Job {
 // unstoredGaps returns the gaps to store. expired is what retention has reached, for the next call: it is stored once a
 // day, and when a longer period takes effect.
 func unstoredGaps(control fsm.Reader, before []state.Gap, now time.Time) (all, expired []state.Gap) {
-	if !state.Extended(control) {
-		return nil, nil
-	}
 	off, stored := offPeriods(control), state.Gaps(control, state.RecordingOff)
 	for _, g := range off {
 		if g != (state.Gap{Kind: state.RecordingOff}) && !slices.Contains(stored, g) {

@@ -59,8 +59,7 @@ func TestGapsOfEarlierVersions(t *testing.T) {
 		}
 	}
 	participant := []state.Party{{JID: alice}}
-	check(state.Query{Participant: participant, Start: hour(11)}, "history-unrecorded")
-	r.Must(at(10, cluster.VersionEntry(6)))
+	r.Must(at(10, cluster.VersionEntry(log.ServingVersion)))
 	check(state.Query{Participant: participant, Start: hour(11)})
 	check(state.Query{Participant: participant, Start: hour(9)}, "history-unrecorded")
 	check(state.Query{Participant: participant, Start: hour(9), Types: []state.Type{state.Chat}})

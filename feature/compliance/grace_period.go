@@ -40,7 +40,7 @@ func (f *Feature) retentionOperations() []operation.Operation {
 
 // followLimits applies the changed limits that delete nothing or have waited long enough, and starts the grace period of the others.
 func (f *Feature) followLimits(ctx context.Context) error {
-	for state.HasGuard(f.r.State()) && ctx.Err() == nil {
+	for ctx.Err() == nil {
 		now := state.DeletionTime(f.r.State(), time.Now())
 		limits := state.Limits(f.r.State(), now)
 		changed := slices.DeleteFunc(slices.Clone(limits), func(l state.Limit) bool { return l.Stored })
@@ -76,7 +76,7 @@ func (f *Feature) advance(ctx context.Context, limits []state.Limit, i int) stat
 
 // noteRecorded tells the control log that there may be records, so that deleting a user spares the files that they link to.
 func (f *Feature) noteRecorded(ctx context.Context) error {
-	if !state.HasGuard(f.r.State()) || state.RecordedNoted(f.r.State()) {
+	if state.RecordedNoted(f.r.State()) {
 		return nil
 	}
 	some := f.recorder.Active()
@@ -89,7 +89,7 @@ func (f *Feature) noteRecorded(ctx context.Context) error {
 
 // noteDomains tells the control log which domains are local, so that removing one shortens the retention of no record.
 func (f *Feature) noteDomains(ctx context.Context) error {
-	if e := state.DomainsEntry(f.r.State()); e != nil && state.HasGuard(f.r.State()) && state.RecordedNoted(f.r.State()) {
+	if e := state.DomainsEntry(f.r.State()); e != nil && state.RecordedNoted(f.r.State()) {
 		return f.r.Propose(ctx, e)
 	}
 	return nil
@@ -156,7 +156,7 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *compliancea
 
 func (f *Feature) cancelPending(ctx context.Context, in *complianceapi.Cancellation) (*complianceapi.Done, error) {
 	for _, l := range state.Limits(f.r.State(), time.Now()) {
-		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) && (waits(l) || state.HasGuard(f.r.State())) {
+		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) {
 			return &complianceapi.Done{Sentence: operation.Sentence{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}}, f.r.Propose(ctx, revert(l))
 		}
 	}

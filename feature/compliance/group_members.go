@@ -89,7 +89,7 @@ func (f *Feature) changeMembers(ctx context.Context, rule state.Rule, joined, le
 	}
 	n := newMembers{rule, joined, state.LatestTime(f.r.State(), time.Now())}
 	due := n.since.Add(f.grace())
-	if len(joined) == 0 || !state.HasGuard(f.r.State()) || f.grace() == 0 || !f.estimateMembers(ctx, n, due).Deletes() {
+	if len(joined) == 0 || f.grace() == 0 || !f.estimateMembers(ctx, n, due).Deletes() {
 		return f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left))
 	}
 	f.r.Logger().Warn("retention_change_pending", "limit", n.name(), "users", len(joined), "due", due)

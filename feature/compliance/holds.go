@@ -81,8 +81,6 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 	r := f.r.State()
 	g, err := groups.One(name, groups.Named(r, name))
 	switch {
-	case !groups.Unified(r):
-		return g, invalid("group", "a hold on a group requires cluster version 7; run muster cluster version raise")
 	case err == nil && len(groups.Custodians(r, g.ID)) == 0:
 		return g, invalid("group", "the user group "+g.Name+" has no members on this cluster")
 	}

@@ -11,7 +11,6 @@ import (
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/records/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
@@ -91,11 +90,8 @@ func (f *Feature) previewLimit(ctx context.Context, in *complianceapi.Proposal) 
 	}
 	starts, joined := now.Add(f.grace()), map[string][]string{}
 	rule, isRule := proposed.Rule(proposed.Wanted)
-	switch info, _ := cluster.Get(f.r.State()); {
-	case waits(limits[i]) && limits[i].Wanted == proposed.Wanted:
+	if waits(limits[i]) && limits[i].Wanted == proposed.Wanted {
 		starts = f.due(limits[i])
-	case info.Version < state.Since, isRule && info.Version < state.GuardSince:
-		starts = now
 	}
 	if isRule && rule.Scope == state.Group {
 		joined[rule.Name] = groups.Users(f.r.State(), rule.Name)

@@ -159,7 +159,7 @@ func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receip
 }
 
 func receiptOf(answer []byte) router.Receipt {
-	in := wire.Reader{B: answer[1:]} // empty from an earlier release
+	in := wire.Reader{B: answer[1:]}
 	return router.Receipt{Connection: in.Uint64(), Number: in.Uint64()}
 }
 

@@ -27,7 +27,6 @@ const (
 var (
 	textCARotated = phrase.New("peer.ca-rotated", "The peering CA was replaced. Create a new backup: a cluster that is restored to an earlier moment must be paired again.")
 	textCAPending = phrase.New("peer.ca-pending", "the peer accepts the previous CA until its next directory sync: %s")
-	textCAOldPeer = phrase.New("peer.ca-old-peer", "the peer accepts the previous CA until it is upgraded")
 )
 
 // storedCA is the content of the secret. Before the first rotation there is none.
@@ -66,7 +65,7 @@ func (f *Feature) rotationJob() router.Job {
 		Tables: []*fsm.Table{cluster.NodeTable, cluster.InfoTable, state.LocalTable},
 		Step: func(ctx context.Context) (bool, error) {
 			r := f.router.State()
-			if f.host.Identity == nil || !cluster.AtLeast(r, state.RotationSince) || state.LocalName(r) == "" {
+			if f.host.Identity == nil || state.LocalName(r) == "" {
 				return false, nil
 			}
 			if ca, err := f.currentCA(); err != nil || ca.RemovedNodes == len(removedNodes(r)) {
@@ -139,9 +138,6 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	if err := f.barrier(ctx); err != nil {
 		return nil, err
 	}
-	if !cluster.AtLeast(f.router.State(), state.RotationSince) {
-		return nil, fault.New(fault.NotAllowed, "peer.rotate-ca", "", fmt.Sprintf("rotating the peering CA requires cluster version %d; upgrade all nodes and run muster cluster version raise", state.RotationSince))
-	}
 	if f.host.Identity == nil {
 		return nil, errNotReady
 	}
@@ -160,9 +156,7 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 		calls.Go(func() {
 			_, err := f.Call(ctx, p.ID, methodPinCA, self)
 			out.Peers[i] = PinnedCA{Peer: p.Name, Confirmed: err == nil}
-			if fault.Is(err, fault.NotSupported) {
-				out.Peers[i].Problem = textCAOldPeer.Text()
-			} else if err != nil {
+			if err != nil {
 				out.Peers[i].Problem = textCAPending.Text(fault.Public(err))
 			}
 		})

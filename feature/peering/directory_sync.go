@@ -10,7 +10,6 @@ import (
 	"muster/feature/identity/peers/state"
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
@@ -96,9 +95,7 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 	}
 	r := f.router.State()
 	req := &peeringpb.PullRequest{Cluster: f.describe(), Digests: digests, Known: fingerprint(state.Peer(r, id)), Wait: wait}
-	if cluster.AtLeast(r, user.SinceHandover) {
-		req.IdentityDigests, req.RenameCursor = state.IdentityDigests(r, id), user.RenameCursor(r, id)
-	}
+	req.IdentityDigests, req.RenameCursor = state.IdentityDigests(r, id), user.RenameCursor(r, id)
 	body, err := f.Call(ctx, id, methodPull, fsm.Encode(req))
 	if err != nil {
 		return false, 0, err

@@ -33,11 +33,8 @@ var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 func (f *Feature) prepare(name string) (*peeringpb.Cluster, error) {
 	r := f.router.State()
 	info, _ := cluster.Get(r)
-	switch {
-	case f.host.Identity == nil:
+	if f.host.Identity == nil {
 		return nil, errNotReady
-	case info.Version < state.Since:
-		return nil, fault.New(fault.NotAllowed, "peer.pair", "", fmt.Sprintf("peering requires cluster version %d; upgrade all nodes and run muster cluster version raise", state.Since))
 	}
 	if err := f.ready(); err != nil {
 		return nil, err

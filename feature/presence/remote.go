@@ -5,9 +5,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	rosterstate "muster/feature/contacts/roster/state"
-	"muster/fsm/cluster"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -83,7 +81,7 @@ const callAnswerProbe = "presence.answer-probe"
 func delegateProbe(c *router.Ctx, probe *stanza.Packet) bool {
 	r := c.Router()
 	elsewhere := r.IsRemote(probe.From) && !sendsTo(r, probe.From)
-	if !elsewhere || !probe.From.IsBare() || !probe.To.IsBare() || !cluster.AtLeast(c.State(), log.SessionHandover) {
+	if !elsewhere || !probe.From.IsBare() || !probe.To.IsBare() {
 		return false
 	}
 
@@ -124,10 +122,6 @@ const nsResources = "urn:muster:presence:resources"
 // ShowOnly withdraws all other resources of c's JID that a local watcher's clients show. The list travels as a stanza,
 // so that it keeps its place among the contact's presence.
 func (*Feature) ShowOnly(c *router.Ctx, watcher jid.JID, resources []string) {
-	if !cluster.AtLeast(c.State(), log.SessionHandover) {
-		return
-	}
-
 	list := stanza.NewBuilder("").Open("resources", nsResources)
 	for _, name := range resources {
 		list.Leaf("resource", "", "name", name)

@@ -34,7 +34,7 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 			c.Reply(p.ErrorReply(stanza.FromFault(res.Err)))
 			return
 		}
-		outbox.Flush(c, res, bare)
+		outbox.Flush(c, res)
 	}, f.entry(c, bare, typ))
 	return nil
 }
@@ -75,7 +75,7 @@ func (f *Feature) askAgain(c *router.Ctx, contact jid.JID) {
 	entry.Key = "ask-" + rand.Text() // not one of the client's input, which may be handled again with other proposals
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
 		if res.Err == nil { // else it is tried again at the next login
-			outbox.Flush(c, res, ask)
+			outbox.Flush(c, res)
 		}
 	}, entry)
 }

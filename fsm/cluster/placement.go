@@ -21,7 +21,7 @@ func PlacementOf(nodes []Node) Placement {
 	for _, n := range nodes {
 		s.epoch = max(s.epoch, n.Revision)
 		switch {
-		case !n.Up || n.Witness || n.NewestVersion < ServiceActorsSince:
+		case !n.Up || n.Witness:
 		case n.Failover != nil:
 			spare = append(spare, n.ID)
 		default:
@@ -33,10 +33,6 @@ func PlacementOf(nodes []Node) Placement {
 	}
 	return s
 }
-
-// ServiceActorsSince is the cluster version that a node must support to run service actors. A service actor handles
-// stateful work that belongs to no user, such as a MUC room.
-const ServiceActorsSince = 2
 
 // Home returns the node that runs the MUC room, s2s link or job with the given key, or false if no node is up. It uses
 // rendezvous hashing: each node gets a score for the key, the best node runs the work, and the second best is the

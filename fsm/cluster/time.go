@@ -10,9 +10,6 @@ import (
 	"muster/log"
 )
 
-// TimeSince is the cluster version that can repair and confirm the replicated time.
-const TimeSince log.ClusterVersion = 7
-
 // ClockTolerance is how far a node's clock may be from those of the others.
 const ClockTolerance = time.Minute
 

@@ -15,7 +15,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/outside"
 	"muster/internal/storage/backupstore"
-	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
 )
@@ -84,16 +83,9 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 	return &j.m.Manifest, writeFault(err)
 }
 
-// receiptsSince is the cluster version from which the nodes of a shared directory never write the same name.
-const receiptsSince log.ClusterVersion = 7
-
 // storeFile stores the backup's receipt, its file and its checksum.
 func (j *job) storeFile(to backupstore.Store, backup string, size int64) error {
 	ctx := j.meter.ctx
-	if j.version < receiptsSince {
-		return backupstore.Write(ctx, to, backup, size, j.write)
-	}
-
 	r := j.receipt
 	r.Backup, r.Size, r.Linked = backup, size, j.m.Continued != nil
 	if err := r.Write(ctx, to, j.omitted); err != nil {

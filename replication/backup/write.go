@@ -15,7 +15,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/storage/backupstore"
-	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
 )
@@ -86,7 +85,6 @@ type job struct {
 	m          *sealedManifest
 	embedded   int64 // number of bytes that the uploaded files add if they are stored in the backup file
 	meter      *meter
-	version    log.ClusterVersion
 	receipt    backupstore.Receipt // of a stored backup
 	omitted    []string            // pool IDs of the uploaded files that it has left out
 }
@@ -168,7 +166,6 @@ func (j *job) describe() (err error) {
 			return fault.New(fault.Unavailable, "backup.write", "", "this node has not caught up yet with the cluster's Raft log; try again in a moment")
 		}
 		m.ClusterID, m.ClusterName = info.ID, info.Name
-		j.version = info.Version
 		if src.OpenUpload == nil {
 			return nil
 		}

@@ -39,8 +39,8 @@ func roundTrip[F any](t *testing.T, f F, payload []byte, parse func([]byte) (F, 
 
 func TestRoundTrip(t *testing.T) {
 	for _, f := range []Attach{
-		{Epoch: 5, Session: 1, Generation: 2, Incarnation: 3, User: bob, Resource: "ä/b", Transport: "c2s", Remote: "192.0.2.1:5", Legacy: true},
-		{Session: 1 << 63, Generation: 1 << 31, User: bob, Resource: "r", Reattached: true, TracksView: true, Claims: 3, Done: 77, Sent: 78, Offered: 6,
+		{Epoch: 5, Session: 1, Generation: 2, Incarnation: 3, User: bob, Resource: "ä/b", Transport: "c2s", Remote: "192.0.2.1:5"},
+		{Session: 1 << 63, Generation: 1 << 31, User: bob, Resource: "r", Reattached: true, Claims: 3, Done: 77, Sent: 78, Offered: 6,
 			Age: time.Hour, Published: 4, Row: row, Presence: packet, Bounces: []*stanza.Packet{packet}, Attrs: map[string]string{"a": "1", "b": "2"}},
 		{User: bob, ResumeKey: []byte("key"), After: -1, Requested: 1 << 60},
 	} {
@@ -69,43 +69,28 @@ func TestRoundTrip(t *testing.T) {
 	for _, f := range []Reply{{ID: 1, Body: []byte("b")}, {ID: 1, Moved: true}, {ID: 1, Err: fault.New(fault.Gone, "router.ask", "", "text")}} {
 		roundTrip(t, f, f.Encode(), ParseReply)
 	}
-	greeting, handover := Greeting{5, row}, Handover{1, 2, []byte("key")}
+	greeting := Greeting{5, row}
 	roundTrip(t, greeting, greeting.Encode(), ParseGreeting)
-	roundTrip(t, handover, handover.Encode(), ParseHandover)
-}
-
-// TestLegacyFrames pins the kinds and payloads that releases before cluster version 5 exchange.
-func TestLegacyFrames(t *testing.T) {
-	const session, two, three = "0000000000000001", "0000000000000002", "0000000000000003"
-	for _, tc := range []struct {
-		item       Item
-		generation uint32
-		kind       byte
-		payload    string
-	}{
-		{Item{Op: OpAttached, N: 3, Value: "r"}, 2, 23, two + "00" + three + "0172"},
-		{Item{Op: OpRefused, N: 5, M: 3, Value: "r"}, 2, 23, two + "05" + three + "0172"},
-		{Item{Op: OpCredit, N: 3, M: 2}, 0, 25, three + two},
-		{Item{Op: OpPublish, N: 2}, 0, 26, two},
-		{Item{Op: OpAttr, Key: "k", Value: "v"}, 0, 27, "016b0176"},
-		{Item{Op: OpEnd}, 0, 28, "0000"},
-		{Item{Op: OpRelease}, 0, 29, ""},
-		{Item{Op: OpResumed, Value: "r"}, 2, 32, two + "72"},
-	} {
-		f, _ := Legacy(1, tc.generation, tc.item)
-		if got := hex.EncodeToString(f.Payload); f.Kind != tc.kind || got != session+tc.payload || !IsLegacyUpdate(f.Kind) {
-			t.Errorf("op %d: kind %d, payload %s", tc.item.Op, f.Kind, got)
-		}
-		roundTrip(t, Update{1, tc.generation, []Item{tc.item}}, f.Payload, func(b []byte) (Update, error) { return ParseLegacyUpdate(f.Kind, b) })
-	}
-	if KindPromote != 43 {
-		t.Errorf("the kinds were renumbered: KindPromote is %d", KindPromote)
-	}
 }
 
 func TestItemWithoutItsStanza(t *testing.T) {
 	_, err := ParseUpdate(Update{Items: []Item{{Op: OpDeliver}}}.Encode())
 	if _, ok := errors.AsType[*fault.Error](err); !ok {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Nodes of the previous release use the same numbers and flags.
+func TestWireFormat(t *testing.T) {
+	if KindRelease != 29 || KindToken != 33 || KindPromote != 43 || KindPause != 48 {
+		t.Errorf("the kinds were renumbered: %d, %d, %d, %d", KindRelease, KindToken, KindPromote, KindPause)
+	}
+	if got := hex.EncodeToString(Input{Kind: KindRelease, Session: 1}.Encode()); got != "0000000000000001" {
+		t.Errorf("a release is encoded as %s", got)
+	}
+
+	b := (&Attach{User: bob}).Encode()
+	if flags := b[4*8+1+len(bob.String())+3]; flags != 0b1100 {
+		t.Errorf("a login has the flags %b", flags)
 	}
 }

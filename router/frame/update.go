@@ -39,10 +39,10 @@ const (
 	OpPaused                  // answers KindPause: no update follows until the pause ends. N: the pause's number.
 	OpQueueLeft               // the session was resumed elsewhere without its queue, so this node must reroute that
 	OpWithdraw                // withdraws the resources that the client shows of the bare JID in Key, except those in the lines of Value
-	OpCopied                  // the client's carbon copy of the message with number N stands for the original. Releases up to 1.8.0 ignore it.
+	OpCopied                  // the client's carbon copy of the message with number N stands for the original.
 )
 
-// KeepRecord in Item.N says that the item requires no write of the session record. Releases up to 1.7.0 ignore it.
+// KeepRecord in Item.N says that the item requires no write of the session record.
 const KeepRecord = 1
 
 // Item is one part of an Update.

@@ -40,7 +40,7 @@ type Row struct {
 	Node        uint32 // the row's origin: the node that holds the session
 	Incarnation uint64 // identifies the server process that wrote the row; changes when its node restarts
 	Session     uint64 // session ID; 0 for account-level presence, which has no client to deliver stanzas to
-	Claims      uint64 // the session's claim number; must be 0 before cluster version 7
+	Claims      uint64 // the session's claim number
 	Version     uint64 // sequence number of this write in the writing node's replication stream
 	Priority    int8
 	Since       time.Time // when this presence was published

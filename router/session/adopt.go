@@ -3,8 +3,6 @@ package session
 import (
 	"context"
 	"time"
-
-	"muster/log"
 )
 
 // A running node adopts a stopping node's session by resuming it without a client. The session then waits there like
@@ -64,7 +62,7 @@ func (t *Table) take(ctx context.Context, peer uint32, q takeRequest) (taken boo
 
 func (t *Table) adopt(ctx context.Context, tr *Transfer) error {
 	adopter := t.adopter.Load()
-	if adopter == nil || tr.Queue == nil || t.node.ClusterVersion() < log.ClaimFence {
+	if adopter == nil || tr.Queue == nil {
 		return nil
 	}
 	if err := t.flush(ctx, settleTimeout); err != nil {

@@ -12,7 +12,7 @@ const MoveAttr = "move"
 
 // Move tells the home node what a resuming node has received from the session's previous one.
 type Move struct {
-	Basis *uint64 `json:"basis,omitempty"` // the claim that the node has looked up; nil beside nodes of release 1.7.0
+	Basis *uint64 `json:"basis,omitempty"` // the claim that the node has looked up
 
 	HasQueue bool          `json:"queue,omitempty"` // the next four fields are those of the Transfer
 	Pause    uint64        `json:"pause,omitempty"`

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/presencestore"
 	"muster/router/stanza"
 )
@@ -108,7 +107,7 @@ func (s *Session) putRowLocked(p *stanza.Packet) (at presencestore.Position) {
 
 	row := presenceRow(s.full, s.id, p, s.Attr(TagAttr))
 	row.Lingers = s.lingers()
-	if s.claims > 0 && s.t.node.ClusterVersion() >= log.ClaimFence {
+	if s.claims > 0 {
 		row.Claims = s.claims
 	}
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/stanza"
 )
@@ -92,9 +91,7 @@ func (s *Session) Record(rec Record) {
 	}
 	s.record = &rec
 	last := s.t.node.LastStored()
-	if s.t.node.ClusterVersion() >= log.ClaimFence {
-		s.began = last
-	}
+	s.began = last
 	s.recordChange(last)
 	s.mu.Unlock()
 	if s.lingers() {
@@ -146,9 +143,7 @@ func (s *Session) recorded(before uint64) Recorded {
 	if len(s.positions) > 0 {
 		rec.Attrs[PositionsAttr] = s.positions.encode()
 	}
-	if s.t.node.ClusterVersion() >= log.SessionHandover { // an earlier release would keep the attribute without updating it
-		rec.Attrs[grantAttr] = rec.Grant.attr()
-	}
+	rec.Attrs[grantAttr] = rec.Grant.attr()
 	return rec
 }
 

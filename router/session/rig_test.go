@@ -13,7 +13,6 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/link"
 	"muster/router/presencestore"
@@ -60,7 +59,6 @@ func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 }
 func (g *rig) Member(id uint32) (cluster.Node, bool)   { return cluster.Node{Up: g.up[id]}, g.up[id] }
 func (g *rig) Incarnation() uint64                     { return 1 }
-func (g *rig) ClusterVersion() log.ClusterVersion      { return log.NewestVersion }
 func (g *rig) ResumeExtension() time.Duration          { return g.extension }
 func (g *rig) IsIsolated() bool                        { return false }
 func (g *rig) IsLocal(j jid.JID) bool                  { return j.Domain != remoteDomain }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -57,16 +56,12 @@ func (s *Session) confirmPresence(ps []*stanza.Packet) {
 func (s *Session) advancePresence(room string, n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first := s.positions[PresenceKey(room)] == 0
 	if s.attrs.m[ServiceAttr+room] == "" || !s.positions.raise(PresenceKey(room), n) {
 		return
 	}
 
 	s.unrecorded = true
 	s.presenceUnreported = true
-	if first && s.t.node.ClusterVersion() < log.SessionHandover { // the session can still resume from its record alone
-		s.recordLater()
-	}
 }
 
 // maxReportBytes keeps an update within a frame. A session with more positions has no resumable record either.

@@ -6,7 +6,7 @@ import (
 )
 
 // Stamp is the ordering data that accompanies a MUC room's stanza inside the cluster. It exists only in the binary
-// encoding and never reaches a client or another server. Nodes before cluster version 5 cannot decode a stamped packet.
+// encoding and never reaches a client or another server.
 type Stamp struct {
 	Order Order // for presence: its position among all the presence that the room has sent
 
@@ -17,7 +17,7 @@ type Stamp struct {
 
 	Previous uint64 // for a persisted message: the log number of the room's preceding message, or 0 if there is none
 
-	Step Step // for presence, from cluster version 7; zero: none
+	Step Step // for presence; zero: none
 }
 
 // Step links a presence to a MUC room's numbered presence changes. A client that has the changes up to From has those

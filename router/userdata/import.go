@@ -7,17 +7,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
 	"muster/router/stanza"
 )
-
-// RecordSince is the first cluster version that stores fingerprints of imported items, so that a repeated import can
-// skip them.
-const RecordSince = 5
 
 // Reasons for skipping an item.
 const (
@@ -65,12 +60,6 @@ func (im *Import) Mirror(node string, payload *stanza.Element) (with []*log.Entr
 	return with, instead
 }
 
-// Version returns the cluster version.
-func (im *Import) Version() log.ClusterVersion {
-	info, _ := cluster.Get(im.State)
-	return info.Version
-}
-
 // Fresh creates an Item for the given content. It returns false if an earlier import already included the item, and
 // then counts the item as already present. The caller must skip such an item. Importing it again would undo any edit or
 // deletion made since the earlier import.
@@ -92,12 +81,6 @@ func Fingerprint(kind migrate.Kind, what string, content []byte) uint64 {
 // Add queues an item with the log entries that import it. If there are no entries, the item is counted as already
 // present.
 func (im *Import) Add(it Item, entries ...*log.Entry) {
-	for _, e := range entries {
-		if kind, _ := e.Kind.Info(); kind.Since > im.Version() {
-			im.Skip(it, "it requires a newer cluster version")
-			return
-		}
-	}
 	if it.Entries = entries; len(entries) > 0 {
 		im.Queue = append(im.Queue, it)
 		return
@@ -110,19 +93,6 @@ func (im *Import) Add(it Item, entries ...*log.Entry) {
 func (im *Import) Done(it Item) {
 	im.Report.Import(it.Kind)
 	im.record(it)
-}
-
-// Reached records an item that needs no write, because the cluster already has its data.
-//
-// The report counts the item as imported: this import may have created the data while importing another account.
-// Cluster versions below RecordSince cannot tell a first import from a repeat, because they do not remember imported
-// items. They count the item as already present.
-func (im *Import) Reached(it Item) {
-	if im.Version() >= RecordSince {
-		im.Done(it)
-	} else {
-		im.Add(it)
-	}
 }
 
 func (im *Import) record(it Item) {

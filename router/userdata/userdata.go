@@ -46,7 +46,7 @@ type Kind struct {
 	Mirror func(im *Import, node string, payload *stanza.Element) (with []*log.Entry, instead bool)
 	First  bool // true if this data must be imported first, because other types of data depend on it
 	// Profile is true if this data is sent as XEP-0227 XML when a user moves to a peer cluster. New types of data must
-	// use the Value field instead. Peers at cluster version 5 accept XML only in a fixed list of five namespaces.
+	// use the Value field instead.
 	Profile bool
 
 	// Value reads and writes the data as JSON when a user moves to a peer cluster. If the Export field is nil, export

@@ -13,7 +13,6 @@ import (
 
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -120,9 +119,6 @@ func (c Cluster) export(ctx context.Context, _ *operation.None) (*Export, error)
 func (c Cluster) diff(ctx context.Context, in *input) (*Plan, error) {
 	if err := c.Executor.Barrier(ctx); err != nil {
 		return nil, err
-	}
-	if !cluster.AtLeast(c.State, fsm.ConfigurationSince) {
-		return nil, fault.New(fault.NotSupported, "config.diff", "", "configuration files require cluster version 6; upgrade all nodes and run muster cluster version raise")
 	}
 	return (&session{Cluster: c, Request: in.Body}).plan(ctx)
 }

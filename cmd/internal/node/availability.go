@@ -126,21 +126,10 @@ func (n *Node) criticalDown() string {
 // lagFailure reports replication lag as a failed service, unless a CPU shortage excuses it.
 func (n *Node) lagFailure() string {
 	lag := n.standing.lag()
-	if lag.why == "" {
+	if lag.Excused {
 		return ""
 	}
-
-	leader, _ := cluster.NodeByID(n.machine, n.group.Leader())
-	return lag.failureUnder(leader)
-}
-
-// failureUnder is lagFailure under a control log leader, which is zero if it is unknown.
-func (l lag) failureUnder(leader cluster.Node) string {
-	earlierReleaseLeads := leader.ID != 0 && leader.NewestVersion < log.LagInHeartbeats
-	if l.FailsService(earlierReleaseLeads) {
-		return l.why
-	}
-	return ""
+	return lag.why
 }
 
 // leads reports whether this node may act for the cluster: it leads the control log, a quorum has just confirmed

@@ -250,16 +250,10 @@ func (n *Node) clientsRefused() bool {
 // measureLag compares this node's logs with those of the others.
 func (n *Node) measureLag(t monitor.Topology, judge *monitor.LagJudge) *lag {
 	var logs [2]monitor.LogProgress
-	polled := n.health.get()
 	for i, g := range n.logs() {
 		var highest uint64
 		for _, r := range t.Reports {
 			highest = max(highest, r.State.Logs[i].Applied)
-		}
-		if i < len(polled) { // an earlier release sends no heartbeats
-			for _, h := range polled[i] {
-				highest = max(highest, h.Status.Applied)
-			}
 		}
 		logs[i] = monitor.LogProgress{Applied: g.Applied(), Highest: highest}
 	}

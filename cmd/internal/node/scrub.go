@@ -6,9 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/internal/storage/smallfile"
-	"muster/log"
 	"muster/replication"
 	"muster/router/jobs"
 )
@@ -37,10 +35,6 @@ func (n *Node) scrubJob() jobs.Job {
 }
 
 func (n *Node) scrubIfDue(ctx context.Context, now time.Time) (err error) {
-	if !cluster.AtLeast(n.machine, log.DiskErasure) {
-		return nil
-	}
-
 	path := n.o.FS.PathJoin(n.o.Config.Data, scrubFile)
 	var stored scrubMark
 	_ = smallfile.ReadJSON(n.o.FS, path, &stored) // a missing or damaged mark is replaced

@@ -15,7 +15,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
-	"muster/log"
 )
 
 func TestSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
@@ -197,17 +196,6 @@ func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
 		l.set("ldap.user_dn", "cn={user},dc=test")
 		l.expectUntiedPassword()
 		l.expect("the health check", l.healthReport(), "disabled accounts cannot be detected")
-	})
-}
-
-func TestHelpDeskPasswordBeforeTheRaise(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T) {
-		l := newLabAt(t, "ldap", log.AttachedAccounts-1)
-		withoutEntry := user.User{Name: "bot@x.test", IM: true}
-		withoutEntry.SHA256, withoutEntry.SHA1 = l.verifiers(labPassword)
-		l.commit(user.CreateEntry(withoutEntry))
-
-		l.expectUntiedPassword()
 	})
 }
 

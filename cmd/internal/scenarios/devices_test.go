@@ -9,7 +9,6 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
-	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -154,17 +153,15 @@ func TestTemporaryRoomWaitsForLapsedSession(t *testing.T) {
 // TestRoomRecognizesResentMessage: clients with generated resources send one message with one origin-id.
 func TestRoomRecognizesResentMessage(t *testing.T) {
 	for name, c := range map[string]struct {
-		version  log.ClusterVersion
 		together bool // the second client is there before the first one writes
 		want     int
 	}{
-		"after a new login": {log.NewestVersion, false, 1},
-		"another client":    {log.NewestVersion, true, 2},
-		"before version 9":  {8, false, 2},
+		"after a new login": {false, 1},
+		"another client":    {true, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newClusterAt(t, c.version, 1)
+				w := newCluster(t, 1)
 				defer w.close()
 				w.addUser("alice", false)
 				w.addUser("bob", false)

@@ -98,11 +98,6 @@ func TestFileRetraction(t *testing.T) {
 		m.step("wait 30s")
 		m.wantFileRetracted(true)
 	})
-	withGroupChats(t, "not before the cluster version", log.RetractedFiles-1, func(m *mucRig) {
-		m.addFile()
-		m.must(files.RetractEntry(keyOf(plainFile)))
-		m.wantFileRetracted(false)
-	})
 }
 
 func (w *deletionWorld) wantDownload(kind string, want bool) {

@@ -9,8 +9,8 @@ import (
 )
 
 // withMembers runs a subtest in a group chat of alice, who is joined, and Bob Ott, who was.
-func withMembers(t *testing.T, name string, version log.ClusterVersion, play func(m *mucRig)) {
-	withGroupChats(t, name, version, func(m *mucRig) {
+func withMembers(t *testing.T, name string, play func(m *mucRig)) {
+	withGroupChats(t, name, log.NewestVersion, func(m *mucRig) {
 		m.step("name bob Bob Ott")
 		m.step("name carol Carol Roe")
 		m.has(m.startGroupChat("alice", 1), iqAccepted)
@@ -44,7 +44,7 @@ func (m *mucRig) wallBetween(a, b string) {
 }
 
 func TestGroupChatInvitesAgain(t *testing.T) {
-	withMembers(t, "once for each absence", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "once for each absence", func(m *mucRig) {
 		m.post("alice", "r", "<reactions xmlns='urn:xmpp:reactions:0' id='1'/>")
 		m.lacks(m.received("bob"), "<invite")
 		m.wantInvitations("bob", 1)
@@ -59,20 +59,20 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 		m.wantInvitations("bob", 1)
 		m.lacks(m.ownArchive("bob"), "invite-again")
 	})
-	withMembers(t, "at the next login", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "at the next login", func(m *mucRig) {
 		m.step("close bob/pc")
 		m.wantInvitations("alice", 0)
 		m.step("login bob/pc")
 		m.has(m.send("bob", "<presence/>"), "invite-again")
 	})
-	withMembers(t, "again an hour after a bounce", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "again an hour after a bounce", func(m *mucRig) {
 		m.wantInvitations("bob", 1)
 		m.send("bob", "<message type='error' id='invite-again-1' to='%s'><error type='wait'/></message>", m.room)
 		m.wantInvitations("bob", 0)
 		m.step("wait 1h")
 		m.wantInvitations("bob", 1)
 	})
-	withMembers(t, "after a change of the members", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "after a change of the members", func(m *mucRig) {
 		m.join("bob", "")
 		m.wantInvitations("bob", 0)
 		m.affiliate(at("bob"), "none")
@@ -81,14 +81,14 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 		m.wantInvitations("carol", 1)
 		m.wantInvitations("bob", 0)
 	})
-	withMembers(t, "without offline messages", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "without offline messages", func(m *mucRig) {
 		m.step("set offline.enabled false")
 		m.step("close bob/pc")
 		m.wantInvitations("alice", 0)
 		m.step("online bob/pc")
 		m.wantInvitations("bob", 1)
 	})
-	withMembers(t, "without a push notification of its own", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "without a push notification of its own", func(m *mucRig) {
 		m.step("confirm bob/pc")
 		m.step("wait 5m") // a node that has just started repeats recent notifications
 		m.step("set push.rooms mentions")
@@ -105,11 +105,6 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 
 		m.post("alice", "3", bodyXML("@田中さん"))
 		m.has(m.received("carol"), "push-")
-	})
-	withMembers(t, "not before the cluster version", log.GroupChatTitles-1, func(m *mucRig) {
-		m.wantInvitations("bob", 0)
-		m.has(m.iq("alice", "get", infoQuery), `name="group-chat-`)
-		m.lacks(m.mediate("alice", "invite", at("carol")), "<added")
 	})
 
 	for name, exclude := range map[string]func(m *mucRig){
@@ -129,7 +124,7 @@ func TestGroupChatInvitesAgain(t *testing.T) {
 			m.step("online bob/pc")
 		},
 	} {
-		withMembers(t, name, log.NewestVersion, func(m *mucRig) {
+		withMembers(t, name, func(m *mucRig) {
 			exclude(m)
 			m.wantInvitations("bob", 0)
 			if room, _ := rooms.Get(m.machine, m.room); len(room.Awaited) > 0 {
@@ -148,7 +143,7 @@ func TestGroupChatNamesMembers(t *testing.T) {
 			return m.received("alice")
 		},
 	} {
-		withMembers(t, name, log.NewestVersion, func(m *mucRig) {
+		withMembers(t, name, func(m *mucRig) {
 			m.lacks(m.iq("carol", "get", infoQuery), "Bob")
 			m.has(add(m), "Carol Roe was added", `code="104"`)
 			m.lacks(add(m), "<added")
@@ -169,7 +164,7 @@ func TestGroupChatNamesMembers(t *testing.T) {
 		"disabled": func(m *mucRig) { m.step("disable carol") },
 		"block":    func(m *mucRig) { m.blockJID("carol", at("bob")) },
 	} {
-		withMembers(t, name, log.NewestVersion, func(m *mucRig) {
+		withMembers(t, name, func(m *mucRig) {
 			part(m)
 			m.join("bob", "")
 			m.has(m.mediate("alice", "invite", at("carol")), "A user was added")
@@ -177,13 +172,13 @@ func TestGroupChatNamesMembers(t *testing.T) {
 		})
 	}
 
-	withMembers(t, "a change just before a join", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "a change just before a join", func(m *mucRig) {
 		m.mediate("alice", "invite", at("carol"))
 		m.has(m.join("bob", ""), `code="104"`)
 		m.step("wait 1m")
 		m.lacks(m.join("carol", ""), `code="104"`)
 	})
-	withMembers(t, "authors of an anonymous time", log.NewestVersion, func(m *mucRig) {
+	withMembers(t, "authors of an anonymous time", func(m *mucRig) {
 		const list = "<query xmlns='" + nsMUC + "#admin'><item affiliation='member'/><nick xmlns='http://jabber.org/protocol/nick'/></query>"
 		m.has(m.iq("alice", "get", list), "<occupant-id")
 		m.configure("alice", "whois=moderators")
@@ -210,7 +205,7 @@ func TestGroupChatStatusPrivacy(t *testing.T) {
 		"default list":      {hide("default"), false},
 		"invisible":         {hide("active"), false},
 	} {
-		withMembers(t, name, log.NewestVersion, func(m *mucRig) {
+		withMembers(t, name, func(m *mucRig) {
 			tt.prepare(m)
 			m.has(m.send("bob", "<presence to='%s/bob'><show>dnd</show><status-copy xmlns='urn:muster:rooms'/></presence>", m.room), selfCode)
 			if got := m.received("alice"); strings.Contains(got, "<show>") != tt.shown {

@@ -95,9 +95,7 @@ func TestGroupChats(t *testing.T) {
 		m.wantGroupChat(false, 1)
 	})
 	withGroupChats(t, "an upgrade keeps the restriction", rooms.GroupChatsSince-1, func(m *mucRig) {
-		m.has(m.startGroupChat("alice", 1), "cluster version 7")
 		m.step("set rooms.create administrators")
-		m.must(cluster.VersionEntry(rooms.GroupChatsSince))
 		m.has(m.startGroupChat("alice", 1), "only administrators")
 		m.must(config.SetEntry("rooms.group_chats_for_all", "true", 0))
 		m.has(m.startGroupChat("alice", 1), iqAccepted)

@@ -14,14 +14,12 @@ import (
 	roles "muster/feature/identity/roles/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/operation"
-	"muster/log"
 )
 
 func membersOf(jids ...jid.JID) (all []person.Member) {
@@ -134,31 +132,29 @@ func TestWallSurvivesHeldRemovals(t *testing.T) {
 	}
 }
 
-// TestDoubtOutlivesOtherProblems: an emptied group is refused before it is half refilled. Version 7 stores no cause.
+// TestDoubtOutlivesOtherProblems: an emptied group is refused before it is half refilled.
 func TestDoubtOutlivesOtherProblems(t *testing.T) {
-	for _, version := range []log.ClusterVersion{state.Since, log.GroupDoubts} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newClusterAt(t, version, 1)
-			defer w.close()
-			for _, name := range []string{"theo", "tara", "tim", "rita"} {
-				w.addUser(name, false)
-			}
-			research := ldapGroup("research", "rita")
-			others := []person.Group{research}
-			for i := range 8 { // their loss holds all removals
-				others = append(others, ldapGroup(fmt.Sprint("team", i), "theo", "tara", "tim"))
-			}
-			w.change("x", false, append(others, ldapGroup("trading", "theo", "tara", "tim"))...)
-			w.do("wall.set", []string{"name=deal", "side_a=group:trading", "side_b=ldap:research"})
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		defer w.close()
+		for _, name := range []string{"theo", "tara", "tim", "rita"} {
+			w.addUser(name, false)
+		}
+		research := ldapGroup("research", "rita")
+		others := []person.Group{research}
+		for i := range 8 { // their loss holds all removals
+			others = append(others, ldapGroup(fmt.Sprint("team", i), "theo", "tara", "tim"))
+		}
+		w.change("x", false, append(others, ldapGroup("trading", "theo", "tara", "tim"))...)
+		w.do("wall.set", []string{"name=deal", "side_a=group:trading", "side_b=ldap:research"})
 
-			refused := ldapGroup("trading")
-			refused.Unread, refused.Problem = true, "access denied"
-			w.change("x", false, research, ldapGroup("trading"))
-			w.change("x", false, research, refused)
-			w.change("x", false, append(others, ldapGroup("trading", "theo"))...)
-			w.wantWall("theo tara tim", "have not returned")
-		})
-	}
+		refused := ldapGroup("trading")
+		refused.Unread, refused.Problem = true, "access denied"
+		w.change("x", false, research, ldapGroup("trading"))
+		w.change("x", false, research, refused)
+		w.change("x", false, append(others, ldapGroup("trading", "theo"))...)
+		w.wantWall("theo tara tim", "have not returned")
+	})
 }
 
 func TestUnconfirmedMemberHasNoRights(t *testing.T) {
@@ -278,27 +274,12 @@ func TestHoldFollowsAGroup(t *testing.T) {
 	})
 }
 
-func TestGroupsMigrate(t *testing.T) {
+func TestWallGroupHoldsNoRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, 6, 1)
+		w := newCluster(t, 1)
 		defer w.close()
-		for _, name := range []string{"theo", "tara", "rita"} {
-			w.addUser(name, false)
-		}
-		trading := ldapGroup("trading", "theo")
-		trading.Rostered = true
-		w.change("x", false, trading)
-		w.do("roster.group-add", []string{"group=Desk", "users=tara"})
+		w.addUser("rita", false)
 		w.do("wall.add-members", []string{"group=Desk", "users=rita@example.com"})
-		w.do("wall.set", []string{"name=deal", "side_a=ldap:trading", "side_a=ldap:desk", "side_b=group:Desk"})
-		before := fmt.Sprint(state.All(w.machine), w.do("roster.groups", nil), w.do("wall.list", nil))
-		w.wantWall("theo tara", "")
-		w.must(cluster.VersionEntry(state.Since))
-		w.settle()
-		if after := fmt.Sprint(state.All(w.machine), w.do("roster.groups", nil), w.do("wall.list", nil)); after != before {
-			t.Errorf("before: %s\nafter: %s", before, after)
-		}
-		w.wantWall("theo tara", "")
 		if _, err := w.tryOperation("usergroup.set", &groups.Properties{Group: "wall:Desk", Role: "compliance"}); !fault.Is(err, fault.BadRequest) {
 			t.Errorf("a role for a wall group: %v", err)
 		}

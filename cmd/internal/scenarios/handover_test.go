@@ -11,7 +11,6 @@ import (
 	"muster/feature/messaging/message/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -272,26 +271,6 @@ func TestUnreachableKeeperIsReported(t *testing.T) {
 			t.Errorf("after the partition, node 3 reports %v", got)
 		}
 		bob.want[phone.session.JID()] = "new"
-		bob.apply(0)
-	})
-}
-
-// TestRemovedContactWithoutAView: before cluster version 8, a session resumes although no node knows its view.
-func TestRemovedContactWithoutAView(t *testing.T) {
-	withWatcherAt(t, log.SessionHandover-1, 2, func(_ *testing.T, bob *watchingClient) {
-		bob.send("<iq type='get' id='g'><query xmlns='jabber:iq:roster'/></iq>")
-		bob.apply(0)
-		time.Sleep(time.Second)
-		bob.w.die(3)
-		bob.w.step("kill 2")
-		bob.w.down(3)
-
-		phone := bob.w.loginAt(1, "bob/phone")
-		phone.send("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='contact0@example.com' subscription='remove'/></query></iq>")
-		time.Sleep(time.Second)
-		delete(bob.want, bob.contacts[0].session.JID())
-
-		bob.resume(1)
 		bob.apply(0)
 	})
 }

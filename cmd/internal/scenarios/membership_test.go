@@ -12,7 +12,6 @@ import (
 	membership "muster/feature/messaging/membership/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	rooms "muster/feature/messaging/rooms/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -222,7 +221,6 @@ func TestUpgradedClusterAddsBookmarksOnceEnabled(t *testing.T) {
 		w.step("users bob")
 		room, entry := deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Owner})
 		w.must(entry)
-		w.must(cluster.VersionEntry(membership.Since))
 		if got := w.bookmarkOf("bob", room); got != "" {
 			t.Errorf("the upgrade alone added %s", got)
 		}

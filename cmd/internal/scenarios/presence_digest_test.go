@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/session"
 	"muster/router/stanza"
 )
@@ -58,12 +57,8 @@ func (c *watchingClient) block(contact int, command string) {
 
 // withWatcher runs a test with bob at node 3, after that node has reported his view. His contacts are at node 1.
 func withWatcher(t *testing.T, home int, test func(t *testing.T, bob *watchingClient)) {
-	withWatcherAt(t, log.NewestVersion, home, test)
-}
-
-func withWatcherAt(t *testing.T, version log.ClusterVersion, home int, test func(t *testing.T, bob *watchingClient)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, version, 3)
+		w := newCluster(t, 3)
 		defer w.close()
 		w.step("users bob")
 		w.step(fmt.Sprint("home bob ", home))

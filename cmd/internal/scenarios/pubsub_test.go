@@ -9,19 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/modules"
-	"muster/feature/clients/bookmarks"
 	private "muster/feature/clients/private/state"
 	vcardstate "muster/feature/contacts/vcard/state"
-	"muster/feature/messaging/avatar"
-	pubsub "muster/feature/messaging/pubsub/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
-	"muster/fsm/user"
-	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/stanza"
 )
 
@@ -161,34 +152,6 @@ func TestSilentClient(t *testing.T) {
 			t.Errorf("the next client got %d stanzas", len(got))
 		}
 	})
-}
-
-// TestFirstClusterVersion: as long as nodes of the first release may be in the cluster, cards and bookmarks are stored as they store them.
-func TestFirstClusterVersion(t *testing.T) {
-	r := fsmtest.New(t, modules.Control()...)
-	first := member(1)
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: 1, Node: first}), config.AddDomainEntry(domain))
-	alice := jid.MustParse("alice@" + domain)
-	r.Must(user.CreateEntry(user.User{Name: alice.String()}))
-	storage, _ := stanza.ParseElement([]byte("<storage xmlns='storage:bookmarks'><conference jid='a@b.example.com'/></storage>"))
-	card, _ := stanza.ParseElement([]byte("<vCard xmlns='vcard-temp'><PHOTO><BINVAL>AAAA</BINVAL></PHOTO></vCard>"))
-	for _, version := range []int{1, 2} {
-		marks := bookmarks.New().Write(r.M, alice, storage)
-		rest, picture := avatar.New().Keep(r.M, alice, card)
-		if nodes := len(marks) > 0 && len(picture) > 0 && len(rest.Children) == 0; nodes != (version == 2) || !nodes && rest != card {
-			t.Errorf("version %d: %d entries for bookmarks, %d for a picture", version, len(marks), len(picture))
-		}
-		if version == 1 {
-			r.Refused(pubsub.CreateEntry(alice, "n", nil), fault.NotSupported)
-			r.Must(cluster.VersionEntry(2))
-		}
-	}
-	r.Must(avatarAndMarks(r, alice, storage, card)...)
-}
-
-func avatarAndMarks(r *fsmtest.Rig, owner jid.JID, storage, card *stanza.Element) []*log.Entry {
-	_, picture := avatar.New().Keep(r.M, owner, card)
-	return append(bookmarks.New().Write(r.M, owner, storage), picture...)
 }
 
 // TestRefusedBookmarksStay: what cannot become items stays where it was, and a refused picture takes no earlier one away.

@@ -11,7 +11,6 @@ import (
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/federation/remote"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -192,38 +191,6 @@ func TestSubscriptionWithoutProposerReachesPartner(t *testing.T) {
 		w.must(roster.SubscriptionEntry(roster.Request{From: bob, To: alice, Type: roster.Unsubscribe, Send: true}))
 		time.Sleep(time.Minute)
 		wantSaid(t, p, "presence alice unavailable", "presence alice unsubscribed")
-	})
-}
-
-// TestSubscriptionsAcrossTheVersionChange: below cluster version 8 the proposer sends the stanzas, then the outbox.
-func TestSubscriptionsAcrossTheVersionChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, 7, 2)
-		defer w.close()
-		w.addUser("alice", false)
-		w.addUser("bob", false)
-		alice, bob := w.login("alice/desk"), w.loginAt(2, "bob/desk")
-		bob.send("<presence/>")
-		bob.take()
-
-		askAndCancel := func() {
-			alice.send("<presence to='bob@example.com' type='subscribe'/>")
-			alice.send("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='bob@example.com' subscription='remove'/></query></iq>")
-		}
-		askAndCancel()
-		w.must(cluster.VersionEntry(8))
-		askAndCancel()
-		time.Sleep(time.Minute)
-
-		var got []string
-		for _, p := range bob.take() {
-			if p.From.Local == "alice" {
-				got = append(got, p.Type)
-			}
-		}
-		if !slices.Equal(got, []string{"subscribe", "unsubscribe", "subscribe", "unsubscribe"}) {
-			t.Errorf("bob received %q", got)
-		}
 	})
 }
 

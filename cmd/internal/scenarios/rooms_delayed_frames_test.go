@@ -7,10 +7,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	rooms "muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -252,44 +250,6 @@ func TestConfirmedKickIsNotRepeated(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if !bobIsIn(t, w, room) {
 			t.Error("the stored kick voided the later join")
-		}
-	})
-}
-
-// TestRoomsAtClusterVersion4: nothing is sent or stored that an older node would reject or take for a room message.
-func TestRoomsAtClusterVersion4(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, 4, 3)
-		defer w.close()
-		w.settle()
-		room := roomAt(t, w, 3)
-		for i, name := range []string{"alice", "bob"} {
-			w.addUser(name, false)
-			w.step(fmt.Sprint("home ", name, " ", i+1))
-			w.login(name + "/x").send("<presence/>")
-		}
-		bob := w.client("bob/x")
-		enter(w, room, "alice/x", "bob/x")
-		say(w, "alice/x", room, "1")
-		entries := len(w.kept)
-		w.client("alice/x").send("<message type='chat' to='" + room.String() + "/bob'><body>2</body></message>")
-		if n := len(w.kept) - entries; n != 1 {
-			t.Errorf("a private message made %d log records, want only the recipient's", n)
-		}
-		changeRole(w, room, "bob", "none")
-		if stored, _ := rooms.Get(w.machine, room); len(stored.Kicks) > 0 || bobIsIn(t, w, room) {
-			t.Errorf("stored kicks: %v; occupants: %v", stored.Kicks, occupantsOf(t, w, room))
-		}
-		knock(bob, room)
-		w.step("kill 3")
-		time.Sleep(5 * time.Second)
-		say(w, "bob/x", room, "3")
-		got := bob.take()
-		if shown, bodies := roomView(room, "bob", got); fmt.Sprint(shown, bodies) != "[alice:moderator bob:participant] [1 2 3]" {
-			t.Errorf("the client shows %v and %v", shown, bodies)
-		}
-		if slices.ContainsFunc(got, func(p *stanza.Packet) bool { return p.Stamp != nil }) {
-			t.Error("a stanza has a stamp")
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/monitor/health"
@@ -399,7 +398,6 @@ func TestUpgradedClusterHasNoThreshold(t *testing.T) {
 		w := newClusterAt(t, 6, 1)
 		defer w.close()
 		w.must(config.SetEntry("rooms.max_occupants", "5000", 0))
-		w.must(cluster.VersionEntry(7))
 		for _, want := range []health.Status{health.Warning, health.OK} {
 			w.settle()
 			got, err := featureOf[*rooms.Feature](w.node).Checks()[0].Run(t.Context())

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/log"
 )
 
 func (w *world) wantTimeAlarms(want ...string) {
@@ -73,7 +74,7 @@ func TestDeletionWaitsAfterAJump(t *testing.T) {
 
 func TestTimeRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, cluster.TimeSince-1, 1)
+		w := newCluster(t, 1)
 		defer w.close()
 		w.addUser("ann", false)
 		time.Sleep(time.Hour)
@@ -88,10 +89,8 @@ func TestTimeRepair(t *testing.T) {
 		}
 		w.wantTimeAlarms("time-ahead", "time-jump")
 		refused("time.confirm", "9h0m ahead")
-		refused("time.repair", "requires cluster version 7")
 
-		w.must(cluster.VersionEntry(cluster.TimeSince))
-		w.writeMessageLog(cluster.MessageVersionEntry(cluster.TimeSince))
+		w.writeMessageLog(cluster.MessageVersionEntry(log.NewestVersion))
 		if err := w.call("time.repair", nil, nil); err != nil || misdated() {
 			t.Fatalf("%v; misdated is %v", err, misdated())
 		}

@@ -191,9 +191,6 @@ func (q *request) refusal(edits []settingView) error {
 	return nil
 }
 
-// conditionsSince is the cluster version from which a change can depend on a stored value.
-const conditionsSince = 2
-
 // saveSetting writes an edit, unless the stored value has changed since v was read.
 func (q *request) saveSetting(ctx context.Context, v settingView, node string) error {
 	state := q.c.o.State
@@ -204,9 +201,7 @@ func (q *request) saveSetting(ctx context.Context, v settingView, node string) e
 	if now, _, _ := config.Effective(state, v.Name, n.ID); now != v.Value {
 		return conflict
 	}
-	if q.version() >= conditionsSince {
-		ctx = http.WithCondition(ctx, c)
-	}
+	ctx = http.WithCondition(ctx, c)
 	_, err := adminapi.OpSettingsSet.Do(ctx, q.c.o.Executor, adminapi.SetSetting{Name: v.Name, TagNode: node, Body: adminapi.SettingChange{Value: v.Edited, Node: node}})
 	return err
 }

@@ -41,9 +41,7 @@ func (*Feature) Name() string { return "bookmarks" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	there := func() bool { return state.Usable(reg.Router().State()) }
-	reg.AdvertiseWhile(there, router.Account, node+"#compat")
-	reg.AdvertiseWhile(there, router.Account, node+"#compat-pep")
+	reg.Advertise(router.Account, node+"#compat", node+"#compat-pep")
 	reg.OnBind(f.takeOver)
 	return nil
 }
@@ -102,11 +100,8 @@ func (*Feature) Read(r fsm.Reader, owner jid.JID) ([]byte, bool) {
 // Write returns the entries that make the items say what the element says. They
 // are to be written in turn, so that nothing is taken out of one place before it is in the other. They
 // always end with the same three, one for each thing to do: a client's request that is handled again has the same
-// entries under the same keys. nil: the cluster has no nodes yet, and the element is to be stored as it is.
+// entries under the same keys.
 func (*Feature) Write(r fsm.Reader, owner jid.JID, storage *stanza.Element) []*log.Entry {
-	if !state.Usable(r) {
-		return nil
-	}
 	options := private
 	if _, ok := state.GetNode(r, owner, node); ok {
 		options = nil // no preconditions

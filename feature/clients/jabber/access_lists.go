@@ -70,10 +70,6 @@ const maxEditAttempts = 20
 
 // editList replaces the items of the default privacy list. After a concurrent change, it calls edit again.
 func (q *request) editList(ctx context.Context, edit func([]blocking.Item) ([]blocking.Item, error)) error {
-	if !blocking.CanEditDefault(q.router.State()) {
-		return refusal("this change requires cluster version 8; ask your administrator to finish the upgrade")
-	}
-
 	for range maxEditAttempts {
 		lists := q.lists()
 		l := defaultList(lists)

@@ -116,10 +116,8 @@ func (f *Feature) set(c *router.Ctx, iq *stanza.Packet, elements []*stanza.Eleme
 	var entries []*log.Entry
 	for _, el := range elements {
 		if s := f.sharedAs(el); s != nil {
-			if all := s.Write(c.State(), c.User(), el); len(all) > 0 {
-				entries = append(entries, all...)
-				continue
-			}
+			entries = append(entries, s.Write(c.State(), c.User(), el)...)
+			continue
 		}
 		entries = append(entries, state.SetEntry(c.User(), el.Local, el.Space, el.Append(nil)))
 	}

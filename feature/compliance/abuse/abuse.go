@@ -36,7 +36,7 @@ func (*Feature) Name() string { return "abuse" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	for _, scope := range []router.Scope{router.Domain, router.Account} {
-		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, stanza.NSReporting)
+		reg.Advertise(scope, stanza.NSReporting)
 	}
 	return nil
 }

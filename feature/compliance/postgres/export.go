@@ -38,7 +38,6 @@ type exporter struct {
 
 	viewsProblem string // that was logged last
 
-	storesHolds bool // the schema has muster.holds and muster.handovers
 	holdsSynced time.Time
 
 	recovering recovery // as of the last transaction
@@ -142,8 +141,7 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 
 // writeOnce does a step of refiling instead of the work, unless that step is the last.
 func (e *exporter) writeOnce(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
-	self, schema := identityOf(e.control), schemaFor(e.control)
-	e.storesHolds = schema > releasedSchema
+	self, schema := identityOf(e.control), e.schema()
 	var (
 		behind   bool
 		exported uint64
@@ -322,7 +320,7 @@ func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) 
 	if err := storeOwners(ctx, tx, b.owners); err != nil {
 		return err
 	}
-	if e.storesHolds && !p.identified {
+	if !p.identified {
 		if err := noteHandovers(ctx, tx, e.control, b); err != nil {
 			return err
 		}

@@ -71,9 +71,6 @@ func readRollbacks(ctx context.Context, conn *pgx.Conn) ([]compliance.Gap, error
 
 // copyRollbacks stores their gaps in the cluster too, which then reports them without the database.
 func (e *exporter) copyRollbacks(ctx context.Context, tx pgx.Tx) error {
-	if !compliance.Extended(e.control) {
-		return nil
-	}
 	all, err := readRollbacks(ctx, tx.Conn())
 	stored := compliance.Gaps(e.control, compliance.RolledBack)
 	for _, gap := range all {

@@ -115,16 +115,15 @@ func (e *exporter) withholdDisputed(ctx context.Context, tx pgx.Tx, p *progress,
 	)
 	sql := `SELECT o.jid, false, r.created FROM (SELECT DISTINCT unnest(ARRAY[CASE WHEN in_sender_archive THEN coalesce(archive_from, sender) END,
 			CASE WHEN in_recipient_archive THEN coalesce(archive_to, recipient) END]) AS jid FROM muster.messages WHERE number >= $1 AND sent_at >= $2
-		) o LEFT JOIN muster.rooms r ON r.jid = o.jid COLLATE "default" WHERE o.jid IS NOT NULL`
-	if e.storesHolds {
-		sql += ` UNION ALL SELECT jid, true, NULL FROM muster.handovers WHERE number >= $1 AND at >= $2 AND jid <> ''`
-	}
+		) o LEFT JOIN muster.rooms r ON r.jid = o.jid COLLATE "default" WHERE o.jid IS NOT NULL
+		UNION ALL SELECT jid, true, NULL FROM muster.handovers WHERE number >= $1 AND at >= $2 AND jid <> ''`
 	rows, _ := tx.Query(ctx, sql, d.number, d.taken)
 	_, err = pgx.ForEachRow(rows, []any{&name, &handedOver, &roomCreated}, func() error {
 		switch o := holders[name]; {
 		case handedOver || !d.had(o):
 			del.unarchive(`{named}`, name)
-			if withheld++; e.storesHolds && !d.rollback { // for a restore from another backup of the predecessor
+			withheld++
+			if !d.rollback { // for a restore from another backup of the predecessor
 				queueHandover(&del.Batch, name, message.Last(e.messages), identityOf(e.control).restored)
 			}
 		case o.room && (roomCreated == nil || !roomCreated.Equal(o.began.Truncate(time.Microsecond))): // destroying an empty room leaves no handover

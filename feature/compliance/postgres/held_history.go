@@ -56,7 +56,7 @@ func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress, held
 				AND r.room = m.room AND m.sender IN (r.sender, r.room) AND m.recipient IN (r.recipient, r.room) AND r.body IS NOT DISTINCT FROM m.body))`, j, moved.Number)
 	}
 	err = tx.SendBatch(ctx, &batch).Close()
-	for i := 0; err == nil && e.storesHolds && i < len(added); i++ {
+	for i := 0; err == nil && i < len(added); i++ {
 		err = e.adoptLinks(ctx, tx, p, added[i])
 	}
 	return len(added) == secureJIDs, err

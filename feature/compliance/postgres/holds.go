@@ -33,9 +33,7 @@ func (e *exporter) guard(ctx context.Context, tx pgx.Tx) (*compliance.Guard, err
 
 // syncHolds adopts the holds that the cluster neither has nor has released, and then stores the cluster's.
 func (e *exporter) syncHolds(ctx context.Context, tx pgx.Tx) error {
-	if e.holdsSynced = time.Now(); !e.storesHolds {
-		return nil
-	}
+	e.holdsSynced = time.Now()
 	rows, _ := tx.Query(ctx, `SELECT name, reason, placed_by, placed_at, jids FROM muster.holds`)
 	stored, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (h compliance.Hold, err error) {
 		return h, r.Scan(&h.Name, &h.Reason, &h.By, &h.Time, &h.JIDs)
@@ -100,9 +98,6 @@ func (e *exporter) adoptHold(ctx context.Context, h compliance.Hold) error {
 
 // adoptUnnamed adopts the held JIDs that belong to no hold, before a restored cluster discards that list.
 func (e *exporter) adoptUnnamed(ctx context.Context, tx pgx.Tx) error {
-	if !e.storesHolds {
-		return nil
-	}
 	rows, _ := tx.Query(ctx, `SELECT jid FROM muster.held EXCEPT SELECT unnest(jids) FROM muster.holds`)
 	jids, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	held := compliance.Held(e.control)

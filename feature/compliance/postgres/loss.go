@@ -12,9 +12,6 @@ import (
 
 // storeLoss stores the gap between the database's last message and the first that the nodes still have from a number on.
 func (f *Feature) storeLoss(ctx context.Context, tx pgx.Tx, p *progress, below uint64) error {
-	if !compliance.Extended(f.control) {
-		return nil // searches report lostRange
-	}
 	gap := compliance.Gap{Kind: compliance.AcceptedLoss, End: time.Now()}
 	if oldest, ok := oldestUnexported(f.messages, below); ok {
 		gap.End = oldest

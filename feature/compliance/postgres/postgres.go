@@ -36,6 +36,7 @@ type Feature struct {
 	logs   Logs
 
 	restoreWindow func(control fsm.Reader) time.Duration
+	schema        func() int // to migrate to; tests lower it to get the databases of earlier releases
 
 	control, messages fsm.Reader
 	log               router.Proposer                            // of messages
@@ -61,7 +62,7 @@ var (
 // New returns the feature. It must be set up after all features whose filters may rewrite or reject a message.
 // Deleted rows stay in PostgreSQL for restoreWindow, the time that backups reach back.
 func New(restoreWindow func(fsm.Reader) time.Duration) *Feature {
-	return &Feature{restoreWindow: restoreWindow}
+	return &Feature{restoreWindow: restoreWindow, schema: newestSchema}
 }
 
 // Name implements router.Feature.

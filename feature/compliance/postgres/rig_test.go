@@ -83,11 +83,20 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 		restoreWindow: func(fsm.Reader) time.Duration { return r.window },
 		live:          config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
 	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error { r.change(entries...); return nil }
+	r.schema = r.schemaOfRelease
 	r.jobs = jobs.NewRunner(r.control, r.logger)
 	r.client = newClient(nil, r.live, r.password)
 	r.exporter = r.newExporter()
 	t.Cleanup(r.client.close)
 	return r
+}
+
+// schemaOfRelease has a cluster of version 6 write the database that release 1.6 leaves behind.
+func (r *rig) schemaOfRelease() int {
+	if cluster.AtLeast(r.control, user.SinceAccountIDs) {
+		return newestSchema()
+	}
+	return tagSchema
 }
 
 // probed is a control log whose time has reached the present, although the rig dates its entries in the past.

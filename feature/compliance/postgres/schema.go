@@ -9,11 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	compliance "muster/feature/records/state"
-	"muster/fsm"
-	"muster/fsm/cluster"
-	"muster/fsm/user"
 )
 
 //go:embed schema/*.sql
@@ -21,9 +16,6 @@ var schemaFiles embed.FS
 
 // migrations are the files of the schema in order. A schema's version is the number of those applied.
 var migrations, _ = fs.Glob(schemaFiles, "schema/*.sql")
-
-// releasedSchema is the only schema that nodes of cluster version 5 accept.
-const releasedSchema = 1
 
 // handoverSchema is the first schema with muster.handovers.
 const handoverSchema = 3
@@ -34,17 +26,6 @@ const tagSchema = 4
 // ownerSchema is the first schema with owners' IDs and reversible deletions.
 const ownerSchema = 5
 
-// schemaFor returns the newest schema that every node of the cluster accepts.
-func schemaFor(control fsm.Reader) int {
-	switch info, _ := cluster.Get(control); {
-	case info.Version < compliance.GuardSince:
-		return releasedSchema
-	case info.Version < user.SinceAccountIDs:
-		return tagSchema
-	}
-	return len(migrations)
-}
-
 // migrationLock is the key of the advisory lock under which nodes migrate: "muster" in ASCII.
 const migrationLock = 0x6d7573746572
 
@@ -52,6 +33,8 @@ const migrationLock = 0x6d7573746572
 type querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
+
+func newestSchema() int { return len(migrations) }
 
 // schemaVersion returns 0 for an empty database, and refuses the schema of a newer release.
 // The version is a function rather than a row, so that it survives TRUNCATE.

@@ -43,7 +43,7 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 		}
 	} else if reverted, err := revertFork(ctx, tx, p, d); err != nil {
 		return err
-	} else if e.storesHolds && !reverted {
+	} else if !reverted {
 		if continues, err = sharesHistory(ctx, tx, e.messages, d, p.next); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (e *exporter) continueArchive(ctx context.Context, tx pgx.Tx, p *progress, 
 // beginAdoption has adoptNext examine the rows from a number up to end, and those of blocking mode.
 func (e *exporter) beginAdoption(ctx context.Context, tx pgx.Tx, from, end uint64) error {
 	pendingEnd, err := e.adoptPending(ctx, tx, from)
-	if err != nil || !e.storesHolds {
+	if err != nil {
 		return err
 	}
 	a := compliance.Adoption{Next: from, End: max(end, pendingEnd, from+1)} // never empty: it must outlast the recovery

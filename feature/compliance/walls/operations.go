@@ -124,7 +124,7 @@ func (f *Feature) parties(ctx context.Context, text string) (all []state.Party, 
 	kind, name, _ := strings.Cut(text, ":")
 	switch kind, name = strings.ToLower(strings.TrimSpace(kind)), strings.TrimSpace(name); kind {
 	case state.LocalGroup:
-		if _, ok := groups.Get(r, groups.WallID(name)); ok || !groups.Unified(r) {
+		if _, ok := groups.Get(r, groups.WallID(name)); ok {
 			return []state.Party{{Kind: kind, Name: name}}, nil
 		}
 		for _, g := range groups.Named(r, name) {

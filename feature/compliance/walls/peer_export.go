@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/peering"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )
@@ -33,22 +31,18 @@ type export struct {
 	// Deleted members who can be restored are listed by alias, so that a restore puts them behind the walls at once.
 	// It also has state.Followed for the predecessors of each member.
 	Members  map[string][]string
-	Enforces bool // the cluster applies its peers' walls
-}
-
-func storesPeerWalls(r fsm.Reader) bool {
-	return cluster.AtLeast(r, state.SincePeerWalls)
+	Enforces bool // always true; a peer of release 1.9 raises an alarm otherwise
 }
 
 func exportOf(r fsm.Reader) export {
-	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: storesPeerWalls(r)}
+	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: true}
 	all := meshWalls(r)
 	restorable := sync.OnceValue(func() map[string][]groups.Member { return groups.RestorableMembers(r) })
 
 	for _, w := range all {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
 			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
-				out.addMembers(r, p, all, restorable()[p.GroupID()])
+				out.addMembers(r, p, restorable()[p.GroupID()])
 			}
 		}
 	}
@@ -79,54 +73,8 @@ func (f *Feature) encodeExport() ([]byte, error) {
 	return json.Marshal(exportOf(view))
 }
 
-// presumedKey is the key in export.Members of a party's presumed members. Earlier releases store and ignore it.
+// presumedKey is the key in export.Members of a party's presumed members.
 func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
-
-// addMembers reports presumed members as ordinary ones too, for peers of earlier releases. That is omitted where such a
-// peer would then take the user from the side of one of the facing domains.
-func (e export) addMembers(r fsm.Reader, p state.Party, all []wall, deleted []groups.Member) {
-	facing := sync.OnceValue(func() []string { return domainsFacing(all, p) })
-
-	var ordinary []string
-	add := func(m groups.Member) bool {
-		if m.Presumed() {
-			e.Members[presumedKey(p)] = append(e.Members[presumedKey(p)], m.JID)
-		}
-
-		covers := func(domain string) bool {
-			return strings.HasSuffix(m.JID, "@"+domain) || strings.HasSuffix(m.JID, "."+domain)
-		}
-		if !m.Presumed() || !slices.ContainsFunc(facing(), covers) {
-			ordinary = append(ordinary, m.JID)
-		}
-		return true
-	}
-
-	groups.EachMember(r, p.GroupID(), "", add)
-	for _, m := range deleted {
-		add(m)
-	}
-	e.Members[p.Key()] = ordinary
-}
-
-// domainsFacing returns the domains that any wall separates from a party.
-func domainsFacing(all []wall, p state.Party) (domains []string) {
-	isParty := func(other state.Party) bool { return other.Key() == p.Key() }
-	for _, w := range all {
-		for i, parties := range w.Sides {
-			if !slices.ContainsFunc(parties, isParty) {
-				continue
-			}
-
-			for _, other := range w.Sides[1-i] {
-				if other.Kind == state.Domain {
-					domains = append(domains, other.Name)
-				}
-			}
-		}
-	}
-	return domains
-}
 
 func digestOf(body []byte) string {
 	sum := sha256.Sum256(body)
@@ -155,5 +103,23 @@ func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) (
 		case <-ctx.Done():
 			return nil, fault.New(fault.Unavailable, methodPull, "", "the peer's node is stopping; try again shortly")
 		}
+	}
+}
+
+// addMembers reports a party's members on this cluster.
+func (e export) addMembers(r fsm.Reader, p state.Party, deleted []groups.Member) {
+	e.Members[p.Key()] = nil
+	add := func(m groups.Member) bool {
+		key := p.Key()
+		if m.Presumed() {
+			key = presumedKey(p)
+		}
+		e.Members[key] = append(e.Members[key], m.JID)
+		return true
+	}
+
+	groups.EachMember(r, p.GroupID(), "", add)
+	for _, m := range deleted {
+		add(m)
 	}
 }

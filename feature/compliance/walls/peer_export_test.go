@@ -13,8 +13,8 @@ import (
 	"muster/log"
 )
 
-// A peer of release 1.7 reads only the party's own key, and a group there overrides the user's domain.
-func TestPresumptionLiftsNothingOnEarlierPeers(t *testing.T) {
+// An ordinary membership overrides the user's domain, and a presumed one must not.
+func TestPresumedMembersAreReportedSeparately(t *testing.T) {
 	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(), groups.Module(), state.Module())
 	node := cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: log.NewestVersion, Node: node}))
@@ -25,7 +25,7 @@ func TestPresumptionLiftsNothingOnEarlierPeers(t *testing.T) {
 		state.WallEntry(state.Wall{Name: "deal", Sides: [2][]state.Party{{trading}, {{Kind: state.Domain, Name: "a.test"}}}}))
 
 	reported := exportOf(r.M).Members
-	if got := reported[trading.Key()]; !slices.Equal(got, []string{"new@b.test", "theo@a.test"}) {
+	if got := reported[trading.Key()]; !slices.Equal(got, []string{"theo@a.test"}) {
 		t.Errorf("ordinary members: %v", got)
 	}
 	if got := reported[presumedKey(trading)]; !slices.Equal(got, []string{"new@a.test", "new@b.test"}) {

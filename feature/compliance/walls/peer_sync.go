@@ -33,55 +33,36 @@ func (f *Feature) setupPeers(reg *router.Registry) {
 
 // pullJob keeps the copy of one peer's walls current.
 func (f *Feature) pullJob(p peering.Peer) router.Job {
-	var last pulled
-	return router.Job{Every: pullPause, MaxRetry: pullRetry, Pause: func(time.Duration) time.Duration {
-		if last.digest == "" { // a peer of an earlier release refuses each pull at once
-			return pullRetry
-		}
-		return pullPause
-	}, Step: func(ctx context.Context) (bool, error) {
+	var digest string // of the stored export
+	return router.Job{Every: pullPause, MaxRetry: pullRetry, Step: func(ctx context.Context) (bool, error) {
+		known := digest
+		digest = "" // after an error or a panic, the next pull fetches everything
 		peer, ok := f.mesh.PeerByID(p.ID)
 		if !ok {
-			last = pulled{}
 			return false, jobs.ErrSkipped
 		}
-		next := last
-		last = pulled{} // after an error or a panic, the next pull fetches everything
-		if err := f.pull(ctx, peer, &next); err == nil {
-			last = next
-		} else if !fault.Is(err, fault.NotSupported) {
+
+		next, err := f.pull(ctx, peer, known)
+		if err != nil {
 			return false, fault.New(fault.Unavailable, methodPull, peer.Name, "cannot update the ethical walls of peer "+peer.Name+", so the last copy applies: "+fault.Public(err))
 		}
-		if !last.enforces && len(state.AllWalls(f.r.State())) > 0 {
-			return false, fault.New(fault.NotSupported, methodPull, peer.Name, "peer "+peer.Name+" does not apply this cluster's ethical walls; upgrade it to cluster version 6, and define the walls there until then")
-		}
+		digest = next
 		return false, nil
 	}}
 }
 
-// pulled describes the last export of a peer.
-type pulled struct {
-	digest           string
-	enforces, stored bool
-}
-
-func (f *Feature) pull(ctx context.Context, peer peering.Peer, last *pulled) error {
-	store := storesPeerWalls(f.r.State())
-	if store && !last.stored {
-		last.digest = ""
-	}
-	body, err := f.mesh.Call(ctx, peer.ID, methodPull, []byte(last.digest))
+// pull stores a peer's export unless it has the known digest, and returns its digest.
+func (f *Feature) pull(ctx context.Context, peer peering.Peer, known string) (string, error) {
+	body, err := f.mesh.Call(ctx, peer.ID, methodPull, []byte(known))
 	if err != nil || len(body) == 0 {
-		return err
+		return known, err
 	}
+
 	var in export
 	if err := json.Unmarshal(body, &in); err != nil {
-		return &fault.Error{Code: fault.BadRequest, Op: methodPull, Subject: peer.Name, Text: "malformed reply", Err: err}
+		return "", &fault.Error{Code: fault.BadRequest, Op: methodPull, Subject: peer.Name, Text: "malformed reply", Err: err}
 	}
-	if *last = (pulled{digestOf(body), in.Enforces, store}); !store {
-		return nil
-	}
-	return f.proposeEach(ctx, updates(f.r.State(), state.PeerCopy{ID: peer.ID, Name: peer.Name, Walls: in.Walls}, in.Members))
+	return digestOf(body), f.proposeEach(ctx, updates(f.r.State(), state.PeerCopy{ID: peer.ID, Name: peer.Name, Walls: in.Walls}, in.Members))
 }
 
 func (f *Feature) proposeEach(ctx context.Context, entries []*log.Entry) error {

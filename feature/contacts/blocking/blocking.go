@@ -54,7 +54,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterSession(f.accepts)
 	for _, scope := range []router.Scope{router.Account, router.Domain} {
 		reg.HandleIQ(scope, nsPrivacy, "query", f.privacy)
-		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, nsPrivacy)
+		reg.Advertise(scope, nsPrivacy)
 	}
 	reg.OnBind(bound)
 	reg.OnBind(catchUp)
@@ -114,10 +114,8 @@ func (f *Feature) change(local string) router.IQHandler {
 		if local == "unblock" {
 			entries[0], told = state.RemoveEntry(c.User(), jids), nil
 		}
-		if reports.Usable(c.State()) {
-			for _, r := range told {
-				entries = append(entries, reports.PutEntry(r))
-			}
+		for _, r := range told {
+			entries = append(entries, reports.PutEntry(r))
 		}
 		c.Propose(func(c *router.Ctx, res fsm.Result) {
 			f.reload(c) // the answer must not be ahead of the screens

@@ -12,11 +12,10 @@ import (
 )
 
 // blocklistAttr is set on a session whose client fetched the list and wants pushes. Its value is the checksum of the
-// fetched list, or one of the next two.
+// fetched list, or listPushed.
 const (
 	blocklistAttr = "blocklist"
 	listPushed    = "pushed" // the client's list depends on pushes, which a failover can lose
-	listUntracked = "on"     // set by releases up to 1.7.0
 )
 
 func checksum(list []jid.JID) string {
@@ -36,7 +35,7 @@ func push(c *router.Ctx, at *router.Attached, command string, jids []jid.JID) {
 // catchUp replaces the blocklist of a reattached client that may have missed a push. The list has no versions.
 func catchUp(c *router.Ctx) {
 	fetched := c.Session.Attr(blocklistAttr)
-	if fetched == "" || fetched == listUntracked || c.Session.HandedOver() {
+	if fetched == "" || c.Session.HandedOver() {
 		return
 	}
 	list := state.List(c.State(), c.User())

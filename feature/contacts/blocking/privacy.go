@@ -48,7 +48,7 @@ func (f *Feature) privacy(c *router.Ctx, iq *stanza.Packet) {
 }
 
 func (f *Feature) servePrivacy(c *router.Ctx, iq *stanza.Packet) *stanza.Error {
-	if !c.Own() || !state.Usable(c.State()) {
+	if !c.Own() {
 		return stanza.NewError(stanza.ServiceUnavailable, "")
 	}
 	if err := c.SetAttr(c.Session, privacyAttr, "on"); err != nil {

@@ -147,7 +147,7 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 		return
 	}
 	c.ProposeUntilKnown(router.ReplyOnResult(iq, func(c *router.Ctx, res fsm.Result) {
-		outbox.Flush(c, res, nil)
+		outbox.Flush(c, res)
 		c.Reply(iq.Result(nil))
 	}), state.RemoveAndSendEntry(c.User(), ch.contact))
 }

@@ -88,7 +88,7 @@ func importContact(im *userdata.Import, el *stanza.Element) {
 	case !known || have.Hidden || unnamed && (name != "" || len(groups) > 0):
 		im.Add(it, state.SetEntry(im.User, who, name, groups))
 	case unnamed:
-		im.Reached(it)
+		im.Done(it)
 	default:
 		im.Add(it)
 	}
@@ -123,7 +123,7 @@ func importSubscription(im *userdata.Import, who jid.JID, have state.Item, sub s
 		step(im.User, who, state.Subscribed)
 	}
 	if len(entries) == 0 {
-		im.Reached(it)
+		im.Done(it)
 	} else {
 		im.Add(it, entries...)
 	}
@@ -144,7 +144,7 @@ func importRequest(im *userdata.Import, el *stanza.Element) {
 	from = from.Bare()
 	switch have, _ := state.Own(im.State, im.User, from); {
 	case have.PendingIn || have.Sub.HasFrom():
-		im.Reached(it)
+		im.Done(it)
 	case im.Absent(from):
 		im.Skip(it, userdata.NoAccount)
 	default:

@@ -27,8 +27,6 @@ type Pictures interface {
 	Keep(r fsm.Reader, owner jid.JID, card *stanza.Element) (rest *stanza.Element, entries []*log.Entry)
 	// Published reports whether the user has published avatar metadata, which may also say that there is no avatar.
 	Published(r fsm.Reader, owner jid.JID) bool
-	// Usable reports whether the cluster version has PEP.
-	Usable(r fsm.Reader) bool
 }
 
 // Feature serves vCards.
@@ -59,7 +57,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSVCard, "vCard", f.handle)
 	reg.Advertise(router.Domain, stanza.NSVCard)
 	reg.Advertise(router.Account, stanza.NSVCard)
-	reg.AdvertiseWhile(func() bool { return f.pictures.Usable(reg.Router().State()) }, router.Account, "urn:ietf:params:xml:ns:vcard-4.0") // in a node (XEP-0292)
+	reg.Advertise(router.Account, "urn:ietf:params:xml:ns:vcard-4.0") // in a node (XEP-0292)
 	return nil
 }
 

@@ -22,13 +22,9 @@ import (
 // What other servers send comes to the place of its sender, where one stanza is dealt with after the other. Messages that
 // are kept go into the log together, in their order, as many as have come meanwhile.
 
-// The questions with which stanzas come to their sender's place: with one, as nodes of earlier releases know it, and with
-// several, each behind its length, and before them whether they may have come before. The second is answered with how many
-// were dealt with, from the first on; those behind have to come again.
-const (
-	askReceive    = "federation.receive"
-	askReceiveAll = "federation.receive-all"
-)
+// askReceiveAll brings stanzas to their sender's actor: a byte of flags, then each stanza behind its length. The answer
+// is how many were handled, from the first on; the others have to be sent again.
+const askReceiveAll = "federation.receive-all"
 
 // atOnce is how many stanzas go into the log together at the most.
 const atOnce = 32
@@ -43,8 +39,8 @@ func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) 
 // The flags in the first byte of askReceiveAll.
 const (
 	flagAgain     = 1
-	flagTransfers = 2 // each stanza follows its router.Transfer; from cluster version 5
-	flagChecked   = 4 // each router.Transfer includes Checked; from cluster version 6
+	flagTransfers = 2 // each stanza follows its router.Transfer
+	flagChecked   = 4 // each router.Transfer includes Checked
 )
 
 // ReceiveOnce is Receive with the identity of each stanza, by which the message log discards repeats.
@@ -75,14 +71,8 @@ func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []ro
 		}
 		return append([]byte{first}, body...)
 	})
-	if !fault.Is(err, fault.NotSupported) { // else its node runs an earlier release
-		n, _ := binary.Uvarint(answer)
-		return min(int(n), len(all)), err
-	}
-	if _, err = f.r.Call(ctx, from, askReceive, stanza.AppendBinary(nil, all[0])); err != nil {
-		return 0, err
-	}
-	return 1, nil
+	n, _ := binary.Uvarint(answer)
+	return min(int(n), len(all)), err
 }
 
 // sender is the inbound state of a remote JID's actor.
@@ -116,10 +106,6 @@ type delivery struct {
 	dealt int // of them all, from the first on, if err is set
 	err   error
 	reply func(dealt int, err error)
-}
-
-func (f *Feature) received(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	f.arrive(c, [][]byte{body}, nil, false, func(_ int, err error) { reply(nil, err) })
 }
 
 func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, error)) {
@@ -348,7 +334,7 @@ func (f *Feature) subscription(c *router.Ctx, at arrival, typ rosterstate.Type, 
 	request := rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil), Checked: at.id.Checked, Send: true}
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
 		if res.Err == nil {
-			outbox.Flush(c, res, bare)
+			outbox.Flush(c, res)
 		}
 		done(c, res.Err)
 	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, request)))

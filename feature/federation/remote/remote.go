@@ -85,7 +85,7 @@ func (f *Feature) OnSent(fn func(p *stanza.Packet)) { f.onSent = fn }
 // Name implements router.Feature.
 func (*Feature) Name() string { return "remote" }
 
-// RPCs to nodes. Earlier releases know them by these names.
+// RPCs to nodes. The previous release knows them by these names.
 const (
 	askWake  = "federation.wake" // send whatever is queued
 	askRetry = "components.back" // the domain in the body is reachable again
@@ -99,7 +99,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // nothing could be queued
 	}
 	reg.Serve(router.ServiceDomain{Name: "remote", Transport: f.transportOf, Domains: f.domains, Receive: f.sendTransient, Enqueue: f.enqueue, Leave: f.leave})
-	reg.OnCall(askReceive, f.received)
 	reg.OnCall(askReceiveAll, f.receivedAll)
 	reg.Watch(message.Messages, f.queued)
 	reg.Watch(user.MoveTable, f.moveEnded)

@@ -86,7 +86,7 @@ func (f *Feature) Evidence(ctx context.Context, id string) (name string, content
 	if err == nil {
 		found.Stream()
 	} else if fault.Is(err, fault.NotFound) && !f.ours(id) {
-		found, err = f.findEvidenceOnPeers(ctx, id)
+		found, err = f.findOnPeers(ctx, id, statEvidenceMethod, readEvidenceMethod)
 	}
 	if err != nil {
 		return "", nil, err
@@ -100,15 +100,4 @@ func (f *Feature) findEvidence(ctx context.Context, id string) (*blob.Content, e
 		return nil, errNoFile(id)
 	}
 	return f.open(ctx, file, failFast)
-}
-
-func (f *Feature) findEvidenceOnPeers(ctx context.Context, id string) (*blob.Content, error) {
-	found, err := f.findOnPeers(ctx, id, statEvidenceMethod, readEvidenceMethod)
-	if !fault.Is(err, fault.Unavailable) {
-		return found, err
-	}
-	if found, failed := f.findOnPeers(ctx, id, statMethod, readMethod); failed == nil { // a peer of an earlier release
-		return found, nil
-	}
-	return nil, err
 }

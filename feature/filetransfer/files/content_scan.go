@@ -234,10 +234,6 @@ func (f *Feature) scheduleRescans(reg *router.Registry) {
 }
 
 func (f *Feature) abandonedScans(ctx context.Context) (all []state.File) {
-	if !state.Usable(f.r.State()) {
-		return nil
-	}
-
 	after := leftAlone + f.r.Live().Duration(checkTime)
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		if file.Verdict == state.Awaited && time.Since(file.Time).Abs() > after {

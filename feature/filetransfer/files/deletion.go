@@ -36,10 +36,9 @@ func (f *Feature) keptCopies(ctx context.Context, peers *claims, ids ...string) 
 
 // deletion collects files to delete. One that a record links to is withdrawn instead: users lose it, and exports keep it.
 type deletion struct {
-	f           *Feature
-	guard       *compliance.Guard
-	mayWithdraw bool
-	candidates  []state.File // that this cluster would delete or withdraw
+	f          *Feature
+	guard      *compliance.Guard
+	candidates []state.File // that this cluster would delete or withdraw
 
 	remove, withdraw []string
 	retained         int // files that are withdrawn for records, now or earlier
@@ -47,15 +46,15 @@ type deletion struct {
 }
 
 func (f *Feature) newDeletion() *deletion {
-	return &deletion{f: f, guard: f.deletionGuard(), mayWithdraw: compliance.HasGuard(f.r.State())}
+	return &deletion{f: f, guard: f.deletionGuard()}
 }
 
 // add takes a file, or returns why it must stay as it is.
 func (d *deletion) add(file state.File, why compliance.Cause) compliance.Reason {
 	switch reason := d.guard.Keeps(itemOf(file), why); {
-	case reason == compliance.Attached && d.mayWithdraw && file.Orphan:
+	case reason == compliance.Attached && file.Orphan:
 		d.retained++
-	case reason == compliance.Attached && d.mayWithdraw, reason == compliance.Deletable:
+	case reason == compliance.Attached, reason == compliance.Deletable:
 		d.candidates = append(d.candidates, file)
 	default:
 		return reason
@@ -72,7 +71,7 @@ func (d *deletion) decide(ctx context.Context, peers *claims) (id string, why co
 		case reason == compliance.Deletable:
 			d.remove = append(d.remove, file.ID)
 			continue
-		case reason == compliance.Attached && d.mayWithdraw:
+		case reason == compliance.Attached:
 			d.retained++
 		case reason == compliance.Unconfirmed:
 			d.unconfirmed++

@@ -184,7 +184,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-func (f *Feature) on() bool { return f.r.Live().Bool(enabled) && state.Usable(f.r.State()) }
+func (f *Feature) on() bool { return f.r.Live().Bool(enabled) }
 
 func (f *Feature) largest() int64 { return f.r.Live().Int(maxSize) << 20 }
 

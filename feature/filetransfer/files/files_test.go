@@ -52,15 +52,15 @@ func FuzzUnseal(f *testing.F) {
 func TestPlan(t *testing.T) {
 	now := time.Now()
 	up := func(id uint32, site string) storeNode {
-		return storeNode{Node: cluster.Node{ID: id, Site: site, Up: true, NewestVersion: state.Since()}}
+		return storeNode{Node: cluster.Node{ID: id, Site: site, Up: true}}
 	}
 	down := func(id uint32, site string, since time.Duration) storeNode {
 		n := up(id, site)
 		n.Up, n.Since = false, now.Add(-since)
 		return n
 	}
-	witness, old, draining := up(2, "c"), up(2, ""), up(2, "")
-	witness.Witness, old.NewestVersion, draining.draining = true, 1, true
+	witness, draining := up(2, "c"), up(2, "")
+	witness.Witness, draining.draining = true, true
 	type ids = []uint32
 	for name, tt := range map[string]struct {
 		holders   ids
@@ -74,7 +74,6 @@ func TestPlan(t *testing.T) {
 		"holder was removed":           {ids{1, 2}, []storeNode{up(1, ""), up(3, "")}, ids{3}, ids{2}},
 		"all holders were removed":     {ids{1, 2}, []storeNode{up(7, ""), up(8, "")}, nil, nil},
 		"one replica":                  {ids{1}, []storeNode{up(1, ""), up(2, "")}, ids{2}, nil},
-		"old release":                  {ids{1}, []storeNode{up(1, ""), old}, nil, nil},
 		"witness":                      {ids{1}, []storeNode{up(1, "a"), witness}, nil, nil},
 		"draining holder":              {ids{1, 2}, []storeNode{up(1, ""), draining, up(3, "")}, ids{3}, nil},
 		"both in one site":             {ids{1, 2}, []storeNode{up(1, "a"), up(2, "a"), up(3, "b")}, ids{3}, ids{2}},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"muster/feature/filetransfer/files/state"
 	"muster/internal/storage/blob"
 	"muster/router"
 	"muster/router/jobs"
@@ -64,9 +63,6 @@ func (f *Feature) scheduleExpiry(reg *router.Registry) {
 			return func() { f.count.unconfirmed.Store(0) }
 		},
 		Step: func(ctx context.Context) (bool, error) {
-			if !state.Usable(f.r.State()) {
-				return false, nil
-			}
 			peers.nextRound()
 			return false, cmp.Or(f.expire(ctx, peers), f.dropRefused(ctx, peers), f.forget(ctx))
 		}})

@@ -100,7 +100,7 @@ var (
 		"A node's replica of an uploaded file failed checksum verification in the last 24 hours. The replica is repaired automatically from another node.", "Check the node's disk, and run muster file verify.")
 	peerAlarm = monitor.DeclareAlarm("files-peer", monitor.Warning,
 		"Expired or deleted uploads cannot be purged until each peer cluster confirms that its compliance records do not need them. A peer's confirmation has been missing for 15 minutes. The files cannot be downloaded, but still use disk space.",
-		"Check muster status peer. Reconnect the peer, upgrade it if it runs an earlier release, or remove it.")
+		"Check muster status peer. Reconnect the peer or remove it.")
 	siteAlarm = monitor.DeclareAlarm("files-site", monitor.Warning,
 		"A node rejected file uploads in the last 10 minutes because it could not replicate the files to another site, although that site is up.", "Check the disk space of that site's nodes and the link between the sites.")
 )
@@ -116,7 +116,7 @@ var (
 	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster status file")
 	unavailableText = phrase.New("alarm.files-unavailable", "files that cannot be downloaded because no intact replica is reachable: %d. Start the nodes that are down, or restore the files from a backup; muster file problems lists them")
 	damagedText     = phrase.New("alarm.files-damaged", "file replicas that failed their checksum on this node: %d. They are repaired from other nodes; check this node's disk and run muster file verify")
-	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that stay on disk until every peer cluster confirms that its compliance records do not need them: %d. Check muster status peer, and upgrade peers that run an earlier release")
+	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that stay on disk until every peer cluster confirms that its compliance records do not need them: %d. Check muster status peer")
 	siteText        = phrase.New("alarm.files-site", "uploads were refused because no node in another site stored a replica; check disk space there and the link between the sites")
 )
 

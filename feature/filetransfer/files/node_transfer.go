@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -42,10 +41,7 @@ const (
 	succeeded   = "ok"      // body of the answer to a POST; any other is an error text
 )
 
-var (
-	errNoAnswer = fault.New(fault.Unavailable, "file.peer", "", "the node or its file service does not respond; check the node with muster status")
-	errOldPeer  = fault.New(fault.NotSupported, "file.peer", "", "the node runs an older release that does not support this file request; upgrade it")
-)
+var errNoAnswer = fault.New(fault.Unavailable, "file.peer", "", "the node or its file service does not respond; check the node with muster status")
 
 // newPeers returns the client that reaches other nodes: the host of an address is a node's id.
 func newPeers(dial func(ctx context.Context, node uint32) (net.Conn, error)) *http.Client {
@@ -137,8 +133,6 @@ func (f *Feature) post(ctx context.Context, node uint32, name string, limit time
 	defer res.Body.Close()
 	outcome, err := io.ReadAll(io.LimitReader(res.Body, 1024))
 	switch {
-	case res.StatusCode == http.StatusMethodNotAllowed:
-		return errOldPeer
 	case err != nil || res.StatusCode != http.StatusOK:
 		return errNoAnswer
 	case string(outcome) != succeeded:
@@ -152,22 +146,7 @@ func (f *Feature) ensure(ctx context.Context, node uint32, file state.File) erro
 	if node == f.r.Node() {
 		return f.repair(ctx, file)
 	}
-	err := f.post(ctx, node, file.Copy, syncTime+time.Duration(file.Size/slowestCopy)*time.Second)
-	if err != error(errOldPeer) {
-		return err
-	}
-	if from, err := f.take(ctx, node, file, 0); err == nil { // it can neither verify nor fetch, so this node does both
-		defer from.Close()
-		sum := sha256.New()
-		if _, err := io.Copy(sum, from); err == nil && bytes.Equal(sum.Sum(nil), file.Digest) {
-			return nil
-		}
-	}
-	digest, err := f.give(ctx, node, &lockedReader{r: &reader{f: f, ctx: ctx, file: file}}, file)
-	if err == nil && !bytes.Equal(digest, file.Digest) {
-		return blob.ErrDamaged
-	}
-	return err
+	return f.post(ctx, node, file.Copy, syncTime+time.Duration(file.Size/slowestCopy)*time.Second)
 }
 
 // withdraw deletes the other nodes' replicas of an upload that was refused. Those that it misses expire as orphans.

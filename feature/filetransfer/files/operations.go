@@ -217,5 +217,5 @@ var remedies = map[compliance.Reason]string{
 	compliance.OnHold:       "a compliance officer must release the hold first",
 	compliance.HoldSecuring: "retry when muster compliance holds shows it as secured",
 	compliance.Adopting:     "see muster status postgresql",
-	compliance.Attached:     "from cluster version 6, its download link can be revoked",
+	compliance.Attached:     "its download link can be revoked",
 }

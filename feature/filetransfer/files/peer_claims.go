@@ -70,7 +70,7 @@ func (c *claims) ask(ctx context.Context, files ...state.File) []compliance.Item
 			open = append(open, i)
 		}
 	}
-	if c.f.mesh == nil || !compliance.HasGuard(c.f.r.State()) {
+	if c.f.mesh == nil {
 		return items
 	}
 	for some := range slices.Chunk(open, maxClaims) {

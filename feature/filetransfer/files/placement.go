@@ -48,7 +48,7 @@ func newLayout(nodes []storeNode, now time.Time, grace time.Duration) layout {
 	l := layout{nodes: map[uint32]storeNode{}, reliable: map[uint32]bool{}}
 	var reliable []uint32
 	for _, n := range nodes {
-		if n.Witness || n.NewestVersion < state.Since() {
+		if n.Witness {
 			continue
 		}
 		l.nodes[n.ID] = n

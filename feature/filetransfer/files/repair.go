@@ -129,7 +129,7 @@ func (f *Feature) fetch(ctx context.Context, shelf *blob.Shelf, file state.File)
 		return err
 	}
 	if digest, err := draft.Sum(); err != nil || !bytes.Equal(digest, file.Digest) {
-		return blob.ErrDamaged // nodes of older releases do not verify what they send
+		return blob.ErrDamaged
 	}
 	if _, err := draft.Finish(); err != nil {
 		return err

@@ -12,11 +12,9 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
-	"muster/log"
 	"muster/router"
 )
 
@@ -135,7 +133,7 @@ func (f *Feature) retractOnPeer(ctx context.Context, x retractedFile) error {
 
 func (f *Feature) answerRetract(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	var x retractedFile
-	if err := json.Unmarshal(request, &x); err != nil || !cluster.AtLeast(f.r.State(), log.RetractedFiles) {
+	if err := json.Unmarshal(request, &x); err != nil {
 		return nil, err
 	}
 	return nil, f.retractHere(ctx, x)

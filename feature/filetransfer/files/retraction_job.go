@@ -6,8 +6,6 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
-	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -47,7 +45,7 @@ func (j *retractionJob) begin() func() {
 }
 
 func (j *retractionJob) step(ctx context.Context) (more bool, err error) {
-	if j.f.r.Messages() == nil || !cluster.AtLeast(j.f.r.State(), log.RetractedFiles) {
+	if j.f.r.Messages() == nil {
 		return false, nil
 	}
 

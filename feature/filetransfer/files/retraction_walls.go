@@ -6,8 +6,6 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
-	"muster/fsm/cluster"
-	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/stanza"
@@ -62,7 +60,7 @@ func (w *walledRetractions) add(c *router.Ctx, p *stanza.Packet) {
 	if c.Session == nil || !revision.IsRetraction(p) {
 		return
 	}
-	if w.f.r.Messages() == nil || !cluster.AtLeast(c.State(), log.RetractedFiles) {
+	if w.f.r.Messages() == nil {
 		return
 	}
 

@@ -122,7 +122,7 @@ func (f *Feature) sent(c *router.Ctx, p *stanza.Packet) {
 }
 
 func (f *Feature) note(e state.Event) {
-	if f.r.Live().Duration(remembered) == 0 && !(e.What == state.Fetched && f.recorder.Active()) || !state.Usable(f.r.State()) {
+	if f.r.Live().Duration(remembered) == 0 && !(e.What == state.Fetched && f.recorder.Active()) {
 		return
 	}
 	e.Time, e.Mark = time.Now(), rand.Uint32()

@@ -1,7 +1,7 @@
 // Package aliases is the index behind the name resolver (auth/names): it finds accounts by user ID, email address,
 // directory URI and directory number, here and on peer clusters.
 //
-// Invariants: the index is in memory and derived from the control log, so it works at every cluster version; each hit
+// Invariants: the index is in memory and derived from the control log; each hit
 // is checked against the current rows; a peer can name only its own users.
 package aliases
 

@@ -10,7 +10,6 @@ import (
 
 	"muster/feature/identity/directory/state"
 	scheme "muster/feature/identity/scheme/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -77,7 +76,7 @@ type Suspended struct {
 }
 
 func (f *Feature) recordsAccounts() bool {
-	return f.accounts != nil && cluster.AtLeast(f.router.State(), user.SinceEpochs)
+	return f.accounts != nil
 }
 
 // Follows reports whether the LDAP entries of a domain's users are polled, so that a change there revokes their access.
@@ -327,7 +326,7 @@ type PollRequest struct {
 func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {
 	if !f.recordsAccounts() || !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) {
 		return nil, fault.New(fault.NotAcceptable, "directory.poll", "",
-			"polling requires cluster version 5, ldap.servers and ldap.base; with ldap.user_dn it also requires ldap.bind_dn")
+			"polling requires ldap.servers and ldap.base; with ldap.user_dn it also requires ldap.bind_dn")
 	}
 	if f.connections != nil {
 		f.connections.Reconnect()

@@ -3,12 +3,10 @@ package directory
 import (
 	"context"
 
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/fact"
-	"muster/log"
 )
 
 // An attached account has a password from help desk, and still follows its LDAP entry.
@@ -16,30 +14,12 @@ import (
 // PrepareLocalPassword reports whether help desk may give an LDAP user a local password, and whether the entry then still
 // governs the account. It records the entry's ID, without which a deletion of the entry would go unnoticed.
 func (f *Feature) PrepareLocalPassword(who jid.JID) (allowed, tied bool) {
-	switch {
-	case f.bindOnly(who.Domain):
+	if f.bindOnly(who.Domain) {
 		return true, false
-	case !cluster.AtLeast(f.router.State(), log.AttachedAccounts):
-		return !f.knownLeaver(who), false
 	}
 
 	tied = f.tieToEntry(who)
 	return tied, tied
-}
-
-// knownLeaver reports whether LDAP says that a user's entry is disabled, deleted or replaced.
-func (f *Feature) knownLeaver(who jid.JID) bool {
-	seen, err := f.readAccount(who)
-	if err != nil {
-		return false
-	}
-
-	f.Observe(context.Background(), who, seen)
-	u, _ := user.Get(f.router.State(), who.String())
-	if seen.Exists == fact.No {
-		return u.Directory.ID != ""
-	}
-	return seen.Blocked() == fact.Yes || u.Directory.Status != user.DirectoryActive
 }
 
 // tieToEntry reports whether a user's entry is enabled, and can govern the account once its logins involve no bind.

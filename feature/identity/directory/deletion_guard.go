@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/feature/identity/directory/state"
-	"muster/fsm/cluster"
 	"muster/internal/model/usersync"
 )
 
@@ -22,7 +21,7 @@ func (f *Feature) holdsLosses(missing, active int) bool {
 // countLosses updates the guard's replicated counts, so that they survive a failover. It precedes the suspensions: a
 // failure in between counts too many, never too few.
 func (f *Feature) countLosses(ctx context.Context, suspended, held int, confirmed bool) error {
-	if _, was := state.Losses(f.router.State(), time.Now()); !cluster.AtLeast(f.router.State(), state.SinceUserSync) || suspended == 0 && held == was {
+	if _, was := state.Losses(f.router.State(), time.Now()); suspended == 0 && held == was {
 		return nil
 	}
 	return f.router.Propose(ctx, state.LossesEntry(suspended, held, confirmed))

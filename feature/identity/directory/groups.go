@@ -196,7 +196,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	if err != nil {
 		return err
 	}
-	oversized := plan.Oversized
+	var oversized []string
 	for _, g := range state.All(f.router.State()) {
 		if g.Oversized && g.Source() == state.LDAP {
 			oversized = append(oversized, g.Name)

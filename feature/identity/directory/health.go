@@ -3,14 +3,9 @@ package directory
 import (
 	"context"
 	"slices"
-	"strings"
 
-	"muster/fsm/cluster"
 	"muster/fsm/user"
-	"muster/internal/jid"
-	"muster/internal/model/fact"
 	"muster/internal/operation"
-	"muster/log"
 	"muster/monitor/health"
 )
 
@@ -30,7 +25,7 @@ var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: he
 var ruleUntied = health.Declare(health.Rule{Name: "ldap-help-desk-passwords", Group: health.Integrations, Severity: health.Warning, Page: "users",
 	Failed:  "LDAP directory: passwords from help desk outlive the LDAP entry",
 	Problem: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
-	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) and cluster version 8 end with the entry."})
+	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) end with the entry."})
 
 // usersCheck returns a check that fails if find names any users.
 func usersCheck(rule health.Rule, find func(context.Context) []string) health.Check {
@@ -64,32 +59,6 @@ func (f *Feature) untiedUsers(ctx context.Context) []string {
 	return f.activeUsers(ctx, func(u user.User) bool { return u.Directory.Attached && f.bindOnly(domainOf(u.Name)) })
 }
 
-// detachedUsers replaces untiedUsers below log.AttachedAccounts, where a password erases what is stored about the entry.
-// It returns the users with a local password, except administrators and those of whom LDAP says that they have no entry.
-func (f *Feature) detachedUsers(ctx context.Context) []string {
-	names := f.activeUsers(ctx, func(u user.User) bool { return u.HasPassword() && !u.Admin && !f.uncovered(domainOf(u.Name)) })
-
-	var readable []jid.JID
-	for _, name := range names {
-		if who, err := jid.Parse(name); err == nil && f.accounts.Polls(who.Domain) {
-			readable = append(readable, who)
-		}
-	}
-	if len(readable) == 0 {
-		return names
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	slices.SortStableFunc(readable, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
-	states, _ := f.accounts.Accounts(ctx, readable) // without an answer, a user stays in the list
-
-	return slices.DeleteFunc(names, func(name string) bool {
-		who, _ := jid.Parse(name)
-		return states[who].Exists == fact.No
-	})
-}
-
 // uncovered reports whether a domain's users do not authenticate against LDAP.
 func (f *Feature) uncovered(domain string) bool {
 	return f.accounts == nil || !f.accounts.Serves(domain)
@@ -106,13 +75,8 @@ func (f *Feature) Checks() []health.Check {
 		return nil
 	}
 	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
-	switch {
-	case !cluster.AtLeast(f.router.State(), log.AttachedAccounts):
-		checks = append(checks, usersCheck(ruleUntied, f.detachedUsers))
-	case slices.ContainsFunc(f.router.IMDomains(), f.bindOnly):
-		checks = append(checks, usersCheck(ruleUntied, f.untiedUsers))
-	}
 	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
+		checks = append(checks, usersCheck(ruleUntied, f.untiedUsers))
 		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
 			return []health.Result{ruleRevocation.Result(false)}, nil
 		}})

@@ -42,7 +42,7 @@ var (
 	textUsersRenamesPending = phrase.New("directory.users-renames-pending", "some user renames are postponed to the next synchronization (%d)")
 	textUsersRunning        = phrase.New("directory.users-running", "Synchronization is running. LDAP entries: %d, created: %d, updated: %d, renamed: %d. Follow it with muster ldap users.")
 	textUsersSchemeChanging = phrase.New("directory.users-scheme-changing", "user synchronization is paused until the IM address scheme change is complete on all clusters")
-	textUsersUnconfigured   = phrase.New("directory.users-unconfigured", "user synchronization requires cluster version 6, ldap.servers and ldap.base; with ldap.user_dn it also requires ldap.bind_dn")
+	textUsersUnconfigured   = phrase.New("directory.users-unconfigured", "user synchronization requires ldap.servers and ldap.base; with ldap.user_dn it also requires ldap.bind_dn")
 )
 
 // Messages about what LDAP does not reveal.

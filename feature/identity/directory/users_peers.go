@@ -71,7 +71,7 @@ func (f *Feature) dropPeerUsers(ctx context.Context, pl *userPlan) error {
 	}
 	for _, peer := range f.mesh.Peers() {
 		accounts, err := f.peerAccounts(ctx, peer.ID, pl.creations)
-		if err != nil && !fault.Is(err, fault.NotSupported) { // NotSupported: an earlier release
+		if err != nil {
 			pl.creations = nil
 			return fault.New(fault.Unavailable, "directory.users", peer.Name, textUsersPeerFailed.Text(peer.Name, fault.Public(err)))
 		}

@@ -9,7 +9,6 @@ import (
 
 	cucm "muster/feature/identity/cucm/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/fact"
@@ -28,14 +27,12 @@ type userPlan struct {
 	byID      map[string]*person.Entry
 	byJID     map[string]*person.Entry // nil value: several entries have the name
 
-	storesOrigins bool // of email addresses
-	lostIDs       bool // LDAP withholds the IDs that accounts have recorded, so a new name may be a rename
+	lostIDs bool // LDAP withholds the IDs that accounts have recorded, so a new name may be a rename
 }
 
 // planUsers compares LDAP with the accounts in the given domains.
 func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan {
 	pl := &userPlan{targets: map[string]string{}, accounts: map[string]user.User{}, byID: map[string]*person.Entry{}, byJID: map[string]*person.Entry{}}
-	pl.storesOrigins = cluster.AtLeast(r, user.SinceAccountIDs)
 	byName, domain := setMatchByName.Get(r, 0), strings.ToLower(setUsersDomain.Get(r, 0))
 	for i := range entries {
 		e := &entries[i]
@@ -132,7 +129,7 @@ func (pl *userPlan) follow(u user.User, e *person.Entry, domain string) {
 	} else if origin == user.EmailListed && email != "" {
 		origin = user.EmailUnverified
 	}
-	if name != u.DisplayName || email != u.Email || origin != u.EmailOrigin && pl.storesOrigins {
+	if name != u.DisplayName || email != u.Email || origin != u.EmailOrigin {
 		u.DisplayName, u.Email, u.EmailOrigin = name, email, origin
 		pl.updates = append(pl.updates, u)
 	}

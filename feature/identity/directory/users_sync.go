@@ -10,7 +10,6 @@ import (
 	"muster/feature/identity/directory/state"
 	peering "muster/feature/identity/peers/state"
 	scheme "muster/feature/identity/scheme/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -55,7 +54,7 @@ func (f *Feature) polledDomains() []string {
 // checkSync returns why users cannot be synchronized now.
 func (f *Feature) checkSync() error {
 	r := f.router.State()
-	if !cluster.AtLeast(r, state.SinceUserSync) || f.users == nil || f.accounts == nil || len(f.polledDomains()) == 0 {
+	if f.users == nil || f.accounts == nil || len(f.polledDomains()) == 0 {
 		return fault.New(fault.NotAcceptable, "directory.users", "", textUsersUnconfigured.Text())
 	}
 	if scheme.Changing(r) || peering.SchemesDiffer(r) {
@@ -174,7 +173,7 @@ func (s *syncRun) create(ctx context.Context, batch []user.User) error {
 	done, err := s.writeAudited(ctx, "directory.create-users", batch, user.CreateEntry)
 	s.counts.Created += len(done)
 
-	// From cluster version 7, the creation stores the entry ID. Only the second write supplies a missing password time.
+	// The creation stores the entry ID. Only the second write supplies a missing password time.
 	done = slices.DeleteFunc(done, func(u user.User) bool {
 		stored, _ := user.Get(s.router.State(), u.Name)
 		return stored.Directory == u.Directory && u.Directory.PasswordSet != 0

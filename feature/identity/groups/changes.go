@@ -59,7 +59,7 @@ func parseUsers(r fsm.Reader, given []string) (names []string, err error) {
 // checkAccounts requires users of this cluster or of a peer.
 func checkAccounts(r fsm.Reader, names []string) error {
 	for _, name := range names {
-		if !user.Exists(r, name) && (!state.Unified(r) || user.RemoteTransport(r, jid.MustParse(name)) != user.PeerTransport) {
+		if !user.Exists(r, name) && user.RemoteTransport(r, jid.MustParse(name)) != user.PeerTransport {
 			return fault.New(fault.NotFound, "usergroup", name, "no user "+name)
 		}
 	}
@@ -72,15 +72,6 @@ func checkName(name string) error {
 		return fault.New(fault.BadRequest, "usergroup", name, fmt.Sprintf("a group name must have 1 to %d bytes and no control characters", maxLocalName))
 	}
 	return nil
-}
-
-// unifiedState returns the state that a change is validated against.
-func (f *Feature) unifiedState(ctx context.Context) (fsm.Reader, error) {
-	r := operation.Pending(ctx, f.r.State())
-	if !state.Unified(r) {
-		return nil, fault.New(fault.NotAcceptable, "usergroup", "", textVersion.Text())
-	}
-	return r, nil
 }
 
 func errNotLocal(g state.Group) error {
@@ -101,10 +92,7 @@ func (f *Feature) update(ctx context.Context, u state.Update) (*Done, error) {
 }
 
 func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
-	r, err := f.unifiedState(ctx)
-	if err != nil {
-		return nil, err
-	}
+	r := operation.Pending(ctx, f.r.State())
 	g, err := find(ctx, r, in.Group)
 	if fault.Is(err, fault.NotFound) {
 		g = state.Group{ID: state.LocalID(in.Group), Name: strings.TrimSpace(in.Group)}
@@ -127,10 +115,7 @@ func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
 
 // remove takes only restricted members from a synchronized group.
 func (f *Feature) remove(ctx context.Context, in *Users) (*Done, error) {
-	r, err := f.unifiedState(ctx)
-	if err != nil {
-		return nil, err
-	}
+	r := operation.Pending(ctx, f.r.State())
 	g, err := find(ctx, r, in.Group)
 	if err != nil {
 		return nil, err
@@ -168,10 +153,7 @@ func roleOf(word string) operation.Role {
 }
 
 func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
-	r, err := f.unifiedState(ctx)
-	if err != nil {
-		return nil, err
-	}
+	r := operation.Pending(ctx, f.r.State())
 	g, err := find(ctx, r, in.Group)
 	if err != nil {
 		return nil, err
@@ -203,10 +185,7 @@ func (f *Feature) checkUnused(r fsm.Reader, g state.Group) error {
 }
 
 func (f *Feature) delete(ctx context.Context, in *Name) (*Done, error) {
-	r, err := f.unifiedState(ctx)
-	if err != nil {
-		return nil, err
-	}
+	r := operation.Pending(ctx, f.r.State())
 	g, err := find(ctx, r, in.Group)
 	if err != nil {
 		return nil, err

@@ -12,10 +12,6 @@ import (
 // identify returns the reported groups under the IDs that they are stored with. An LDAP group has its DN as ID while the
 // permanent one is unreadable, so a change of access rights would otherwise leave walls on an outdated copy.
 func (c *comparison) identify(stored map[string]state.Group, reported []person.Group) (all []person.Group) {
-	if !c.unified {
-		return reported
-	}
-
 	listed := map[string]bool{}
 	byDN := map[string]person.Group{}
 	withoutID := map[string][]person.Group{} // by name

@@ -6,10 +6,8 @@ import (
 	"slices"
 
 	"muster/feature/identity/groups/state"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/model/person"
-	"muster/log"
 )
 
 // problem is why a group's stored members may be wrong. The text is only for administrators.
@@ -35,7 +33,7 @@ func reportedProblem(g person.Group) problem {
 }
 
 func (c *comparison) isStored(p problem, g state.Group) bool {
-	return g.Problem == p.text && (g.Doubt == p.doubt || !cluster.AtLeast(c.r, log.GroupDoubts))
+	return g.Problem == p.text && g.Doubt == p.doubt
 }
 
 // leave removes or restricts the members whom the source no longer lists, and returns the group's problem.

@@ -7,12 +7,9 @@ import (
 
 	"muster/feature/identity/groups/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/model/person"
-	"muster/log"
 )
 
 // A new account starts behind the walls of each group that lists it, and of each group that may list it for all that
@@ -24,10 +21,6 @@ const maxPresumed = 200_000
 
 // InWalls returns the groups of a source that ethical walls use.
 func (f *Feature) InWalls(r fsm.Reader, source state.Source) (all []state.Group) {
-	if !state.Unified(r) {
-		return nil
-	}
-
 	for _, id := range slices.Sorted(maps.Keys(f.wallUses(r))) {
 		if g, ok := state.Get(r, id); ok && g.Source() == source {
 			all = append(all, g)
@@ -54,7 +47,7 @@ func (f *Feature) RestrictListed(ctx context.Context, source state.Source, repor
 		delete(complete, id)
 	}
 
-	part := &Plan{unified: plan.unified}
+	part := &Plan{}
 	for _, u := range plan.additions {
 		if put := slices.DeleteFunc(u.Put, func(m state.Member) bool { return !m.Restricted }); len(put) > 0 {
 			part.additions = append(part.additions, state.Update{ID: u.ID, Put: put})
@@ -71,11 +64,11 @@ func (f *Feature) RestrictListed(ctx context.Context, source state.Source, repor
 func (f *Feature) Presume(ctx context.Context, source state.Source, complete Complete, names []string) error {
 	r := f.r.State()
 	unknown := slices.DeleteFunc(f.InWalls(r, source), func(g state.Group) bool { return complete[g.ID] && !g.Doubt.HidesNewcomers() })
-	if len(unknown)*len(names) > maxPresumed || len(unknown) > 0 && f.misreadByOlderNode(r, names) {
+	if len(unknown)*len(names) > maxPresumed {
 		return fault.New(fault.Unavailable, "usergroup.sync", "", textUnread.Text()) // without the names, which are confidential
 	}
 
-	plan := &Plan{unified: true}
+	plan := &Plan{}
 	for _, g := range unknown {
 		u := state.Update{ID: g.ID}
 		for _, name := range names {
@@ -88,18 +81,6 @@ func (f *Feature) Presume(ctx context.Context, source state.Source, complete Com
 		}
 	}
 	return plan.Write(ctx, f.r, "", func(int) {})
-}
-
-// misreadByOlderNode reports whether a node of an earlier release could take one of these users from the side of
-// their domain. It treats a presumed member as an ordinary one.
-func (f *Feature) misreadByOlderNode(r fsm.Reader, names []string) bool {
-	walls := f.r.Walls()
-	older := func(n cluster.Node) bool { return !n.Witness && n.NewestVersion < log.GroupDoubts }
-	if walls == nil || !slices.ContainsFunc(cluster.Nodes(r), older) {
-		return false
-	}
-
-	return slices.ContainsFunc(names, func(name string) bool { return walls.Covers(jid.MustParse(name)) })
 }
 
 // SpareNewcomers keeps the restricted members whose accounts were created after a log index, at which the reading of

@@ -16,7 +16,6 @@ var (
 	textInUse      = phrase.New("usergroup.in-use", "the user group %s cannot be deleted while it is in use: %s")
 	textNoMember   = phrase.New("usergroup.no-member", "%s is not in the user group %s")
 	textNotLocal   = phrase.New("usergroup.not-local", "the user group %s comes from %s: change it there")
-	textVersion    = phrase.New("usergroup.version", "this requires cluster version 7: run muster cluster version raise")
 
 	textUnidentified = phrase.New("usergroup.unidentified", "LDAP does not return objectGUID or entryUUID of %s, so the group is matched by name and grants new members nothing; let ldap.bind_dn read that attribute")
 

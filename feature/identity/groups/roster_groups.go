@@ -9,15 +9,11 @@ import (
 
 	"muster/feature/identity/groups/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
 
 // The roster.* operations manage the local groups that are rostered. They work below state.Since too.
-
-// sinceRosterGroups is the cluster version from which LDAP synchronization leaves local groups alone.
-const sinceRosterGroups = 6
 
 // GroupQuery is the input of roster.groups.
 type GroupQuery struct {
@@ -107,8 +103,6 @@ func checkRoster(r fsm.Reader, g state.Group, exists bool, joined []string, stay
 		return fault.New(code, "roster.group", g.Name, fmt.Sprintf(format, args...))
 	}
 	switch {
-	case !cluster.AtLeast(r, sinceRosterGroups):
-		return refuse(fault.NotAcceptable, "local roster groups require cluster version %d: run muster cluster version raise", sinceRosterGroups)
 	case len(joined)+staying > state.MaxRosterMembers:
 		return refuse(fault.TooLarge, "a shared roster group is limited to %d members: split the group", state.MaxRosterMembers)
 	case !exists && slices.ContainsFunc(state.Named(r, g.Name), func(other state.Group) bool { return other.Rostered }):

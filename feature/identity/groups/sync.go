@@ -29,16 +29,14 @@ type Plan struct {
 	// Additions come first, so that a user who changes sides is never outside a wall.
 	additions, removals []state.Update
 
-	unified              bool
 	hiding, shrinking    []string // IDs of the groups that may hide new members, and of those that lose members
 	memberships, leavers int
-	Oversized            []string // below state.Since: the groups that are too large to be stored
 }
 
 // Compare plans a synchronization. confirmed also removes the members whose removal is in doubt.
 func (f *Feature) Compare(r fsm.Reader, source state.Source, reported []person.Group, confirmed bool) *Plan {
 	stored := state.All(r)
-	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed,
+	c := comparison{Plan: &Plan{}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed,
 		accounts: map[string]bool{}, byName: map[string]bool{}}
 	unreported := map[string]state.Group{}
 	for _, g := range stored {
@@ -73,7 +71,7 @@ type comparison struct {
 func (c *comparison) hasAccount(name string) bool {
 	has, known := c.accounts[name]
 	if !known {
-		has = user.Exists(c.r, name) || c.unified && (user.HeldByPeer(c.r, name) || user.Departing(c.r, name))
+		has = user.Exists(c.r, name) || user.HeldByPeer(c.r, name) || user.Departing(c.r, name)
 		c.accounts[name] = has
 	}
 	return has
@@ -81,15 +79,10 @@ func (c *comparison) hasAccount(name string) bool {
 
 // failsClosed reports whether a group keeps the members whose removal is in doubt.
 func (c *comparison) failsClosed(id string) bool {
-	return c.unified && (c.uses.has(id, byWall) || c.uses.has(id, byRule))
+	return c.uses.has(id, byWall) || c.uses.has(id, byRule)
 }
 
 func (c *comparison) group(old state.Group, g person.Group) {
-	if !c.unified {
-		c.rosterGroup(old, g)
-		return
-	}
-
 	add, found := state.Update{ID: g.ID, Name: g.Name}, reportedProblem(g)
 	if g.Unread {
 		found.doubt = max(found.doubt, old.Doubt)
@@ -175,8 +168,6 @@ func (c *comparison) remove(u state.Update, leavers int) {
 func (c *comparison) vanished(g state.Group) {
 	u := state.Update{ID: g.ID}
 	switch {
-	case !c.unified:
-		u.Name, u.Remove = g.Name, state.JIDs(c.r, g.ID)
 	case len(c.uses[g.ID]) == 0:
 		u.Delete = true
 	default:
@@ -203,27 +194,6 @@ func (c *comparison) vanished(g state.Group) {
 	c.remove(u, g.Members)
 }
 
-// rosterGroup is group below state.Since, where only small rostered groups can be stored. Nested members could make one too large.
-func (c *comparison) rosterGroup(old state.Group, g person.Group) {
-	stored, _ := state.RosterOf(c.r, g.ID)
-	var next state.Roster
-	for _, m := range g.Members {
-		if name := m.JID.String(); m.Disabled != fact.Yes && !m.Primary && len(m.Path) == 0 && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
-			next.Members = append(next.Members, name)
-		}
-	}
-	if next.Members = slices.Compact(slices.Sorted(slices.Values(next.Members))); len(next.Members) > state.MaxRosterMembers {
-		c.Oversized = append(c.Oversized, g.Name)
-		return
-	}
-	u := state.Update{ID: g.ID, Name: g.Name, Put: state.Plain(slices.DeleteFunc(slices.Clone(next.Members), stored.Has)...),
-		Remove: slices.DeleteFunc(stored.Members, next.Has)}
-	if !g.Unread && (len(u.Put)+len(u.Remove) > 0 || len(next.Members) > 0 && old.Name != g.Name) {
-		c.leavers += len(u.Remove)
-		c.removals = append(c.removals, u)
-	}
-}
-
 // losesTooMany reports whether so many members leave that the source may be in error.
 func (p *Plan) losesTooMany() bool {
 	return p.leavers > fewLeavers && p.leavers*leaverShare > p.memberships
@@ -243,7 +213,7 @@ func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand strin
 	var batch []*log.Entry
 	members := 0
 	for i, u := range updates {
-		for n, e := range p.entries(u) {
+		for n, e := range split(u) {
 			if len(batch) == groupsPerLog || members >= membersPerLog || n > 0 {
 				if err := r.Propose(ctx, batch...); err != nil {
 					return err
@@ -261,17 +231,6 @@ func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand strin
 	}
 	progress(len(updates))
 	return refusal
-}
-
-func (p *Plan) entries(u state.Update) []*log.Entry {
-	if p.unified {
-		return split(u)
-	}
-	var joined []string
-	for _, m := range u.Put {
-		joined = append(joined, m.JID)
-	}
-	return []*log.Entry{state.RosterEntry(u.ID, u.Name, joined, u.Remove)}
 }
 
 // split returns the entries of an update of any size. Rosters show a new group only with its last members, so that a large one never appears.
@@ -294,7 +253,7 @@ func ReportSource(ctx context.Context, r *router.Router, source state.Source, fa
 		problem = strings.TrimSuffix(fault.Public(failure), ".")
 	}
 	// A failure's text may vary, as with port numbers, so only the first is stored.
-	if !state.Unified(r.State()) || (problem == "") == (state.SourceProblem(r.State(), source) == "") {
+	if (problem == "") == (state.SourceProblem(r.State(), source) == "") {
 		return nil
 	}
 	return r.Propose(ctx, state.SourceEntry(source, problem))

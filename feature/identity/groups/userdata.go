@@ -57,7 +57,7 @@ func (f *Feature) importWall(im *userdata.Import, el *stanza.Element) {
 		wanted = state.Presume(name)
 	}
 
-	if !exists || !state.Unified(im.State) {
+	if !exists {
 		im.Skip(it, "this cluster has no such user group, so its ethical walls do not apply to the user")
 	} else if m, member := state.MemberOf(im.State, id, name); member && (!m.Presumed() || wanted.Presumed()) {
 		im.Report.Have(migrate.Other)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/feature/identity/scheme/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -94,9 +93,6 @@ type Started struct {
 
 func (f *Feature) change(ctx context.Context, in *ChangeRequest) (*Started, error) {
 	r := f.r.State()
-	if info, _ := cluster.Get(r); info.Version < state.Since {
-		return nil, config.CheckVersion(user.Scheme.Name(), info.Version)
-	}
 	if state.Changing(r) {
 		return nil, fault.New(fault.Conflict, "scheme.change", in.Scheme, "a change of the IM address scheme is in progress; see muster scheme status")
 	}
@@ -106,9 +102,6 @@ func (f *Feature) change(ctx context.Context, in *ChangeRequest) (*Started, erro
 	}
 	if left := slices.Concat(p.conflicts, p.missing); len(left) > 0 && !in.Force {
 		return nil, fault.New(fault.Conflict, "scheme.change", in.Scheme, textBlocked.Text(len(left), left[0].User, left[0].Problem))
-	}
-	if len(p.misdirected) > 0 && !in.Force {
-		return nil, fault.New(fault.Conflict, "scheme.change", in.Scheme, p.misdirected[0].User+": "+p.misdirected[0].Login)
 	}
 	renames := make([]state.Rename, len(p.renames))
 	for i, line := range p.renames {

@@ -41,8 +41,6 @@ type plan struct {
 	missing   []Line // users without a JID in the new scheme
 	domains   []string
 	unchanged int
-
-	misdirected []Line // renames after which a user ID would open another account
 }
 
 // defaultDomain resolves the default domain: the given one, the configured one, or the only one.
@@ -75,7 +73,7 @@ func (f *Feature) plan(ctx context.Context, scheme, domain string, local bool) (
 	}
 	p := &plan{domain: resolved}
 	p.classify(r, lines)
-	p.describeLogins(r, scheme)
+	p.describeLogins()
 	if n := len(config.Domains(r)) + len(p.domains); n > config.MaxDomains {
 		return nil, fault.New(fault.TooLarge, "scheme.preview", "", "the directory URIs need "+strconv.Itoa(n)+" IM domains, and a cluster can have "+strconv.Itoa(config.MaxDomains)+"; reduce the number of domains in the directory URIs")
 	}

@@ -3,7 +3,6 @@ package scheme
 import (
 	"muster/feature/identity/scheme/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router/userdata"
@@ -22,13 +21,9 @@ func (f *Feature) UserData() []userdata.Kind {
 			return data{}, false
 		},
 		func(who jid.JID, in data, _ userdata.MapJID) []*log.Entry {
-			if in.UserID == "" || !retainsUserIDs(f.r.State()) {
+			if in.UserID == "" {
 				return nil
 			}
 			return []*log.Entry{state.UserIDEntry(who, in.UserID)}
 		})}}
-}
-
-func retainsUserIDs(r fsm.Reader) bool {
-	return cluster.AtLeast(r, state.SinceUserIDs)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/crewjam/saml"
 
 	"muster/auth"
-	"muster/feature/identity/sso/state"
 	"muster/feature/identity/sso/state/ssopb"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -65,9 +64,6 @@ func (f *Feature) loadIdentity() (*identity, error) {
 func (f *Feature) ensureIdentity(ctx context.Context) error {
 	f.creating.Lock()
 	defer f.creating.Unlock()
-	if !cluster.AtLeast(f.router.State(), state.Since) {
-		return fault.New(fault.NotSupported, "sso.key", "", "single sign-on requires cluster version 5: run muster cluster version raise")
-	}
 	if _, err := f.loadIdentity(); !fault.Is(err, fault.NotFound) {
 		return err
 	}

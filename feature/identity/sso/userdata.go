@@ -3,8 +3,6 @@ package sso
 import (
 	"muster/feature/identity/sso/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router/userdata"
@@ -22,9 +20,6 @@ func (f *Feature) UserData() []userdata.Kind {
 		},
 		func(who jid.JID, in data, _ userdata.MapJID) []*log.Entry {
 			if len(in.SSOBindings) == 0 {
-				return nil
-			}
-			if !cluster.AtLeast(f.router.State(), user.SinceAccountIDs) {
 				return nil
 			}
 			return []*log.Entry{state.BindEntry(who.String(), "", in.SSOBindings...)}

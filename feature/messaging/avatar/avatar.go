@@ -48,13 +48,10 @@ func (*Feature) Name() string { return "avatar" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.reg = reg
-	reg.AdvertiseWhile(func() bool { return state.Usable(reg.Router().State()) }, router.Account, "urn:xmpp:pep-vcard-conversion:0")
+	reg.Advertise(router.Account, "urn:xmpp:pep-vcard-conversion:0")
 	reg.Watch(state.Items, f.changed)
 	return nil
 }
-
-// Usable implements vcard.Pictures.
-func (*Feature) Usable(r fsm.Reader) bool { return state.Usable(r) }
 
 // Published implements vcard.Pictures.
 func (*Feature) Published(r fsm.Reader, owner jid.JID) bool {
@@ -109,9 +106,6 @@ func element(name string, content []stanza.Node, children ...*stanza.Element) *s
 // Keep implements vcard.Pictures. How many entries there are does not depend
 // on whether they are written already, so that a request that is handled again has the same ones under the same keys.
 func (*Feature) Keep(r fsm.Reader, owner jid.JID, card *stanza.Element) (*stanza.Element, []*log.Entry) {
-	if !state.Usable(r) {
-		return card, nil
-	}
 	photo := card.Find(stanza.NSVCard, "PHOTO")
 	text := strings.Join(strings.Fields(photo.Find(stanza.NSVCard, "BINVAL").Text()), "")
 	had, ok := current(r, owner)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/feature/identity/bots/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/model/botapi"
 	"muster/internal/phrase"
@@ -125,7 +124,7 @@ func (f *Feature) lossAlarms() []monitor.Alarm {
 func (f *Feature) Checks() []health.Check {
 	return []health.Check{{Name: "webhooks", Run: func(context.Context) ([]health.Result, error) {
 		all := state.All(f.r.State())
-		if len(all) == 0 || !cluster.AtLeast(f.r.State(), state.LimitedSince) {
+		if len(all) == 0 {
 			return nil, nil
 		}
 		for _, c := range all {

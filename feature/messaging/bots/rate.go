@@ -28,7 +28,7 @@ const (
 
 var errRateLimited = refusal(fault.Overloaded, "rate limit exceeded (bots.message_rate); try again later")
 
-// turn is a request's state under the rate limit. Nodes of release 1.6 neither send nor read it.
+// turn is a request's state under the rate limit.
 type turn struct {
 	MaxWait time.Duration // the home node reserves a turn that is due within this time
 	Due     bool          // the request has waited for its turn

@@ -29,7 +29,7 @@ func (*Feature) Name() string { return "displayed" }
 
 // Setup implements router.Feature.
 func (*Feature) Setup(reg *router.Registry) error {
-	reg.AdvertiseWhile(func() bool { return state.Usable(reg.Router().State()) }, router.Account, "urn:xmpp:mds:server-assist:0")
+	reg.Advertise(router.Account, "urn:xmpp:mds:server-assist:0")
 	reg.RewriteMessage(take)
 	return nil
 }
@@ -45,7 +45,7 @@ func take(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 	if !ok {
 		return p
 	}
-	if el := p.Element(mark); state.Usable(c.State()) && el.Find(stanza.NSStanzaID, "stanza-id") != nil && !p.To.IsZero() {
+	if el := p.Element(mark); el.Find(stanza.NSStanzaID, "stanza-id") != nil && !p.To.IsZero() {
 		options := private
 		if _, there := state.GetNode(c.State(), c.User(), node); there {
 			options = nil

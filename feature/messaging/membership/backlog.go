@@ -122,7 +122,7 @@ func (b *backlog) next(r fsm.Reader) (batch []pair, bulk bool) {
 // watch adds to the backlog whatever a change may have affected.
 func (f *Feature) watch(reg *router.Registry) {
 	note := func(add func(b *backlog)) {
-		if b := f.backlog.Load(); b != nil && f.usable() {
+		if b := f.backlog.Load(); b != nil {
 			add(b)
 			f.wake.Send()
 		}

@@ -111,16 +111,9 @@ func (f *Feature) begin() (end func()) {
 	return func() { f.backlog.CompareAndSwap(b, nil) }
 }
 
-func (f *Feature) usable() bool {
-	return cluster.AtLeast(f.r.State(), state.Since)
-}
-
 // step compares one batch. It applies the differences of local users, and queues those of peers' users.
 func (f *Feature) step(ctx context.Context) (more bool, err error) {
 	b := f.backlog.Load()
-	if !f.usable() {
-		return false, nil
-	}
 	batch, bulk := b.next(f.r.State())
 	var local []update
 	for _, u := range f.dueUpdates(ctx, b, batch) {

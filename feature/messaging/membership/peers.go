@@ -21,7 +21,7 @@ import (
 // methodUpdate takes a JSON array of updates, and returns the users whose updates must be sent again later.
 const methodUpdate = "membership.update"
 
-// peerRetry is the interval for updates that a peer has postponed, or that its release or cluster version cannot apply.
+// peerRetry is the interval for updates that a peer has postponed.
 const peerRetry = 30 * time.Second
 
 func (f *Feature) peerJob(p peers.Peer) router.Job {
@@ -41,9 +41,6 @@ func (f *Feature) peerJob(p peers.Peer) router.Job {
 		later, err := f.send(ctx, p.ID, batch)
 		if err != nil {
 			q.add(true, batch...)
-			if fault.Is(err, fault.NotSupported) {
-				return false, nil
-			}
 			return false, fault.New(fault.Unavailable, methodUpdate, p.Name, "cannot update the room bookmarks of the users of peer "+p.Name+"; retrying: "+fault.Public(err))
 		}
 		postponed = append(postponed, later...)
@@ -83,9 +80,6 @@ func (f *Feature) send(ctx context.Context, peerID string, batch []pair) (postpo
 
 // serveUpdate accepts updates only for the calling peer's own rooms.
 func (f *Feature) serveUpdate(ctx context.Context, from peers.Peer, request []byte) ([]byte, error) {
-	if !f.usable() {
-		return nil, fault.New(fault.NotSupported, methodUpdate, "", "room bookmarks require cluster version 7")
-	}
 	var updates []update
 	if err := json.Unmarshal(request, &updates); err != nil || len(updates) > state.MaxChanges {
 		return nil, fault.New(fault.BadRequest, methodUpdate, from.Name, "malformed request")

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 )
@@ -69,15 +68,14 @@ func (f *Feature) roomNodes(updates []update) (nodes []uint32) {
 	return nodes
 }
 
-// awaitNode waits until a node has applied an index. It does not wait for an earlier release, which cannot tell.
+// awaitNode waits until a node has applied an index.
 func (f *Feature) awaitNode(ctx context.Context, node uint32, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, roomNodeTimeout)
 	defer cancel()
 
 	for {
 		reply, err := f.r.CallNode(ctx, node, methodApplied, nil)
-		applied := err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) >= index
-		if applied || fault.Is(err, fault.NotSupported) {
+		if err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) >= index {
 			return nil
 		}
 

@@ -15,11 +15,7 @@ const fewRenames = 16
 
 // findArchives returns, by old JID, the owners of all archives that have messages with it. The user's own archive does
 // not lead to all of them: archive preferences, retention or a restore of a peer cluster may have left it incomplete.
-// Below cluster version 7, a JID in an archive may also stand for an earlier holder, so only evictions search.
 func (t *Retention) findArchives(ctx context.Context, pending []user.Rename) map[string][]string {
-	if !t.evicts() && !slices.ContainsFunc(pending, user.Rename.SetsAside) {
-		return nil
-	}
 	found, next := map[string][]string{}, map[string]string{}
 	var wanted []string
 	duplicate := map[string]bool{} // one from before version 7 shares its JID's conversations with the peer's user
@@ -48,9 +44,6 @@ func (t *Retention) findArchives(ctx context.Context, pending []user.Rename) map
 
 // findQueued returns, by old JID, the messages from it in any offline or outbound queue.
 func (t *Retention) findQueued(pending []user.Rename) map[string][]uint64 {
-	if !t.evicts() {
-		return nil
-	}
 	found := map[string][]uint64{}
 	for _, r := range pending {
 		found[r.From] = []uint64{}

@@ -9,7 +9,6 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/message/state"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
@@ -51,10 +50,8 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 				return err
 			}
 		}
-		if t.evicts() {
-			if err := t.write(ctx, t.Keeper, state.FinishRenameEntry(r)); err != nil {
-				return err
-			}
+		if err := t.write(ctx, t.Keeper, state.FinishRenameEntry(r)); err != nil {
+			return err
 		}
 		r.MessageIndex = t.Messages.Index()
 		if err := t.queueSubscriptions(ctx, roster.RenameStanzas(t.Control, jid.MustParse(r.From), jid.MustParse(r.To))); err != nil {
@@ -69,10 +66,6 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (t *Retention) evicts() bool {
-	return cluster.AtLeast(t.Control, user.SinceAccountIDs)
 }
 
 // evictionDue reports whether a new account may be waiting for this job.

@@ -319,11 +319,9 @@ func (t *Retention) trimOldest(ctx context.Context, guard *compliance.Guard, muc
 		numbers []uint64
 		total   uint64
 	)
-	external := compliance.ExportCursor(t.Messages).Target != ""
-	skips := external || compliance.HasGuard(t.Control) // else an entry can only remove everything below a number
 	state.Weigh(t.Messages, func(number, bytes uint64, queued bool) bool {
 		if reason := guard.Keeps(compliance.Item{Number: number, Undelivered: queued}, compliance.Size); reason != compliance.Deletable {
-			return reason == compliance.Undelivered && skips
+			return reason == compliance.Undelivered
 		}
 		numbers, total = append(numbers, number), total+bytes
 		return total < much && len(numbers) < maxWeighed
@@ -333,11 +331,8 @@ func (t *Retention) trimOldest(ctx context.Context, guard *compliance.Guard, muc
 	}
 	t.credit += total
 	before := numbers[len(numbers)-1] + 1
-	if external { // the archives continue there, and offline messages stay queued
+	if compliance.ExportCursor(t.Messages).Target != "" { // the archives continue there, and offline messages stay queued
 		return t.remove(ctx, keeps(compliance.Offload), func() *log.Entry { return state.MoveEntry(before, 0) })
-	}
-	if !skips {
-		return t.trim(ctx, "size", keeps(compliance.Size), before)
 	}
 	for some := range slices.Chunk(numbers, state.MaxSweep) {
 		if err := t.remove(ctx, keeps(compliance.Size), func() *log.Entry { return state.TrimDeliveredEntry(some) }); err != nil {

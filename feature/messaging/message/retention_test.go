@@ -266,32 +266,26 @@ func TestTooManyMessagesGo(t *testing.T) {
 	})
 }
 
-// TestSizeLimitSparesUndelivered: before cluster version 6 the limit stops at the oldest undelivered message, and then it skips them.
+// TestSizeLimitSparesUndelivered: the limit skips undelivered messages.
 func TestSizeLimitSparesUndelivered(t *testing.T) {
-	for _, version := range []log.ClusterVersion{5, 6} {
-		keep(t, func(k *keeping) {
-			k.must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: version}}))
-			_, _ = k.Propose(context.Background(), cluster.MessageVersionEntry(version))
-			k.users("alice", "bob", "carol")
-			k.delivered(5, "bob@example.com")
-			offline := k.put(2, "carol@example.com")
-			later := k.delivered(300, "bob@example.com")
-			k.must(config.SetEntry("archive.max_bytes", "1", 0))
-			k.usage.Store(1 << 30)
-			k.wait(23 * time.Hour)
-			if n := len(k.archive("bob")); n != 305 {
-				t.Errorf("version %d: %d messages are left during the grace period", version, n)
-			}
-			k.wait(2 * time.Hour)
-			if version == 6 {
-				later = nil
-			}
-			k.want("bob", later...)
-			if got := state.Queue(k.messages.M, "carol@example.com"); !slices.Equal(got, offline) {
-				t.Errorf("version %d: offline messages %v, want %v", version, got, offline)
-			}
-		})
-	}
+	keep(t, func(k *keeping) {
+		k.version(log.NewestVersion)
+		k.users("alice", "bob", "carol")
+		k.delivered(5, "bob@example.com")
+		offline := k.put(2, "carol@example.com")
+		k.delivered(300, "bob@example.com")
+		k.must(config.SetEntry("archive.max_bytes", "1", 0))
+		k.usage.Store(1 << 30)
+		k.wait(23 * time.Hour)
+		if n := len(k.archive("bob")); n != 305 {
+			t.Errorf("%d messages are left during the grace period", n)
+		}
+		k.wait(2 * time.Hour)
+		k.want("bob")
+		if got := state.Queue(k.messages.M, "carol@example.com"); !slices.Equal(got, offline) {
+			t.Errorf("offline messages %v, want %v", got, offline)
+		}
+	})
 }
 
 // TestMessagesFromElsewhereGo: what came with accounts from another server is old, and leaves as what was said here does.
@@ -417,8 +411,8 @@ func (c controlLog) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Res
 	return c.k.control.Apply(entries...), nil
 }
 
-// TestNameReusedBeforePurge: at cluster version 6, the new account waits for a purge that spares its messages, also by a
-// leader that did not see the deletion.
+// TestNameReusedBeforePurge: an account that took a JID at cluster version 6 waits for a purge that spares its messages,
+// also by a leader that did not see the deletion.
 func TestNameReusedBeforePurge(t *testing.T) {
 	keep(t, func(k *keeping) {
 		const bob = "bob@example.com"
@@ -434,6 +428,8 @@ func TestNameReusedBeforePurge(t *testing.T) {
 			t.Error("the new account can read the old messages")
 		}
 		k.wait(lookEvery * 2)
+		k.must(cluster.VersionEntry(log.ServingVersion))
+		k.messages.Must(cluster.MessageVersionEntry(log.ServingVersion))
 		k.leads.Store(true)
 		k.wait(lookEvery * 2)
 		k.want("bob", mine...)

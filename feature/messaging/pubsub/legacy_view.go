@@ -44,9 +44,6 @@ func (q *request) write(v View, payload *stanza.Element, answer func([]byte) fun
 		payload = &stanza.Element{}
 	}
 	entries := v.Write(q.c.State(), q.c.User(), payload)
-	if len(entries) == 0 {
-		return stanza.NewError(stanza.ServiceUnavailable, "this feature requires a newer cluster version: an administrator must run muster cluster version raise")
-	}
 	q.c.ProposeSequentially(q.answer(answer), entries...)
 	return nil
 }

@@ -24,9 +24,6 @@ const everyState = 5
 
 // withOptions reads the options of a subscription in el.
 func (q *request) withOptions(el *stanza.Element) ([]state.Given, *stanza.Error) {
-	if !state.OthersPublish(q.c.State()) {
-		return nil, special(stanza.FeatureNotImplemented, "this feature requires a newer cluster version: an administrator must run muster cluster version raise", "unsupported", "feature", "subscription-options")
-	}
 	given, refusal := readForm(el, subscription)
 	ofPresence := func(o state.Given) bool {
 		return o.Name == state.ShowValues && len(o.Values) > 0 && len(o.Values) < everyState || o.Name == state.Expire && slices.Contains(o.Values, state.WhilePresent)

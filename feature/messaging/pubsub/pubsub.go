@@ -62,10 +62,8 @@ var abilities = []string{
 	"item-ids", "last-published", "manage-subscriptions", "member-affiliation", "meta-data", "modify-affiliations",
 	"multi-items", "outcast-affiliation", "persistent-items", "presence-notifications", "publish", "publish-options",
 	"purge-nodes", "retract-items", "retrieve-affiliations", "retrieve-default", "retrieve-default-sub", "retrieve-items", "retrieve-subscriptions", "rsm", "subscribe",
+	"leased-subscription", "publisher-affiliation", "subscription-options",
 }
-
-// laterAbilities need the cluster version that lets others publish.
-var laterAbilities = []string{"leased-subscription", "publisher-affiliation", "subscription-options"}
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
@@ -75,14 +73,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSPubSubOwner, "pubsub", f.handle(ownerActions))
 	reg.HandleUnknownUserIQ(stanza.NSPubSub, "pubsub", func(iq *stanza.Packet) *stanza.Packet { return iq.ErrorReply(unknown()) })
 	reg.HandleUnknownUserIQ(stanza.NSPubSubOwner, "pubsub", func(iq *stanza.Packet) *stanza.Packet { return iq.ErrorReply(unknown()) })
-	there := func() bool { return state.Usable(reg.Router().State()) }
 	for _, scope := range []router.Scope{router.Account, router.Domain} { // some clients look only at the domain, before they encrypt for instance
-		reg.AdvertiseWhile(there, scope, stanza.NSPubSub)
+		reg.Advertise(scope, stanza.NSPubSub)
 		for _, a := range append([]string{"owner"}, abilities...) {
-			reg.AdvertiseWhile(there, scope, stanza.NSPubSub+"#"+a)
-		}
-		for _, a := range laterAbilities {
-			reg.AdvertiseWhile(func() bool { return state.OthersPublish(reg.Router().State()) }, scope, stanza.NSPubSub+"#"+a)
+			reg.Advertise(scope, stanza.NSPubSub+"#"+a)
 		}
 		reg.Identity(scope, "pubsub", "pep", "")
 	}

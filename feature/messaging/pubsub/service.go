@@ -59,14 +59,14 @@ func (f *Feature) setupService(reg *router.Registry) {
 	r := reg.Router()
 	below, domains := r.Subdomains(func() string { return serviceLabel })
 	f.serves = func(domain string) bool { // a component that is configured for the domain keeps it
-		return below(domain) && r.Live().Bool(serviceEnabled) && state.ServiceUsable(r.State()) && !f.isComponent(domain)
+		return below(domain) && r.Live().Bool(serviceEnabled) && !f.isComponent(domain)
 	}
 	scope := reg.Serve(router.ServiceDomain{Name: "pubsub", Serves: f.serves, Receive: f.receive, Leave: abandon, Domains: func() []string {
 		return slices.DeleteFunc(domains(), func(d string) bool { return !f.serves(d) })
 	}})
 	reg.Identity(scope, "pubsub", "service", "Publish-subscribe")
 	reg.Advertise(scope, stanza.NSPubSub, stanza.NSRSM, stanza.NSPing)
-	for _, a := range slices.Concat(abilities, laterAbilities, serviceAbilities) {
+	for _, a := range slices.Concat(abilities, serviceAbilities) {
 		if !slices.Contains(pepAbilities, a) {
 			reg.Advertise(scope, stanza.NSPubSub+"#"+a)
 		}

@@ -226,12 +226,9 @@ func importItem(im *userdata.Import, node string, options []state.Given, el *sta
 	case err != nil || author.Bare() == im.User:
 		im.Notes[spaceNote+node]--
 		entries = append(entries, state.PublishEntries(im.State, im.User, node, options, published)...)
-	case state.OthersPublish(im.State):
+	default:
 		im.Notes[spaceNote+node]--
 		entries = append(entries, state.ContributeEntry(im.User, node, author, nil, []state.Item{published}, false))
-	default:
-		im.Skip(it, "it was published by another user, which requires a newer cluster version")
-		return
 	}
 	im.Add(it, entries...)
 }

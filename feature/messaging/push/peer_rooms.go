@@ -126,7 +126,8 @@ func (f *Feature) sendReports(ctx context.Context, peerID string) {
 		body, _ := json.Marshal(batch) // valid JSON already
 		call, cancel := context.WithTimeout(ctx, reportTimeout)
 		_, err := f.peers.Call(call, peerID, methodRooms, body)
-		if cancel(); err != nil && !fault.Is(err, fault.NotSupported) {
+		cancel()
+		if err != nil {
 			f.refused.Add(uint64(len(batch)))
 		}
 	}

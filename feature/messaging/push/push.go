@@ -112,7 +112,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSPush, "enable", enable)
 	reg.HandleIQ(router.Account, stanza.NSPush, "disable", disable)
 	for _, scope := range []router.Scope{router.Account, router.Domain} { // some clients look only at the domain
-		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, stanza.NSPush)
+		reg.Advertise(scope, stanza.NSPush)
 	}
 	reg.OnCallNode(askAsleep, f.asleepHere)
 	reg.OnCallNode(askReply, f.takeReply)

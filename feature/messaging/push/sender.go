@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"muster/feature/messaging/push/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/router"
@@ -22,9 +21,8 @@ var tellsRecipient = config.Bool("push.tell_recipient", false, config.Cluster,
 	"Send push notifications from the user's JID instead of the domain, which reveals the JID to the push service.")
 
 const (
-	sinceAnonymous = 5 // cluster version from which every node forwards replies
-	askReply       = "push.reply"
-	maxForwarding  = 1024 // replies in transit to other nodes; further ones are dropped, and their requests time out
+	askReply      = "push.reply"
+	maxForwarding = 1024 // replies in transit to other nodes; further ones are dropped, and their requests time out
 )
 
 // request is a notification sent from the domain that awaits its reply.
@@ -37,7 +35,7 @@ type request struct {
 func (f *Feature) sender(u jid.JID, s state.Service) (from jid.JID, id string) {
 	mapped, _, _ := config.Effective(f.r.State(), "federation.email_domains", 0)
 	switch {
-	case !cluster.AtLeast(f.r.State(), sinceAnonymous), f.r.Live().Bool(tellsRecipient),
+	case f.r.Live().Bool(tellsRecipient),
 		f.r.IsLocal(s.JID), // a local account must be able to tell who publishes, and to block them
 		mapped != "":       // remote servers may be unable to verify the IM domain
 		return u, idOf(s)

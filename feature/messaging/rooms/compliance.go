@@ -167,7 +167,7 @@ func (r *room) recordOccupants(c *router.Ctx) {
 
 // recordHistory records that a reader was sent earlier messages.
 func (r *room) recordHistory(c *router.Ctx, reader jid.JID, sent []message.Message) {
-	if len(sent) == 0 || !r.f.recorder.Covers(r.jid, reader) || !compliance.Extended(c.State()) {
+	if len(sent) == 0 || !r.f.recorder.Covers(r.jid, reader) {
 		return
 	}
 	byTime := func(a, b message.Message) int { return a.Time.Compare(b.Time) }

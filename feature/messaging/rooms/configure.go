@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 )
@@ -22,7 +21,7 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 		return nil, fault.New(fault.NotFound, "room.configure", q.Room, "there is no such room")
 	}
 	cfg := proto.Clone(have.Config).(*state.Config)
-	if err := applyOptions(f.r.State(), cfg, q); err != nil {
+	if err := applyOptions(cfg, q); err != nil {
 		return nil, err
 	}
 	if err := f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})); err != nil {
@@ -36,7 +35,7 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 	return &roomsapi.Done{}, nil
 }
 
-func applyOptions(r fsm.Reader, cfg *state.Config, q *roomsapi.RoomConfigure) error {
+func applyOptions(cfg *state.Config, q *roomsapi.RoomConfigure) error {
 	for _, name := range q.Clear {
 		switch o, ok := optionNamed(name); {
 		case name == "password":
@@ -51,7 +50,7 @@ func applyOptions(r fsm.Reader, cfg *state.Config, q *roomsapi.RoomConfigure) er
 	cfg.Password = cmp.Or(q.Password, cfg.Password)
 	for _, o := range options {
 		if given := o.Of(q).String(); given != "" {
-			if err := o.set(r, cfg, given); err != nil {
+			if err := o.set(cfg, given); err != nil {
 				return err
 			}
 		}

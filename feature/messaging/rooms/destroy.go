@@ -66,7 +66,7 @@ func (r *room) forget(c *router.Ctx) {
 	r.invitations, r.relayed, r.dropped, r.listed, r.moved = nil, nil, nil, "", time.Time{}
 	r.attendance.waiting, r.lastHistory = nil, historyCache{}
 	r.departed, r.uncopied, r.kicks, r.reserved = nil, nil, nil, nil
-	r.restartNumbering(c)
+	r.restartNumbering()
 	r.delivered, r.latest = max(r.delivered, message.Last(c.Messages())), 0 // queued messages are not for the next occupants
 	for number, done := range r.due {
 		delete(r.due, number)
@@ -144,7 +144,7 @@ func (f *Feature) create(ctx context.Context, ch state.Change) error {
 	if message.MayHaveMessages(f.r.Messages(), ch.Room.String()) {
 		wait, cancel := context.WithTimeout(ctx, cleanTime)
 		defer cancel()
-		if _, err := f.r.Call(wait, ch.Room, askClean, nil); err != nil && !fault.Is(err, fault.NotSupported) { // a node of an older release
+		if _, err := f.r.Call(wait, ch.Room, askClean, nil); err != nil {
 			return err
 		}
 	}

@@ -12,10 +12,8 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -33,7 +31,7 @@ const (
 
 // servesAllClients reports whether the room is a group chat with a title, notices and repeated invitations.
 func (r *room) servesAllClients(c *router.Ctx) bool {
-	return r.row && !r.ending && state.IsGroupChatConfig(r.config) && r.isGroupChat(c) && cluster.AtLeast(c.State(), log.GroupChatTitles)
+	return r.row && !r.ending && state.IsGroupChatConfig(r.config) && r.isGroupChat(c)
 }
 
 // members returns the users who are members by their own JID, without deleted ones.
@@ -139,7 +137,7 @@ func (f *Feature) noticeEnded(room, who jid.JID, err error) {
 
 // reportAdded has a group chat announce a member whom an administrator has added.
 func (f *Feature) reportAdded(ctx context.Context, room, who jid.JID) {
-	if state.IsGroupChat(f.r.State(), room) && cluster.AtLeast(f.r.State(), log.GroupChatTitles) {
+	if state.IsGroupChat(f.r.State(), room) {
 		_, err := f.r.Call(ctx, room, askAdded, []byte(who.String()))
 		f.noticeEnded(room, who, err)
 	}

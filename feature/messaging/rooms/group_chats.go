@@ -9,7 +9,6 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -59,13 +58,11 @@ func (f *Feature) createsRooms(c *router.Ctx, who jid.JID) bool {
 // mayCreate returns why a user of this cluster or a peer may not create the room, or nil.
 func (r *room) mayCreate(c *router.Ctx, who jid.JID) *stanza.Error {
 	live, privileged := r.f.r.Live(), r.f.createsRooms(c, who)
-	switch info, _ := cluster.Get(c.State()); {
+	switch {
 	case !r.isGroupChat(c) && privileged:
 		return nil
 	case !r.isGroupChat(c):
 		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
-	case info.Version < state.GroupChatsSince:
-		return stanza.NewError(stanza.NotAllowed, "group chats require cluster version 7: an administrator must run muster cluster version raise")
 	case live.Int(maxGroupChats) == 0:
 		return stanza.NewError(stanza.NotAllowed, "group chats are disabled (setting "+state.GroupChatLimitSetting+")")
 	case !privileged && !live.Bool(groupChatsForAll):

@@ -34,11 +34,8 @@ func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
 		return state.Room{}, err
 	}
 	room, ok := state.Get(f.r.State(), where)
-	switch {
-	case !ok:
+	if !ok {
 		return room, fault.New(fault.NotFound, op, name, "there is no such room")
-	case !groups.Unified(f.r.State()):
-		return room, fault.New(fault.NotAcceptable, op, name, "groups in rooms require cluster version 7; run muster cluster version raise")
 	}
 	return room, nil
 }

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/security/fips"
@@ -230,9 +229,6 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 		r.refuse(c, iq, refusal)
 		return
 	}
-	if !cluster.AtLeast(c.State(), huesSince) {
-		hat.Hue = ""
-	}
 	if node != createHat && node != destroyHat {
 		who, err := jid.Parse(cmp.Or(form.Value("hats#jid"), form.Value("accountjid")))
 		if err != nil || who.Local == "" {
@@ -256,9 +252,6 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 		c.Reply(iq.Result(commandStatus(node, "completed", nil)))
 	})
 }
-
-// huesSince is the cluster version from which on hats have colours.
-const huesSince = 4
 
 func wrongHat(h *state.Hat) *stanza.Error {
 	if uri, err := url.Parse(h.Uri); err != nil || uri.Scheme == "" {

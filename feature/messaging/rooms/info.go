@@ -188,9 +188,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if r.large {
 		features = append(features, stanza.NSRSM)
 	}
-	if storesPins(c.State()) {
-		features = append(features, nsPins)
-	}
+	features = append(features, nsPins)
 	for _, f := range features {
 		b.Leaf("feature", "", "var", f)
 	}

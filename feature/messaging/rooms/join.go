@@ -6,7 +6,6 @@ import (
 
 	"muster/feature/messaging/rooms/state"
 	"muster/feature/presence"
-	"muster/fsm/cluster"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -63,8 +62,6 @@ func (r *room) refuseJoin(c *router.Ctx, q *question, err *stanza.Error) {
 // found makes a new room of somebody who enters one that is not there.
 func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	switch refusal := r.mayCreate(c, p.From); {
-	case !cluster.AtLeast(c.State(), roomsSince):
-		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
 	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
 		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
 	case refusal != nil:
@@ -79,9 +76,6 @@ func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	r.founder, r.locked = p.From.Bare(), p.Has(stanza.NSMUC, "x")
 	return nil
 }
-
-// roomsSince is the cluster version that knows rooms.
-const roomsSince = 2
 
 // admit says why somebody may not enter; nil if they may.
 func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error {

@@ -9,7 +9,6 @@ import (
 
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm/cluster"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -178,7 +177,7 @@ func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsap
 
 // endRoom ends a room for an administrator.
 func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func([]byte, error)) {
-	audit, _ := log.Decode(delegated) // empty before log.AtomicAudit
+	audit, _ := log.Decode(delegated) // empty without an audit entry
 	audit = slices.DeleteFunc(audit, func(e *log.Entry) bool { return e.Kind != log.AuditEntry })
 
 	f.in(c, func(c *router.Ctx, r *room) {
@@ -236,9 +235,6 @@ func (f *Feature) opFederation(ctx context.Context, q *roomsapi.RoomFederation) 
 	room, err := f.named("room.federation", q.Room)
 	if err != nil {
 		return nil, err
-	}
-	if !cluster.AtLeast(f.r.State(), state.AccessSince) {
-		return nil, fault.New(fault.NotAcceptable, "room.federation", q.Room, "opening a room to federation requires cluster version 5; run muster cluster version raise")
 	}
 	open := q.Access == "open"
 	return &roomsapi.Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Federated: &open}))

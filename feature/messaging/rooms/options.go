@@ -10,12 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"muster/feature/messaging/rooms/state"
-	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
-	"muster/log"
 )
 
 // option is a row of roomsapi.Options. Its values are texts as room.configure takes them.
@@ -24,7 +21,6 @@ type option struct {
 	form     string
 	stored   protoreflect.FieldDescriptor
 	inverted bool
-	since    log.ClusterVersion
 }
 
 var options = readOptions()
@@ -37,8 +33,7 @@ func readOptions() (all []option) {
 			continue
 		}
 
-		since, _ := strconv.Atoi(f.Tag().Get("since")) // none: every version
-		o := option{Field: f, form: f.Tag().Get("form"), since: log.ClusterVersion(since)}
+		o := option{Field: f, form: f.Tag().Get("form")}
 		name, o.inverted = strings.CutPrefix(name, "!")
 		o.stored = new(state.Config).ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name))
 		if o.stored == nil || o.stored.Kind() != o.kind() || o.form == "" {
@@ -69,9 +64,6 @@ func (o option) kind() protoreflect.Kind {
 
 func (o option) isText() bool { return o.kind() == protoreflect.StringKind }
 
-// available reports whether the cluster version stores the option.
-func (o option) available(r fsm.Reader) bool { return cluster.AtLeast(r, o.since) }
-
 // value returns a bool, an int or a string, as room.show has it.
 func (o option) value(cfg *state.Config) any {
 	v := cfg.ProtoReflect().Get(o.stored)
@@ -89,18 +81,14 @@ func (o option) value(cfg *state.Config) any {
 func (o option) text(cfg *state.Config) string { return fmt.Sprint(o.value(cfg)) }
 
 // set changes the option. Its error names the option by its label, which every interface shows.
-func (o option) set(r fsm.Reader, cfg *state.Config, text string) error {
+func (o option) set(cfg *state.Config, text string) error {
 	if text == o.text(cfg) {
 		return nil
 	}
 
 	v, expected := o.parse(text)
-	switch {
-	case expected != "":
+	if expected != "" {
 		return fault.New(fault.BadRequest, "room.configure", text, o.Label+": the value must be "+expected)
-	case !o.available(r):
-		return fault.New(fault.NotAcceptable, "room.configure", text,
-			fmt.Sprintf("%s: this option requires cluster version %d; run muster cluster version raise", o.Label, o.since))
 	}
 	cfg.ProtoReflect().Set(o.stored, v)
 	return nil

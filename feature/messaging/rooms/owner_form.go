@@ -35,9 +35,7 @@ func (r *room) configForm(c *router.Ctx) []byte {
 	b.TextElement("title", "", "Room "+r.jid.Local)
 	field(b, "hidden", "FORM_TYPE", "", nsRoomConfig)
 	for _, o := range options {
-		if o.available(c.State()) {
-			r.writeOption(b, o)
-		}
+		r.writeOption(b, o)
 	}
 
 	field(b, "boolean", prefix+"passwordprotectedroom", "Require a password", boolean(cfg.Password != ""))
@@ -110,7 +108,7 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 		if v == "" && !emptied {
 			continue
 		}
-		if err := o.set(c.State(), cfg, o.fromForm(v)); err != nil {
+		if err := o.set(cfg, o.fromForm(v)); err != nil {
 			return ch, stanza.NewError(stanza.NotAcceptable, fault.Public(err))
 		}
 	}

@@ -1,10 +1,6 @@
 package rooms
 
-import (
-	"muster/feature/messaging/rooms/state"
-	"muster/fsm"
-	"muster/fsm/cluster"
-)
+import ()
 
 // Values of Config.MentionAll and Config.Pin.
 const (
@@ -15,9 +11,4 @@ const (
 
 func (r role) granted(to uint32) bool {
 	return to == byModerators && r == moderator || to == byParticipants && r >= participant
-}
-
-// storesPins reports whether the cluster version stores pins and permissions.
-func storesPins(r fsm.Reader) bool {
-	return cluster.AtLeast(r, state.PinsSince)
 }

@@ -20,7 +20,7 @@ func (r *room) pins(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	}
 	who, items := r.access(c, iq.From), action.All(stanza.NSPubSub, "item")
 	switch {
-	case !storesPins(c.State()) || action.Attr("node") != nsPins:
+	case action.Attr("node") != nsPins:
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))

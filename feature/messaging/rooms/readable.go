@@ -56,7 +56,7 @@ func (f *Feature) Readable(c *router.Ctx, bookmarked []jid.JID) (all []Readable)
 
 // HistoryEntry returns the compliance record that a reader is sent a room's messages between two times; nil if none is needed.
 func (f *Feature) HistoryEntry(room, reader jid.JID, first, last time.Time) *log.Entry {
-	if !f.recorder.Covers(room, reader) || !compliance.Extended(f.r.State()) {
+	if !f.recorder.Covers(room, reader) {
 		return nil
 	}
 	return compliance.EventEntry(f.r.State(), compliance.HistoryRecord(room.String(), reader.String(), first, last), []byte(rand.Text()))

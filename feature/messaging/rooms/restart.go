@@ -25,8 +25,7 @@ const (
 
 // savedRooms is the content of savedRoomsFile.
 type savedRooms struct {
-	Expires time.Time `json:"expires"` // only earlier releases read it
-	Rooms   []update  `json:"rooms"`
+	Rooms []update `json:"rooms"`
 }
 
 func (f *Feature) keepAcrossRestart(reg *router.Registry) {
@@ -49,7 +48,7 @@ func (f *Feature) saveRooms(ctx context.Context, path string) error {
 		return nil
 	}
 	f.handOverAll(ctx)
-	saved := savedRooms{Expires: time.Now().Add(f.r.Live().Duration(router.ResumeTimeout))}
+	var saved savedRooms
 	f.mu.Lock()
 	for room, seats := range f.copies {
 		up := update{Room: room, Departed: maps.Clone(f.departed[room])}

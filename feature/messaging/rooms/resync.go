@@ -16,7 +16,7 @@ import (
 // notice, or with the presence that the client may have missed.
 
 // takeBack answers askBack. If the client may lack messages, the answer has two numbers: the last message that it
-// has, and the last that the room has sent. Release 1.7 and earlier know only the first.
+// has, and the last that the room has sent.
 func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 	if s, interrupted := r.resync(c, q); interrupted {
 		reply(append(numberAnswer(s.heard), numberAnswer(r.delivered)...), nil)
@@ -89,7 +89,7 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, position uint64, in
 	}
 
 	exact := s.listed != 0 && position >= s.listed && r.issued(position)
-	missed := func(ch change) bool { return ch.Serial > known || ch.Serial == 0 && !exact } // 0: before release 1.7
+	missed := func(ch change) bool { return ch.Serial > known || ch.Serial == 0 && !exact }
 	changes := r.changesFor(c, s, missed, !exact)
 
 	span := stanza.Step{From: position, To: r.position}

@@ -4,9 +4,7 @@ import (
 	"encoding/binary"
 
 	"muster/feature/messaging/message/origin"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -22,7 +20,7 @@ type question struct {
 	repeated       bool    // an earlier home of its user may have put it, and got the answer
 	key            string  // of its admission, for the compliance record
 	position       uint64  // the client has the presence changes up to this number; 0: unknown
-	client         *string // of a message with an origin-id: what its client is called at each login; nil before log.RoomRepeats
+	client         *string // of a message with an origin-id: what its client is called at each login
 	packet         *stanza.Packet
 }
 
@@ -32,7 +30,7 @@ const (
 	endedQuestion
 	repeatedQuestion
 
-	keyedQuestion      = 4  // added to one of those if a key precedes the stanza; from cluster version 5
+	keyedQuestion      = 4  // added to one of those if a key precedes the stanza
 	positionedQuestion = 8  // added if a position follows the key; from stepsSince
 	namedQuestion      = 16 // added if the client's name follows the position
 )
@@ -119,7 +117,7 @@ func (f *Feature) keyed(c *router.Ctx, q *question) *question {
 // named adds the client's name to a question about a groupchat message, so that the room recognizes it after a new login.
 func named(c *router.Ctx, q *question) *question {
 	p := q.packet
-	if p.Type != stanza.TypeGroupchat || !p.Has(stanza.NSStanzaID, "origin-id") || !cluster.AtLeast(c.State(), log.RoomRepeats) {
+	if p.Type != stanza.TypeGroupchat || !p.Has(stanza.NSStanzaID, "origin-id") {
 		return q
 	}
 

@@ -11,7 +11,6 @@ import (
 	"muster/fsm/config"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/log"
 	"muster/router/jobs"
 )
 
@@ -21,10 +20,6 @@ var (
 	setVerifyInterval = config.Duration("backup.verify_interval", 7*24*time.Hour, 0, 365*24*time.Hour, config.Cluster,
 		"Maximum interval between automatic integrity checks of the stored full backups and the archived log. One also follows each full backup. 0: no such checks.")
 )
-
-// archiveSince is the cluster version from which the logs are archived. Retention by an earlier release would delete
-// the uploaded files of segments.
-const archiveSince log.ClusterVersion = 6
 
 const (
 	archiveRetry = 5 * time.Second  // after a failed round
@@ -81,7 +76,7 @@ func (f *Feature) updateLog(fn func(*logState)) {
 
 // archives reports whether this node takes part in log archiving.
 func (f *Feature) archives() bool {
-	return f.scheduled() && f.r.Live().Duration(setLogInterval) > 0 && f.version() >= archiveSince && f.hasPassphrase()
+	return f.scheduled() && f.r.Live().Duration(setLogInterval) > 0 && f.hasPassphrase()
 }
 
 // markPoint records a restore point. It is a job of its own, so that it also runs while a round waits for the store.

@@ -76,7 +76,7 @@ func (f *Feature) answerList([]byte) []byte {
 	return answer
 }
 
-// Folders asks all nodes for their backups, and adds those at the destination under this node's name. Nodes of an older release do not answer.
+// Folders asks all nodes for their backups, and adds those at the destination under this node's name.
 func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()

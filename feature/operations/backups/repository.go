@@ -46,6 +46,7 @@ func (f *Feature) version() log.ClusterVersion {
 	return info.Version
 }
 
+// usesIDs tests the cluster version, because an administrator can write a backup before old data is raised.
 func (f *Feature) usesIDs() bool { return f.version() >= state.Since && !f.guarded() }
 
 func (f *Feature) owner() backupstore.Owner {
@@ -274,8 +275,6 @@ func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*backu
 		return nil, errNoFolder
 	case f.guarded():
 		return nil, backupstore.ErrProtected
-	case !f.usesIDs():
-		return nil, fault.New(fault.NotAcceptable, "backup.init", "", "backup repositories require cluster version 7; run muster cluster version raise")
 	}
 	ctx, cancel := context.WithTimeout(ctx, testTime)
 	defer cancel()

@@ -186,7 +186,7 @@ func (f *Feature) awaitsRepository(node uint32) bool {
 func (f *Feature) lastScheduled(files []backupfile.File, now time.Time) (last time.Time) {
 	owner, damaged, adopted := f.owner(), f.unrecordedDamage(), f.usesIDs()
 	for _, b := range files {
-		own := b.Owner == backupfile.Tag(owner.ID) || b.Owner == "" && !owner.Foreign(b) && f.version() < archiveSince
+		own := b.Owner == backupfile.Tag(owner.ID)
 		manual := b.Kind == backupfile.Manual || b.Kind == "" && adopted
 		if own && !manual && b.Taken.After(last) && !backupstore.Postdated(b, now) && damaged[b.Name].Problem == "" {
 			last = b.Taken

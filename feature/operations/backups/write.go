@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
@@ -20,9 +19,6 @@ var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting
 // reserve names the next backup and lists it as being written. The caller must call write.
 func (f *Feature) reserve(kind backupfile.Kind) (backupstore.Record, error) {
 	owner, nodes := f.owner(), cluster.Nodes(f.r.State())
-	if f.version() < state.Since { // all nodes of a shared directory write, and earlier releases would count each name
-		nodes = nil
-	}
 	rank := max(0, slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == f.r.Node() }))
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,9 +31,7 @@ func (f *Feature) reserve(kind backupfile.Kind) (backupstore.Record, error) {
 		second++
 	}
 	r := backupstore.Record{Kind: kind, Owner: backupfile.Tag(owner.ID), Taken: time.Unix(second, 0).UTC()}
-	if r.Backup = backupfile.TaggedName(owner.Name, owner.ID, r.Taken); f.version() < archiveSince {
-		r.Backup = backupfile.Name(owner.Name, r.Taken) // nodes of an earlier release ignore a name with a tag
-	}
+	r.Backup = backupfile.TaggedName(owner.Name, owner.ID, r.Taken)
 	f.lastSecond, f.writes = second, &backupfile.File{Name: r.Backup, Kind: kind, Remote: f.destination(), Written: time.Now(), Partial: true}
 	return r, nil
 }

@@ -23,7 +23,6 @@ var (
 	textCorrect   = phrase.New("time.correct", "The cluster's replicated time is not ahead of this node's clock, and no clock jump postpones the deletion of expired data.")
 	textBehind    = phrase.New("time.behind", "This node's clock is %s ahead of the replicated time. Either the clock is wrong, or the node receives no log entries; see muster alarms.")
 	textConfirmed = phrase.New("time.confirmed", "The time is confirmed. Data that has expired by now will be deleted.")
-	textVersion   = phrase.New("time.version", "this requires cluster version %d; upgrade all nodes and run muster cluster version raise")
 	textAheadNow  = phrase.New("time.confirm-ahead", "the replicated time is %s ahead of this node's clock, so it cannot be confirmed; check the clock, then run muster time repair")
 )
 
@@ -101,17 +100,7 @@ func (f *Feature) confirm(ctx context.Context, _ *operation.None) (*Done, error)
 	if lead := f.lead(); lead > maxLead {
 		return nil, fault.New(fault.Conflict, "time.confirm", "", textAheadNow.Text(span(lead)))
 	}
-	if err := f.checkVersion("time.confirm"); err != nil {
-		return nil, err
-	}
 	return &Done{operation.Sentence{Text: textConfirmed.Text()}}, f.r.Propose(ctx, cluster.TimeConfirmEntry())
-}
-
-func (f *Feature) checkVersion(op string) error {
-	if !cluster.AtLeast(f.r.State(), cluster.TimeSince) {
-		return fault.New(fault.NotSupported, op, "", textVersion.Text(cluster.TimeSince))
-	}
-	return nil
 }
 
 func (f *Feature) grace() time.Duration { return compliance.Grace.Get(f.r.State(), 0) }

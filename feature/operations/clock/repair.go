@@ -42,9 +42,6 @@ type checker interface{ Check(*log.Entry) error }
 // repair sets the message log's time back first. With only the control log set back, a new account would seem older
 // than its predecessor's messages.
 func (f *Feature) repair(ctx context.Context, in *RepairInput) (*Done, error) {
-	if err := f.checkVersion("time.repair"); err != nil {
-		return nil, err
-	}
 	text := textRepaired.Text(span(f.lead()))
 	if f.lead() <= cluster.ClockTolerance { // the entries then change nothing
 		text = textNotAhead.Text()

@@ -12,14 +12,11 @@ import (
 
 	"muster/auth"
 	bots "muster/feature/identity/bots/state"
-	message "muster/feature/messaging/message/state"
-	"muster/feature/operations/migration/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/migrate"
 	"muster/internal/security/scram"
-	"muster/log"
 	"muster/router/stanza"
 	"muster/router/userdata"
 )
@@ -59,7 +56,7 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 		if im.importedAs(im.User) {
 			return nil
 		}
-		if im.onlyAccount() || given || !im.DryRun && im.Version() >= state.Since { // once per account, even if nothing is recorded
+		if im.onlyAccount() || given || !im.DryRun { // once per account, even if nothing is recorded
 			im.Report.Warn(migrate.Accounts, im.User.String(), warnMerged)
 		}
 		return im.recordAccount(ctx, im.User)
@@ -69,10 +66,6 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 	}
 	u = exported
 	unusable := setPassword(&u, password, keys)
-	if u.Directory.Attached && im.Version() < log.AttachedAccounts { // the password would detach the account
-		u.SHA256, u.SHA1, u.Directory.Attached = user.Verifier{}, user.Verifier{}, false
-		unusable = errors.New("an LDAP user's password from help desk requires cluster version 8")
-	}
 	if !im.DryRun {
 		if err := im.create(ctx, u); fault.Is(err, fault.Conflict) {
 			return im.account(ctx, in) // created meanwhile
@@ -135,24 +128,17 @@ func (im *imported) create(ctx context.Context, u user.User) error {
 		}
 	}
 
-	had := uint64(0)
-	if im.f.r.MessageLog() != nil {
-		had = message.Last(im.f.r.Messages())
-	}
 	if err := im.proposeAccount(ctx, u); err != nil {
 		return err
 	}
 	if err := im.recordAccount(ctx, im.User); err != nil {
 		return err
 	}
-	if im.Version() < user.SinceEpochs { // a deletion leaves no tombstone
-		return im.afresh(ctx, had)
-	}
 	return im.f.r.AwaitSettled(ctx, u.Name)
 }
 
 func (im *imported) proposeAccount(ctx context.Context, u user.User) error {
-	if !bots.WasBot(u) || im.Version() < bots.Since {
+	if !bots.WasBot(u) {
 		return im.f.r.Propose(ctx, user.CreateEntry(u))
 	}
 	random := make([]byte, 32) // the file's verifier could match a password

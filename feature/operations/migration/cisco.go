@@ -34,8 +34,8 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 	if err != nil {
 		return nil, err
 	}
-	if im.Version() < state.Since || f.r.MessageLog() == nil {
-		return nil, fault.New(fault.NotSupported, "cisco.import", "", "the import requires cluster version 5: upgrade all nodes and run `muster cluster version raise`")
+	if f.r.MessageLog() == nil {
+		return nil, fault.New(fault.NotSupported, "cisco.import", "", "the message archive is not available on this cluster")
 	}
 	if im.itemized = true; in.Users != "" {
 		return im.newCiscoBatch().countUsers(ctx, in.Users)

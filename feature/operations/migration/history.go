@@ -2,14 +2,12 @@ package migration
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"time"
 
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
@@ -20,9 +18,6 @@ import (
 // historyRecord is how many archived messages are written at once.
 const historyRecord = 256
 
-// archivesSince is the cluster version that knows messages of other servers' archives.
-const archivesSince = 3
-
 // history is what a piece has of another server's archive.
 type history struct {
 	items  []userdata.Item
@@ -31,23 +26,18 @@ type history struct {
 }
 
 // hasArchives reports whether the cluster can store an archived message, and else counts it as skipped.
-func (im *imported) hasArchives(it userdata.Item, since log.ClusterVersion) bool {
-	switch {
-	case im.f.r.MessageLog() == nil:
+func (im *imported) hasArchives(it userdata.Item) bool {
+	if im.f.r.MessageLog() == nil {
 		im.Skip(it, "the message archive is not available on this cluster")
-	case im.Version() < since:
-		im.out.Later++
-		im.Report.Skip(it.Kind, 1, im.User.String(), "they require a newer cluster version: upgrade all nodes, run `muster cluster version raise` and import again")
-	default:
-		return true
+		return false
 	}
-	return false
+	return true
 }
 
 // archived imports a message of an account's archive, with its ID and its time.
 func (im *imported) archived(result *stanza.Element) {
 	it := userdata.Item{Kind: migrate.Archived, What: "an archived message"}
-	if !im.hasArchives(it, archivesSince) {
+	if !im.hasArchives(it) {
 		return
 	}
 	past, p, why := readPast(result.Find(stanza.NSForward, "forwarded"), im.User)
@@ -63,7 +53,7 @@ func (im *imported) archived(result *stanza.Element) {
 			return
 		}
 		if key, at := keyOf(p), past.Time.Unix(); im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(now, key.content, 0, key.second, at, at+1, at-1) {
-			im.Reached(twin) // the offline message is in the archive
+			im.Done(twin) // the offline message is in the archive
 			return
 		}
 	}
@@ -181,33 +171,4 @@ func ownedBy(p *stanza.Packet, owner jid.JID) *stanza.Packet {
 		by, err := jid.Parse(p.Element(*ch).Attr("by"))
 		return err == nil && by == owner
 	})
-}
-
-// afresh removes what an account of this name left in the archive when it was deleted, up to a number. It is on its way out: if it
-// counted as there already, the import would pass it over, and nothing would remain.
-func (im *imported) afresh(ctx context.Context, last uint64) error {
-	if last == 0 {
-		return nil
-	}
-	owner := im.User.String()
-	if compliance.NewGuard(im.f.r.State(), im.f.r.Messages(), time.Now()).Keeps(compliance.Item{}, compliance.Removal) != compliance.Deletable {
-		return fault.New(fault.Unavailable, "user.import", owner, "a legal hold is still copying history; repeat the import when muster compliance holds shows it as secured")
-	}
-	steps := []func() *log.Entry{func() *log.Entry { return message.PurgeEntry(owner, last+1) }}
-	if message.HasPast(im.f.r.Messages(), owner) {
-		steps = append(steps, func() *log.Entry { return message.PurgePastEntry(owner, last+1, time.Time{}) })
-	}
-	for _, entry := range steps {
-		for more := true; more; {
-			results, err := im.f.r.MessageLog().Propose(ctx, entry())
-			switch {
-			case err != nil:
-				return err
-			case results[0].Err != nil:
-				return results[0].Err
-			}
-			more = message.More(results[0].Value)
-		}
-	}
-	return nil
 }

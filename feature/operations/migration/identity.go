@@ -64,7 +64,7 @@ func (im *imported) whyRelocated(who jid.JID, exists bool) string {
 
 // recordAccount records the account as the export's user of that JID. It precedes the import of any data.
 func (im *imported) recordAccount(ctx context.Context, who jid.JID) error {
-	if im.DryRun || im.Version() < state.Since {
+	if im.DryRun {
 		return nil
 	}
 	return im.f.r.Propose(ctx, state.RecordEntry(who, []uint64{accountFingerprint(who)}))

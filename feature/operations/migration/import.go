@@ -63,7 +63,7 @@ func (im *imported) write(ctx context.Context) (*Taken, error) {
 			return nil, err
 		}
 	}
-	if len(im.Recorded) > 0 && !im.unrecorded && !im.DryRun && im.Version() >= state.Since {
+	if len(im.Recorded) > 0 && !im.unrecorded && !im.DryRun {
 		if err := im.f.r.Propose(ctx, state.RecordEntry(im.User, im.Recorded)); err != nil {
 			return nil, err
 		}

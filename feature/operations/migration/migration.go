@@ -147,7 +147,6 @@ type Taken struct {
 	Changed  int      `json:"changed"`  // things that were not there
 	Messages int      `json:"messages"` // archived messages that were not there
 	Old      int      `json:"old"`      // archived messages that are older than archive.max_age
-	Later    int      `json:"later"`    // archived messages that need a newer cluster version
 	Left     []string `json:"left"`     // what could not be taken, and why
 
 	Kinds migrate.Report `json:"kinds"` // read, imported, present and skipped, by kind of data

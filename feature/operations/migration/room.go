@@ -18,9 +18,6 @@ import (
 	"muster/router/userdata"
 )
 
-// roomHistorySince is the cluster version whose nodes delete imported messages together with their room.
-const roomHistorySince = 5
-
 // maxJoinHistory is the largest history limit that a room's configuration form accepts, in messages.
 const maxJoinHistory = 500
 
@@ -234,7 +231,7 @@ func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(l
 // said imports a message of a room's history. Its author's real JID is in a muc#user element, as in XEP-0313 section 6.1.2.
 func (im *imported) said(result *stanza.Element) {
 	it := userdata.Item{Kind: migrate.RoomMessages, What: "a room message"}
-	if !im.hasArchives(it, roomHistorySince) {
+	if !im.hasArchives(it) {
 		return
 	}
 	p, at, why := readForwarded(result.Find(stanza.NSForward, "forwarded"))

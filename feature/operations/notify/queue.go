@@ -159,7 +159,7 @@ func (f *Feature) waiting(ctx context.Context, l *line, wanted bool) (all []Mess
 		return all, func() { l.drop(len(all)) }
 	}
 	r := f.r.State()
-	if !f.leads.Load() || !state.Usable(r) {
+	if !f.leads.Load() {
 		return nil, nil
 	}
 	told, known := state.Cursor(r, l.channel)

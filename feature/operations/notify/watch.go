@@ -33,9 +33,6 @@ func (f *Feature) lead() (end func()) {
 
 // look records in the log which alarms were raised and cleared.
 func (f *Feature) look(ctx context.Context) (bool, error) {
-	if !state.Usable(f.r.State()) {
-		return false, nil
-	}
 	now := time.Now()
 	all, silent := f.host.Alarms(ctx)
 	open := state.Open(f.r.State())

@@ -42,7 +42,7 @@ func (o *outward) confirm(ctx context.Context) error {
 	}
 
 	err := o.f.call(ctx, o.move.Peer, methodCompare, rosterPairs{Position: o.cursor}, &comparison{})
-	if err == nil || fault.Is(err, fault.NotSupported) { // an earlier release
+	if err == nil {
 		return nil
 	}
 	return &fault.Error{Code: fault.Unavailable, Op: "move.copy", Subject: o.move.User, Err: err,

@@ -69,7 +69,7 @@ type messageBatch struct {
 	Offline  []storedMessage
 	Archived []storedMessage
 
-	Transfers [][]byte `json:",omitempty"` // see copyTransfers; releases before 1.8.0 ignore them
+	Transfers [][]byte `json:",omitempty"` // see copyTransfers
 }
 
 type storedMessage struct {

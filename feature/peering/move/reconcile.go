@@ -48,7 +48,7 @@ func (f *Feature) reconcileJob() router.Job {
 				if time.Since(restore) > state.Retention || !f.mesh.Reachable(p.ID) || last.restore.Equal(restore) && time.Since(last.at) < reconcileEvery {
 					continue
 				}
-				if err := f.Reconcile(ctx, p.ID); err == nil || fault.Is(err, fault.NotSupported) { // an earlier release
+				if err := f.Reconcile(ctx, p.ID); err == nil {
 					done[p.ID] = reconciled{restore, time.Now()}
 				} else {
 					failure = cmp.Or(failure, err)
@@ -61,7 +61,7 @@ func (f *Feature) reconcileJob() router.Job {
 // indexing reports whether the index of remote contacts has yet to be completed. Only a cluster with peers needs it.
 func (f *Feature) indexing() bool {
 	r := f.r.State()
-	return cluster.AtLeast(r, user.SinceHandover) && !roster.Indexed(r) && len(peers.Peers(r)) > 0
+	return !roster.Indexed(r) && len(peers.Peers(r)) > 0
 }
 
 // Reconcile cancels the local users' subscriptions that have no counterpart on a peer.

@@ -7,11 +7,8 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering/move/state"
-	"muster/fsm/cluster"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
-	"muster/log"
 )
 
 // A move would repeat a message whose acknowledgement is under way: the source's to the sending cluster, or a client's
@@ -50,14 +47,7 @@ func (f *Feature) copyTransfers(ctx context.Context, m *state.Move) error {
 }
 
 func (f *Feature) takeTransfers(ctx context.Context, m *state.Move, ids [][]byte) error {
-	if !cluster.AtLeast(f.r.State(), log.MovedTransfers) {
-		return nil
-	}
-	if err := f.write(ctx, message.TransfersEntry(m.User, ids)); err != nil {
-		// Have the source retry a refusal too: the message log's version follows the cluster version a moment later.
-		return &fault.Error{Code: fault.Unavailable, Op: methodMessages, Text: fault.Public(err), Err: err}
-	}
-	return nil
+	return f.write(ctx, message.TransfersEntry(m.User, ids))
 }
 
 // sessionsOf returns the IDs of a user's available sessions on all nodes.

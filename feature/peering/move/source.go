@@ -60,7 +60,7 @@ func permanent(err error) bool {
 }
 
 // ldapRefusal returns why a user's LDAP state prevents a move, or "". The target gets neither that state nor the entry's
-// ID, and may be below log.AttachedAccounts. The state can change at any time until the account has left.
+// ID. The state can change at any time until the account has left.
 func ldapRefusal(u user.User) string {
 	switch {
 	case u.Directory.Suspension() != "":

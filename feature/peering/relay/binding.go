@@ -28,11 +28,11 @@ func (a accounts) appendTo(b []byte) []byte {
 	return b
 }
 
-func parseAccounts(body []byte) (*accounts, error) {
+func parseAccounts(body []byte) (accounts, error) {
 	r := wire.Reader{B: body}
-	a := &accounts{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
+	a := accounts{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
 	if r.Bad {
-		return nil, errMalformed
+		return accounts{}, errMalformed
 	}
 	return a, nil
 }
@@ -66,7 +66,7 @@ func (f *Feature) accountsOf(peerID string, p *stanza.Packet, id router.Transfer
 }
 
 // checkBinding defers a stanza that is meant for a JID's previous holder, or whose sender would get such a holder's rights.
-func (f *Feature) checkBinding(peerID string, p *stanza.Packet, a *accounts) verdict {
+func (f *Feature) checkBinding(peerID string, p *stanza.Packet, a accounts) verdict {
 	r, from, to := f.r.State(), p.From.Bare().String(), p.To.Bare().String()
 	if identity := state.Identity(r, to); identity != 0 && (a.cursor < moves.ReleasePosition(r, peerID, to) || state.Replaces(identity, a.recipient)) {
 		return newAccount(to)
@@ -79,7 +79,7 @@ func (f *Feature) checkBinding(peerID string, p *stanza.Packet, a *accounts) ver
 
 // checkDeleted refuses a stanza for an account that was deleted after the sending node's view. If it were deferred, two
 // deleted users' messages to each other would hold up both deletions.
-func (f *Feature) checkDeleted(peerID string, p *stanza.Packet, a *accounts) verdict {
+func (f *Feature) checkDeleted(peerID string, p *stanza.Packet, a accounts) verdict {
 	r, to := f.r.State(), p.To.Bare().String()
 	if a.cursor >= moves.ReleasePosition(r, peerID, to) {
 		return verdict{}

@@ -20,7 +20,7 @@ const (
 
 	// From the node that dialed.
 	frameStanza   = 'S' // a header and the stanza as XML
-	frameAccounts = 'B' // the accounts of the next stanza; releases before cluster version 6 neither send nor read it
+	frameAccounts = 'B' // the accounts of the next stanza
 	frameResync   = 'R' // presence may have been lost: probe all contacts again
 	frameAnnounce = 'N' // a bare JID that is routed to you from now on: exchange its presence again
 	frameWatch    = 'W' // a subject and a watcher: send a view now and after each change
@@ -38,7 +38,7 @@ const (
 	accepted = iota // persisted, delivered, or answered with an error
 	deferred        // the directories disagree; send it again later
 	refused
-	recipientDeleted // earlier releases take it for refused
+	recipientDeleted
 )
 
 const (

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"muster/feature/peering"
-	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 	"muster/router"
@@ -42,14 +40,13 @@ type inbound struct {
 	freed  chan struct{}
 
 	unstarted []jid.JID // lanes without a goroutine yet; owned by the reader
-	accounts  *accounts // of the next stanza; owned by the reader
+	accounts  accounts  // of the next stanza; owned by the reader
 
 	mu           sync.Mutex
 	lanes        map[jid.JID][]*incoming // by bare sender; each has a goroutine
 	count, bytes int
 	deferrals    uint64
-	deferredAt   map[pair]uint64   // the deferral that a conversation's next queued stanza must know of
-	released     map[string]uint64 // the same by recipient, for JIDs that were deleted or renamed; 0 until the first deferral
+	deferredAt   map[pair]uint64 // the deferral that a conversation's next queued stanza must know of
 }
 
 // pair is two bare JIDs: a sender and a recipient, or a subject and its watcher.
@@ -57,12 +54,10 @@ type pair struct{ from, to jid.JID }
 
 type incoming struct {
 	header
-	accounts *accounts // nil from an earlier release
+	accounts accounts
 	p        *stanza.Packet
 	size     int
 	arrived  time.Time
-
-	afterConfirmation bool // predatesConfirmation has deferred it
 }
 
 func (it *incoming) pair() pair { return pair{it.p.From.Bare(), it.p.To.Bare()} }
@@ -80,9 +75,8 @@ func (f *Feature) serveStream(from peering.Peer, s *stream) {
 	if isolated, _ := f.r.Isolated(); isolated {
 		return
 	}
-	in := &inbound{f: f, peer: from.ID, stream: s, freed: make(chan struct{}, 1), lanes: map[jid.JID][]*incoming{}, deferredAt: map[pair]uint64{}, released: map[string]uint64{}}
+	in := &inbound{f: f, peer: from.ID, stream: s, freed: make(chan struct{}, 1), lanes: map[jid.JID][]*incoming{}, deferredAt: map[pair]uint64{}}
 	in.ctx, in.cancel = context.WithCancel(f.ctx)
-	defer in.trackReleased()()
 	s.idle = in.startLanes
 	context.AfterFunc(in.ctx, s.close)
 	defer in.wg.Wait()
@@ -128,7 +122,7 @@ func (in *inbound) readAll() error {
 		switch kind {
 		case frameStanza:
 			err = in.take(body)
-			in.accounts = nil
+			in.accounts = accounts{}
 		case frameAccounts:
 			in.accounts, err = parseAccounts(body)
 		case frameResync:
@@ -240,24 +234,18 @@ func (in *inbound) drain(sender jid.JID) bool {
 // admit returns the stanzas at the head of a lane that may pass, or else the verdict on the first.
 func (in *inbound) admit(lane []*incoming) ([]*incoming, verdict) {
 	lane = lane[:min(len(lane), maxBatch)]
-	var checked uint64 // read before the checks, so that the logs refuse a stanza if a release has followed them
-	if cluster.AtLeast(in.f.r.State(), user.SinceHandover) {
-		checked = in.f.r.State().Index()
-	}
+	checked := in.f.r.State().Index() // read before the checks, so that the logs refuse a stanza if a release has followed them
 	for i, it := range lane {
 		it.id.Checked = checked
 		v := in.f.checkStanza(in.peer, it.p, it.queued)
-		if v.outcome == accepted && it.accounts != nil {
+		if v.outcome == accepted {
 			v = in.f.checkBinding(in.peer, it.p, it.accounts)
 		}
-		if v.outcome == deferred && it.queued && it.accounts != nil {
+		if v.outcome == deferred && it.queued {
 			v = cmp.Or(in.f.checkDeleted(in.peer, it.p, it.accounts), v)
 		}
 		if v.outcome == accepted && it.queued {
 			v = in.f.checkAccount(in.peer, it.p)
-		}
-		if v.outcome == accepted && it.queued && (it.accounts == nil || checked == 0) && in.predatesConfirmation(it) {
-			v = newAccount(it.p.To.Bare().String())
 		}
 		if v.outcome == accepted && it.queued && in.overtakes(it) {
 			v = verdict{outcome: deferred, reason: "an earlier message was deferred"}
@@ -325,9 +313,6 @@ func (in *inbound) finish(done []*incoming, v verdict) {
 func (in *inbound) noteDeferral(it *incoming) {
 	if in.deferrals++; it.queued {
 		in.deferredAt[it.pair()] = in.deferrals
-	}
-	if name := it.p.To.Bare().String(); it.afterConfirmation && in.released[name] == 0 {
-		in.released[name] = in.deferrals
 	}
 	if len(in.deferredAt) > maxDeferred {
 		in.cancel()

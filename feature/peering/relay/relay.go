@@ -66,8 +66,6 @@ type Feature struct {
 	mu    sync.RWMutex
 	links map[string]*link // by peer ID
 
-	inbounds sync.Map // the open streams of peers, as keys of type *inbound
-
 	resync  resync
 	views   views
 	viewers viewers
@@ -104,7 +102,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCall(askLeft, f.left)
 	reg.OnCallNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
 	reg.OnRehome(f.rehomed)
-	reg.Watch(state.UnconfirmedTable, f.unconfirmedChanged)
 	reg.OnStop(f.stopped)
 	f.mesh.HandleStream(protocol, f.serve)
 	f.mesh.OnPeer(func(peering.Peer, bool) { f.followPeers() })

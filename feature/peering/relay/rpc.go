@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"muster/feature/peering"
-	"muster/internal/fault"
 )
 
 // Handle registers the handler of a call from peers.
@@ -65,8 +64,8 @@ func (f *Feature) callAll(ctx context.Context, method string, req []byte, take f
 			answer, err := f.mesh.Call(ctx, p.ID, method, req)
 			mu.Lock()
 			defer mu.Unlock()
-			reached[p.ID] = err == nil && ctx.Err() == nil || fault.Is(err, fault.NotSupported)
-			if err != nil || !reached[p.ID] {
+			reached[p.ID] = err == nil && ctx.Err() == nil
+			if !reached[p.ID] {
 				return
 			}
 			if answered++; !take(p.ID, answer) {

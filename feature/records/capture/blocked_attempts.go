@@ -19,7 +19,7 @@ func isAttempt(p *stanza.Packet) bool {
 
 // Stopped records an attempt that an ethical wall or the compliance server has stopped.
 func (rec *Recorder) Stopped(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
-	if !rec.Covers(p.From, p.To) || !isAttempt(p) || !state.Extended(c.State()) {
+	if !rec.Covers(p.From, p.To) || !isAttempt(p) {
 		return
 	}
 	r := rec.describe(c, p)
@@ -34,7 +34,7 @@ func (rec *Recorder) Stopped(c *router.Ctx, p *stanza.Packet, by router.Stopper)
 
 // walled marks the record of an inbound stanza that a wall is going to stop. Those of local clients are stopped earlier.
 func (rec *Recorder) walled(r state.Record, p *stanza.Packet) state.Record {
-	if rec.r.Separated(p.From, p.To) && !rec.r.CrossesWalls(p) && state.Extended(rec.r.State()) {
+	if rec.r.Separated(p.From, p.To) && !rec.r.CrossesWalls(p) {
 		r.Type = state.StoppedByWall
 	}
 	return r

@@ -44,7 +44,7 @@ func (rec *Recorder) Lose(r *state.Record, err error) {
 	if l.count, l.last = l.count+1, time.Now(); l.unstored.IsZero() {
 		l.unstored = l.last
 	}
-	if l.cancel == nil && state.Extended(rec.r.State()) {
+	if l.cancel == nil {
 		var ctx context.Context
 		ctx, l.cancel = context.WithCancel(context.Background())
 		go rec.storeLosses(ctx)

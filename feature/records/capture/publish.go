@@ -17,7 +17,7 @@ func (rec *Recorder) Publication(c *router.Ctx, iq *stanza.Packet, holder jid.JI
 	if !rec.Covers(iq.From, holder) {
 		return nil
 	}
-	if which := rec.r.Live().String(publishedItems); which == "none" || which == "service" && !holder.IsDomain() || !state.Extended(c.State()) {
+	if which := rec.r.Live().String(publishedItems); which == "none" || which == "service" && !holder.IsDomain() {
 		return nil
 	}
 	return inputEntry(c, state.Record{Type: state.Publish, From: iq.From.String(), To: holder.String(), Files: LinkedFiles(iq.Inner)}, iq)

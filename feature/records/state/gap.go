@@ -6,7 +6,6 @@ import (
 
 	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -53,11 +52,6 @@ func (g Gap) Affects(q *Query) bool {
 		return false
 	}
 	return (g.End.IsZero() || !g.End.Before(q.Start)) && (q.End.IsZero() || g.Start.Before(q.End))
-}
-
-// Extended reports whether the cluster version is at least ExtendedSince.
-func Extended(control fsm.Reader) bool {
-	return cluster.AtLeast(control, ExtendedSince)
 }
 
 // GapEntry stores a gap, or ends or extends the one with the same kind and start. Faults: BadRequest.

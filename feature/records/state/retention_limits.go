@@ -175,7 +175,7 @@ func restoredAt(control fsm.Reader) int64 {
 
 // JustRestored reports whether the grace period after a restore from backup is running.
 func JustRestored(control fsm.Reader, now time.Time) bool {
-	return HasGuard(control) && now.Before(time.Unix(restoredAt(control), 0).Add(Grace.Get(control, 0)))
+	return now.Before(time.Unix(restoredAt(control), 0).Add(Grace.Get(control, 0)))
 }
 
 // LimitsEntry stores limits.

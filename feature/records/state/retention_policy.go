@@ -123,7 +123,7 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 		}
 	}
 	usual := p.Periods
-	if len(unruled) == 0 && Extended(control) { // an earlier version cannot store an UnusualExpiry
+	if len(unruled) == 0 {
 		usual = usual[defaults:]
 	}
 	if len(usual) > 0 {

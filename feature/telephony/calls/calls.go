@@ -18,7 +18,6 @@ import (
 	"muster/feature/records/capture"
 	"muster/feature/telephony/calls/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -74,9 +73,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// tracking reports whether the cluster version has the tables.
+// tracking reports whether this node has the message log, which stores calls.
 func (f *Feature) tracking() bool {
-	return cluster.AtLeast(f.r.State(), state.Since) && f.r.Messages() != nil
+	return f.r.Messages() != nil
 }
 
 // realJID returns a party's JID, which was valid when it was stored.

@@ -71,7 +71,7 @@ func (s *supervisor) confirmEnded(ctx context.Context, ended []*state.Call) (con
 		for peer, report := range reports {
 			run(func(ctx context.Context) {
 				req, _ := json.Marshal(report) // only plain values
-				if _, err := s.peers.CallHome(ctx, users[peer], methodEnded, req); err == nil || fault.Is(err, fault.NotSupported) {
+				if _, err := s.peers.CallHome(ctx, users[peer], methodEnded, req); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
 					confirmed = append(confirmed, calls[peer]...)

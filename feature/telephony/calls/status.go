@@ -13,7 +13,7 @@ import (
 type CallStatus struct {
 	Enabled       bool `json:"enabled"`
 	ScreenSharing bool `json:"screen_sharing"`
-	Tracking      bool `json:"tracking"` // false below cluster version 6
+	Tracking      bool `json:"tracking"`
 	Ringing       int  `json:"ringing"`
 	Established   int  `json:"established"`
 	Unrecorded    int  `json:"unrecorded"` // ended calls that the job has not processed

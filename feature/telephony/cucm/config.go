@@ -34,9 +34,6 @@ type configReader struct {
 
 // syncConfig reads CUCM's configuration if that is due, stores it, and applies that of the main CUCM cluster.
 func (f *follower) syncConfig(ctx context.Context, src Source) error {
-	if clusterVersion(f.r.State()) < state.SinceConfig {
-		return nil
-	}
 	ctx = operation.As(ctx, operation.Caller{Name: "call manager", Surface: "system"})
 	stored := state.GetConfig(f.r.State(), f.name)
 	now := stored

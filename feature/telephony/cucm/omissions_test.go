@@ -5,10 +5,8 @@ import (
 	"testing"
 
 	"muster/feature/identity/cucm/state"
-	"muster/fsm/cluster"
 	"muster/internal/model/cucm"
 	"muster/internal/model/fact"
-	"muster/log"
 )
 
 func TestOmittedElementChangesNoAccount(t *testing.T) {
@@ -39,7 +37,6 @@ func TestOmittedElementChangesNoAccount(t *testing.T) {
 
 func TestOmittedCTIPermissionStaysDenied(t *testing.T) {
 	tr := newTrial(t)
-	tr.rig.Must(cluster.VersionEntry(log.NewestVersion))
 	tr.has("ann")
 	pl := tr.want("+ann")
 

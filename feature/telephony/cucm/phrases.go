@@ -7,7 +7,7 @@ var (
 	textSyncCurrent           = phrase.New("sync.current", "Users are in sync with CUCM.")
 	textSyncCurrentAll        = phrase.New("sync.current-all", "Users are in sync with all %d CUCM clusters.")
 	textSyncDND               = phrase.New("alarm.sync-dnd", "do not disturb cannot be written to %s, so phones keep their previous state: %s. Retrying")
-	textSyncNoConfig          = phrase.New("sync.no-config", "No service profiles, LDAP hosts or redundancy groups have been read from CUCM. This requires cluster version 5.")
+	textSyncNoConfig          = phrase.New("sync.no-config", "No service profiles, LDAP hosts or redundancy groups have been read from CUCM.")
 	textSyncDuplicates        = phrase.New("alarm.sync-duplicates", "user IDs in %s map to the same JID (conflicts: %d, such as %s and %s), so only one of each pair has an account; see muster status cucm")
 	textSyncFailed            = phrase.New("alarm.sync-failed", "user synchronization with %s failed, and existing users are unchanged: %s. Diagnose with muster test cucm")
 	textSyncFailing           = phrase.New("sync.failing", "Synchronization has been failing since %s: %s. Diagnose with muster test cucm.")

@@ -27,7 +27,7 @@ type trial struct {
 func newTrial(t *testing.T) *trial {
 	m := state.Module()
 	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(m.UserDeleted), m)
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Version: 2, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}), config.AddDomainEntry("x.test"))
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}), config.AddDomainEntry("x.test"))
 	return &trial{t: t, rig: r, people: map[string]Person{}}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"muster/feature/identity/cucm/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -25,11 +24,6 @@ const (
 )
 
 type rename = usersync.Rename
-
-func clusterVersion(r fsm.Reader) log.ClusterVersion {
-	info, _ := cluster.Get(r)
-	return info.Version
-}
 
 // renameTargets returns the new JID of each account whose CUCM user has a new user ID or directory URI.
 // It pins the accounts of users who have lost their directory URI.
@@ -63,9 +57,6 @@ func (pl *plan) renameTargets(names naming, c census, known map[string]state.Per
 
 // planRenames finds the renames that are possible now. All users who are to be renamed keep their present account in this plan.
 func (pl *plan) planRenames(r fsm.Reader, names naming, c census, known map[string]state.Person) {
-	if clusterVersion(r) < user.SinceRename {
-		return
-	}
 	pl.pinned = map[string]string{}
 	targets := pl.renameTargets(names, c, known)
 	pl.waiting = len(targets) > 0

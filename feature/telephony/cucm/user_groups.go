@@ -23,9 +23,6 @@ var setUserGroups = config.String("cucm.user_groups", "", nil, config.Cluster,
 // syncUserGroups makes the stored groups of this CUCM cluster follow its access control groups, and returns what an
 // administrator should know.
 func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []string, err error) {
-	if !groupstate.Unified(f.r.State()) {
-		return nil, nil
-	}
 	names := config.SplitItems(f.config.userGroups)
 	reported, err := f.readUserGroups(ctx, src, names, nil)
 	if fault.Is(err, fault.NotAcceptable) || fault.Is(err, fault.TooLarge) {

@@ -19,7 +19,7 @@ func (f *Feature) Consulted(r softphone.Request) (party softphone.Caller, dialog
 	}
 
 	party = other.Peer
-	if len(party.Identities) == 0 { // also on a node of release 1.7, which does not follow who is on a call
+	if len(party.Identities) == 0 {
 		return party, nil, softphone.TransferFailed.With("The party of the second call is not known.")
 	}
 

@@ -80,7 +80,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
 	reg.OnRehome(f.commitInherited)
-	reg.OnCall(rpcStopped, serveStopped)
 	reg.OnCallNode(rpcStart, f.serveStart)
 	reg.OnCallNode(rpcStanza, f.serveStanza)
 	reg.OnCallNode(rpcAbort, f.serveAbort)

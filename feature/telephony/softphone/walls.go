@@ -15,11 +15,7 @@ import (
 	"muster/router/stanza"
 )
 
-const (
-	rpcStopped = "softphone.stopped"
-
-	minPublicNumber = 7 // digits; a shorter end of a number could match an extension by chance
-)
+const minPublicNumber = 7 // digits; a shorter end of a number could match an extension by chance
 
 var wallRefusal = softphone.NotAllowed.With("The call was refused: " + router.WallText + ".")
 
@@ -86,13 +82,4 @@ func (f *Feature) recordStopped(u, caller, callee jid.JID) <-chan struct{} {
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, rand.Text(), caller, callee, body)
 	r := records.Record{Type: records.StoppedByWall, From: caller.String(), To: callee.String(), XML: p.AppendTo(nil)}
 	return f.writeRecord(u, r)
-}
-
-// serveStopped records a stopped call for a node of release 1.7.
-func serveStopped(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	p, err := stanza.DecodeBinary(body)
-	if err == nil {
-		c.Stopped(p, router.ByWall)
-	}
-	reply(nil, err)
 }

@@ -5,7 +5,6 @@ package roomsapi
 //
 //	form:"…"      the name of its field in the owner's form
 //	stored:"…"    its field in roomspb.Config; with ! before it, that holds the opposite
-//	since:"N"     the cluster version from which it is stored
 //
 // An enum is stored as the position of its value, so new values go at the end.
 type Options[Switch, Number any] struct {
@@ -31,9 +30,9 @@ type Options[Switch, Number any] struct {
 
 	PrivateMessages string `json:"private_messages" label:"Who can send private messages" enum:"anyone,participants,moderators,none" help:"Who may send private messages in the room." form:"muc#roomconfig_allowpm" stored:"private_messages"`
 
-	MentionAll string `json:"mention_all" label:"Who can use @all and @here" enum:"moderators,participants,none" help:"Who may notify everybody in the room with @all and @here." form:"mentions#channel" stored:"mention_all" since:"6"`
+	MentionAll string `json:"mention_all" label:"Who can use @all and @here" enum:"moderators,participants,none" help:"Who may notify everybody in the room with @all and @here." form:"mentions#channel" stored:"mention_all"`
 
-	PinMessages string `json:"pin_messages" label:"Who can pin messages" enum:"moderators,participants,none" help:"Who may pin and unpin messages in the room." form:"{urn:muster:rooms}pin" stored:"pin" since:"6"`
+	PinMessages string `json:"pin_messages" label:"Who can pin messages" enum:"moderators,participants,none" help:"Who may pin and unpin messages in the room." form:"{urn:muster:rooms}pin" stored:"pin"`
 
 	MaxOccupants Number `json:"max_occupants" label:"Maximum occupants" help:"Maximum number of occupants. 0: the cluster's limit." form:"muc#roomconfig_maxusers" stored:"max_occupants"`
 }

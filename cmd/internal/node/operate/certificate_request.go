@@ -158,11 +158,9 @@ func (o *Operator) addRequestKey(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	entry := cluster.SecretEntry(requestKeysSecret, sealed)
-	if info, _ := cluster.Get(o.p.State); fsm.CanWrap(entry.Kind, info.Version) {
-		if entry, err = fsm.If(unchanged, entry); err != nil {
-			return err
-		}
+	entry, err := fsm.If(unchanged, cluster.SecretEntry(requestKeysSecret, sealed))
+	if err != nil {
+		return err
 	}
 	_, err = o.change(ctx, entry)
 	return err

@@ -80,7 +80,7 @@ func (o *Operator) resolvePair(ctx context.Context, p *adminapi.Pair) error {
 }
 
 // pairEntries returns the entries that create a contact. A name or groups that the roster already has are retained.
-func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair, version log.ClusterVersion) ([]*log.Entry, error) {
+func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair) ([]*log.Entry, error) {
 	owner, err := o.findJID(ctx, p.User)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair, version log
 		entries = append(entries, roster.SetEntry(owner, contact, p.Name, p.Groups))
 	}
 	to, from := !have.Sub.HasTo(), !p.OneWay && !have.Sub.HasFrom()
-	if (to || from) && !external && version >= roster.ConnectSince {
+	if (to || from) && !external {
 		return append(entries, roster.ConnectEntry(owner, contact, p.OneWay)), nil
 	}
 	if to {

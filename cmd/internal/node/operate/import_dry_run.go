@@ -5,7 +5,6 @@ import (
 
 	"muster/auth"
 	"muster/edges/http/adminapi"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 )
 
@@ -29,13 +28,12 @@ func (o *Operator) checkUsers(ctx context.Context, users []adminapi.NewUser) ([]
 
 // CheckPairs returns what ImportPairs would, and writes nothing.
 func (o *Operator) CheckPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
-	info, _ := cluster.Get(o.p.State)
 	return check(pairs, func(p adminapi.Pair) (string, error) {
 		subject := pairName(p)
 		if err := o.resolvePair(ctx, &p); err != nil {
 			return subject, err
 		}
-		entries, err := o.pairEntries(ctx, p, info.Version)
+		entries, err := o.pairEntries(ctx, p)
 		if err == nil {
 			err = o.p.State.Check(entries[0])
 		}

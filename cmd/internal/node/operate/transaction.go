@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -45,7 +44,7 @@ func (o *Operator) pending(ctx context.Context) fsm.Reader {
 }
 
 // Transaction writes the changes of run as one record, so a crash cannot separate them.
-// From fsm.NestedSince, one rejected change also rejects the others.
+// One rejected change also rejects the others.
 func (o *Operator) Transaction(ctx context.Context, run func(ctx context.Context) error) error {
 	o.current(ctx)
 	s := &staged{trial: o.p.State.Trial()}
@@ -53,7 +52,7 @@ func (o *Operator) Transaction(ctx context.Context, run func(ctx context.Context
 		return err
 	}
 	entries := s.entries
-	if info, _ := cluster.Get(o.p.State); info.Version >= fsm.NestedSince && len(entries) > 1 {
+	if len(entries) > 1 {
 		always := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey("", 0)} // no setting has this name
 		all, err := fsm.If(always, entries...)
 		if err != nil {

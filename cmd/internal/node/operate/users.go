@@ -310,14 +310,13 @@ func (o *Operator) deleteUser(ctx context.Context, in *adminapi.ByUser) (adminap
 // ImportPairs creates the roster subscriptions of all pairs in one record.
 func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
 	b, remote := newBatch(len(pairs)), map[int]peerPair{}
-	info, _ := cluster.Get(o.p.State)
 	for i, p := range pairs {
 		b.subjects[i] = pairName(p)
 		if err := o.resolvePair(ctx, &p); err != nil {
 			b.fail(i, err)
 			continue
 		}
-		entries, err := o.pairEntries(ctx, p, info.Version)
+		entries, err := o.pairEntries(ctx, p)
 		if (err == nil || fault.Is(err, fault.Conflict)) && o.atPeer(p.Contact) { // a repeat completes an interrupted import
 			remote[i] = peerPair{User: p.User, Contact: p.Contact, OneWay: p.OneWay}
 		}

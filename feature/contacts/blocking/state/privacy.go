@@ -7,7 +7,6 @@ import (
 
 	"muster/feature/contacts/blocking/state/blockingpb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -31,11 +30,6 @@ const maxText = 3071
 
 // PrivacyTable holds the privacy lists. A row stays until its user is deleted, so that its revision only rises.
 var PrivacyTable = fsm.NewTable("blocking.privacy").Since(5) // user → all lists
-
-// Usable reports whether the cluster version has privacy lists and ethical walls.
-func Usable(r fsm.Reader) bool {
-	return cluster.AtLeast(r, 5)
-}
 
 // Traffic is a set of stanza classes that an item applies to.
 type Traffic uint32

@@ -28,9 +28,8 @@ import (
 const deleteRetry = time.Second
 
 // Flush sends the stanzas of the entry that c's actor has just committed, so that they keep their place among the
-// sender's other stanzas. Without the call, the job sends them later. own is the stanza that caused the entry, or nil.
-func Flush(c *router.Ctx, res fsm.Result, own *stanza.Packet) {
-	sendResult(c, res, own)
+// sender's other stanzas. Without the call, the job sends them later.
+func Flush(c *router.Ctx, res fsm.Result) {
 	senderOf(c).flush(c, res.Index, func(error) {})
 }
 

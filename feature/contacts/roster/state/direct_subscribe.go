@@ -8,9 +8,6 @@ import (
 	"muster/log"
 )
 
-// ConnectSince is the cluster version that ConnectEntry needs.
-const ConnectSince log.ClusterVersion = 5
-
 // ConnectEntry subscribes a local user to a local contact and, unless oneWay, the contact to the user. The rosters end
 // as after requests and approvals by both, at a fraction of the cost. A repeat changes nothing.
 // Faults: NotFound, TooLarge if a roster is full.

@@ -16,7 +16,7 @@ import (
 // TestConnectEqualsTheHandshake: from any state, one entry leaves what requests and approvals leave.
 func TestConnectEqualsTheHandshake(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		direct, stepwise := founded(t, state.ConnectSince), founded(t, state.ConnectSince)
+		direct, stepwise := founded(t, 5), founded(t, 5)
 		for range rapid.IntRange(0, 4).Draw(rt, "records") {
 			entries := randomEntries(rt, []jid.JID{alice, bob})
 			direct.Apply(entries...)
@@ -51,7 +51,7 @@ func TestConnectEqualsTheHandshake(t *testing.T) {
 }
 
 func TestConnectChangesBothRostersOrNone(t *testing.T) {
-	r := founded(t, state.ConnectSince)
+	r := founded(t, 5)
 	r.Must(config.SetEntry(state.MaxContacts.Name(), "1", 0), state.SetEntry(bob, carol, "", nil))
 	r.Refused(state.ConnectEntry(alice, bob, false), fault.TooLarge)
 	r.Refused(state.ConnectEntry(alice, ghost, false), fault.NotFound)
@@ -59,5 +59,5 @@ func TestConnectChangesBothRostersOrNone(t *testing.T) {
 	if items := state.OwnItems(r.M, alice); len(items) != 0 {
 		t.Errorf("alice has %v", items)
 	}
-	founded(t, state.ConnectSince-1).Refused(state.ConnectEntry(alice, bob, false), fault.NotSupported)
+	founded(t, 4).Refused(state.ConnectEntry(alice, bob, false), fault.NotSupported)
 }

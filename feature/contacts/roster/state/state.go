@@ -30,9 +30,9 @@ const (
 // Settings of this module.
 var (
 	MaxContacts = config.Int("roster.max_contacts", 0, 0, 100_000, config.Cluster,
-		"Maximum contacts in a user's roster. 0: no limit. An upgraded cluster that is still at cluster version 1 (see muster cluster version) defaults to 1000.")
+		"Maximum contacts in a user's roster. 0: no limit.")
 	MaxRequests = config.Int("roster.max_requests", 1000, 1, 100_000, config.Cluster,
-		"Maximum unanswered presence subscription requests that a user can have from senders who are not in the user's roster. Further requests are dropped. From cluster version 5 (see muster cluster version), a local sender's request is dropped only if requests from local senders alone reach the limit.")
+		"Maximum unanswered presence subscription requests that a user can have from senders who are not in the user's roster. Further requests are dropped. A local sender's request is dropped only if requests from local senders alone reach the limit.")
 )
 
 // Tables of this module.

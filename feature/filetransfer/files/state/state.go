@@ -15,7 +15,6 @@ import (
 	peering "muster/feature/identity/peers/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -65,17 +64,6 @@ func Module() fsm.Module {
 		RightsShelved:  renameUser,
 		ContactDeleted: fsm.AsForUsers(forget),
 	}
-}
-
-// Since returns the cluster version that a node must know to have files.
-func Since() log.ClusterVersion {
-	kind, _ := log.FilePut.Info()
-	return kind.Since
-}
-
-// Usable reports whether the cluster's version knows files.
-func Usable(r fsm.Reader) bool {
-	return cluster.AtLeast(r, Since())
 }
 
 // File is one that is kept.

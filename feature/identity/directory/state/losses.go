@@ -13,9 +13,6 @@ import (
 	"muster/log"
 )
 
-// SinceUserSync is the cluster version that adds LDAP user synchronization.
-const SinceUserSync log.ClusterVersion = 6
-
 // MaxLossWindow is how long suspensions are counted for the bulk-deletion guard.
 const MaxLossWindow = 30 * 24 * time.Hour
 

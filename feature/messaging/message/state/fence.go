@@ -6,7 +6,6 @@ import (
 
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
@@ -40,7 +39,7 @@ func CheckAccounts(control fsm.Reader, names ...string) Check {
 		switch {
 		case !user.Exists(control, name) && user.IsLocal(control, j):
 			c.Index = min(c.Index, released-1)
-		case cluster.AtLeast(control, user.SinceAccountIDs) && user.Vacating(control, name):
+		case user.Vacating(control, name):
 			c.Index, c.fences = min(c.Index, released-1), append(c.fences, fence)
 		case user.Purging(control, name) && user.IsLocal(control, j): // keeps the message out of the purge
 			c.fences = append(c.fences, fence)

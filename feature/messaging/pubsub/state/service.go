@@ -7,7 +7,6 @@ import (
 
 	"muster/feature/messaging/pubsub/state/pubsubpb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -37,9 +36,6 @@ var (
 	created = fsm.NewTable("pubsub.created").Since(serviceVersion) // creator, service, node → nothing
 	quotas  = fsm.NewTable("pubsub.quotas").Since(serviceVersion)  // creator → counters; service, node once the creator is deleted
 )
-
-// ServiceUsable reports whether the cluster's version has standalone services.
-func ServiceUsable(r fsm.Reader) bool { return cluster.Version(r) >= serviceVersion }
 
 // IsService reports whether the JID that holds a node is a standalone service and not an account.
 func IsService(holder jid.JID) bool { return holder.Local == "" }

@@ -84,7 +84,7 @@ func TestServiceNeedsVersion5(t *testing.T) {
 	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(state.DeleteUser), state.Module(), state.LaterModule())
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: 4, Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: 4}}))
 	r.Must(config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice.String()}))
-	if err := r.Apply(state.CreateServiceEntry(service, "n", alice, nil))[0].Err; !fault.Is(err, fault.NotFound) || state.ServiceUsable(r.M) {
+	if err := r.Apply(state.CreateServiceEntry(service, "n", alice, nil))[0].Err; !fault.Is(err, fault.NotFound) {
 		t.Errorf("got %v", err)
 	}
 }

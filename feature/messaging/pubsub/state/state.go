@@ -88,15 +88,6 @@ func LaterModule() fsm.Module {
 	}
 }
 
-// Usable reports whether the cluster's version has nodes; before that, features that use them do as the first release does.
-func Usable(r fsm.Reader) bool {
-	kind, _ := log.PubSubPublish.Info()
-	return cluster.Version(r) >= kind.Since
-}
-
-// OthersPublish reports whether the cluster's version lets others publish, and subscriptions have options.
-func OthersPublish(r fsm.Reader) bool { return cluster.Version(r) >= othersPublish }
-
 // Choices returns what an option can be in this cluster; nil: any text.
 func Choices(r fsm.Reader, o Option) []string { return o.Offered(cluster.Version(r)) }
 

@@ -13,9 +13,6 @@ import (
 // BrowsersSince is the cluster version that introduces Web Push subscriptions.
 const BrowsersSince log.ClusterVersion = 6
 
-// WithdrawalsSince is the cluster version from which a subscription can ask for withdrawals.
-const WithdrawalsSince log.ClusterVersion = 7
-
 // Browser is a Web Push subscription (RFC 8030) and the login that it depends on.
 type Browser = pushpb.Browser
 

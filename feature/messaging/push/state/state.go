@@ -7,7 +7,6 @@ package state
 import (
 	"muster/feature/messaging/push/state/pushpb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -33,12 +32,6 @@ func Module() fsm.Module {
 		UserDeleted: forget,
 		UserRevoked: revoked,
 	}
-}
-
-// Usable reports whether the cluster's version knows push notifications.
-func Usable(r fsm.Reader) bool {
-	kind, _ := log.PushSet.Info()
-	return cluster.AtLeast(r, kind.Since)
 }
 
 // Service is where one client of a user can be woken.

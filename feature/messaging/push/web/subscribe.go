@@ -13,7 +13,6 @@ import (
 
 	"muster/feature/messaging/push/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/token"
 	"muster/fsm/user"
@@ -92,7 +91,7 @@ func (s *Sender) parse(c *router.Ctx, el *stanza.Element) (*state.Browser, *stan
 	if _, err := ecdh.P256().NewPublicKey(b.PublicKey); err != nil || len(b.Auth) != authBytes || len(b.Language) > maxLanguage {
 		return nil, stanza.NewError(stanza.BadRequest, "the subscription's keys or language are malformed")
 	}
-	b.Withdrawals = el.Attr("withdrawals") == "true" && cluster.AtLeast(c.State(), state.WithdrawalsSince)
+	b.Withdrawals = el.Attr("withdrawals") == "true"
 	if b.SsoSession = el.Attr("sso-session"); b.SsoSession == "" {
 		// The cutoff is the day of the last token that was used. Only the client knows whether it holds a newer one.
 		b.Credentials, b.TokenDay = loginOf(c.State(), c.User(), agent)

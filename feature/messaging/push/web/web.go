@@ -113,7 +113,7 @@ func deriveKey(seed []byte) *ecdh.PrivateKey {
 
 func encode(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// Enabled reports whether the administrator allows Web Push. The setting requires cluster version 6.
+// Enabled reports whether the administrator allows Web Push.
 func (s *Sender) Enabled() bool { return s.key != nil && s.r.Live().Bool(setEnabled) }
 
 // Metrics implements metric.Source.

@@ -11,7 +11,6 @@ import (
 
 	"muster/feature/operations/notify/state/notifypb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -36,12 +35,6 @@ func Module() fsm.Module {
 		Tables:   []*fsm.Table{open, events, cursors},
 		Handlers: map[log.Kind]fsm.Handler{log.NotifyEvent: fsm.Handle(note), log.NotifySent: fsm.Handle(told)},
 	}
-}
-
-// Usable reports whether the cluster's version knows notifications.
-func Usable(r fsm.Reader) bool {
-	kind, _ := log.NotifyEvent.Info()
-	return cluster.AtLeast(r, kind.Since)
 }
 
 // Alarm is an alarm of the cluster.

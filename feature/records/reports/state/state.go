@@ -11,7 +11,6 @@ import (
 
 	"muster/feature/records/reports/state/reportspb"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -37,12 +36,6 @@ func Module() fsm.Module {
 		UserDeleted: forget,
 		UserRenamed: renameUser,
 	}
-}
-
-// Usable reports whether the cluster's version knows reports.
-func Usable(r fsm.Reader) bool {
-	kind, _ := log.ReportPut.Info()
-	return cluster.AtLeast(r, kind.Since)
 }
 
 // Report is what a user says about an address.
