@@ -214,15 +214,16 @@ func deskWith(people ...rooms.Person) (jid.JID, *log.Entry) {
 	return room, rooms.SetEntry(rooms.Change{Room: room, Config: &rooms.Config{Persistent: true, MembersOnly: true}, People: people})
 }
 
-func TestUpgradedClusterAddsBookmarksOnceEnabled(t *testing.T) {
+func TestExistingMembersGetBookmarksOnceEnabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, membership.Since-1, 1)
+		w := newCluster(t, 1)
 		defer w.close()
+		w.must(config.SetEntry("rooms.member_bookmarks", "false", 0))
 		w.step("users bob")
 		room, entry := deskWith(rooms.Person{JID: at("bob"), Affiliation: rooms.Owner})
 		w.must(entry)
 		if got := w.bookmarkOf("bob", room); got != "" {
-			t.Errorf("the upgrade alone added %s", got)
+			t.Errorf("with the setting off, bob got %s", got)
 		}
 		w.must(config.SetEntry("rooms.member_bookmarks", "true", 0))
 		wantIn(t, w.bookmarkOf("bob", room), autojoin)

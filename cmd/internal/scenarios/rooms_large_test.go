@@ -393,10 +393,11 @@ func TestOccupantListsConverge(t *testing.T) {
 	})
 }
 
-func TestUpgradedClusterHasNoThreshold(t *testing.T) {
+func TestCheckWarnsOfLargeRoomsWithoutThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newClusterAt(t, 6, 1)
+		w := newCluster(t, 1)
 		defer w.close()
+		w.must(config.SetEntry("rooms.presence_threshold", "0", 0))
 		w.must(config.SetEntry("rooms.max_occupants", "5000", 0))
 		for _, want := range []health.Status{health.Warning, health.OK} {
 			w.settle()
