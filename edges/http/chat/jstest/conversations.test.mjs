@@ -39,7 +39,8 @@ function checkMessages(server) {
 /** @param {number} seed */
 async function play(seed) {
   const random = generator(Math.imul(seed, 2654435761)), pick = (all) => all[random(all.length)];
-  const server = new Server({ room: !!random(2), listed: !!random(3), pageSize: 2 + random(8), skew: pick([-3e6, 0, 3e6]) });
+  const room = !!random(2);
+  const server = new Server({ room, listed: !!random(3) || !room, pageSize: 2 + random(8), skew: pick([-3e6, 0, 3e6]) });
   const { talk, talks, session, archive } = server;
   let texts = 0;
   const invent = (author) => {

@@ -32,7 +32,7 @@ export class Server {
   /** @type {() => string | false} the type of the error with which to bounce the next stanza */
   bounce = () => false;
 
-  /** @param {{room?: boolean, listed?: boolean, pageSize?: number, skew?: number}} options skew: of the server's clock, in ms */
+  /** @param {{room?: boolean, listed?: boolean, pageSize?: number, skew?: number}} options listed: false for a peer's room; skew: of the server's clock, in ms */
   constructor({ room = false, listed = true, pageSize = 5, skew = 0 } = {}) {
     Object.assign(this, { room, pageSize, epoch: Date.now() + skew, jid: room ? 'room@conference.example.test' : 'ben@example.test' });
     const nothing = () => {};
@@ -48,7 +48,7 @@ export class Server {
       },
       stream: { online: true, send: (text, attempt) => this.session.stream.online && this.up.push(() => this.#receive(text, attempt)) > 0 },
       archive: { page: (query) => this.#request(() => this.#page(query)), newest: () => this.#request(() => this.archive.at(-1)?.sid) },
-      inbox: { list: () => this.#request(() => (listed ? this.#list() : room ? [] : refuse('service-unavailable'))) },
+      inbox: { list: () => this.#request(() => (listed ? this.#list() : [])) },
       loadMarkers: async () => {
         const sid = await this.#request(() => this.marker, true);
         if (sid && sid !== this.talks.markers.stored.get(this.jid)) this.talks.marked(this.jid, sid);

@@ -1,7 +1,6 @@
 // Applies the server's conversation list to the page's conversations, and retries until that succeeds.
 
 import { tick } from './conversation.js';
-import { invitationIn } from './message.js';
 import { MissedEvents } from './missed-events.ts';
 import { keepTrying } from './retry.ts';
 
@@ -11,7 +10,6 @@ import { keepTrying } from './retry.ts';
 
 const refreshDelay = 1000; // ms in which reasons to read the list again are combined
 const retryDelay = 5000;
-const scanPages = 20; // of 250 archive entries, on a node that has no conversation list
 
 /** @type {(error: any) => boolean} Whether a server permanently refuses a kind of request. */
 export const unsupported = (error) => error.type !== 'wait'
@@ -31,7 +29,6 @@ export class ConversationSync {
   #requested = 0;
   #running = 0;
   #scheduled = false;
-  #scanned = '';
   #interrupted = 0;
   /** When the list was last found to need reading, and when the last one that arrived was requested. */
   #outdated = 0;
@@ -102,16 +99,15 @@ export class ConversationSync {
     const offered = [...session.rooms.invitations.values()];
     this.#running++;
     try {
-      /** @type {Entry[] | undefined} */
-      const entries = await session.inbox.list().catch((/** @type {unknown} */ error) => { if (!unsupported(error)) throw error; });
-      if (!entries) await this.#scan();
+      /** @type {Entry[]} */
+      const entries = await session.inbox.list();
       if (requested !== this.#requested) return;
       this.#summaries.clear();
-      this.#nothingUnread = entries && { requested, unread: 0 };
-      for (const entry of entries ?? []) this.#take(entry, requested);
-      this.#mentioning = (entries ?? []).filter((e) => e.room && e.counts.mentioned).map((e) => e.jid);
-      if (entries) session.rooms.listedInvitations(entries.flatMap((e) => e.invitations), offered);
-      if (entries && requested > this.#interrupted) {
+      this.#nothingUnread = { requested, unread: 0 };
+      for (const entry of entries) this.#take(entry, requested);
+      this.#mentioning = entries.filter((e) => e.room && e.counts.mentioned).map((e) => e.jid);
+      session.rooms.listedInvitations(entries.flatMap((e) => e.invitations), offered);
+      if (requested > this.#interrupted) {
         this.#listed = requested;
         this.missed.complete(entries.find((e) => !e.room)?.counts.id ?? '');
       }
@@ -143,25 +139,5 @@ export class ConversationSync {
     if (!room && !jid.includes('/') && this.session.rooms.has(jid)) return; // it must not replace the room's own entry
     this.#summaries.set(jid, { ...counts, requested, preview: parsed?.m });
     if (!room) talks.get(jid); // rooms are listed once they are joined
-  }
-
-  /** Finds conversations and invitations in the archive itself. A rolling upgrade can connect the page to an older node. */
-  async #scan() {
-    const { session, talks } = this;
-    let before = '', newest = '';
-    for (let n = 0; n < scanPages; n++) {
-      const { results, first, last, complete } = await session.archive.page({ before, max: 250 });
-      newest ||= last;
-      const known = results.findIndex((/** @type {{sid: string}} */ r) => r.sid === this.#scanned);
-      for (const r of results.slice(known + 1)) {
-        const invitation = invitationIn(r.el, session.me);
-        const parsed = !invitation && talks.parse(r.el, r);
-        if (invitation && !talks.markers.stored.has(invitation.room)) session.rooms.invited(invitation, false);
-        if (parsed) talks.get(parsed.jid);
-      }
-      if (complete || known >= 0) break;
-      before = first;
-    }
-    this.#scanned = newest;
   }
 }

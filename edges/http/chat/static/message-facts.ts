@@ -11,9 +11,9 @@ const pendingDelay = 1500; // ms after which an unacknowledged message is shown 
 
 export const isPending = (s: Session, m: Message): boolean => m.state === 'waiting' && (!s.stream.online || Date.now() - m.time > pendingDelay);
 
-/** Only the error's text distinguishes this from an overloaded server. The second wording is that of older nodes. */
+/** Only the error's text distinguishes this from an overloaded server. */
 export const storageIsFull = (s: Session, jid: string): boolean => (
-  /offline storage is full|too many messages wait for the recipient/.test(s.talks.outbox.reason(jid) ?? ''));
+  /offline storage is full/.test(s.talks.outbox.reason(jid) ?? ''));
 
 export function pendingText(s: Session, jid: string): string {
   if (storageIsFull(s, jid)) return tr`Pending: the offline storage of ${s.name(jid)} is full. Sending is retried while this page is open.`;

@@ -1,7 +1,6 @@
 // Display names of users who are not contacts, looked up by JID in batches. Their vCards may be private.
 
 import { isAlias } from './names.js';
-import { UserSearch } from './user-search.js';
 import { child, children, xml } from './xml.js';
 
 const nsNames = 'urn:muster:names:0';
@@ -50,7 +49,6 @@ export class NameLookup {
     } catch (error) {
       const { condition } = /** @type {any} */ (error);
       if (!['forbidden', 'remote-server-not-found'].includes(condition)) this.#retry(jids); // those two come from search.who
-      if (['service-unavailable', 'feature-not-implemented'].includes(condition) && jids.includes(this.session.me)) await this.#searchOwnName();
     }
     people.changed();
   }
@@ -60,12 +58,5 @@ export class NameLookup {
     for (const jid of jids) this.#queued.add(jid);
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.flush(), retryDelay);
-  }
-
-  /** In a rolling upgrade, an older node may host the service. The own name cannot wait, because it is the nickname in rooms. */
-  async #searchOwnName() {
-    const { me, people } = this.session, search = new UserSearch(this.session, me.split('@')[0]);
-    await search.more().catch(() => {});
-    people.names.set(me, search.users.find((user) => user.jid === me)?.name ?? '');
   }
 }

@@ -51,7 +51,7 @@ export class Pauses {
 
   constructor(session: unknown) { this.#session = session as Session; }
 
-  /** The user's own pause; undefined if alerts are wanted. Without an answer, as from an earlier release, Do not disturb decides. */
+  /** The user's own pause; undefined if alerts are wanted. Without an answer, Do not disturb decides. */
   own(): Promise<Pause | undefined> {
     return this.#ask().catch(() => (this.#session.mood === 'dnd' ? { granted: [] } : undefined));
   }

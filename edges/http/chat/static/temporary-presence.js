@@ -45,7 +45,7 @@ export class TemporaryPresence {
     if (!stream.online || wanted.join() === this.#subscribed.join()) return;
     this.#subscribed = wanted;
     for (const jid of this.known.keys()) if (!wanted.includes(jid)) this.known.delete(jid);
-    stream.set(xml`<watch xmlns='${ns.chat}'>${wanted.map((jid) => xml`<item jid='${jid}'/>`)}</watch>`).catch(() => {}); // an older node: no presence
+    stream.set(xml`<watch xmlns='${ns.chat}'>${wanted.map((jid) => xml`<item jid='${jid}'/>`)}</watch>`).catch(() => {}); // then no presence is shown
   }
 
   /**
