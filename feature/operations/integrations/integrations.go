@@ -84,7 +84,7 @@ type store struct {
 // Load implements outside.Store.
 func (s store) Load(system string) outside.Suspension { return state.Get(s.r, system) }
 
-// Save implements outside.Store. It fails without a quorum and below cluster version 5.
+// Save implements outside.Store. It fails without a quorum.
 func (s store) Save(ctx context.Context, system string, record outside.Suspension) error {
 	return s.propose(ctx, state.SuspendEntry(system, record))
 }
