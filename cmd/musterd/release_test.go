@@ -1,18 +1,18 @@
 package main
 
 import (
-	"archive/tar"
 	"bytes"
-	"compress/gzip"
-	"errors"
 	"fmt"
-	"io"
+	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/configfile"
 	"muster/cmd/internal/nodetest"
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
@@ -32,69 +32,145 @@ import (
 	"muster/fsm"
 	"muster/fsm/audit"
 	"muster/fsm/config"
-	guard "muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/log"
+	"muster/replication/backup"
 )
 
 // release holds what the releases of docs/releases.md wrote, in a folder for each format; its README says how it was made.
 const release = "../../testdata/release"
 
-// TestDataOfTheReleases: what administrators have on their disks is read by today's server.
-func TestDataOfTheReleases(t *testing.T) {
-	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat, "format6": checkSixthFormat,
-		"format7": checkSeventhFormat, "format8": checkEighthFormat} {
-		folder := filepath.Join(release, format)
-		nodetest.Subtest(t, format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
-		nodetest.Subtest(t, format+"/backup", func(t *testing.T) {
-			r := restore(t, filepath.Join(folder, "backup.mbk"))
-			if !guard.Pending(r.nodes[0].State()) {
-				t.Error("the restored cluster may change external systems without a confirmation")
-			}
-			check(t, r)
-		})
+// formatChecks has the check of each format's content, starting with format 1.
+var formatChecks = []func(*testing.T, *rig){
+	checkRelease, checkSecondFormat, checkThirdFormat, checkFourthFormat, checkFifthFormat, checkSixthFormat,
+	checkSeventhFormat, checkEighthFormat, checkNinthFormat,
+}
+
+// firstArchivingFormat is the first format with an archived log. The directories of killed nodes are stored from it on.
+const firstArchivingFormat = 6
+
+// eachFormat runs a test with the folder and the check of each format from first on.
+func eachFormat(t *testing.T, first int, test func(t *testing.T, folder string, check func(*testing.T, *rig))) {
+	for format := first; format <= len(formatChecks); format++ {
+		name := fmt.Sprint("format", format)
+		nodetest.Subtest(t, name, func(t *testing.T) { test(t, filepath.Join(release, name), formatChecks[format-1]) })
 	}
 }
 
-// releasedFolder starts a node on a copy of a release's data folder.
-func releasedFolder(t *testing.T, folder string) *rig {
-	t.Helper()
-	return rigOn(t, "n1", func(c bootstrap.Config) { unpack(t, filepath.Join(folder, "data.tar.gz"), filepath.Dir(c.Data)) })
+func TestEveryReleaseHasAFormatCheck(t *testing.T) {
+	if len(formatChecks) != int(log.ServingVersion) {
+		t.Errorf("%d formats are checked, but the previous release has format %d", len(formatChecks), log.ServingVersion)
+	}
 }
 
-func unpack(t *testing.T, file, dir string) {
-	t.Helper()
-	f, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for files := tar.NewReader(z); ; {
-		h, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return
+// TestDataDirectoriesOfTheReleases also replays each directory's Raft logs from their first record. Today's handlers
+// must arrive at the digests that the release stored.
+func TestDataDirectoriesOfTheReleases(t *testing.T) {
+	eachFormat(t, 1, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
+		r, stored := startOnDirectory(t, filepath.Join(folder, "data.tar.gz"))
+		for name, state := range stored {
+			expectKept(t, r, name, state.rows, changedByStart)
+			expectDigests(t, name, replayed(t, r, name, state.Index).digests, state.digests)
 		}
+
+		check(t, r)
+	})
+}
+
+func TestKilledNodesOfTheReleases(t *testing.T) {
+	eachFormat(t, firstArchivingFormat, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
+		r, stored := startOnDirectory(t, filepath.Join(folder, "killed.tar.gz"))
+		for name, last := range readJSON[map[log.Name]digests](t, filepath.Join(folder, "killed.json")) {
+			if name == log.Message && stored[name].Index >= last.Index {
+				t.Errorf("the stored %s log has no unapplied records; kill the node again", name)
+			}
+			state := replayed(t, r, name, last.Index)
+			expectDigests(t, name, state.digests, last)
+			expectKept(t, r, name, state.rows, changedByStart)
+		}
+
+		r.expectOffline(0, "tara", "last words")
+		check(t, r)
+	})
+}
+
+func TestBackupsOfTheReleases(t *testing.T) {
+	eachFormat(t, 1, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
+		r, _ := startOnBackup(t, backup.Input{Path: filepath.Join(folder, "backup.mbk")})
+		check(t, r)
+	})
+}
+
+// TestArchivedLogsOfTheReleases restores the backup of an empty cluster to each moment for which the release has
+// computed the digests.
+func TestArchivedLogsOfTheReleases(t *testing.T) {
+	for format := firstArchivingFormat; format <= len(formatChecks); format++ {
+		folder := filepath.Join(release, fmt.Sprint("format", format))
+		moments := readJSON[map[time.Time]map[log.Name]digests](t, filepath.Join(folder, "repository.json"))
+		for i, moment := range slices.SortedFunc(maps.Keys(moments), time.Time.Compare) {
+			nodetest.Subtest(t, fmt.Sprintf("format%d/moment%d", format, i+1), func(t *testing.T) {
+				dir := t.TempDir()
+				unpack(t, filepath.Join(folder, "repository.tar.gz"), dir)
+				files, _ := filepath.Glob(filepath.Join(dir, "repository", "*.mbk"))
+				if len(files) != 1 {
+					t.Fatalf("the repository has the backups %v, want one", files)
+				}
+
+				r, restored := startOnBackup(t, backup.Input{Path: files[0], Replay: backup.ReplayRequired, Until: moment})
+				for name, want := range moments[moment] {
+					expectDigests(t, name, restored[name].digests, want)
+				}
+				formatChecks[format-1](t, r)
+			})
+		}
+	}
+}
+
+// TestConfigurationFileOfRelease19 applies a file that names settings as 1.9 stored them, including retired ones.
+func TestConfigurationFileOfRelease19(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		file, err := os.ReadFile(filepath.Join(release, "format9", "configuration.yaml"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		name := filepath.Join(dir, filepath.FromSlash(h.Name))
-		if h.Typeflag == tar.TypeDir {
-			err = os.MkdirAll(name, 0o700)
-		} else {
-			var content []byte
-			if content, err = io.ReadAll(files); err == nil {
-				err = os.WriteFile(name, content, 0o600)
+		r := rigOn(t, "n1", func(c bootstrap.Config) { nodetest.Init(t, c, domain) })
+		r.users("alice", "bob")
+
+		request := configfile.Request{YAML: string(file), AcceptDeletion: true, AcceptNewHolders: true}
+		r.call(0, http.MethodPost, "/config", request, &configfile.Plan{})
+
+		s := r.nodes[0].State()
+		for name, want := range map[string]string{
+			"directory.base": "ou=people,dc=example,dc=test", "directory.kind": "active-directory", "directory.timeout": "5s",
+			"directory.servers": "ldaps://127.0.0.1:1", "callmanager.user": "muster-axl", "callmanager.interval": "2m",
+			"callmanager.write_dnd": "true", "presence.away_when_lost": "true", "presence.end_times": "true",
+			"rooms.remote_join": "invited", "rooms.history": "30", "backup.keep": "7", "backup.deduplicate": "true",
+			"archive.max_age": "8760h0m0s", "roster.max_contacts": "500",
+		} {
+			if _, retired := config.Retired(name); retired {
+				continue
+			}
+			if got, _, _ := config.Effective(s, name, 0); got != want {
+				t.Errorf("%s is %q, want %q", name, got, want)
 			}
 		}
-		if err != nil {
-			t.Fatal(err)
+		if !config.IsDomain(s, "second.test") {
+			t.Errorf("the domains are %v", config.Domains(s))
 		}
-	}
+		for name, want := range map[string]operation.Role{"alice": operation.HelpDesk, "bob": operation.Auditor} {
+			if got := roles.Get(s, name+"@"+domain); got != want {
+				t.Errorf("%s has the role %v, want %v", name, got, want)
+			}
+		}
+
+		var plan configfile.Plan
+		r.call(0, http.MethodPost, "/config/diff", request, &plan)
+		if len(plan.Changes) > 0 {
+			t.Errorf("the applied file still differs: %+v", plan.Changes)
+		}
+	})
 }
 
 func checkRelease(t *testing.T, r *rig) {
@@ -298,9 +374,9 @@ func checkEighthFormat(t *testing.T, r *rig) {
 	var removal audit.Event
 	audit.ScanBack(s, 0, func(e audit.Event) bool {
 		removal = e
-		return e.Operation != "domain.remove"
+		return e.Operation != "domain.remove" || e.Subject != "sold.test"
 	})
-	if removal.Operation != "domain.remove" || removal.ID == "" || !removal.Applied {
+	if removal.Subject != "sold.test" || removal.ID == "" || !removal.Applied {
 		t.Errorf("the audit entry of the domain's removal is %+v", removal)
 	}
 
@@ -326,4 +402,18 @@ func checkEighthMessages(t *testing.T, s fsm.Reader) {
 	if transfers := messagestate.TransfersTo(s, kim); len(transfers) != 1 {
 		t.Errorf("the transfers to kim are %+v", transfers)
 	}
+}
+
+// checkNinthFormat also checks the data of cluster version 9.
+func checkNinthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	if got, _, _ := config.Effective(r.nodes[0].State(), "chat.email_rate", 0); got != "7" {
+		t.Errorf("chat.email_rate is %s", got)
+	}
+	page, err := messagestate.Read(r.nodes[0].MessageState(), messagestate.Query{Owner: "repeats@conference." + domain, Max: 100})
+	if err != nil || len(page.Messages) != 2 {
+		t.Errorf("the room has %d messages with the same origin-id, want one of each device: %v", len(page.Messages), err)
+	}
+
+	checkEighthFormat(t, r)
 }

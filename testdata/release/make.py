@@ -1,11 +1,12 @@
 """Makes the data of a release that later ones must read: BIN=folder of its muster and musterd, python3 make.py FOLDER.
 
 Needs Python's standard library and openssl. A node of its own on 127.0.0.1 gets four users with contacts, messages that
-were read and messages that wait, and what else that release can keep: rooms, published items, files, roles; then it is backed up, stopped, and its data folder packed."""
-import base64, json, os, shutil, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
+were read and messages that wait, and what else that release can keep: rooms, published items, files, roles.
+README.md lists the resulting files. Those that FOLDER already has are kept."""
+import base64, json, os, shutil, signal, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
 import xml.etree.ElementTree as ET
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 BIN, TARGET = os.path.abspath(os.environ.get('BIN', 'bin')), os.path.abspath(sys.argv[1])
 PASSPHRASE = 'open sesame'
@@ -34,14 +35,14 @@ def wait_for(condition: Callable[[], object]) -> None:
 class Client:
     """A client on direct TLS that logs in, sends, and reads until something comes."""
 
-    def __init__(self, port, user, domain='example.test'):
+    def __init__(self, port, user, domain='example.test', resource='phone'):
         self.domain = domain
         self.sock = unverified_tls().wrap_socket(socket.create_connection(('127.0.0.1', port), 10))
         self.open()
         said = base64.b64encode(f'\0{user}\0pw-{user}'.encode()).decode()
         self.ask(f"<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{said}</auth>", 'success')
         self.open()
-        self.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>phone</resource></bind></iq>", 'iq')
+        self.ask(f"<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind></iq>", 'iq')
 
     def open(self):
         self.parser, self.depth = ET.XMLPullParser(['start', 'end']), 0
@@ -69,7 +70,9 @@ class Client:
 
     def send(self, stanzas: str) -> None:
         """Returns when the server has read the stanzas."""
-        self.ask(stanzas + "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>", 'iq')
+        reply = self.ask(stanzas + "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>", 'iq')
+        while reply.get('id') != 'p':
+            reply = self.ask('', 'iq')
 
     def leave(self):
         self.sock.sendall(b'</stream:stream>')
@@ -280,7 +283,7 @@ def block_politely(https_port: int, muster: Callable[..., str]) -> None:
 
 def receive_from_peer(muster: Callable[..., str]) -> None:
     """kim gets a message from a peer cluster, which is then removed."""
-    with cluster('branch', 'Branch', 'branch.test') as (branch, ports):
+    with cluster('branch', 'Branch', 'branch.test') as (branch, ports, _):
         branch('user', 'create', 'olga', '--stdin', stdin='pw-olga\n')
         token = json.loads(branch('peer', 'invite', '--local-name', 'branch', '--json'))['token']
         muster('peer', 'add', f"127.0.0.1:{ports['cluster']}", '--local-name', 'release', stdin=token)
@@ -293,9 +296,198 @@ def receive_from_peer(muster: Callable[..., str]) -> None:
         muster('peer', 'remove', 'branch')
 
 
+def fill_ninth(port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 9: a setting, and MUC messages of two devices with the same origin-id."""
+    muster('settings', 'set', 'chat.email_rate', '7')
+    muster('user', 'create', 'otto', '--stdin', stdin='pw-otto\n')
+    room = 'repeats@conference.example.test'
+    muster('room', 'create', room, '--owner', 'otto@example.test')
+    for resource in 'phone', 'laptop':
+        otto = Client(port, 'otto', resource=resource)
+        otto.ask(f"<presence to='{room}/Otto'><x xmlns='http://jabber.org/protocol/muc'/></presence>", 'message')
+        otto.send(f"<message type='groupchat' to='{room}' id='once'><body>only once</body><origin-id xmlns='urn:xmpp:sid:0' id='once'/></message>")
+        otto.leave()
+
+
+def churn(port: int, muster: Callable[..., str]) -> None:
+    """Changes and deletes data, and provokes refusals, so that the logs pass through more of the handlers."""
+    def attempt(*args: str, stdin: str = '') -> None:
+        with suppress(subprocess.CalledProcessError):
+            muster(*args, stdin=stdin)
+
+    def iq(content: str, to: str = '') -> str:
+        return f"<iq type='set' id='i'{to and f' to={to!r}'}>{content}</iq>"
+
+    for user in 'pia', 'quin', 'rolf':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+    muster('roster', 'import', '-q', '-', stdin='pia,quin\npia,rolf\nquin,rolf\n')
+    room, pep = 'churn@conference.example.test', "<pubsub xmlns='http://jabber.org/protocol/pubsub'>"
+    muster('room', 'create', room, '--owner', 'pia@example.test')
+
+    for user, other in ('pia', 'quin@example.test'), ('quin', 'rolf@example.test'), ('rolf', 'pia@example.test'):
+        c = Client(port, user)
+        c.upload(user + '.txt', b'churn\n')
+        c.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", 'enabled')
+        c.ask(f"<presence/><presence to='{room}/{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>", 'message')
+        for request in (
+                iq(f"<query xmlns='jabber:iq:roster'><item jid='{other}' name='Next'><group>Churn</group></item></query>"),
+                iq("<query xmlns='jabber:iq:roster'><item jid='absent@example.test' subscription='remove'/></query>"),
+                iq("<query xmlns='jabber:iq:private'><note xmlns='urn:example:note'>mine</note></query>"),
+                iq(f"<vCard xmlns='vcard-temp'><FN>{user}</FN></vCard>"),
+                iq(f"<prefs xmlns='urn:xmpp:mam:2' default='always'><always><jid>{other}</jid></always><never/></prefs>"),
+                iq(f"<query xmlns='jabber:iq:privacy'><list name='l'><item type='jid' value='{other}' action='deny' order='1'/></list></query>"),
+                iq(f"{pep}<publish node='notes'><item id='1'><n xmlns='urn:example:note'/></item></publish></pubsub>"),
+                iq(f"{pep}<publish node='notes'><item id='2'><n xmlns='urn:example:note'/></item></publish></pubsub>"),
+                iq(f"{pep}<retract node='notes'><item id='2'/></retract></pubsub>"),
+                iq(f"{pep}<create node='notes'/></pubsub>"),
+                iq(f"{pep}<subscribe node='notes' jid='{user}@example.test'/></pubsub>", other),
+                iq("<enable xmlns='urn:xmpp:push:0' jid='push.example.org' node='n'/>"),
+                iq("<disable xmlns='urn:xmpp:push:0' jid='push.example.org' node='n'/>"),
+                iq(f"<query xmlns='http://jabber.org/protocol/muc#admin'><item jid='{other}' affiliation='admin'/></query>", room)):
+            c.send(request)
+        for stanza in (
+                f"<message type='chat' to='{other}' id='a'><body>first</body><request xmlns='urn:xmpp:receipts'/></message>",
+                f"<message type='chat' to='{other}' id='b'><body>corrected</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/></message>",
+                f"<message type='chat' to='{other}' id='c'><received xmlns='urn:xmpp:receipts' id='a'/></message>",
+                f"<message type='chat' to='{other}' id='d'><displayed xmlns='urn:xmpp:chat-markers:0' id='a'/></message>",
+                f"<message type='groupchat' to='{room}' id='e'><body>in the room</body></message>",
+                f"<message type='groupchat' to='{room}' id='f'><subject>of {user}</subject></message>",
+                f"<presence type='unsubscribed' to='{other}'/>",
+                f"<presence type='subscribe' to='{other}'/>"):
+            c.send(stanza)
+        c.send(iq(f"<block xmlns='urn:xmpp:blocking'><item jid='{other}/old'/></block>"))
+        c.leave()
+
+    for command in ('user create pia --generate', 'user passwd pia --generate', 'user name pia Pia', 'user admin quin', 'role set rolf auditor',
+                    'user disable quin', 'user enable quin', 'user rename pia quin', 'user rename pia pia.new', 'user delete rolf --yes',
+                    'user restore rolf', 'user delete quin --yes', 'domain remove example.test',
+                    'settings set rooms.history 30', 'settings reset rooms.history', f'room affiliation {room} rolf@example.test outcast'):
+        attempt(*command.split())
+
+
+def fill_all(ports: dict[str, int], muster: Callable[..., str]) -> None:
+    """Adds all data that the release can keep."""
+    port, settings = ports['client'], muster('settings', 'list', '--json')
+    fill(port, muster)
+    if subprocess.run([BIN + '/muster', 'room', '--help'], capture_output=True).returncode == 0:  # the first release has none
+        fill_second(port, muster)
+    if subprocess.run([BIN + '/muster', 'calendar', '--help'], capture_output=True).returncode == 0:
+        fill_third(port, muster)
+    if 'pubsub.max_contributor_bytes' in settings:
+        fill_fourth(port, muster)
+    if 'ha.cross_group_failover' in settings:
+        fill_fifth(muster)
+    if 'bots.message_rate' in settings:
+        fill_sixth(port, muster)
+    if 'tls.profile' in settings:
+        fill_seventh(port, muster)
+    if 'jabber.cucm_tokens' in settings:
+        fill_eighth(port, ports['https'], muster)
+    if 'chat.email_rate' in settings:
+        fill_ninth(port, muster)
+
+
+def start_archiving(muster: Callable[..., str]) -> None:
+    """Backs up the empty cluster, so that all later changes are only in the archived log."""
+    os.mkdir('repository')
+    muster('settings', 'set', 'backup.folder', os.path.abspath('repository'))
+    muster('settings', 'set', 'backup.files', 'true')
+    muster('settings', 'set', 'backup.log_interval', '10s')
+    try:
+        muster('secret', 'set', 'backup-passphrase', stdin=PASSPHRASE + '\n')
+    except subprocess.CalledProcessError:
+        muster('backup', 'passphrase', stdin=PASSPHRASE + '\n')
+    muster('settings', 'set', 'backup.daily', time.strftime('%H:%M', time.localtime(time.time() - 3600)))
+    wait_for(lambda: any(name.endswith('.mbk') for name in os.listdir('repository')))
+
+
+def next_second() -> str:
+    """Returns a moment between the earlier and the later changes."""
+    time.sleep(2)
+    moment = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime())
+    time.sleep(2)
+    return moment
+
+
+def finish_archiving(muster: Callable[..., str], moments: list[str]) -> None:
+    """Stores the repository, and the digests that the release computes when it replays the log to each moment."""
+    def verify(moment: str) -> dict | None:
+        with suppress(subprocess.CalledProcessError):
+            return json.loads(muster('backup', 'verify', 'repository', '--until', moment, '--json', '-q'))
+        time.sleep(3)
+        return None
+
+    def digests(state: dict) -> dict:
+        return {'index': state['index'], 'tables': {t['table']: f"{t['digest']:016x}" for t in state['tables'] if t['digest']}}
+
+    wait_for(lambda: verify(moments[-1]))
+    for setting in 'backup.daily', 'backup.folder':
+        muster('settings', 'reset', setting)
+    time.sleep(3)  # the archiver stops
+
+    pack('repository', 'repository.tar.gz')
+    reports = {moment: verify(moment) or {} for moment in moments}
+    write_json('repository.json', {moment: {'control': digests(r), 'message': digests(r['messages'])} for moment, r in reports.items()})
+
+
+def kill(port: int, muster: Callable[..., str], server: subprocess.Popen[bytes]) -> None:
+    """Kills the node right after a change to each log, and stores its data directory and its last digests."""
+    def digests(log: dict) -> dict:
+        return {'index': log['index'], 'tables': {t['table']: t['digests']['n1'] for t in log['tables'] if int(t['digests']['n1'], 16)}}
+
+    for user in 'sven', 'tara':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+    sven = Client(port, 'sven')
+    sven.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", 'enabled')
+    sven.ask("<message type='chat' to='tara@example.test' id='last'><body>last words</body></message><r xmlns='urn:xmpp:sm:3'/>", 'a')
+    status = json.loads(muster('replication', 'status', '--json'))
+    server.send_signal(signal.SIGKILL)
+    server.wait()
+
+    pack('data', 'killed.tar.gz')
+    write_json('killed.json', {'control': digests(status), 'message': digests(status['logs'][0])})
+
+
+def export_configuration() -> None:
+    """Stores the configuration file of a cluster with typical settings. Its outside systems are closed local ports."""
+    with cluster('configured', 'Release', 'example.test') as (muster, _, _):
+        muster('domain', 'add', 'second.test')
+        for user in 'alice', 'bob':
+            muster('user', 'create', user + '@example.test', '--generate')
+        muster('role', 'set', 'alice@example.test', 'help-desk')
+        muster('usergroup', 'add', 'Legal', 'bob@example.test')
+        muster('usergroup', 'set', 'Legal', '--role', 'auditor')
+        for name, value in {
+                'ldap.base': 'ou=people,dc=example,dc=test', 'ldap.kind': 'active-directory', 'ldap.timeout': '5s',
+                'ldap.servers': 'ldaps://127.0.0.1:1', 'cucm.user': 'muster-axl', 'cucm.interval': '2m', 'cucm.write_dnd': 'true',
+                'presence.away_when_lost': 'true', 'presence.end_times': 'true', 'rooms.remote_join': 'invited', 'rooms.history': '30',
+                'backup.keep': '7', 'backup.deduplicate': 'true', 'archive.max_age': '8760h', 'roster.max_contacts': '500'}.items():
+            muster('settings', 'set', name, value)
+        with open('stored/configuration.yaml', 'w') as f:
+            f.write(muster('config', 'export'))
+
+
+def write_json(name: str, value: object) -> None:
+    with open('stored/' + name, 'w') as f:
+        f.write(json.dumps(value) + '\n')
+
+
+def pack(folder: str, name: str) -> None:
+    def anonymous(info: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        info.uid = info.gid = 0
+        info.uname = info.gname = ''
+        return None if info.name.endswith(('.sock', 'LOCK')) else info
+
+    with tarfile.open('stored/' + name, 'w:gz') as tar:
+        tar.add(folder, filter=anonymous)
+
+
+Node = tuple[Callable[..., str], dict[str, int], subprocess.Popen[bytes]]
+
+
 @contextmanager
-def cluster(folder: str, name: str, domain: str) -> Iterator[tuple[Callable[..., str], dict[str, int]]]:
-    """Runs a new cluster of one node, and yields its CLI and its ports."""
+def cluster(folder: str, name: str, domain: str) -> Iterator[Node]:
+    """Runs a new cluster of one node, and yields its CLI, its ports and its process."""
     os.makedirs(folder, exist_ok=True)
     ports, config = {listener: free_port() for listener in ('cluster', 'client', 'https')}, folder + '/musterd.yaml'
     subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '9', '-subj', '/CN=' + domain,
@@ -310,11 +502,17 @@ def cluster(folder: str, name: str, domain: str) -> Iterator[tuple[Callable[...,
                               env={**os.environ, 'MUSTER_PASSPHRASE': PASSPHRASE}).stdout
 
     muster('cluster', 'init', '--name', name, '--domain', domain)
+    with running(config, muster) as server:
+        yield muster, ports, server
+
+
+@contextmanager
+def running(config: str, muster: Callable[..., str]) -> Iterator[subprocess.Popen[bytes]]:
     server = subprocess.Popen([BIN + '/musterd', '--config', config], stderr=subprocess.DEVNULL)
     try:
         wait_for(lambda: subprocess.run([BIN + '/muster', '--config', config, 'domain'], capture_output=True).returncode == 0)
         wait_for(lambda: all(s['state'] == 'STARTED' for s in json.loads(muster('services', 'list', '--json'))['services']))
-        yield muster, ports
+        yield server
     finally:
         server.terminate()
         server.wait()
@@ -323,34 +521,28 @@ def cluster(folder: str, name: str, domain: str) -> Iterator[tuple[Callable[...,
 def main():
     home = tempfile.mkdtemp(prefix='release-')
     os.chdir(home)
-    with cluster('.', 'Release', 'example.test') as (muster, ports):
-        port = ports['client']
-        fill(port, muster)
-        if subprocess.run([BIN + '/muster', 'room', '--help'], capture_output=True).returncode == 0:  # the first release has none
-            fill_second(port, muster)
-        if subprocess.run([BIN + '/muster', 'calendar', '--help'], capture_output=True).returncode == 0:
-            fill_third(port, muster)
-        if 'pubsub.max_contributor_bytes' in muster('settings', 'list', '--json'):
-            fill_fourth(port, muster)
-        if 'ha.cross_group_failover' in muster('settings', 'list', '--json'):
-            fill_fifth(muster)
-        if 'bots.message_rate' in muster('settings', 'list', '--json'):
-            fill_sixth(port, muster)
-        if 'tls.profile' in muster('settings', 'list', '--json'):
-            fill_seventh(port, muster)
-        if 'jabber.cucm_tokens' in muster('settings', 'list', '--json'):
-            fill_eighth(port, ports['https'], muster)
-        os.makedirs(TARGET, exist_ok=True)
-        muster('backup', '-q', 'backup.mbk')
-        shutil.move('backup.mbk', TARGET + '/backup.mbk')
+    os.mkdir('stored')
+    with cluster('.', 'Release', 'example.test') as (muster, ports, server):
+        settings = muster('settings', 'list', '--json')
+        archives = 'backup.log_interval' in settings
+        if archives:
+            start_archiving(muster)
+        fill_all(ports, muster)
+        if archives:
+            filled = next_second()
+            churn(ports['client'], muster)
+            finish_archiving(muster, [filled, next_second()])
+            kill(ports['client'], muster, server)
 
-    def anonymous(info):
-        info.uid = info.gid = 0
-        info.uname = info.gname = ''
-        return None if info.name.endswith(('.sock', 'LOCK')) else info
+    with running('musterd.yaml', muster):
+        muster('backup', '-q', 'stored/backup.mbk')
+    pack('data', 'data.tar.gz')
+    if 'chat.email_rate' in settings:
+        export_configuration()
 
-    with tarfile.open(TARGET + '/data.tar.gz', 'w:gz') as tar:
-        tar.add('data', filter=anonymous)
+    os.makedirs(TARGET, exist_ok=True)
+    for name in set(os.listdir('stored')) - set(os.listdir(TARGET)):
+        shutil.move('stored/' + name, TARGET)
     shutil.rmtree(home)
 
 
