@@ -100,7 +100,7 @@ func (s *service) inherited() {
 // inherit begins to serve a subscription of this node; false if it does already.
 func (s *service) inherit(row presencestore.Row) bool {
 	k := watchKey{row.User, row.Resource}
-	if !s.serve(k, false) {
+	if !s.serve(k) {
 		return false
 	}
 	s.jobs.Enqueue(s.guard, func() { s.goOn(k) })
@@ -125,14 +125,24 @@ func (s *service) goOn(k watchKey) {
 	}
 }
 
-// serve notes that a subscription is this node's; false if it was already. begun: it is new.
-func (s *service) serve(k watchKey, begun bool) bool {
+// begin serves a new subscription. Its notifications wait for the call of accepted, which follows the response: a
+// phone may answer an earlier one with 481, and so end the subscription.
+func (s *service) begin(k watchKey) (accepted func()) {
+	w := &watch{begun: true, busy: true, due: true, always: true}
+	s.watches.mu.Lock()
+	defer s.watches.mu.Unlock()
+	s.watches.all[k] = w
+	return func() { s.rest(k, w) }
+}
+
+// serve notes that an existing subscription is this node's; false if it was already.
+func (s *service) serve(k watchKey) bool {
 	s.watches.mu.Lock()
 	defer s.watches.mu.Unlock()
 	if s.watches.all[k] != nil {
 		return false
 	}
-	s.watches.all[k] = &watch{begun: begun}
+	s.watches.all[k] = &watch{}
 	return true
 }
 

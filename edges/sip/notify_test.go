@@ -11,12 +11,29 @@ import (
 func TestLaterChange(t *testing.T) {
 	s := &service{watches: watches{all: map[watchKey]*watch{}, telling: true}} // nobody works on the queue yet
 	k := watchKey{jid.MustParse("alice@example.com"), subscriptionPrefix + "one.presence"}
-	s.serve(k, true)
+	s.serve(k)
 	first, second := s.render(k.user), s.render(k.user)
 	s.wake(k, false, first)
 	s.wake(k, false, second)
 	if w := s.watches.all[k]; len(s.watches.queue) != 1 || w.next != second {
 		t.Errorf("%d turns, and the watcher is shown rendering %d, want 1 and %d", len(s.watches.queue), w.next.at, second.at)
+	}
+}
+
+// Storing a subscription counts as a change of presence, which must not be notified before the response, nor twice.
+func TestFirstNotifyFollowsTheResponse(t *testing.T) {
+	s := &service{watches: watches{all: map[watchKey]*watch{}, telling: true}} // nobody works on the queue yet
+	k := watchKey{jid.MustParse("alice@example.com"), subscriptionPrefix + "one.dialog"}
+	accepted := s.begin(k)
+
+	s.wake(k, false, s.render(k.user))
+	if turns := len(s.watches.queue); turns != 0 {
+		t.Fatalf("%d notifications are due before the response", turns)
+	}
+
+	accepted()
+	if turns := len(s.watches.queue); turns != 1 || !s.watches.all[k].always {
+		t.Errorf("%d notifications are due after the response, want one with the full state", turns)
 	}
 }
 

@@ -70,14 +70,16 @@ func (s *service) subscribe(q *stack.Request) (*sip.Response, func()) {
 	res = s.subscribed(q, u, d, expires)
 	res.To().Params.Add("tag", opened.LocalTag())
 	resource, number := dialogID(d.kindOf(event), d.CallID, opened.LocalTag(), opened.RemoteTag())
-	s.serve(watchKey{u, resource}, true)
+	k := watchKey{u, resource}
+	accepted := s.begin(k)
 	if expires == 0 { // the state once, and no subscription
-		return res, func() { s.last(watchKey{u, resource}, d, "timeout") }
+		return res, func() { s.last(k, d, "timeout") }
 	}
 	if err := s.keep(u, resource, number, d, time.Now().Add(expires)); err != nil {
+		s.forget(k, nil)
 		return wire.Refuse(r, err), nil
 	}
-	return res, func() { s.wake(watchKey{u, resource}, true, nil) }
+	return res, accepted
 }
 
 // entity returns the URI by which a subscriber knows a user, or "" if it is the user's own. A proxy may have rewritten
@@ -139,7 +141,7 @@ func (s *service) resubscribe(q *stack.Request, f stack.Flow, own string, expire
 	if d.Seen, d.Flow = r.CSeq().SeqNo, f; row.Node != s.ID {
 		d.Turn++
 	}
-	s.serve(watchKey{u, resource}, false)
+	s.serve(watchKey{u, resource})
 	if err := s.keep(u, resource, number, d, time.Now().Add(max(expires, time.Minute))); err != nil {
 		return wire.Refuse(r, err), nil
 	}
