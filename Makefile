@@ -28,10 +28,16 @@ SEEDS   ?= 200
 FROM    ?= 1
 
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
-help: ## List the targets
+COMMON_TARGETS := help-all run run-node build install packages test test-quick lint check check-long
+help: ## List the common targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / && index(" $(COMMON_TARGETS) ", " " $$1 " ") { printf "  %-12s%s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@echo
+	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1'
+
+help-all: ## List all targets, with the test suites, benchmarks and generators
 	@awk -F ':.*## ' '/^##@ / { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-22s%s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 	@echo
-	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS= FROM= SCRIPT= ARGS='
+	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; sim takes SEEDS= FROM= SCRIPT= ARGS='
 	@echo 'scale takes NODES= USERS= CONTACTS= ROSTERS=ring|scattered DATA= PORTS= ARGS='
 
 ##@ Build and run
@@ -93,7 +99,7 @@ js-test: ## Unit tests of the web chat (needs Node.js; installs jsdom)
 smoke: build ## One cluster on the latest release's data, with slixmpp, Chromium and kill -9 (installs them)
 	testdata/smoke/run.sh
 
-compat: build ## Replay the documented examples of earlier releases against this build (installs PostgreSQL)
+compat: build ## Replay the documented examples of the latest release against this build (installs PostgreSQL)
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags compat -count=1 -parallel 4 -timeout 30m ./cmd/musterd/compattest
 
 timed-test: FILES = $(shell git grep --untracked -l '^//go:build long' -- '*_test.go')
@@ -215,7 +221,7 @@ scale: build ## Logins, an all-hands room, failover and rolling restart at the r
 
 ##@ Generation
 
-reference: ## Regenerate docs/reference, record additions to the interfaces, sort the translations and list the missing ones
+reference: ## Regenerate docs/reference, record the interfaces, sort the translations and list the missing ones
 	$(GO) test -vet=off ./cmd/muster -run '^Test(Reference|InterfacesOnlyGrow)$$' -args -update-reference
 	$(GO) test -vet=off -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
 
