@@ -19,7 +19,7 @@ import (
 )
 
 // TestInterfacesOnlyGrow compares the CLI's help, the OpenAPI document and the JSON results with the facts recorded in
-// testdata/interfaces, one on each line. make reference records new facts, and never drops one.
+// testdata/interfaces, one on each line. make reference records the present facts; its diff shows the lost ones.
 func TestInterfacesOnlyGrow(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		r := newAccessRig(t)
@@ -31,12 +31,18 @@ func TestInterfacesOnlyGrow(t *testing.T) {
 
 func keepsFacts(t *testing.T, name string, facts []string) {
 	file := "testdata/interfaces/" + name + ".txt"
+	slices.Sort(facts)
+	if *updateReference {
+		if err := os.WriteFile(file, []byte(strings.Join(slices.Compact(facts), "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-
-	slices.Sort(facts)
 	var lost []string
 	for line := range strings.Lines(string(text)) {
 		if _, found := slices.BinarySearch(facts, strings.TrimSuffix(line, "\n")); !found {
@@ -44,15 +50,9 @@ func keepsFacts(t *testing.T, name string, facts []string) {
 		}
 	}
 	if len(lost) > 0 {
-		t.Errorf("%d facts of %s no longer hold. Delete a line only if its text was reworded, or was never released:\n%s",
+		t.Errorf("%d facts of %s no longer hold. If that is intended, run make reference, and give the upgrade step for "+
+			"anything that the latest release's manual shows under \"Action required\" in CHANGELOG.md:\n%s",
 			len(lost), file, strings.Join(lost[:min(len(lost), 30)], ""))
-		return
-	}
-
-	if *updateReference {
-		if err := os.WriteFile(file, []byte(strings.Join(slices.Compact(facts), "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 
