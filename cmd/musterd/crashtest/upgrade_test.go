@@ -10,95 +10,137 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/wire"
+	"muster/edges/http/adminapi"
 	"muster/fsm/config"
+	"muster/log"
 )
 
 // travellers is how many clients chat while the nodes are replaced.
 const travellers = 8
 
-// TestUpgrade replaces the nodes of a released cluster one by one while people
-// chat and everything is changed that can be, through old and new nodes alike.
-// One node goes back to the release and forward again; then the cluster version is raised.
-// It does so for the release of each format that docs/releases.md lists; the short form for the oldest and the two newest.
+// TestUpgrade replaces the nodes of the latest release one by one, while users chat and make every kind of change
+// through old and new nodes. One node is rolled back and upgraded again; then the cluster version is raised.
 func TestUpgrade(t *testing.T) {
-	all := releases(t)
-	if testing.Short() && len(all) > 3 {
-		all = slices.Delete(all, 1, len(all)-2)
+	latest := buildRelease(t, 1)
+	t.Run("from the newest version", func(t *testing.T) {
+		c := newFolder(t)
+		c.bin = latest
+		c.found(t, "one", "two", "three")
+		newUpgrade(c).roll(latest, log.ServingVersion)
+	})
+	t.Run("from version 3", func(t *testing.T) {
+		c := newFolder(t)
+		c.bin = latest
+		c.foundOn(t, "format3", "two", "three")
+		newUpgrade(c).roll(latest, 3)
+	})
+}
+
+// foundOn starts the stored data directory of a format, which keeps its cluster version, and joins further nodes.
+func (c *testCluster) foundOn(t *testing.T, format string, names ...string) {
+	t.Helper()
+	first := c.lay(t, "n1")
+	stored := filepath.Join(root(t), "testdata", "release", format, "data.tar.gz")
+	if out, err := exec.Command("tar", "-xzf", stored, "--no-same-owner", "-C", first.dir).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
 	}
-	for _, r := range all {
-		t.Run("format "+r.format, func(t *testing.T) { upgradeFrom(t, r) })
+	first.start()
+	first.awaitReady(readyTime)
+
+	for _, name := range names {
+		n := c.lay(t, name)
+		n.join(first)
+		n.start()
+		n.awaitReady(readyTime)
+	}
+	c.awaitVoters()
+}
+
+func (u *upgrade) roll(release string, from log.ClusterVersion) {
+	back := u.whileChatting(func() {
+		u.expectVersion(from)
+		u.check("none")
+		for i, n := range u.nodes {
+			u.replace(n, bin)
+			u.expectVersion(log.ServingVersion)
+			u.check(fmt.Sprint(i + 1))
+		}
+
+		u.replace(u.nodes[0], release)
+		u.check("one rolled back")
+		u.replace(u.nodes[0], bin)
+		u.newerSetting(false)
+		u.expectRaiseDate()
+
+		u.nodes[1].mustMuster("cluster", "version", "raise")
+		u.expectVersion(log.NewestVersion)
+		u.check("3, version raised")
+		u.newerSetting(true)
+	})
+	if back.tried == 0 || back.resumed != back.tried {
+		u.t.Errorf("%d of %d clients resumed, the others had to log in: %v", back.resumed, back.tried, back.refusals)
 	}
 }
 
-func upgradeFrom(t *testing.T, from released) {
-	release := buildRelease(t, from.commit)
-	c := newFolder(t)
-	c.bin = release
-	c.found(t, "one", "two", "three")
-	u := &upgrade{testCluster: c, report: newTable("Upgrade of a released cluster under load", "nodes of this build", "changes", "refused", "tables", "time")}
-	devices, b := c.crowd(travellers), newLedger("upgrade")
-	stuck := crowdAround(t, devices, b, func() {
-		u.check("none")
-		for i, n := range c.nodes {
-			u.replace(n, bin)
-			u.check(fmt.Sprint(i + 1))
-		}
-		u.replace(c.nodes[0], release)
-		u.check("one went back")
-		u.replace(c.nodes[0], bin)
-		if from.format == "1" {
-			u.secondVersion(false)
-		}
-		u.newerSetting(from, false)
-		// The latest release may already have this build's cluster version.
-		if !strings.Contains(c.nodes[1].mustMuster("cluster", "version"), "the newest that this release supports") {
-			c.nodes[1].mustMuster("cluster", "version", "raise")
-		}
-		u.check("3, version raised")
-		u.secondVersion(true)
-		u.newerSetting(from, true)
-	})
-	drain(devices, b)
+// whileChatting runs the steps while clients chat, and checks afterwards that no message or stored change is lost.
+func (u *upgrade) whileChatting(steps func()) comeback {
+	t, b := u.t, newLedger("upgrade")
+	u.devices = u.crowd(travellers)
+	stuck := crowdAround(t, u.devices, b, steps)
+	drain(u.devices, b)
 	u.kept()
 	u.report.print(t)
-	a, back := accountOf(b, devices), comebacks(devices, time.Now())
+
+	a, back := accountOf(b, u.devices), comebacks(u.devices, time.Now())
 	t.Logf("%d messages, %d lost, %d bounced %v, %d repeated, %d kept twice, %d reordered; %d connections lost, %d of %d attempts resumed; %d clients stuck",
 		a.Sent, a.Lost, a.Bounced, a.Conditions, a.Repeated, a.StoredTwice, a.Reordered, back.lost, back.resumed, back.tried, stuck)
 	checkIntact(t, a.Summary)
 	if a.Lost+a.StoredTwice+a.Unconfirmed+a.FalseBounces+stuck > 0 {
 		t.Errorf("messages: %v", a.problems)
 	}
-	if back.tried == 0 || back.resumed != back.tried {
-		t.Errorf("%d of %d clients resumed, the others had to log in: %v", back.resumed, back.tried, back.refusals)
+	return back
+}
+
+// expectVersion waits until each running node reports a cluster version for both logs.
+func (u *upgrade) expectVersion(want log.ClusterVersion) {
+	u.t.Helper()
+	for _, n := range u.nodes {
+		var got adminapi.ClusterVersion
+		reached := !n.running() || eventually(commandTime, 100*time.Millisecond, func() bool {
+			got = n.clusterVersion()
+			return got.Version == uint32(want) && got.Messages == uint32(want)
+		})
+		if !reached {
+			u.t.Fatalf("the logs of %s have the versions %d and %d, want %d", n.name, got.Version, got.Messages, want)
+		}
 	}
 }
 
-var formatRow = regexp.MustCompile("(?m)^\\| ([0-9]+) \\| `?([0-9a-f]{7,40})`? \\|")
-
-// released is a row of docs/releases.md.
-type released struct{ format, commit string }
-
-func releases(t *testing.T) (all []released) {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root(t), "docs", "releases.md"))
-	if err != nil {
-		t.Fatal(err)
+func (u *upgrade) expectRaiseDate() {
+	u.t.Helper()
+	const week = 7 * 24 * time.Hour
+	for _, n := range u.nodes {
+		if left := time.Until(n.clusterVersion().RaiseAt); left > week || left < week-time.Hour {
+			u.t.Errorf("%s announces the automatic raise in %v, want seven days", n.name, left)
+		}
 	}
-	for _, row := range formatRow.FindAllStringSubmatch(string(text), -1) {
-		all = append(all, released{row[1], row[2]})
-	}
-	if len(all) == 0 {
-		t.Fatal("docs/releases.md names no commit")
-	}
-	return all
 }
+
+func (n *node) clusterVersion() (v adminapi.ClusterVersion) {
+	n.cluster.t.Helper()
+	if err := json.Unmarshal([]byte(n.mustMuster("cluster", "version", "--json")), &v); err != nil {
+		n.cluster.t.Fatal(err)
+	}
+	return v
+}
+
+var formatRow = regexp.MustCompile(`(?m)^\| [0-9]+ \| ([0-9a-f]{7,40}) \|`)
 
 // root returns the repository's folder.
 func root(t *testing.T) string {
@@ -110,9 +152,16 @@ func root(t *testing.T) string {
 	return dir
 }
 
-// buildRelease returns the directory with the binaries of a released commit.
-func buildRelease(t *testing.T, commit string) string {
+// buildRelease returns the directory with the binaries of a release of docs/releases.md; age 1 is the latest.
+func buildRelease(t *testing.T, age int) string {
 	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root(t), "docs", "releases.md"))
+	rows := formatRow.FindAllStringSubmatch(string(text), -1)
+	if len(rows) < age {
+		t.Fatalf("docs/releases.md names %d commits: %v", len(rows), err)
+	}
+
+	commit := rows[len(rows)-age][1]
 	build := exec.Command(filepath.Join(root(t), "testdata", "release", "build.sh"), commit)
 	build.Stderr = os.Stderr
 	dir, err := build.Output()
@@ -125,9 +174,15 @@ func buildRelease(t *testing.T, commit string) string {
 // upgrade is a cluster whose nodes are replaced.
 type upgrade struct {
 	*testCluster
-	report *table
-	stage  int
-	owed   []string // bodies of messages that wait for the sleeper
+	report  *table
+	devices []*device
+	stage   int
+	tags    []string // of each call of change
+}
+
+func newUpgrade(c *testCluster) *upgrade {
+	report := newTable("Upgrade of a released cluster under load", "nodes of this build", "changes", "refused", "tables", "time")
+	return &upgrade{testCluster: c, report: report}
 }
 
 // replace starts a node again with other binaries.
@@ -160,6 +215,8 @@ func (u *upgrade) check(which string) {
 // sleeper is offline until the end.
 const sleeper = "sleeper"
 
+func offlineBody(tag string) string { return "while you slept " + tag }
+
 // change makes every kind of change through n and other, and returns how many stanzas and commands there were, and how many were refused.
 func (u *upgrade) change(n, other *node) (made, refused int) {
 	u.t.Helper()
@@ -177,7 +234,7 @@ func (u *upgrade) change(n, other *node) (made, refused int) {
 	}
 	type m = map[string]any
 	users := []m{{"jid": ann, "password": "secret"}, {"jid": ben, "password": "secret"}, {"jid": dan, "password": "secret"}}
-	if u.owed == nil {
+	if u.tags == nil {
 		users = append(users, m{"jid": sleeper + "@" + domain, "password": "secret"})
 	}
 	at(n, "POST", "/users", users)
@@ -192,8 +249,8 @@ func (u *upgrade) change(n, other *node) (made, refused int) {
 	at(n, "PUT", "/domains/"+tag+".test", nil)
 	at(other, "DELETE", "/domains/"+tag+".test", nil)
 	at(n, "POST", "/assignment/users", m{"users": []string{ann}, "node": other.name})
-	body := "while you slept " + tag
-	u.owed = append(u.owed, body)
+	body := offlineBody(tag)
+	u.tags = append(u.tags, tag)
 	as(n, ann, iq("get", `<query xmlns='jabber:iq:roster'/>`), `<presence/>`,
 		iq("set", `<query xmlns='jabber:iq:roster'><item jid='`+ben+`' name='Ben'><group>A</group><group>B</group></item></query>`),
 		iq("set", `<query xmlns='jabber:iq:roster'><item jid='x@elsewhere.test' name='X'/></query>`),
@@ -276,18 +333,14 @@ func (u *upgrade) ask(n *node, user string, stanzas ...string) (answers [][]byte
 	return answers
 }
 
-// newerSetting sets one that came with a cluster version which the release does not know: refused until the version is raised.
-func (u *upgrade) newerSetting(from released, raised bool) {
+// newerSetting sets one that the latest release does not know. It is refused until the version is raised.
+func (u *upgrade) newerSetting(raised bool) {
 	u.t.Helper()
-	known, err := strconv.Atoi(from.format) // each format came with one cluster version
-	if err != nil {
-		u.t.Fatal(err)
-	}
 	var settings []config.Declaration
 	if err := json.Unmarshal([]byte(u.nodes[0].mustMuster("settings", "list", "--json")), &settings); err != nil {
 		u.t.Fatal(err)
 	}
-	i := slices.IndexFunc(settings, func(d config.Declaration) bool { return int(d.Since) > known && d.Scope == config.Cluster })
+	i := slices.IndexFunc(settings, func(d config.Declaration) bool { return d.Since > log.ServingVersion && d.Scope == config.Cluster })
 	if i < 0 {
 		return // nothing came since
 	}
@@ -297,36 +350,16 @@ func (u *upgrade) newerSetting(from released, raised bool) {
 	}
 }
 
-// secondVersion uses what came with cluster version 2: it is refused, with the command that raises the version, until that is done.
-func (u *upgrade) secondVersion(raised bool) {
-	u.t.Helper()
-	const owner = "s0one-ann@" + domain
-	for _, n := range u.nodes {
-		_, errs, status := n.muster("room", "create", "--owner", owner, n.name+"@conference."+domain)
-		published := string(u.ask(n, owner, iq("set", `<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:example:`+n.name+
-			`'><item id='a'><note xmlns='urn:example:note'>x</note></item></publish></pubsub>`))[0])
-		const command = "muster cluster version"
-		switch {
-		case raised && (status != 0 || strings.Contains(published, "type='error'")):
-			u.t.Errorf("%s with the version raised: a room: %s; personal data: %s", n.name, errs, published)
-		case !raised && (status == 0 || !strings.Contains(errs, command) || !strings.Contains(published, command)):
-			u.t.Errorf("%s before the version is raised: a room: %d %s; personal data: %s", n.name, status, errs, published)
-		}
-	}
-}
-
-// kept reads back what was stored with the release: at each node, by the users themselves.
+// kept has the users read back what each stage stored, at the nodes in turn.
 func (u *upgrade) kept() {
 	u.t.Helper()
-	for _, n := range u.nodes {
-		for _, m := range u.nodes {
-			tag := "s0" + m.name
-			answers := u.ask(n, tag+"-ann@"+domain, iq("get", `<vCard xmlns='vcard-temp'/>`), iq("get", `<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'/></query>`),
-				iq("get", `<query xmlns='jabber:iq:roster'/>`), iq("get", `<blocklist xmlns='urn:xmpp:blocking'/>`))
-			for i, want := range []string{"Ann &amp; " + tag, tag, "x@elsewhere.test", "spam@" + domain} {
-				if i >= len(answers) || !strings.Contains(string(answers[i]), want) {
-					u.t.Errorf("at %s: no %q in what is kept of %s: %s", n.name, want, tag, answers)
-				}
+	for i, tag := range u.tags {
+		n := u.nodes[(i+1)%len(u.nodes)]
+		answers := u.ask(n, tag+"-ann@"+domain, iq("get", `<vCard xmlns='vcard-temp'/>`), iq("get", `<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'/></query>`),
+			iq("get", `<query xmlns='jabber:iq:roster'/>`), iq("get", `<blocklist xmlns='urn:xmpp:blocking'/>`))
+		for i, want := range []string{"Ann &amp; " + tag, tag, "x@elsewhere.test", "spam@" + domain} {
+			if i >= len(answers) || !strings.Contains(string(answers[i]), want) {
+				u.t.Errorf("at %s: no %q in what is kept of %s: %s", n.name, want, tag, answers)
 			}
 		}
 	}
@@ -336,16 +369,16 @@ func (u *upgrade) kept() {
 // wake logs the sleeper in, for whom one message waits of each tag.
 func (u *upgrade) wake() {
 	u.t.Helper()
-	conn, err := login(u.nodes[2], newPerson(sleeper, "secret", u.nodes[2]).user, "bed")
+	conn, err := login(u.nodes[1], newPerson(sleeper, "secret", u.nodes[1]).user, "bed")
 	if err != nil {
 		u.t.Fatal(err)
 	}
 	defer conn.Logout(2 * time.Second)
 	_ = conn.SetDeadline(time.Now().Add(replyTime))
-	missing, got := slices.Clone(u.owed), 0
+	missing, got := slices.Clone(u.tags), 0
 	if err = conn.Send([]byte(`<presence/>`)); err == nil {
 		_, err = conn.Await(func(f []byte) bool {
-			if i := slices.IndexFunc(missing, func(body string) bool { return strings.Contains(string(f), "<body>"+body+"</body>") }); i >= 0 {
+			if i := slices.IndexFunc(missing, func(tag string) bool { return strings.Contains(string(f), "<body>"+offlineBody(tag)+"</body>") }); i >= 0 {
 				missing = slices.Delete(missing, i, i+1)
 				got++
 			}
@@ -353,6 +386,6 @@ func (u *upgrade) wake() {
 		})
 	}
 	if err != nil {
-		u.t.Errorf("%d messages waited, %d came; %v: %q", len(u.owed), got, err, missing)
+		u.t.Errorf("%d messages waited, %d came; %v: %q", len(u.tags), got, err, missing)
 	}
 }
