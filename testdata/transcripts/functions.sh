@@ -159,7 +159,7 @@ voters() { await "muster status --json | jq -e '.complete and ([., .logs[] | .no
 recreate_in_cucm() {
 	local id
 	for id; do curl -f -X POST "https://cucm1.example.com:8443/simulation/"{remove,add}"/$id" || return; done
-	muster sync now
+	muster cucm sync
 }
 
 # saml_login URL: logs in as a browser would.

@@ -7,43 +7,51 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/beevik/etree"
 )
 
-// check returns the differences from each release's result that are not accepted, and the stale acceptances. Only a
-// new cluster shows those, because an upgraded one keeps its defaults.
+// check returns the differences from the recorded result that no change accepts, and the stale changes. Only a new
+// cluster shows those, because an upgraded one keeps its defaults.
 func (s *step) check(result string, upgraded bool) (problems []string) {
-	got, used := flatten(result), map[acceptance]bool{}
-	for _, name := range slices.Sorted(maps.Keys(s.results)) {
-		want := flatten(s.results[name])
-		for _, path := range slices.Sorted(maps.Keys(want)) {
-			if _, err := strconv.ParseFloat(want[path], 64); got[path] == want[path] || err == nil && got[path] == `"(number)"` {
-				continue // a field may have been declared volatile after the recording
-			}
-			if i := slices.IndexFunc(s.accepted, func(a acceptance) bool { return a.covers(name, path, got[path]) }); i >= 0 {
-				used[s.accepted[i]] = true
-			} else {
-				problems = append(problems, fmt.Sprintf("%s %s: was %s, is %s", name, path, want[path], cmp.Or(got[path], "missing")))
-			}
+	got, used := flatten(result), map[change]bool{}
+	want := flatten(mask(s.result, s.volatile)) // a field may have been declared volatile after the recording
+	for _, path := range slices.Sorted(maps.Keys(want)) {
+		if got[path] == want[path] {
+			continue
+		}
+		if i := slices.IndexFunc(s.changes, func(c change) bool { return strings.HasPrefix(path+".", c.path+".") }); i >= 0 {
+			used[s.changes[i]] = true
+		} else {
+			problems = append(problems, fmt.Sprintf("%s: was %s, is %s", path, want[path], cmp.Or(got[path], "missing")))
 		}
 	}
-	for _, a := range s.accepted {
-		if !used[a] && !upgraded {
-			problems = append(problems, fmt.Sprintf("%s %s: does not differ; delete the stale entry", a.release, a.path))
+
+	for _, c := range s.changes {
+		if !used[c] && !upgraded {
+			problems = append(problems, fmt.Sprintf("%s: does not differ; delete it from the line \"changed\"", c.path))
 		}
 	}
 	return problems
 }
 
-func (a acceptance) covers(release, path, value string) bool {
-	if a.reworded {
-		return release == a.release && path == a.path && strings.HasPrefix(value, `"`) && value != `""`
+// TestChangesAreOrdered checks that the changelog tells administrators about each accepted difference.
+func TestChangesAreOrdered(t *testing.T) {
+	unreleased, _, _ := strings.Cut(read(t, repository+"/CHANGELOG.md"), "\n## "+latestRelease(t).name)
+	_, actions, _ := strings.Cut(unreleased, "\n### Action required\n")
+	actions, _, _ = strings.Cut(actions, "\n#")
+
+	for _, file := range chapters(t) {
+		for _, s := range readChapter(t, file) {
+			for _, c := range s.changes {
+				if !strings.Contains(actions, c.action) {
+					t.Errorf(`%s:%d: "Action required" in CHANGELOG.md does not contain %q`, file, s.line, c.action)
+				}
+			}
+		}
 	}
-	return release == a.release && strings.HasPrefix(path+".", a.path+".")
 }
 
 // values maps paths to values. A list's length is a value, so an added field is compatible but an added row is not.
@@ -125,6 +133,7 @@ func TestComparison(t *testing.T) {
 		"null for a list":   {`{"a":[]}`, `{"a":null}`, "", false},
 		"volatile value":    {`{"id":1}`, `{"id":2}`, "", true},
 		"volatile type":     {`{"id":1}`, `{"id":"1"}`, "", false},
+		"volatile later":    {`{"text":"a"}`, `{"text":"b"}`, "", true},
 		"fixed time":        {`["2020-01-01T10:00:00Z"]`, `["2020-01-01T11:00:00Z"]`, "", false},
 		"status":            {"HTTP 200", "HTTP 201", "", false},
 		"added line":        {"a", "a\nb", "", false},
@@ -135,11 +144,11 @@ func TestComparison(t *testing.T) {
 		"stale acceptance":  {`{"a":1}`, `{"a":1}`, "json.a", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := step{results: map[string]string{"1.5.0": mask("exit 0\n"+c.was, []string{"id"})}}
+			s := step{result: mask("exit 0\n"+c.was, []string{"id"}), volatile: []string{"id", "text"}}
 			if c.accepted != "" {
-				s.accepted = []acceptance{{release: "1.5.0", path: c.accepted}}
+				s.changes = []change{{path: c.accepted}}
 			}
-			if problems := s.check(mask("exit 0\n"+c.is, []string{"id"}), false); (problems == nil) != c.compatible {
+			if problems := s.check(mask("exit 0\n"+c.is, s.volatile), false); (problems == nil) != c.compatible {
 				t.Errorf("problems: %q", problems)
 			}
 		})

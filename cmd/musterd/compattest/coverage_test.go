@@ -3,7 +3,6 @@
 package compattest
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,10 +26,11 @@ var localized = strings.NewReplacer(
 	"run2/node1", "run/node3", "example.test", "example.com", "--node im1", "--node node1", "apac", "amer", "reader@", "muster@",
 	"warn --node node2", "warn --node node1",
 	"--lost node1,", "--lost ", "ssh-ed25519 AAAA...", "KEY", "ssh-ed25519 AAAA…", "KEY", "settings-20270104-091500", "ID",
-	"2026-03-01", "DATE", "2026-03-02", "DATE", "2026-03-31", "DATE", "2027-03-05T14:29:59", "TIME",
+	"2027-01-18", "DATE", "2026-03-01", "DATE", "2026-03-02", "DATE", "2026-03-31", "DATE", "2027-03-05T14:29:59", "TIME",
 )
 
-func examplesFile(r release) string { return transcripts + "/examples/" + r.name + ".txt" }
+// examplesFile starts with the name of the release whose manual it quotes.
+const examplesFile = transcripts + "/examples.txt"
 
 // recordExamples lists the commands and requests in the code blocks and code spans of a release's manual.
 func recordExamples(t *testing.T, r release) {
@@ -42,7 +42,7 @@ func recordExamples(t *testing.T, r release) {
 		}
 	}
 	slices.Sort(examples)
-	write(t, examplesFile(r), strings.Join(slices.Compact(examples), "\n")+"\n")
+	write(t, examplesFile, r.name+"\n"+strings.Join(slices.Compact(examples), "\n")+"\n")
 }
 
 // examplePattern matches the commands that contain an example. An uppercase word stands for any value.
@@ -55,7 +55,7 @@ func examplePattern(example string) *regexp.Regexp {
 }
 
 func TestCoverage(t *testing.T) {
-	if *record != "" {
+	if *record {
 		t.Skip("the transcripts are being recorded")
 	}
 	needed := map[string]bool{} // by example that is left out
@@ -67,23 +67,22 @@ func TestCoverage(t *testing.T) {
 			needed[example] = false
 		}
 	}
-	for _, r := range releases(t) {
-		if _, err := os.Stat(examplesFile(r)); err != nil {
-			t.Fatalf("release %s has no transcript; run go test -tags compat ./cmd/musterd/compattest -record %[1]s", r.name)
-		}
-		commands, examples, leftOut := recordedCommands(t, r), lines(read(t, examplesFile(r))), 0
-		for _, example := range examples {
-			if examplePattern(example).MatchString(commands) {
-				continue
-			}
-			if _, listed := needed[example]; !listed {
-				t.Errorf("%s: neither in a chapter nor in left-out.txt: %s", r.name, example)
-			}
-			needed[example] = true
-			leftOut++
-		}
-		t.Logf("%s: %d steps, %d examples, %d left out", r.name, len(lines(commands)), len(examples), leftOut)
+
+	examples := lines(read(t, examplesFile))
+	if latest := latestRelease(t).name; examples[0] != latest {
+		t.Fatalf("release %s has no transcript; run go test -tags compat ./cmd/musterd/compattest -record", latest)
 	}
+	commands := recordedCommands(t)
+	for _, example := range examples[1:] {
+		if examplePattern(example).MatchString(commands) {
+			continue
+		}
+		if _, listed := needed[example]; !listed {
+			t.Errorf("neither in a chapter nor in left-out.txt: %s", example)
+		}
+		needed[example] = true
+	}
+
 	for example, is := range needed {
 		if !is {
 			t.Errorf("stale entry in left-out.txt: %s", example)
@@ -91,17 +90,17 @@ func TestCoverage(t *testing.T) {
 	}
 }
 
-// recordedCommands returns a release's steps, one on each line, and checks that each has a usable result.
-func recordedCommands(t *testing.T, r release) string {
+// recordedCommands returns the recorded steps, one on each line, and checks that each has a usable result.
+func recordedCommands(t *testing.T) string {
 	var commands []string
-	all := releases(t)
 	for _, file := range chapters(t) {
 		for _, s := range readChapter(t, file) {
-			if s.prompt == setup || releaseIndex(t, all, s.since) > releaseIndex(t, all, r.name) {
+			if s.prompt == setup {
 				continue
 			}
-			if result, ok := s.results[r.name]; !ok || !succeeded(result) && !s.fails {
-				t.Errorf("%s:%d: no successful result of %s; record it with -record %[3]s", file, s.line, r.name)
+			expectedFailure := s.fails && s.result != ""
+			if !succeeded(s.result) && !expectedFailure {
+				t.Errorf("%s:%d: no successful result; record it with -record", file, s.line)
 			}
 			commands = append(commands, s.command)
 		}

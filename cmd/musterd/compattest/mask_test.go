@@ -21,6 +21,8 @@ var (
 var alwaysVolatile = strings.Fields(`ms milliseconds ping_ms last_contact_ms disk_p99_ms disk_bytes free_bytes age
 	index applied commit term digest digest_index snapshot_index fingerprint software`)
 
+const maskedNumber = "(number)"
+
 // mask replaces the values that differ between runs with their type, and puts each JSON value on one line.
 // volatile names JSON fields, XML elements and XML attributes. A JSON field NAME? may also be absent.
 func mask(result string, volatile []string) string {
@@ -67,12 +69,12 @@ func maskJSON(value any, volatile []string, masked bool) any {
 			v[i] = maskJSON(v[i], volatile, masked)
 		}
 	case string:
-		if masked && v != "" {
+		if masked && v != "" && v != maskedNumber {
 			return "(string)"
 		}
 	case json.Number:
 		if masked {
-			return "(number)"
+			return maskedNumber
 		}
 	}
 	return value

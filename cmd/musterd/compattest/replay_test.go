@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-var record = flag.String("record", "", "record the results of this release of docs/releases.md instead of replaying")
+var record = flag.Bool("record", false, "record the results of the latest release instead of replaying")
 
 const (
 	stepTimeout  = 2 * time.Minute
@@ -26,26 +26,23 @@ const (
 
 func TestTranscripts(t *testing.T) {
 	work, bin := os.Getenv(workVariable), cmp.Or(os.Getenv("MUSTER_BIN"), repository+"/bin")
-	if all := releases(t); work == "" && *record != "" {
-		r := all[releaseIndex(t, all, *record)]
-		bin = strings.TrimSpace(output(t, "testdata/release/build.sh", r.commit))
-		recordExamples(t, r)
-	}
 	origin := os.Getenv(originVariable)
-	if all := releases(t); work == "" && *record == "" {
-		origin = strings.TrimSpace(output(t, "testdata/release/build.sh", all[len(all)-1].commit))
+	if work == "" {
+		output(t, "bash", "-ec", `fail() { echo "$*" >&2; exit 1; }; . testdata/packages.sh; packages curl jq openssh-client openssl postgresql slapd`)
+		origin = strings.TrimSpace(output(t, "testdata/release/build.sh", latestRelease(t).commit))
+	}
+	if work == "" && *record {
+		bin = origin
+		recordExamples(t, latestRelease(t))
 	}
 	bin, err := filepath.Abs(bin)
 	must(t, err)
-	if work == "" {
-		output(t, "bash", "-ec", `fail() { echo "$*" >&2; exit 1; }; . testdata/packages.sh; packages curl jq openssh-client openssl postgresql slapd`)
-	}
 
 	for _, file := range chapters(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			t.Parallel()
 			t.Run("new", func(t *testing.T) { testChapter(t, file, bin, "") })
-			if *record == "" {
+			if !*record {
 				t.Run("upgraded", func(t *testing.T) { testChapter(t, file, bin, origin) })
 			}
 		})
@@ -67,18 +64,15 @@ func testChapter(t *testing.T, file, bin, origin string) {
 }
 
 func runChapter(t *testing.T, sh *shell, file string) {
-	all, steps := releases(t), readChapter(t, file)
+	steps := readChapter(t, file)
 	for _, s := range steps {
-		if *record != "" && releaseIndex(t, all, s.since) > releaseIndex(t, all, *record) {
-			break
-		}
 		var problems []string
 		switch {
 		case s.prompt == setup:
 			if result := sh.run(t, s); !succeeded(result) {
 				problems = []string{result}
 			}
-		case *record != "":
+		case *record:
 			problems = recordStep(t, sh, s)
 		default:
 			problems = replayStep(t, sh, s)
@@ -90,7 +84,7 @@ func runChapter(t *testing.T, sh *shell, file string) {
 			}
 		}
 	}
-	if *record != "" {
+	if *record {
 		writeChapter(t, file, steps)
 	}
 }
@@ -101,7 +95,7 @@ func recordStep(t *testing.T, sh *shell, s *step) []string {
 		time.Sleep(pollInterval)
 		previous, result = result, sh.run(t, s)
 	}
-	s.results[*record] = result
+	s.result = result
 	switch {
 	case !succeeded(result) && !s.fails:
 		return []string{`the step failed, and has no "fails:" line`, result}
@@ -138,7 +132,7 @@ func newShell(t *testing.T, dir, bin, origin string) *shell {
 	root, err := filepath.Abs(repository)
 	must(t, err)
 	return &shell{dir: dir, upgraded: origin != "", env: []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "REPOSITORY=" + root, "RELEASE=" + *record, "TZ=UTC", "LC_ALL=C.UTF-8",
+		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "REPOSITORY=" + root, "TZ=UTC", "LC_ALL=C.UTF-8",
 		originVariable + "=" + origin,
 		"GOGC=off", "GOMEMLIMIT=300MiB", // saves a third of each command's CPU time
 	}}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,7 +26,7 @@ func rerunInSandbox(t *testing.T, bin, origin string) {
 	work, err := os.MkdirTemp("", "compat") // t.TempDir is closed to the user postgres
 	must(t, err)
 	must(t, os.Chmod(work, 0o755))
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-record="+*record,
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-record="+strconv.FormatBool(*record),
 		"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	cmd.Env = []string{workVariable + "=" + work, originVariable + "=" + origin, "MUSTER_BIN=" + bin, "PATH=" + os.Getenv("PATH")}
 	attr := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC}
