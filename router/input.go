@@ -161,6 +161,27 @@ func (a *Actor) dispatchMessage(c *Ctx, p *stanza.Packet) {
 			return
 		}
 	}
+	a.persistOrRoute(c, p)
+}
+
+// SendAfter sends a client's message once the asynchronous work that prepare starts has called proceed. It is for an
+// OnMessageSend handler, which must then return true. The session's later stanzas wait.
+func (c *Ctx) SendAfter(p *stanza.Packet, prepare func(proceed func(*Ctx))) {
+	if c.Session.batchIndex > 0 { // it must not overtake the messages of the batch
+		c.Session.early = true
+		return
+	}
+
+	a, copied := c.Actor, c.copies
+	c.Session.alone = a.writeBatch != nil
+	prepare(func(c *Ctx) {
+		defer func(was bool) { a.copies = was }(a.copies)
+		a.copies = copied
+		a.persistOrRoute(c, p)
+	})
+}
+
+func (a *Actor) persistOrRoute(c *Ctx, p *stanza.Packet) {
 	if a.persist(c, p) {
 		return
 	}

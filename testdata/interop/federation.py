@@ -181,6 +181,7 @@ async def room(owner: Person, guest: Person, where: str) -> str:
         person.add_event_handler("groupchat_message", lambda m, p=person: heard[p.bare].append(m["body"]) if m["from"].bare == where else None)
     await owner.plugin["xep_0045"].join_muc_wait(where, "owner", timeout=60)
     await owner.plugin["xep_0045"].set_room_config(where, owner.plugin["xep_0004"].make_form("submit"))
+    await owner.plugin["xep_0045"].set_affiliation(where, "member", jid=guest.boundjid.bare)
     await guest.plugin["xep_0045"].join_muc_wait(where, "guest", timeout=60)
     texts = [f"in the room {n}" for n in range(20)]
     for text in texts:

@@ -193,13 +193,17 @@ func TestRoomAccess(t *testing.T) {
 		{"roomsecret=x", "bob", "admin", all},
 		{"moderatedroom=1", "bob", "", "list read archive join"},
 		{"enablelogging=0", "bob", "", "list read join speak register"},
-		{"", remoteUser, "", "join speak"},
-		{"", remoteUser, "strict", ""},
-		{"", remoteUser, "strict invite failover", all},
-		{"", remoteUser, "strict invite none", ""},
-		{"", remoteUser, "strict member", all},
-		{"", remoteUser, "strict open", all},
-		{"", remoteUser, "strict open closed", ""},
+		{"", remoteUser, "", ""},
+		{"", remoteUser, "direct failover", all},
+		{"", remoteUser, "direct none", ""},
+		{"", remoteUser, "outcast direct", ""},
+		{"", remoteUser, "direct-by-stranger", ""},
+		{"membersonly=1", remoteUser, "direct", ""},
+		{"", remoteUser, "invite failover", all},
+		{"", remoteUser, "invite none", ""},
+		{"", remoteUser, "member", all},
+		{"", remoteUser, "open", all},
+		{"", remoteUser, "open closed", ""},
 		{"membersonly=1", remoteUser, "open", "list"},
 	} {
 		withRoom(t, c.options+","+c.who+","+c.setup, c.options, func(m *mucRig) {
@@ -211,8 +215,10 @@ func TestRoomAccess(t *testing.T) {
 			}
 			for step := range strings.FieldsSeq(c.setup) {
 				switch step {
-				case "strict":
-					m.step("set rooms.remote_join invited")
+				case "direct":
+					m.inviteDirectly("alice", address)
+				case "direct-by-stranger":
+					m.inviteDirectly("bob", address)
 				case "invite":
 					m.mediate("alice", "invite", address)
 				case "failover":
@@ -257,12 +263,10 @@ func TestRoomRightsEnd(t *testing.T) {
 		m.has(m.received("root"), `code="321"`)
 	})
 	withRoom(t, "federated guest", "", func(m *mucRig) {
-		m.has(m.join(remoteUser, ""), selfCode)
-		m.mediate(remoteUser, "invite", "dan@partner.example")
-		m.step("set rooms.remote_join invited")
-		m.has(m.received(remoteUser), `code="321"`)
+		m.has(m.join(remoteUser, ""), "registration-required")
 		m.mediate("alice", "invite", "dan@partner.example")
 		m.has(m.join(remoteUser, ""), selfCode)
+		m.has(m.mediate(remoteUser, "invite", "eve@partner.example"), "forbidden")
 		m.affiliate("dan@partner.example", "none")
 		m.has(m.received(remoteUser), `code="321"`)
 	})

@@ -15,8 +15,8 @@ import (
 	"muster/router/stanza"
 )
 
-var remoteJoin = config.Enum("rooms.remote_join", "anyone", []string{"anyone", "invited"}, config.Cluster,
-	"Which federated users may join an open MUC room: anyone who knows its JID, or only members and invited users. Rooms opened with muster room federation admit all federated users.")
+var _ = config.Retire(config.Enum("rooms.remote_join", "anyone", []string{"anyone", "invited"}, config.Cluster,
+	"Federated users need an invitation or a membership, unless the room is opened with muster room federation."))
 
 // right is something that a user may be allowed to do with a room.
 type right uint8
@@ -47,7 +47,6 @@ type access struct {
 	walled      bool              // an ethical wall separates the user from an owner or occupant
 	invited     bool              // a federated user with a stored invitation
 	outsider    bool              // a federated user, and the room is not opened to federation
-	inviteOnly  bool              // outsiders need an invitation or membership to join
 }
 
 func (a access) may(do right) bool { return a.decide(do) == nil }
@@ -79,7 +78,7 @@ func (a access) decide(do right) *stanza.Error {
 		case cfg.MembersOnly && !member:
 			return stanza.NewError(stanza.RegistrationRequired, "this room is members-only")
 		}
-		return require(!a.outsider || !a.inviteOnly || member || a.invited, stanza.RegistrationRequired, "federated users need an invitation to join this room")
+		return require(!a.outsider || member || a.invited, stanza.RegistrationRequired, "federated users need an invitation to join this room")
 	case toJoin:
 		if refusal := a.decide(toStay); refusal != nil {
 			return refusal
@@ -131,8 +130,8 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 	}
 	if r.f.isRemote(who) {
 		stored, _ := state.Get(c.State(), r.jid)
-		a.outsider, a.inviteOnly = !stored.Federated, r.f.r.Live().String(remoteJoin) == "invited"
-		a.invited = slices.Contains(stored.Invited, bare.String())
+		a.outsider = !stored.Federated
+		a.invited = r.earlierGuests[bare] || slices.Contains(stored.Invited, bare.String())
 	}
 	return a
 }

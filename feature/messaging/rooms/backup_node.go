@@ -33,6 +33,7 @@ type copied struct {
 	Mark       string `json:"mark,omitempty"`
 	Presence   []byte `json:"presence,omitempty"`
 	OccupantID string `json:"occupant_id,omitempty"`
+	Entitled   bool   `json:"entitled,omitempty"` // has a stored right to be there; earlier releases required none
 }
 
 // update is what the backup is told.

@@ -153,7 +153,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 		return
 	}
 	who := r.access(c, iq.From)
-	visible := r.exists() && (who.may(toDescribe) || who.may(toStay)) // clients ask for the features before they join
+	visible := r.exists() && who.may(toDescribe)
 	if visible && node != "" {
 		r.commandInfo(c, iq, node)
 		return
@@ -164,7 +164,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	}
 	cfg := r.config
 	name := cfg.Name
-	if name == "" || !who.may(toDescribe) {
+	if name == "" {
 		name = r.jid.Local
 	}
 	if r.servesAllClients(c) && who.may(toStay) {

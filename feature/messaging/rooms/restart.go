@@ -54,7 +54,8 @@ func (f *Feature) saveRooms(ctx context.Context, path string) error {
 		up := update{Room: room, Departed: maps.Clone(f.departed[room])}
 		for _, had := range seats {
 			if had.Shown != nil { // without Mark, a remote occupant is announced as gone
-				up.Seats = append(up.Seats, copied{JID: had.JID, Nick: had.Shown.Nick, Heard: had.Heard, Changed: had.Changed, Shown: had.Shown})
+				up.Seats = append(up.Seats, copied{JID: had.JID, Nick: had.Shown.Nick, Heard: had.Heard, Changed: had.Changed,
+					Shown: had.Shown, Entitled: had.Entitled})
 			}
 		}
 		if len(up.Seats) > 0 {
