@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -242,7 +243,47 @@ func TestPubSubService(t *testing.T) {
 		s.has(got, "text of status")
 		s.lacks(got, "text of news")
 	})
+	withService(t, "federated users", func(s serviceRig) {
+		for _, node := range []string{"news", "secret"} {
+			s.create("alice", node, "")
+			s.publish("alice", node, node)
+		}
+		affiliate := func(who, as string) {
+			s.step("do pubsub.service-affiliation service=pubsub.example.com node=news jid=" + who + " affiliation=" + as)
+		}
+		wantNews := func(readable bool) {
+			s.t.Helper()
+			listed := s.iq(remoteUser, "get", itemsQuery)
+			items := s.iq(remoteUser, "get", "<query xmlns='http://jabber.org/protocol/disco#items' node='news'/>")
+			info := s.iq(remoteUser, "get", "<query xmlns='http://jabber.org/protocol/disco#info' node='news'/>")
+			for sign, got := range map[string]string{`node="news"`: listed, "<item ": items, `"leaf"`: info, "text of news": s.read(remoteUser, "news")} {
+				if strings.Contains(got, sign) != readable {
+					s.t.Errorf("readable: %t, but got %s", readable, got)
+				}
+			}
+			s.lacks(listed, "secret")
+			s.has(s.read(remoteUser, "secret"), "<forbidden")
+			s.has(s.read(remoteUser, "missing"), "<forbidden")
+		}
+
+		wantNews(false)
+		s.has(s.subscribe(remoteUser, "news"), "<forbidden")
+		for _, who := range []string{remoteJID, "partner.example"} {
+			affiliate(who, "member")
+			wantNews(true)
+			affiliate(who, "none")
+			wantNews(false)
+		}
+
+		s.step("set pubsub.service_federated true")
+		s.has(s.subscribe(remoteUser, "news"), iqAccepted)
+		s.must(config.ResetEntry("pubsub.service_federated", 0))
+		wantNews(true)
+		s.publish("alice", "news", "later")
+		s.has(s.received(remoteUser), "text of later")
+	})
 	withService(t, "settings", func(s serviceRig) {
+		s.step("set pubsub.service_federated true")
 		s.has(s.create(remoteUser, "n", ""), "<forbidden")
 		s.has(s.publish(remoteUser, "n", "1"), "<item-not-found")
 		s.step("set pubsub.service_create administrators")

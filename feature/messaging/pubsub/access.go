@@ -52,7 +52,7 @@ func refusalOf(r fsm.Reader, owner jid.JID, n state.Node, listed state.Person) *
 		return special(stanza.NotAllowed, "only the owner may read this node", "closed-node")
 	case outcast:
 		return stanza.NewError(stanza.Forbidden, "you may not read this node")
-	case listed.Affiliation == "member", listed.Affiliation == "publisher", listed.Affiliation == "owner", model == "open":
+	case isMember(listed), model == "open":
 		return nil
 	case model == "presence":
 		if !isContact(r, owner, listed.JID) {

@@ -174,6 +174,9 @@ func (q *request) serve(known map[action]handler) *stanza.Error {
 			continue
 		}
 		q.action, q.node = el, el.Attr("node")
+		if refusal := q.closedToPartner(); refusal != nil {
+			return refusal
+		}
 		if refusal := q.walled(); refusal != nil {
 			return refusal
 		}

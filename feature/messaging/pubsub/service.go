@@ -30,8 +30,6 @@ var (
 		"Serve publish-subscribe nodes (XEP-0060) at pubsub.DOMAIN. Turning it off keeps the nodes and does not affect PEP.")
 	serviceCreators = config.Enum("pubsub.service_create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
 		"Which local users may create nodes on the pubsub service. External components always may, federated users never.")
-	serviceFederated = config.Bool("pubsub.service_federated", true, config.Cluster,
-		"Let federated users use the pubsub service, as far as each node's access model allows.")
 )
 
 // serviceAbilities are the parts of XEP-0060 section 10 that the service has beyond PEP, and pepAbilities those that it lacks.
@@ -76,12 +74,6 @@ func (f *Feature) setupService(reg *router.Registry) {
 	reg.HandleIQ(scope, stanza.NSPing, "ping", func(c *router.Ctx, iq *stanza.Packet) { c.Reply(iq.Result(nil)) })
 	reg.DiscoPager(scope, f.serviceNodes)
 	reg.Watch(state.People, f.arrivedInService)
-}
-
-// admits reports whether a JID may use the service at all.
-func (f *Feature) admits(who jid.JID) bool {
-	r := f.reg.Router()
-	return r.IsLocalDomain(who.Domain) || r.IsPeer(who) || r.Live().Bool(serviceFederated) || f.isComponent(who.Domain)
 }
 
 // receive handles what the service has no request handler for.
@@ -284,9 +276,9 @@ func checkItems(c state.Config, items []state.Item) *stanza.Error {
 }
 
 // discoverable reports whether service discovery shows a service node to a JID: one that it may read, or ask to subscribe to.
-func discoverable(c *router.Ctx, n state.Node, who jid.JID) bool {
+func (f *Feature) discoverable(c *router.Ctx, n state.Node, who jid.JID) bool {
 	r, service := c.State(), c.User()
-	if barrierOf(c.Router(), service, n).closes(who) {
+	if !f.admitsTo(service, n.Name, who) || barrierOf(c.Router(), service, n).closes(who) {
 		return false
 	}
 	listed := state.GetPerson(r, service, n.Name, who)
@@ -300,7 +292,7 @@ func (f *Feature) serviceNodes(c *router.Ctx, after string, limit int) (all []ro
 		return nil
 	}
 	state.ServiceNodes(r, service, state.ServiceNode{Service: service, Name: after}, func(at state.ServiceNode) bool {
-		if n, ok := state.GetNode(r, service, at.Name); ok && discoverable(c, n, asker) {
+		if n, ok := state.GetNode(r, service, at.Name); ok && f.discoverable(c, n, asker) {
 			all = append(all, router.Item{JID: service, Node: n.Name, Name: n.Config.Get(state.Title)})
 		}
 		return len(all) < limit
@@ -321,7 +313,7 @@ func (t ServiceTree) answers(c *router.Ctx) bool {
 // Info implements disco.Tree.
 func (t ServiceTree) Info(c *router.Ctx, node string) (router.Disco, bool) {
 	n, ok := state.GetNode(c.State(), c.User(), node)
-	if !ok || !t.answers(c) || !discoverable(c, n, c.From().Bare()) {
+	if !ok || !t.answers(c) || !t.f.discoverable(c, n, c.From().Bare()) {
 		return router.Disco{}, false
 	}
 	return describe(c.State(), n), true
@@ -329,7 +321,7 @@ func (t ServiceTree) Info(c *router.Ctx, node string) (router.Disco, bool) {
 
 // Items implements disco.Tree.
 func (t ServiceTree) Items(c *router.Ctx, node string) ([]router.Item, bool) {
-	if !t.answers(c) {
+	if !t.answers(c) || !t.f.admitsTo(c.User(), node, c.From()) {
 		return nil, false
 	}
 	return t.f.Items(c, node)
