@@ -283,7 +283,7 @@ func alarmsPage(t *testing.T, p *page) {
 
 func metricsPage(t *testing.T, p *page) {
 	p.line("# Metrics reference")
-	p.paragraph("Each node serves these at `/metrics` on its HTTPS port in Prometheus format, along with the standard Go runtime metrics.\n" +
+	p.paragraph("Each node serves these at `/metrics` on its HTTPS port in Prometheus format, along with the standard Go runtime metrics. Other hosts need a [token](../operator/health.md#endpoints).\n" +
 		"Counters restart at 0 with the process. An integration reports its metrics only while it is configured, and some only on the node that runs it.")
 	p.table("Metric", "Type", "Labels", "Description")
 	all := sourceMetrics(t)

@@ -88,7 +88,7 @@ func samples() []metric.Sample {
 
 func TestPublicPages(t *testing.T) {
 	h := &pages{}
-	handler := contain(Public(h, samples), slog.New(slog.DiscardHandler))
+	handler := contain(Public(h, everybody, samples), slog.New(slog.DiscardHandler))
 	for _, tc := range []struct {
 		name, method, path string
 		change             func()
@@ -131,8 +131,42 @@ func TestPublicPages(t *testing.T) {
 	}
 }
 
+func everybody(*nethttp.Request) error { return nil }
+
+func TestPagesWithoutAuthorization(t *testing.T) {
+	nobody := func(*nethttp.Request) error { return fault.New(fault.Unauthorized, "x", "", "no token") }
+	failure := fault.New(fault.Timeout, "x", "", "details")
+	for _, c := range []struct {
+		path  string
+		pages pages
+		code  int
+		word  string
+	}{
+		{"/health/live", pages{}, 200, "ok"},
+		{"/health/live", pages{live: failure}, 503, "unavailable"},
+		{"/health/ready", pages{}, 200, "ok"},
+		{"/health/ready", pages{ready: "details"}, 503, "unavailable"},
+		{"/health/replication", pages{}, 200, "ok"},
+		{"/health/replication", pages{problems: []string{"details"}}, 200, "unavailable"},
+		{"/health/replication", pages{replication: failure}, 504, "unavailable"},
+		{"/health/replication?strict=1", pages{problems: []string{"details"}}, 503, "unavailable"},
+	} {
+		w := httptest.NewRecorder()
+		Public(&c.pages, nobody, samples).ServeHTTP(w, httptest.NewRequest("GET", c.path, nil))
+		if body := strings.Join(strings.Fields(w.Body.String()), ""); w.Code != c.code || body != `{"status":"`+c.word+`"}` {
+			t.Errorf("%s with %+v: %d %s", c.path, c.pages, w.Code, body)
+		}
+	}
+
+	w := httptest.NewRecorder()
+	Public(&pages{}, nobody, samples).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	if w.Code != 401 || strings.Contains(w.Body.String(), "muster_one") {
+		t.Errorf("metrics: %d %s", w.Code, w.Body)
+	}
+}
+
 func TestABadSampleBreaksOnlyItself(t *testing.T) {
-	h := Public(&pages{}, func() []metric.Sample { return []metric.Sample{{Name: "bad name"}, {Name: "good", Value: 1}} })
+	h := Public(&pages{}, everybody, func() []metric.Sample { return []metric.Sample{{Name: "bad name"}, {Name: "good", Value: 1}} })
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 || !strings.Contains(w.Body.String(), "good 1") {

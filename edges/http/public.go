@@ -31,13 +31,16 @@ type Health interface {
 // healthTime is how long the replication page waits for nodes that do not answer.
 const healthTime = 3 * time.Second
 
+// Authorizer returns nil if a request may see the metrics and the details of the health pages.
+type Authorizer func(*nethttp.Request) error
+
 // Public returns the handler of the HTTPS listener. samples is called for each scrape and must not block.
-func Public(h Health, samples func() []metric.Sample, others ...edges.Route) nethttp.Handler {
+func Public(h Health, authorize Authorizer, samples func() []metric.Sample, others ...edges.Route) nethttp.Handler {
 	mux := nethttp.NewServeMux()
-	mux.HandleFunc("GET /health/live", func(w nethttp.ResponseWriter, _ *nethttp.Request) { live(w, h) })
-	mux.HandleFunc("GET /health/ready", func(w nethttp.ResponseWriter, _ *nethttp.Request) { ready(w, h) })
-	mux.HandleFunc("GET /health/replication", func(w nethttp.ResponseWriter, r *nethttp.Request) { replication(w, r, h) })
-	mux.Handle("GET /metrics", metrics(samples))
+	mux.Handle("GET /health/live", authorize.healthPage(h, live))
+	mux.Handle("GET /health/ready", authorize.healthPage(h, ready))
+	mux.Handle("GET /health/replication", authorize.healthPage(h, replication))
+	mux.Handle("GET /metrics", authorize.only(metrics(samples)))
 	for _, r := range others {
 		if r.Large {
 			r.Handler = unbounded(r.Handler)
@@ -59,6 +62,42 @@ func secured(h nethttp.Handler) nethttp.Handler {
 	})
 }
 
+// only refuses the requests that are not authorized.
+func (authorize Authorizer) only(next nethttp.Handler) nethttp.Handler {
+	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
+		if err := authorize(r); err != nil {
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			writeError(w, err)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// healthAnswer is the result of a health page.
+type healthAnswer struct {
+	code    int
+	ok      bool
+	details any
+}
+
+// healthPage gives everybody a page's status code and a one-word status, and authorized requests its details.
+func (authorize Authorizer) healthPage(h Health, page func(*nethttp.Request, Health) healthAnswer) nethttp.Handler {
+	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
+		answer := page(r, h)
+		if answer.code >= nethttp.StatusInternalServerError {
+			w.Header().Set("Retry-After", retryAfter)
+		}
+
+		if authorize(r) == nil {
+			writeJSON(w, answer.code, answer.details)
+			return
+		}
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		writeJSON(w, answer.code, state{Status: statusWord(answer.ok)})
+	})
+}
+
 // state is the answer of the live and ready pages.
 type state struct {
 	Status string          `json:"status"` // "ok" or "unavailable"
@@ -66,48 +105,64 @@ type state struct {
 	Faults []monitor.Fault `json:"faults,omitempty"`
 }
 
-func live(w nethttp.ResponseWriter, h Health) {
-	if err := h.Live(); err != nil {
-		writeJSON(w, nethttp.StatusServiceUnavailable, state{Status: "unavailable", Reason: fault.Public(err)})
-		return
+func statusWord(ok bool) string {
+	if ok {
+		return "ok"
 	}
-	writeJSON(w, nethttp.StatusOK, state{Status: "ok"})
+	return "unavailable"
 }
 
-func ready(w nethttp.ResponseWriter, h Health) {
-	v := h.Verdict()
-	if !v.Ready {
-		w.Header().Set("Retry-After", retryAfter)
-		writeJSON(w, nethttp.StatusServiceUnavailable, state{"unavailable", v.Reason, v.Faults})
-		return
+func statusCode(ok bool) int {
+	if ok {
+		return nethttp.StatusOK
 	}
-	writeJSON(w, nethttp.StatusOK, state{Status: "ok", Faults: v.Faults})
+	return nethttp.StatusServiceUnavailable
+}
+
+func stateAnswer(ok bool, reason string, faults []monitor.Fault) healthAnswer {
+	if ok {
+		reason = ""
+	}
+	return healthAnswer{statusCode(ok), ok, state{statusWord(ok), reason, faults}}
+}
+
+func failedAnswer(err error) healthAnswer {
+	code := fault.CodeOf(err)
+	return healthAnswer{Status(code), false, adminapi.Error{Code: code.String(), Text: fault.Public(err)}}
+}
+
+func live(_ *nethttp.Request, h Health) healthAnswer {
+	if err := h.Live(); err != nil {
+		return stateAnswer(false, fault.Public(err), nil)
+	}
+	return stateAnswer(true, "", nil)
+}
+
+func ready(_ *nethttp.Request, h Health) healthAnswer {
+	v := h.Verdict()
+	return stateAnswer(v.Ready, v.Reason, v.Faults)
 }
 
 // replication answers 200 whatever the nodes report; with the parameter strict, 503 if this node has a problem.
-func replication(w nethttp.ResponseWriter, r *nethttp.Request, h Health) {
+func replication(r *nethttp.Request, h Health) healthAnswer {
 	query := r.URL.Query()
 	strict, err := strconv.ParseBool(cmp.Or(query.Get("strict"), strconv.FormatBool(query.Has("strict"))))
 	if err != nil {
-		writeError(w, fault.New(fault.BadRequest, "health.replication", "strict", "the query parameter strict must be 1 or 0"))
-		return
+		return failedAnswer(fault.New(fault.BadRequest, "health.replication", "strict", "the query parameter strict must be 1 or 0"))
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), healthTime)
 	defer cancel()
 	v, err := h.Replication(ctx)
 	if err != nil {
-		writeError(w, err)
-		return
+		return failedAnswer(err)
 	}
-	status := nethttp.StatusOK
-	switch {
-	case !strict:
+
+	ok := len(v.Problems) == 0
+	if !strict {
 		v.Problems = nil
-	case len(v.Problems) > 0:
-		status = nethttp.StatusServiceUnavailable
-		w.Header().Set("Retry-After", retryAfter)
 	}
-	writeJSON(w, status, v)
+	return healthAnswer{statusCode(ok || !strict), ok, v}
 }
 
 // metrics renders the samples and the Go runtime's own in the Prometheus text format.

@@ -1,8 +1,8 @@
-// Package http is a node's HTTP edge. It serves the public health and metrics endpoints on the HTTPS listener, which it
+// Package http is a node's HTTP edge. It serves the health and metrics endpoints on the HTTPS listener, which it
 // shares with the web console (package console), and the administrative API on a Unix socket in the data directory.
 //
 // Callers: cmd/internal/node builds both servers and supplies their data through small interfaces. Invariants: requests
-// that change state or reveal user names require authentication, except on the socket, which only its owner can open;
+// that change state or reveal more than a one-word status must be authorized, except on the socket, which only its owner can open;
 // body sizes, header sizes and request times are bounded; a response contains only the public part of an error.
 package http
 

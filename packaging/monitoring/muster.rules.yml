@@ -1,4 +1,5 @@
-# Prometheus rules for Muster. Scrape https://NODE:8443/metrics of every node with job="muster".
+# Prometheus rules for Muster. Scrape https://NODE:8443/metrics of every node with job="muster",
+# and send a bearer token from "muster token create prometheus --role reader".
 # MusterAlarm and MusterAlarmCritical forward the cluster's own alarms. The other rules evaluate metrics.
 groups:
   - name: muster
@@ -9,7 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
-          description: "Check systemctl status muster on that node, and muster status on another node."
+          description: "Check systemctl status muster on that node, and muster status on another node. After HTTP 401, replace the token."
       - alert: MusterAlarmCritical
         expr: max by (alarm) (muster_alarm_active{severity="critical"}) == 1
         for: 15s
@@ -30,7 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not ready for clients"
-          description: "https://{{ $labels.instance }}/health/ready shows the reason."
+          description: "Run muster status on that node for the reason."
       - alert: MusterNoSpareNode
         expr: min by (log) (muster_log_spare_voters) < 1
         for: 5m

@@ -134,7 +134,7 @@ func (h worldHealth) Replication(ctx context.Context) (adminapi.Replication, err
 
 func TestHealthPagesAgreeOnAnUnfitNode(t *testing.T) {
 	d := healthyDesk(t)
-	pages := http.Public(worldHealth{d.world}, func() []metric.Sample { return nil })
+	pages := http.Public(worldHealth{d.world}, func(*nethttp.Request) error { return nil }, func() []metric.Sample { return nil })
 	expect := func(path string, status int) {
 		t.Helper()
 		w := httptest.NewRecorder()

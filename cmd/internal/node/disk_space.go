@@ -99,7 +99,7 @@ func (n *Node) serveWaiting() *http.Server {
 		n.logger.Warn("health_page_not_opened", "address", address, "error", err)
 		return nil
 	}
-	return http.Serve(ln, http.Public(waiting{n}, n.spaceSamples), n.rememberedTLS().HTTPS("https", &tls.Config{GetCertificate: n.certs.GetCertificate}), n.logger)
+	return http.Serve(ln, http.Public(waiting{n}, n.authorizeWhileWaiting, n.spaceSamples), n.rememberedTLS().HTTPS("https", &tls.Config{GetCertificate: n.certs.GetCertificate}), n.logger)
 }
 
 // waiting is what the health pages show of a node that waits for room.

@@ -145,7 +145,7 @@ func testAnEdgeIsADeclaration(t *testing.T) {
 		t.Errorf("it says %q, %v", said, err)
 	}
 	w := httptest.NewRecorder()
-	http.Public(pages{n}, n.samples, n.routes()...).ServeHTTP(w, httptest.NewRequest(nethttp.MethodGet, "/counter", nil))
+	http.Public(pages{n}, authorizeAll, n.samples, n.routes()...).ServeHTTP(w, httptest.NewRequest(nethttp.MethodGet, "/counter", nil))
 	if w.Body.String() != "1" {
 		t.Errorf("the HTTPS port says %q", w.Body)
 	}

@@ -35,7 +35,7 @@ func opened(t *testing.T) *Node {
 func page(t *testing.T, n *Node, path string) (int, string) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	http.Public(pages{n}, n.samples).ServeHTTP(w, httptest.NewRequest(nethttp.MethodGet, path, nil))
+	http.Public(pages{n}, authorizeAll, n.samples).ServeHTTP(w, httptest.NewRequest(nethttp.MethodGet, path, nil))
 	body, err := io.ReadAll(w.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -212,3 +212,5 @@ func testNoticesOfOthers(t *testing.T) {
 		t.Error("it stands though the node is well")
 	}
 }
+
+func authorizeAll(*nethttp.Request) error { return nil }

@@ -86,7 +86,7 @@ func (n *Node) serve() error {
 			return &fault.Error{Code: fault.Unavailable, Op: "node.start", Subject: address,
 				Text: "cannot listen on " + address + " (https.listen): is the port in use?", Err: err}
 		}
-		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), n.openConsole()...)...)
+		public := http.Public(pages{n}, n.authorizeMonitoring, n.samples, append(closedWhile(n.clientsClosed, n.routes()), n.openConsole()...)...)
 		public = n.clients.WebHandler(n.proxies.Handler(public))
 		n.servers = append(n.servers, http.Serve(n.clients.ForWeb(ln), public, n.live.TLS().HTTPS("https", &tls.Config{
 			GetCertificate:              n.certs.GetCertificate,

@@ -98,17 +98,23 @@ func (a *API) on(pattern string) {
 	})
 }
 
+// Authenticate returns the name and role of a request's bearer token, and the token. Failures count towards lockouts.
+func Authenticate(r *nethttp.Request, tokens Tokens, logins *auth.Service) (caller operation.Caller, secret string, err error) {
+	kind, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(kind, "Bearer") {
+		return caller, "", fault.New(fault.Unauthorized, "api.serve", r.URL.Path, "send a token as Authorization: Bearer TOKEN; create one with muster token create")
+	}
+
+	secret = strings.TrimSpace(given)
+	name, role, err := tokens.Program(secret)
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address is never locked out
+	err = logins.Admit(auth.Attempt{Credential: auth.APIToken, Account: auth.APIAccount, From: from.Addr(), Client: "REST API", Mechanism: "Bearer", Secret: given, Err: err})
+	return operation.Caller{Name: name, Surface: "https", Role: role, From: r.RemoteAddr}, secret, err
+}
+
 // serve finds out who asks, and for what.
 func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
-	kind, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	err := error(fault.New(fault.Unauthorized, "api.serve", r.URL.Path, "send a token as Authorization: Bearer TOKEN; create one with muster token create"))
-	var name string
-	var role operation.Role
-	if strings.EqualFold(kind, "Bearer") {
-		name, role, err = a.o.Tokens.Program(strings.TrimSpace(secret))
-		from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address is never locked out
-		err = a.o.Auth.Admit(auth.Attempt{Credential: auth.APIToken, Account: auth.APIAccount, From: from.Addr(), Client: "REST API", Mechanism: "Bearer", Secret: secret, Err: err})
-	}
+	caller, secret, err := Authenticate(r, a.o.Tokens, a.o.Auth)
 	if err != nil {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		refuse(w, err)
@@ -118,9 +124,9 @@ func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 		missing(w, r, allowed)
 		return
 	}
-	ctx := operation.As(r.Context(), operation.Caller{Name: name, Surface: "https", Role: role, From: r.RemoteAddr})
+	ctx := operation.As(r.Context(), caller)
 	if r.Method == nethttp.MethodGet || r.Pattern == migrationRoute { // a single change completes even if it revokes its own token
-		valid, cancel := a.whileValid(ctx, strings.TrimSpace(secret))
+		valid, cancel := a.whileValid(ctx, secret)
 		defer cancel()
 		ctx = valid
 	}
