@@ -2,6 +2,7 @@ package xmpp
 
 import (
 	"crypto/x509"
+	"errors"
 	"net"
 	"sync/atomic"
 	"syscall"
@@ -26,6 +27,7 @@ type wire struct {
 	parkable bool
 	dry      bool        // the last read took all that there was: the next one need not ask
 	quick    atomic.Bool // writes do not wait as long as the connection takes them
+	timedOut atomic.Bool // the kernel has given up on the peer
 	in       atomic.Uint64
 	out      atomic.Uint64
 
@@ -57,6 +59,9 @@ var errNoTurn = fault.New(fault.Overloaded, "xmpp.login", "", "too many concurre
 
 func newWire(c net.Conn) *wire { return &wire{Conn: c} }
 
+// NetConn returns the wrapped connection, by which package proxy recognizes one of its own.
+func (w *wire) NetConn() net.Conn { return w.Conn }
+
 // Read implements net.Conn.
 func (w *wire) Read(b []byte) (int, error) {
 	var n int
@@ -73,6 +78,9 @@ func (w *wire) Read(b []byte) (int, error) {
 		if t != nil && !t.received(w, b[:n]) {
 			return 0, errNoTurn
 		}
+	}
+	if errors.Is(err, syscall.ETIMEDOUT) {
+		w.timedOut.Store(true)
 	}
 	return n, err
 }

@@ -49,8 +49,8 @@ var (
 		"Timeout from connecting to resource binding, excluding time in the login queue.")
 	setWriteTimeout = config.Duration("c2s.write_timeout", time.Minute, 100*time.Millisecond, 10*time.Minute, config.Cluster,
 		"Write timeout for client connections. A client that reads nothing for this long is disconnected.")
-	setIdleTimeout = config.Duration("c2s.idle_timeout", 10*time.Minute, time.Second, 24*time.Hour, config.Cluster,
-		"Idle time after which the server sends a keepalive probe to a client.")
+	setIdleTimeout = config.Duration("c2s.idle_timeout", defaultIdle, time.Second, 24*time.Hour, config.Cluster,
+		"Idle time after which the server sends a keepalive probe to a client. With the default, an inactive client (XEP-0352), such as a sleeping phone, is probed only after 10 minutes.")
 	setProbeTimeout = config.Duration("c2s.probe_timeout", time.Minute, 100*time.Millisecond, time.Hour, config.Cluster,
 		"Time a client has to answer a keepalive probe before it is disconnected.")
 	setQueueStanzas = config.Int("c2s.queue_stanzas", 50_000, 100, 1_000_000, config.Cluster,

@@ -148,7 +148,7 @@ func (r *run) sweepOnce(now time.Time) {
 		if s.expired(now, extension) {
 			s.end(false)
 		} else {
-			s.showReachability(now, live.Bool(setAwayWhenLost), extension > 0)
+			s.showReachability(now, extension > 0)
 		}
 	}
 }
@@ -175,7 +175,8 @@ func (st *stream) check(p patience) {
 	case st.chat != notWebChat:
 		st.sess.Load().checkWebChat(st, p)
 	default:
-		st.sess.Load().probe(st, passed(st.heard.Load(), p.idle, p.now), p.now)
+		s := st.sess.Load()
+		s.probe(st, s.silent(st, p), p.now)
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A sleeping laptop does not close its connection. With the general timeouts, which spare the batteries of phones, its
-// user would look available for a quarter of an hour. The web chat needs no such patience: while it runs, it sends
+// A sleeping laptop does not close its connection. The general timeouts spare inactive clients, which may be phones, and
+// keep a lost session for resumption. The web chat needs no such patience: while it runs, it sends
 // something at least every 85 seconds, even if the browser fires a hidden tab's timers only once a minute.
 const (
 	webChatIdle    = 90 * time.Second  // silence before a probe, which the page answers without any timer
@@ -51,7 +51,7 @@ func (s *session) checkWebChat(st *stream, p patience) {
 	if !inactivePhone {
 		p.idle = min(p.idle, webChatIdle)
 	}
-	s.probe(st, passed(heard, p.idle, p.now), p.now)
+	s.probe(st, s.silent(st, p), p.now)
 }
 
 // limitResumption shortens the time for resumption if this lost stream is that of a silent web chat. It does not

@@ -27,7 +27,6 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"notify.syslog", "udp://" + c.syslogAddress()},
 		{"compliance.enabled", "true"},
 		{"presence.auto_approve", "true"}, // the choices for employees without a mail server
-		{"presence.away_when_lost", "true"},
 		{"presence.end_times", "true"},
 		{"presence.meeting_alone", "true"},
 		{"push.web", "true"},
