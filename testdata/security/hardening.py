@@ -101,7 +101,7 @@ def harden(cluster: Demo, work: Path) -> None:
     (work / "data").chmod(0o750)
     print(cluster.muster("check", "--hardening").stdout)
     bad = findings(cluster, 2)
-    expect(set(bad) - {"disk"} == {"permissions", "firewall", "profile", "certificates", "passwords", "totp", "siem"}, f"a new cluster: {list(bad)}")
+    expect(set(bad) - {"disk"} == {"permissions", "firewall", "certificates", "passwords", "totp", "siem"}, f"a new cluster: {list(bad)}")
     expect("temporary certificate" in bad["certificates"]["cause"], f"{bad['certificates']}")
     expect("hardening" not in cluster.muster("check", "--json").stdout, "the health check has hardening results")
     print("PASS  a new cluster fails")

@@ -13,7 +13,7 @@ CHACHA, AES = "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"
 # The options of openssl s_client, and the profiles that admit such a client.
 CLIENTS = {
     "-tls1_1 -cipher ALL:@SECLEVEL=0": "",
-    "-tls1_2 -cipher ECDHE+SHA1": "compatible",
+    "-tls1_2 -cipher ECDHE+SHA1": "",
     "-tls1_2 -cipher ECDHE+CHACHA20": "compatible",
     "-tls1_2 -cipher ECDHE+AESGCM": "compatible fips",
     "-tls1_3": "compatible modern fips",
@@ -50,7 +50,7 @@ def main(cluster: Demo, work: Path) -> None:
     until("the s2s port is open", lambda: listens(cluster.port("server")))
     cluster.set("tls.trusted_cas", "--file", ca.pem)
     cluster.set("notify.syslog", f"tls://127.0.0.1:{port}")
-    old_server = ("openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", work / "cert.pem", "-key", work / "key.pem", "-tls1_2", "-cipher", "ECDHE+SHA1")
+    old_server = ("openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", work / "cert.pem", "-key", work / "key.pem", "-tls1_2", "-cipher", "ECDHE+CHACHA20")
     with running(*old_server, log=work / "s_server.log"):
         until("s_server listens", lambda: listens(port))
         cluster.must("test", "alarm", "syslog")
@@ -70,7 +70,7 @@ def main(cluster: Demo, work: Path) -> None:
             done = cluster.muster("test", "alarm", "syslog")
             expect(done.returncode != 0 and f"tls.profile is {profile}" in done.stdout, done.stdout)
             expect(f"profile {profile} is in force and locks out" in cluster.muster("check").stdout, "muster check names the refused clients")
-            print(f"PASS  {profile}: a server with only CBC suites is refused", flush=True)
+            print(f"PASS  {profile}: a server with only ChaCha20 in TLS 1.2 is refused", flush=True)
         session.sendall(b"<iq type='get' id='still-open'><ping xmlns='urn:xmpp:ping'/></iq>")
         expect("still-open" in read_until(session, "still-open"), "a change of the profile ended a session")
 

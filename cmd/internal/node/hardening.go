@@ -18,7 +18,7 @@ const (
 
 func (n *Node) serveHardening(context.Context, uint32, []byte) ([]byte, error) {
 	f := hardening.Inspect(n.o.Config)
-	f.Node, f.Profile, f.Alarms = n.identity.Name, n.live.TLS().Profile(), n.alarms.Active()
+	f.Node, f.Alarms = n.identity.Name, n.alarms.Active()
 	f.SelfSigned = slices.ContainsFunc(n.certs.Sources(), func(s *certs.Source) bool {
 		leaf := s.Certificate().Leaf
 		return bytes.Equal(leaf.RawIssuer, leaf.RawSubject)

@@ -108,6 +108,9 @@ func (f *Feature) Checks() []health.Check {
 }
 
 func (r report) profileResults(current tlspolicy.Profile) (results []health.Result) {
+	if names := r.lockedOut(current); names != nil && current == tlspolicy.Compatible {
+		results = append(results, ruleRefused.Result(true, string(current), health.List(names)).AsNotice())
+	}
 	for _, profile := range tlspolicy.Strict {
 		switch names := r.lockedOut(profile); {
 		case names != nil && profile == current:

@@ -64,17 +64,14 @@ func (p *Policy) Server(service string, base *tls.Config) *tls.Config {
 		}
 		// The configuration lives as long as the connection, so it must not refer to hello.
 		profile, raw := p.Profile(), hello.Conn
-		fails := slices.DeleteFunc(slices.Clone(Strict), func(other Profile) bool { return other.admits(hello) })
+		offer := usableOffer(hello, chosen)
+		fails := slices.DeleteFunc([]Profile{Compatible, Modern, FIPS}, func(other Profile) bool { return other.admits(offer) })
 		if !offersEMS(hello) {
 			fails = append(fails, FIPSMode)
 		}
 		refusedEMS := requiresEMS() && !offersEMS(hello) // crypto/tls checks that after VerifyConnection
 
 		c := p.derive(profile, chosen, raw, func(s tls.ConnectionState) {
-			// CBC is a listener's last choice: the client's AES-GCM suites, if any, need another type of certificate.
-			if strings.Contains(knownSuites[s.CipherSuite], "_CBC_") && !slices.Contains(fails, FIPS) {
-				fails = append(fails, FIPS)
-			}
 			p.noteClient(raw, LimitedPeer{Service: service, Uses: describe(s), Fails: fails, Refused: refusedEMS})
 		})
 		if profile == FIPS && selectsChaCha(hello) {
@@ -136,9 +133,6 @@ func (p *Policy) Failed(address string, err error) error {
 
 func (p *Policy) nameProfile(err error) error {
 	profile := p.Profile()
-	if profile == Compatible {
-		return err
-	}
 	return fmt.Errorf("%w (tls.profile is %s, so the server must support %s)", err, profile, profile.Requires())
 }
 

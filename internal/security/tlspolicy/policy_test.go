@@ -97,9 +97,11 @@ func TestProfiles(t *testing.T) {
 	}{
 		"current":     {peer: &tls.Config{}},
 		"TLS 1.2 GCM": {peer: &tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: fipsSuites}, fails: []Profile{Modern}},
-		"CBC":         {peer: &tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}}, fails: Strict},
+		"CBC":         {peer: &tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}}, fails: []Profile{Compatible, Modern, FIPS}, outbound: []Profile{}},
+		"TLS 1.2 ChaCha20": {peer: &tls.Config{MaxVersion: tls.VersionTLS12,
+			CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256}}, fails: Strict},
 		"GCM for another certificate": {peer: &tls.Config{MaxVersion: tls.VersionTLS12,
-			CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}}, fails: Strict},
+			CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}}, fails: []Profile{Compatible, Modern, FIPS}, outbound: []Profile{}},
 		"X25519": {peer: &tls.Config{CurvePreferences: []tls.CurveID{tls.X25519}}, fails: []Profile{FIPS}, outbound: []Profile{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -239,7 +241,7 @@ func TestRefusalsCannotDisplaceClients(t *testing.T) {
 // TestCloseWithoutAlert: a server that closes during the handshake may lack the profile's parameters.
 func TestCloseWithoutAlert(t *testing.T) {
 	p, set := adjustable()
-	for profile, named := range map[Profile]bool{Compatible: false, Modern: true} {
+	for _, profile := range []Profile{Compatible, Modern} {
 		set(profile)
 		client, server := net.Pipe()
 		go func() {
@@ -247,7 +249,7 @@ func TestCloseWithoutAlert(t *testing.T) {
 			server.Close()
 		}()
 		_, err := p.Connect(t.Context(), client, Link{Host: "siem.test"})
-		if err == nil || strings.Contains(err.Error(), "tls.profile") != named {
+		if err == nil || !strings.Contains(err.Error(), "tls.profile is "+string(profile)) {
 			t.Errorf("%s: %v", profile, err)
 		}
 	}

@@ -2,6 +2,7 @@ package tlspolicy
 
 import (
 	"crypto/fips140"
+	"crypto/rsa"
 	"crypto/tls"
 	"slices"
 	"strings"
@@ -12,12 +13,12 @@ type Profile string
 
 // The values of the setting tls.profile.
 const (
-	Compatible Profile = "compatible" // TLS 1.2 or later with Go's default suites, which include CBC with SHA-1
+	Compatible Profile = "compatible" // TLS 1.2 or later with AES-GCM or ChaCha20
 	Modern     Profile = "modern"     // TLS 1.3
 	FIPS       Profile = "fips"       // TLS 1.2 or later with AES-GCM and approved groups
 )
 
-// Strict lists the profiles that refuse some peers. Neither includes the other.
+// Strict lists the profiles that refuse more peers than Compatible. Neither includes the other.
 var Strict = []Profile{Modern, FIPS}
 
 var (
@@ -25,6 +26,9 @@ var (
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	}
+	compatibleSuites = slices.Concat(fipsSuites, []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	})
 	fipsSuites13 = []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384}
 	// The hybrid groups are approved through ML-KEM, as in Go's FIPS 140-3 mode.
 	fipsGroups = []tls.CurveID{tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024, tls.CurveP256, tls.CurveP384, tls.CurveP521}
@@ -38,12 +42,12 @@ func (p Profile) Requires() string {
 	case FIPS:
 		return "ECDHE with a NIST curve and AES-GCM"
 	}
-	return "TLS 1.2 with ECDHE"
+	return "TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
 }
 
 // restrict applies the profile to c.
 func (p Profile) restrict(c *tls.Config) {
-	c.MinVersion = tls.VersionTLS12
+	c.MinVersion, c.CipherSuites = tls.VersionTLS12, compatibleSuites
 	switch p {
 	case Modern:
 		c.MinVersion = tls.VersionTLS13
@@ -73,7 +77,31 @@ func (p Profile) admits(h *tls.ClientHelloInfo) bool {
 		return overlap(h.SupportedCurves, fipsGroups) && (tls13 && !selectsChaCha(h) && overlap(h.CipherSuites, fipsSuites13) ||
 			slices.Contains(h.SupportedVersions, tls.VersionTLS12) && overlap(h.CipherSuites, fipsSuites))
 	}
-	return true
+	return tls13 || slices.Contains(h.SupportedVersions, tls.VersionTLS12) && overlap(h.CipherSuites, compatibleSuites)
+}
+
+// usableOffer returns a TLS 1.2 client's hello without the suites that need another type of certificate than c has.
+func usableOffer(h *tls.ClientHelloInfo, c *tls.Config) *tls.ClientHelloInfo {
+	if slices.Contains(h.SupportedVersions, tls.VersionTLS13) {
+		return h
+	}
+
+	var cert *tls.Certificate
+	if c.GetCertificate != nil {
+		cert, _ = c.GetCertificate(h) // the handshake reports the error
+	} else if len(c.Certificates) == 1 {
+		cert = &c.Certificates[0]
+	}
+	if cert == nil {
+		return h
+	}
+
+	_, isRSA := cert.PrivateKey.(*rsa.PrivateKey)
+	usable := *h
+	usable.CipherSuites = slices.DeleteFunc(slices.Clone(h.CipherSuites), func(id uint16) bool {
+		return strings.Contains(knownSuites[id], "_RSA_") != isRSA
+	})
+	return &usable
 }
 
 // selectsChaCha reports whether crypto/tls would select ChaCha20 for a client in TLS 1.3, whose suites it does not let us

@@ -25,7 +25,7 @@ var (
 	_ = config.String(attestDisk, "", checkStatement, config.Node,
 		"Statement of how a node's disks are encrypted where it cannot detect that, as by a hypervisor or SAN. The hardening check shows it as attested. Only a value for that node takes effect. Empty: not attested.")
 	_ = config.String(attestFirewall, "", checkStatement, config.Node,
-		"Statement of how a node's cluster port, /health and /metrics are restricted. The hardening check shows it as attested. Only a value for that node takes effect. Empty: not attested.")
+		"Statement of how a node's cluster port is restricted. The hardening check shows it as attested. Only a value for that node takes effect. Empty: not attested.")
 	_ = config.String(attestStorage, "", checkStatement, config.Cluster,
 		"Statement of how PostgreSQL, the S3 bucket and the SFTP server encrypt messages and files at rest. The hardening check shows it as attested. Empty: not attested.")
 

@@ -9,7 +9,6 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/internal/security/tlspolicy"
 	"muster/internal/storage/encryption"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -27,11 +26,8 @@ var (
 		Passed: "%s: no SIP, component, web service or SOCKS5 listener is open to the network without TLS", Failed: "%s: listeners without TLS are open to the network",
 		Problem: "Their traffic can be read and altered.", Fix: "In musterd.yaml on %s, set them to off or to a loopback address, and restart the node."})
 	ruleFirewall = health.Declare(health.Rule{Name: "hardening-firewall", Group: groupPorts, Severity: health.Unknown, Page: "settings?search=hardening",
-		Failed: "%s: the firewall cannot be tested", Problem: "The cluster port, /health and /metrics may be open to all networks.",
-		Fix: "Restrict them, then run muster settings set hardening.attest_firewall STATEMENT --node %s."})
-	ruleProfile = health.Declare(health.Rule{Name: "hardening-profile", Group: groupTLS, Severity: health.Critical, Page: "do/tls.status",
-		Passed: "%s uses the TLS profile %s", Failed: "%s uses the TLS profile %s, which accepts CBC with SHA-1",
-		Problem: "Connections can use weak cipher suites.", Fix: "Review muster status tls, then set tls.profile to modern or fips."})
+		Failed: "%s: the firewall cannot be tested", Problem: "The cluster port may be open to all networks.",
+		Fix: "Restrict it, then run muster settings set hardening.attest_firewall STATEMENT --node %s."})
 )
 
 // Facts are what only a node itself knows.
@@ -42,7 +38,6 @@ type Facts struct {
 	Exposure   string   // the data directory's mode if others have access, or why it could not be read
 	Plaintext  []string // listeners
 	SelfSigned bool     // a server certificate is
-	Profile    tlspolicy.Profile
 	Alarms     []monitor.Alarm
 }
 
@@ -76,6 +71,5 @@ func (f Facts) results(state fsm.Reader, n cluster.Node) []health.Result {
 		rulePrivate.Result(f.Exposure == "", n.Name, f.Data).Because(f.Exposure),
 		ruleListeners.Result(len(f.Plaintext) == 0 || n.Witness, n.Name).Because(health.List(f.Plaintext)), // a witness starts no edge
 		attest(ruleFirewall.Result(false, n.Name), state, attestFirewall, n.ID),
-		ruleProfile.Result(slices.Contains(tlspolicy.Strict, f.Profile), n.Name, string(f.Profile)),
 	}
 }

@@ -34,7 +34,7 @@ var (
 
 var (
 	ruleReported = health.Declare(health.Rule{Name: "hardening-reported", Group: health.Nodes, Severity: health.Unknown, Page: "nodes/%s",
-		Failed: "%s did not report its hardening", Problem: "Its disks, ports and TLS profile are unknown.",
+		Failed: "%s did not report its hardening", Problem: "Its disks and ports are unknown.",
 		Fix: "Start the node, or upgrade it to this release."})
 	ruleCertificates = health.Declare(health.Rule{Name: "hardening-certificates", Group: groupTLS, Severity: health.Critical, Page: "certificates",
 		Passed: "Every node serves a valid certificate from a CA", Failed: "The server certificates are not ready for production",

@@ -14,7 +14,6 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/internal/operation"
-	"muster/internal/security/tlspolicy"
 	"muster/log"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -29,7 +28,7 @@ func hardened(t *testing.T, settings ...string) Cluster {
 		name, value, _ := strings.Cut(s, "=")
 		r.Must(config.SetEntry(name, value, 0))
 	}
-	return Cluster{State: r.M, Facts: map[string]Facts{"n1": {Profile: tlspolicy.Modern}}, Certificates: health.Item{State: health.ItemDone}, Logger: slog.Default()}
+	return Cluster{State: r.M, Facts: map[string]Facts{"n1": {}}, Certificates: health.Item{State: health.ItemDone}, Logger: slog.Default()}
 }
 
 // expect compares the results that need attention, as "NAME STATUS CAUSE".
@@ -52,10 +51,11 @@ func expect(t *testing.T, c Cluster, want string) {
 func TestSettings(t *testing.T) {
 	for settings, want := range map[string]string{
 		"tls.profile=modern":                                  "",
-		"account.min_password_length=11":                      "passwords critical",
+		"account.min_password_length=11":                      "passwords warning",
+		"account.min_password_length=7":                       "passwords critical",
 		"account.end_sessions_on_password=false":              "sessions critical",
 		"register.enabled=true":                               "registration critical",
-		"console.require_totp=administrators":                 "totp critical",
+		"console.require_totp=administrators":                 "totp warning",
 		"siem.server=":                                        "siem critical",
 		"federation.trust=dialback":                           "dialback critical",
 		"notify.syslog=udp://log.test":                        "outbound critical notify.syslog",
@@ -76,7 +76,7 @@ func TestSettings(t *testing.T) {
 
 func TestNothingPassesWithoutEvidence(t *testing.T) {
 	c := hardened(t, attestDisk+"=for all nodes")
-	c.Facts["n1"] = Facts{Profile: tlspolicy.FIPS, Unproven: []string{"/data (sda)"}, Alarms: []monitor.Alarm{{Name: "disk-space"}, {Name: "siem-events-lost", Severity: monitor.Critical}}}
+	c.Facts["n1"] = Facts{Unproven: []string{"/data (sda)"}, Alarms: []monitor.Alarm{{Name: "disk-space"}, {Name: "siem-events-lost", Severity: monitor.Critical}}}
 	expect(t, c, "alarm critical; disk unknown /data (sda)")
 
 	c.Facts, c.Certificates = nil, health.Item{State: health.ItemUnknown}
@@ -115,6 +115,6 @@ func TestInspect(t *testing.T) {
 
 func TestSelfSignedCertificate(t *testing.T) {
 	c := hardened(t)
-	c.Facts["n1"] = Facts{Profile: tlspolicy.Modern, SelfSigned: true}
+	c.Facts["n1"] = Facts{SelfSigned: true}
 	expect(t, c, "certificates critical a certificate is self-signed on n1")
 }

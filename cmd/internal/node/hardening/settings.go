@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/auth"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/monitor/health"
@@ -34,7 +35,7 @@ var (
 	ruleRegistration = health.Declare(health.Rule{Name: "hardening-registration", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=register.enabled",
 		Passed: "In-band registration is off", Failed: "In-band registration is on",
 		Problem: "Anyone who reaches the client port can create an account.", Fix: "Set register.enabled to false."})
-	ruleTOTP = health.Declare(health.Rule{Name: "hardening-totp", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=console.require_totp",
+	ruleTOTP = health.Declare(health.Rule{Name: "hardening-totp", Group: groupAccounts, Severity: health.Warning, Page: "settings?search=console.require_totp",
 		Passed: "Every role requires a second factor", Failed: "Not every role requires a second factor",
 		Problem: "A stolen password can open the web console.", Fix: "Set console.require_totp to all."})
 	ruleSIEM = health.Declare(health.Rule{Name: "hardening-siem", Group: groupAudit, Severity: health.Critical, Page: "integrations/siem",
@@ -69,7 +70,7 @@ func settingResults(state fsm.Reader) []health.Result {
 	results := []health.Result{
 		ruleOutbound.Result(len(plain) == 0).Because(strings.Join(plain, ", ")),
 		ruleDialback.Result(v.get("federation.trust") == "certificate"),
-		rulePasswords.Result(length >= minPasswordLength, minPasswordLength),
+		passwordResult(length),
 		ruleSessions.Result(v.get("account.end_sessions_on_password") == "true"),
 		ruleRegistration.Result(v.get("register.enabled") == "false"),
 		ruleTOTP.Result(v.get("console.require_totp") == "all"),
@@ -82,6 +83,15 @@ func settingResults(state fsm.Reader) []health.Result {
 		results = append(results, attest(ruleStorage.Result(false, health.List(stores)), state, attestStorage, 0))
 	}
 	return results
+}
+
+// passwordResult is critical only below the default. A higher minimum is the site's policy.
+func passwordResult(length int) health.Result {
+	r := rulePasswords.Result(length >= minPasswordLength, minPasswordLength)
+	if r.Status == health.Critical && length >= auth.DefaultPolicy.MinLength {
+		r.Status = health.Warning
+	}
+	return r
 }
 
 // unencrypted names the settings that select a connection without encryption. Their values may contain secrets.
