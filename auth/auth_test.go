@@ -35,7 +35,7 @@ func newService(t *testing.T) (*Service, *history.Book, *fsmtest.Rig) {
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Version: log.NewestVersion,
 		Node: cluster.Member{Name: "n1", ClusterAddr: "n1.example.net:1", NewestVersion: log.NewestVersion}}))
 	rig.Must(config.AddDomainEntry(testDomain))
-	sha256, sha1, err := NewVerifiers(rig.M, testPassword, scram.MinIterations)
+	sha256, sha1, err := Policy{}.Verifiers(testPassword, scram.MinIterations)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,6 @@ func TestPasswordPolicy(t *testing.T) {
 	if err := PolicyOf(rig.M).Check("x"); err != nil {
 		t.Errorf("by default: %v", err)
 	}
-	rig.Must(config.SetEntry(MinPasswordLength.Name(), "8", 0))
 	for password, want := range map[string]bool{
 		"": false, "1234567": false, "12345678": true, "密码密码": false, "密码密码密码密码": true,
 		strings.Repeat("e\u0301", 4): false, "a" + strings.Repeat("\u00ad", 8): false,

@@ -11,8 +11,13 @@ import (
 	"muster/internal/security/scram"
 )
 
+const defaultMinLength = 8 // characters, as in NIST SP 800-63B
+
+// DefaultPolicy is the policy of a new cluster.
+var DefaultPolicy = Policy{MinLength: defaultMinLength}
+
 // MinPasswordLength is the setting behind Policy.MinLength.
-var MinPasswordLength = config.Int("account.min_password_length", 0, 0, 64, config.Cluster,
+var MinPasswordLength = config.Int("account.min_password_length", defaultMinLength, 0, 64, config.Cluster,
 	"Minimum length of new local passwords, in characters. Existing passwords and LDAP passwords are not affected. 0: no minimum.")
 
 // Policy is the set of rules for new passwords.

@@ -198,7 +198,7 @@ func TestCiscoRoomRepair(t *testing.T) {
 			"closed again":      {[]object{{"members_only": "false"}, {"members_only": "true"}}, "service desk true true "},
 			"listed but closed": {[]object{{"public": "true"}}, "service desk true false "},
 			"member expelled":   {[]object{{"jid": bob, "affiliation": "none"}}, "service desk true true "},
-			"given a password":  {[]object{{"password": "ours"}}, "service desk true true ours"},
+			"given a password":  {[]object{{"password": "our-own-password"}}, "service desk true true our-own-password"},
 		} {
 			s.misimport()
 			for _, change := range c.changes {

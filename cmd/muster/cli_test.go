@@ -324,7 +324,7 @@ func TestGroupsAndAssignment(t *testing.T) { nodetest.Run(t, testGroupsAndAssign
 
 func testGroupsAndAssignment(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\nd,long-enough\n"))
 	s.must("assign", "mode", "manual")
 	s.must("user", "create", "e")
 	contains(t, s.must("user", "show", "e"), "home      -")

@@ -19,7 +19,7 @@ func TestHAStatus(t *testing.T) { nodetest.Run(t, testHAStatus) }
 
 func testHAStatus(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\nd,long-enough\n"))
 	contains(t, s.must("ha"), "group-1  on  Normal  Normal  yes", "node1  group-1  Normal  Normal", "Latest transitions:\nnone")
 
 	n, _ := cluster.NodeByID(s.w.Rig.M, 2)
@@ -45,7 +45,7 @@ func testHAStatus(t *testing.T) {
 
 func TestHAOrders(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\nd,long-enough\n"))
 	s.fails(fault.NotFound, "there is no node x", "ha", "failover", "x")
 	s.fails(fault.NotFound, "there is no node x", "ha", "fallback", "x")
 	s.fails(fault.Conflict, "there is nothing to do: node1 is not failed over", "ha", "fallback", "node1")
@@ -66,7 +66,7 @@ func TestHAFallbackProgress(t *testing.T) { nodetest.Run(t, testHAFallbackProgre
 
 func testHAFallbackProgress(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\nd,long-enough\n"))
 	s.must("ha", "failover", "node1")
 	var leader sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
@@ -102,7 +102,7 @@ func TestHAFallbackWatched(t *testing.T) { nodetest.Run(t, testHAFallbackWatched
 
 func testHAFallbackWatched(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\nd,long-enough\n"))
 	s.must("ha", "failover", "node1")
 	s.w.Fallback(1, 64)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -63,22 +63,22 @@ func TestUserImportRefuses(t *testing.T) {
 	}
 	s.fails(fault.NotFound, "cannot read", "user", "import", "/none")
 	s.must("domain", "add", "second.test")
-	s.fails(fault.BadRequest, "or add --domain", "user", "import", s.file("a,pw\nb,pw\n"))
+	s.fails(fault.BadRequest, "or add --domain", "user", "import", s.file("a,long-enough\nb,long-enough\n"))
 	s.must("domain", "remove", "second.test")
-	out, _, status := s.run("user", "import", s.file("a,pw\nb@other.test,pw\nc,\nd,pw\n"), "-q")
+	out, _, status := s.run("user", "import", s.file("a,long-enough\nb@other.test,long-enough\nc,\nd,long-enough\n"), "-q")
 	if status != partStatus {
 		t.Errorf("an import that left lines out has status %d", status)
 	}
 	contains(t, out, "2 created, 0 existed already, 2 failed", "line 2: b@other.test: the domain is not", "line 3: the column \"password\" is empty")
 	s.w.FailNext(fault.New(fault.Forbidden, "x", "", "not today"))
-	s.fails(fault.Forbidden, "not today", "user", "import", s.file("e,pw\n"), "-q")
+	s.fails(fault.Forbidden, "not today", "user", "import", s.file("e,long-enough\n"), "-q")
 }
 
 func TestRosterImport(t *testing.T) { nodetest.Run(t, testRosterImport) }
 
 func testRosterImport(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\nb,long-enough\nc,long-enough\n"))
 	contains(t, s.must("roster", "import", "-q", s.file("a,b\na,c,both\n")), "2 created, 0 existed already")
 	for _, pair := range [][2]string{{"a", "b"}, {"b", "a"}, {"a", "c"}, {"c", "a"}} {
 		item, ok := roster.Get(s.w.Rig.M, jid.MustParse(pair[0]+"@example.test"), jid.MustParse(pair[1]+"@example.test"))
@@ -99,7 +99,7 @@ func TestImportPreview(t *testing.T) { nodetest.Run(t, testImportPreview) }
 
 func testImportPreview(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough\n"))
 	people := s.file("\ufeffStaff;;;\r\nNachname;Vorname;Kennwort;Benutzer;Abteilung\r\nWeiß;Jörg;geheim123;jw;IT\r\nA;B;geheim123;a;\r\nx;y;geheim123;z@other.test;\r\nx;y;;q;\r\n")
 	left := filepath.Join(t.TempDir(), "left.csv")
 	out, errs, status := s.run("user", "import", "--dry-run", "--problems", left, people)
@@ -138,7 +138,7 @@ func TestImportRefusesRepetition(t *testing.T) { nodetest.Run(t, testImportRefus
 
 func testImportRefusesRepetition(t *testing.T) {
 	s := newShell(t)
-	out, _, status := s.run("user", "import", "-q", s.file("user,password,e-mail\nAnn,pw,ann@corp.test\nann@Example.test,other,\n"))
+	out, _, status := s.run("user", "import", "-q", s.file("user,password,e-mail\nAnn,long-enough,ann@corp.test\nann@Example.test,another-one,\n"))
 	contains(t, out, "1 created", "line 3: ann@Example.test appears in an earlier row")
 	u, _ := user.Get(s.w.Rig.M, "ann@example.test")
 	if status != partStatus || u.Email != "ann@corp.test" || !scramOf(u.SHA256).Matches(scram.SHA256, "pw") {
@@ -150,7 +150,7 @@ func TestUserName(t *testing.T) { nodetest.Run(t, testUserName) }
 
 func testUserName(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw,Ann\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough,Ann\n"))
 	contains(t, s.must("user", "name", "a", "Ann Lee"), "a is now called Ann Lee")
 	contains(t, s.must("user", "show", "a"), "name      Ann Lee")
 	contains(t, s.must("user", "name", "a", ""), "a has no display name")
@@ -163,7 +163,7 @@ func TestImportOfNames(t *testing.T) { nodetest.Run(t, testImportOfNames) }
 
 func testImportOfNames(t *testing.T) {
 	s := newShell(t)
-	s.must("user", "import", "-q", s.file("a,pw,J?rg\nb,pw\nc,pw,Carl\n"))
+	s.must("user", "import", "-q", s.file("a,long-enough,J?rg\nb,long-enough\nc,long-enough,Carl\n"))
 	names := s.file("Benutzer;Nachname;Vorname;E-Mail\na;Weiß;Jörg;\nb;;;b@corp.test\nc;;Carl;\n")
 	contains(t, s.must("user", "import", "--names", "-n", names), "2 to be changed, 1 unchanged, 0 failed")
 	contains(t, s.must("user", "import", "--names", "-q", names), "2 changed, 1 unchanged, 0 failed")

@@ -14,6 +14,8 @@ func testPasswordPolicy(t *testing.T) {
 	const want = "at least 30 characters"
 	s := newShell(t)
 	s.input = "short\n"
+	s.fails(fault.NotAcceptable, "at least 8 characters", "user", "create", "before@example.test", "--stdin")
+	s.must("settings", "set", "account.min_password_length", "0")
 	s.must("user", "create", "before@example.test", "--stdin")
 	s.must("settings", "set", "account.min_password_length", "30")
 	s.fails(fault.NotAcceptable, want, "user", "create", "after@example.test", "--stdin")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"muster/auth"
 	"muster/cmd/internal/configfile"
 	"muster/internal/fault"
 )
@@ -74,12 +75,15 @@ func (f setupFile) validate() error {
 	err := cmp.Or(tokenErr, passwordErr, checkKey("domain", f.Domain, isDomain), checkKey("join", f.Join, isJoinAddress),
 		checkKey("token", token, isJoinToken), checkKey("administrator", f.Administrator, isUserName),
 		checkKey("turn_external_address", f.TURNAddress, isTURNAddress))
+	weak := auth.DefaultPolicy.Check(password)
 	switch {
 	case err != nil:
 	case (f.Join == "") != (token == ""):
 		err = errors.New("join and token must be given together")
 	case f.Join == "" && (f.Domain == "" || password == ""):
 		err = errors.New("give domain and password to create a cluster, or join and token to join one")
+	case f.Join == "" && weak != nil:
+		err = errors.New("password: " + fault.Public(weak))
 	case f.Join == "" && f.Witness:
 		err = errors.New("witness requires join")
 	case f.Certificate == "" && f.Key+f.Chain != "":

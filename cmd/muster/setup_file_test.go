@@ -90,16 +90,18 @@ func emptyHost(t *testing.T) *place {
 func TestSetupValidatesBeforeWriting(t *testing.T) {
 	p := emptyHost(t)
 	p.write("password", testSecret)
+	p.write("short", "1234567")
 	const valid = "host: im1.x.test\ndomain: x.test\npassword: {file: password}\n"
 	for answers, want := range map[string]string{
-		"domain: x.test":                   "give domain and password",
-		"join: im1.x.test:7400":            "join and token",
-		"password: hunter2":                "must be a reference",
-		valid + "jion: im1.x.test:7400":    "unknown key jion",
-		valid + "administrator: a@x.test":  "without the domain",
-		valid + "turn_external_address: x": "not a unicast IP address",
-		valid + "certificate: password":    "neither PEM nor DER",
-		valid + "configuration: missing":   "cannot read the cluster configuration",
+		"domain: x.test": "give domain and password",
+		"domain: x.test\npassword: {file: short}": "at least 8 characters",
+		"join: im1.x.test:7400":                   "join and token",
+		"password: hunter2":                       "must be a reference",
+		valid + "jion: im1.x.test:7400":           "unknown key jion",
+		valid + "administrator: a@x.test":         "without the domain",
+		valid + "turn_external_address: x":        "not a unicast IP address",
+		valid + "certificate: password":           "neither PEM nor DER",
+		valid + "configuration: missing":          "cannot read the cluster configuration",
 	} {
 		p.fails(fault.BadRequest, want, "setup", "--file", p.write("setup.yaml", answers))
 		if _, err := os.Stat(filepath.Dir(p.config)); err == nil {

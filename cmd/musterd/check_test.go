@@ -43,7 +43,7 @@ func testCheckCoversEveryNode(t *testing.T) {
 	bob.hears("stored")
 
 	eventually(t, "the login check does not pass at both ports of each node", func() string {
-		if _, logins := r.loginCheck("alice", "pw-alice"); len(logins[health.OK]) != 6 {
+		if _, logins := r.loginCheck("alice", "password-alice"); len(logins[health.OK]) != 6 {
 			return fmt.Sprint(logins)
 		}
 		return ""
@@ -109,7 +109,7 @@ func TestExampleBot(t *testing.T) {
 		t.Fatal(err)
 	}
 	bot := exec.CommandContext(t.Context(), program, "-server", r.confs[0].ClientListen, "-ca", ca, "bot@"+domain)
-	bot.Env, bot.Stderr = append(os.Environ(), "XMPP_PASSWORD=pw-bot"), os.Stderr
+	bot.Env, bot.Stderr = append(os.Environ(), "XMPP_PASSWORD=password-bot"), os.Stderr
 	if err := bot.Start(); err != nil {
 		t.Fatal(err)
 	}

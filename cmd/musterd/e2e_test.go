@@ -112,7 +112,7 @@ func (r *rig) users(names ...string) {
 	r.t.Helper()
 	var batch []adminapi.NewUser
 	for _, n := range names {
-		batch = append(batch, adminapi.NewUser{JID: n + "@" + domain, Password: "pw-" + n})
+		batch = append(batch, adminapi.NewUser{JID: n + "@" + domain, Password: "password-" + n})
 	}
 	var got []adminapi.Outcome
 	r.call(0, http.MethodPost, "/users", batch, &got)
@@ -142,7 +142,7 @@ func (r *rig) login(i int, name string, direct bool) *person {
 }
 
 func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
-	o := xmppclient.Options{Address: r.confs[i].ClientListen, DirectTLS: direct, User: name + "@" + domain, Password: "pw-" + name,
+	o := xmppclient.Options{Address: r.confs[i].ClientListen, DirectTLS: direct, User: name + "@" + domain, Password: "password-" + name,
 		TLS: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}
 	if direct {
 		o.Address = r.confs[i].ClientTLSListen

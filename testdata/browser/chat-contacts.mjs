@@ -23,7 +23,7 @@ muster("user", "import", join(dir, "staff.csv"));
 
 const service = await startPushService(dir);
 const settings = {
-  "presence.auto_approve": "true", "register.passwords": "true",
+  "presence.auto_approve": "true",
   "push.web_hosts": service.host, "push.web_authorities": service.cert, "outbound.proxy": service.proxy,
 };
 for (const [name, value] of Object.entries(settings)) muster("settings", "set", "--", name, value);

@@ -218,7 +218,6 @@ try {
     await press("#sheet [data-do=close].main");
   });
   await step("a new password, and this device stays logged in", async () => {
-    muster("settings", "set", "register.passwords", "true");
     await page.reload();
     await reads("From the yard");
     await press("[data-do=settings]");
@@ -231,7 +230,6 @@ try {
     await reads("Are you still there?");
     await page.reload();
     await page.waitForFunction(() => document.querySelector(".talks")?.innerText.includes("Are you still there?"), { polling: 100 });
-    muster("settings", "reset", "register.passwords");
   });
 
   await step("a room is made, and a colleague invited", async () => {

@@ -81,7 +81,14 @@ class Client:
         self.sock.close()
 
 
+def allow_short_passwords(muster: Callable[..., str]) -> None:
+    """The data of every release has the same passwords."""
+    if 'account.min_password_length' in muster('settings', 'list', '--json'):
+        muster('settings', 'set', 'account.min_password_length', '0')
+
+
 def fill(port, muster):
+    allow_short_passwords(muster)
     for user in 'admin', 'alice', 'bob', 'carol':
         muster('user', 'create', user, '--name', user.title() + ' of Release', '--stdin', *['--admin'][:user == 'admin'], stdin=f'pw-{user}\n')
     muster('roster', 'import', '-q', '-', stdin='alice,bob\nalice,carol\n')
@@ -284,6 +291,7 @@ def block_politely(https_port: int, muster: Callable[..., str]) -> None:
 def receive_from_peer(muster: Callable[..., str]) -> None:
     """kim gets a message from a peer cluster, which is then removed."""
     with cluster('branch', 'Branch', 'branch.test') as (branch, ports, _):
+        allow_short_passwords(branch)
         branch('user', 'create', 'olga', '--stdin', stdin='pw-olga\n')
         token = json.loads(branch('peer', 'invite', '--local-name', 'branch', '--json'))['token']
         muster('peer', 'add', f"127.0.0.1:{ports['cluster']}", '--local-name', 'release', stdin=token)

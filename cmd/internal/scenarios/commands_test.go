@@ -100,12 +100,12 @@ func TestAdministerAccounts(t *testing.T) {
 			return u
 		}
 
-		completed(t, root.run("add-user", "accountjid", "dora@example.com", "password", "sesame", "password-verify", "sesame",
+		completed(t, root.run("add-user", "accountjid", "dora@example.com", "password", "open sesame", "password-verify", "open sesame",
 			"given_name", "Dora", "surname", "Diaz", "email", "dora@example.org"), "")
-		if u := get("dora"); u.DisplayName != "Dora Diaz" || u.Email != "dora@example.org" || !u.IM || u.Admin || !matches(u, "sesame") {
+		if u := get("dora"); u.DisplayName != "Dora Diaz" || u.Email != "dora@example.org" || !u.IM || u.Admin || !matches(u, "open sesame") {
 			t.Errorf("the added user is %+v", u)
 		}
-		completed(t, root.run("change-user-password", "accountjid", "dora@example.com", "password", "other"), "")
+		completed(t, root.run("change-user-password", "accountjid", "dora@example.com", "password", "another one"), "")
 		if !matches(get("dora"), "other") {
 			t.Error("the password did not change")
 		}
@@ -149,9 +149,9 @@ func TestCommandRefusals(t *testing.T) {
 		{"different passwords", "add-user", []string{"accountjid", "x@example.com", "password", "a", "password-verify", "b"}, stanza.BadRequest},
 		{"malformed address", "delete-user", []string{"accountjids", "@"}, stanza.BadRequest},
 		{"domain for an account", "delete-user", []string{"accountjids", "example.com"}, stanza.BadRequest},
-		{"account exists", "add-user", []string{"accountjid", "root@example.com", "password", "a", "password-verify", "a"}, stanza.Conflict},
-		{"foreign domain", "add-user", []string{"accountjid", "x@example.net", "password", "a", "password-verify", "a"}, stanza.ItemNotFound},
-		{"no such account", "change-user-password", []string{"accountjid", "x@example.com", "password", "a"}, stanza.ItemNotFound},
+		{"account exists", "add-user", []string{"accountjid", "root@example.com", "password", "long enough", "password-verify", "long enough"}, stanza.Conflict},
+		{"foreign domain", "add-user", []string{"accountjid", "x@example.net", "password", "long enough", "password-verify", "long enough"}, stanza.ItemNotFound},
+		{"no such account", "change-user-password", []string{"accountjid", "x@example.com", "password", "long enough"}, stanza.ItemNotFound},
 		{"roster of nobody", "get-user-roster", []string{"accountjids", "x@example.com"}, stanza.ItemNotFound},
 		{"empty password", "change-user-password", []string{"accountjid", "root@example.com", "password", ""}, stanza.BadRequest},
 		{"the own account", "disable-user", []string{"accountjids", "root@example.com"}, stanza.NotAllowed},

@@ -19,6 +19,7 @@ const (
 func TestRegisterWhileLoggedIn(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.addUser("alice", false)
+		w.must(config.SetEntry("register.passwords", "false", 0))
 		alice := w.login("alice/phone")
 		if p := alice.ask("get", queryGet); !strings.Contains(string(p.Inner), "service-unavailable") {
 			t.Errorf("answered while it is off: %s", p.AppendTo(nil))
@@ -38,7 +39,7 @@ func TestRegisterWhileLoggedIn(t *testing.T) {
 		}
 		before, _ := user.Get(w.machine, "alice@"+domain)
 		alice.take()
-		alice.send("<iq type='set' id='pw'><query xmlns='jabber:iq:register'><username>alice</username><password>sesame</password></query></iq>")
+		alice.send("<iq type='set' id='pw'><query xmlns='jabber:iq:register'><username>alice</username><password>open sesame</password></query></iq>")
 		time.Sleep(time.Second) // of the bubble: the password is hashed outside the actor
 		synctest.Wait()
 		after, _ := user.Get(w.machine, "alice@"+domain)

@@ -233,15 +233,15 @@ func (u *upgrade) change(n, other *node) (made, refused int) {
 		refused += u.speak(n, user, stanzas...)
 	}
 	type m = map[string]any
-	users := []m{{"jid": ann, "password": "secret"}, {"jid": ben, "password": "secret"}, {"jid": dan, "password": "secret"}}
+	users := []m{{"jid": ann, "password": "long-secret"}, {"jid": ben, "password": "long-secret"}, {"jid": dan, "password": "long-secret"}}
 	if u.tags == nil {
-		users = append(users, m{"jid": sleeper + "@" + domain, "password": "secret"})
+		users = append(users, m{"jid": sleeper + "@" + domain, "password": "long-secret"})
 	}
 	at(n, "POST", "/users", users)
 	at(other, "POST", "/users", users) // refused, one by one
 	at(other, "POST", "/contacts", []m{{"user": ann, "contact": ben}, {"user": ann, "contact": "nobody@" + domain}})
 	at(n, "PATCH", "/users/"+ben, m{"display_name": "Ben of " + tag, "email": "ben@example.test", "admin": true})
-	at(other, "PATCH", "/users/"+ben, m{"password": "secret"})
+	at(other, "PATCH", "/users/"+ben, m{"password": "long-secret"})
 	at(n, "PUT", "/settings/contact.status", m{"value": "mailto:" + tag + "@example.test"})
 	at(other, "PUT", "/settings/roster.max_contacts", m{"value": "none"})
 	at(other, "PUT", "/settings/rooms.history", m{"value": "30"})
@@ -266,14 +266,14 @@ func (u *upgrade) change(n, other *node) (made, refused int) {
 		iq("set", `<vCard xmlns='vcard-temp'><FN>Ann &amp; `+tag+`</FN><PHOTO><TYPE>image/png</TYPE><BINVAL>`+pixel+`</BINVAL></PHOTO></vCard>`),
 		iq("set", `<prefs xmlns='urn:xmpp:mam:2' default='always'><always/><never><jid>spam@`+domain+`</jid></never></prefs>`),
 		message(sleeper, tag+"-1", body), message(sleeper, tag+"-1", body), message(ben, tag+"-2", "hello"), message(ben, tag+"-2", "not the same"),
-		iq("set", `<query xmlns='jabber:iq:register'><username>`+tag+`-ann</username><password>secret</password></query>`))
+		iq("set", `<query xmlns='jabber:iq:register'><username>`+tag+`-ann</username><password>long-secret</password></query>`))
 	as(other, dan, iq("get", `<query xmlns='jabber:iq:roster'/>`), `<presence/>`, `<presence type='subscribe' to='`+ann+`'/>`, `<presence type='unsubscribed' to='`+ann+`'/>`,
 		`<presence type='subscribe' to='`+ben+`'/>`, `<presence type='subscribe' to='late-`+tag+`@`+domain+`'/>`, message(ben, tag+"-3", "farewell"),
 		iq("set", `<vCard xmlns='vcard-temp'><FN>Dan</FN></vCard>`), iq("set", `<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'>x</notes></query>`))
 	at(n, "PATCH", "/users/"+dan, m{"im": false})
 	at(other, "DELETE", "/users/"+dan, nil)
 	at(n, "DELETE", "/users/"+dan, nil)
-	at(n, "POST", "/users", []m{{"jid": "late-" + tag + "@" + domain, "password": "secret"}})
+	at(n, "POST", "/users", []m{{"jid": "late-" + tag + "@" + domain, "password": "long-secret"}})
 	as(other, ben, iq("get", `<query xmlns='jabber:iq:roster'/>`), `<presence/>`, iq("set", `<query xmlns='jabber:iq:roster'><item jid='`+ann+`' subscription='remove'/></query>`))
 	return made, refused
 }
@@ -307,7 +307,7 @@ func (u *upgrade) ask(n *node, user string, stanzas ...string) (answers [][]byte
 	local, _, _ := strings.Cut(user, "@")
 	var conn *client.Conn
 	var err error
-	if !eventually(replyTime, retryTime, func() bool { conn, err = login(n, newPerson(local, "secret", n).user, "visit"); return err == nil }) {
+	if !eventually(replyTime, retryTime, func() bool { conn, err = login(n, newPerson(local, "long-secret", n).user, "visit"); return err == nil }) {
 		u.t.Fatalf("%s logs in at %s: %v", user, n.name, err)
 	}
 	defer conn.Logout(2 * time.Second)
@@ -369,7 +369,7 @@ func (u *upgrade) kept() {
 // wake logs the sleeper in, for whom one message waits of each tag.
 func (u *upgrade) wake() {
 	u.t.Helper()
-	conn, err := login(u.nodes[1], newPerson(sleeper, "secret", u.nodes[1]).user, "bed")
+	conn, err := login(u.nodes[1], newPerson(sleeper, "long-secret", u.nodes[1]).user, "bed")
 	if err != nil {
 		u.t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
-// Package register implements in-band registration (XEP-0077): account creation, password change and account deletion
-// from a client, if the administrator enables them. Feature serves authenticated users; the c2s edge calls Registrar to
+// Package register implements in-band registration (XEP-0077): password change from a client and, if the administrator
+// enables them, account creation and deletion. Feature serves authenticated users; the c2s edge calls Registrar to
 // create accounts.
 //
 // Invariants: while the settings are off, nothing is advertised and requests are treated as unsupported; an account
@@ -24,7 +24,7 @@ var Enabled = config.Bool("register.enabled", false, config.Cluster,
 	"Allow in-band registration (XEP-0077): anyone can create an account, and users can change their password or delete their account from a client.")
 
 // passwords is the setting that allows the harmless part of it.
-var passwords = config.Bool("register.passwords", false, config.Cluster,
+var passwords = config.Bool("register.passwords", true, config.Cluster,
 	"Allow users to change their password from a client or the web chat, even if register.enabled is off.")
 
 // Feature is the XEP-0077 server for users who are logged in.
@@ -61,7 +61,10 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	}
 	if iq.Type == stanza.TypeGet {
 		b := stanza.NewBuilder("").Open("query", stanza.NSRegister).Leaf("registered", "")
-		b.TextElement("username", "", c.User().Local).Leaf("password", "")
+		b.TextElement("username", "", c.User().Local)
+		if u, _ := user.Get(c.State(), c.User().String()); u.HasPassword() { // else the client has none to change
+			b.Leaf("password", "")
+		}
 		c.Reply(iq.Result(b.Bytes()))
 		return
 	}

@@ -212,6 +212,14 @@ export class Session {
     });
   }
 
+  /** Reports whether the user has a password that the server lets them change. An LDAP user has none. */
+  async canChangePassword() {
+    if (!this.services.passwords) return false;
+
+    const answer = await this.stream.get(xml`<query xmlns='${ns.register}'/>`, this.domain);
+    return Boolean(child(child(answer, 'query'), 'password'));
+  }
+
   /** Changes the password (XEP-0077), which ends what the old one opened on other devices. */
   async setPassword(password) {
     await this.stream.set(xml`<query xmlns='${ns.register}'><username>${this.me.split('@')[0]}</username><password>${password}</password></query>`, this.domain);

@@ -1,4 +1,4 @@
-import { useRef } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { callsSupported } from '../calls.js';
 import { clock } from '../format.ts';
 import { portraitSide } from '../session.js';
@@ -126,6 +126,14 @@ function PasswordDialog() {
   );
 }
 
+function PasswordButton() {
+  const s = useSession(), [changeable, setChangeable] = useState(false);
+  useEffect(() => { s.canChangePassword().then(setChangeable, () => setChangeable(false)); }, [s, s.services.passwords]);
+  if (!changeable) return null;
+
+  return <section><button class="button" data-do="password" onClick={() => openDialog(<PasswordDialog />)}>{tr`Change password`}</button></section>;
+}
+
 function confirmLogOut(s: Session) {
   const unsent = s.talks.unsent;
   if (!unsent) return logOut();
@@ -149,7 +157,7 @@ export function SettingsDialog() {
       <section><button class="button" data-do="on-phone" onClick={() => openDialog(<PhoneDialog />)}>{tr`Use on your phone`}</button></section>
       <section><h3>{tr`Connection`}</h3><Connection /></section>
       <BlockedUsers />
-      {s.services.passwords && <section><button class="button" data-do="password" onClick={() => openDialog(<PasswordDialog />)}>{tr`Change password`}</button></section>}
+      <PasswordButton />
       <div class="actions">
         <button class="button" data-do="log-out" onClick={action(() => confirmLogOut(s))}><Icon name="leave" />{tr`Log out`}</button>
         <CloseButton label={tr`Done`} main />
