@@ -4,4 +4,6 @@ package log
 var (
 	TextlessResults = gate(10, "The log stores the code of a refused change instead of its error text.")
 	OneDefault      = gate(10, "On a cluster created before release 1.7, the values that backup.full_days and rooms.create implied become ordinary settings.")
+	AuditRetention = gate(10, "Security and compliance entries stay in the audit log for audit.security_retention, however many entries follow.")
+	RevokeTokens   = gate(10, "Ending a user's sessions also revokes the user's FAST login tokens.")
 )

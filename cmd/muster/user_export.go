@@ -63,7 +63,8 @@ func (c *userExportCmd) Run(a *app) (err error) {
 				return nil
 			}
 			fmt.Fprintf(w, "<user name='%s'>", xmltree.Escape(name))
-			for place := (migration.Place{User: name + "@" + of, NoWait: checked}); ; {
+			number := line.next()
+			for place := (migration.Place{User: name + "@" + of, NoWait: checked, Number: number, Prefix: c.Prefix}); ; {
 				var part migration.Part
 				if err := a.operate(a.ctx, "user.export", place, &part); err != nil {
 					return err
@@ -75,7 +76,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 					break
 				}
 			}
-			line.show(fmt.Sprintf("%d of %d accounts", line.next(), total))
+			line.show(fmt.Sprintf("%d of %d accounts", number, total))
 			_, err := w.WriteString("</user>\n")
 			return err
 		}); err != nil {

@@ -4,7 +4,8 @@
 // displays them; the siem feature sends the outbound queue.
 //
 // Invariants: audit entries are only appended, in log order; the oldest are deleted when there are more than
-// audit.max_notes, but a refusal deletes only refusals; no entry contains a password.
+// audit.max_notes, but a refusal deletes only refusals, and security entries stay for audit.security_retention; no entry
+// contains a password.
 package audit
 
 import (
@@ -27,7 +28,7 @@ const (
 
 // MaxEntries is the setting that limits the size of the audit log.
 var MaxEntries = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config.Cluster,
-	"Maximum number of audit log entries. The oldest are deleted first. Refused requests never displace other entries, and can add a tenth to this number.")
+	"Number of most recent entries that the audit log retains. Of older entries, only those covered by audit.security_retention stay. Refused requests never displace other entries, and can add a tenth to this number.")
 
 // Tables of this module.
 var (
@@ -35,11 +36,13 @@ var (
 	countTable = fsm.NewTable("audit.count") // a single row with the number of audit entries and the last sequence number
 
 	refusalTable = fsm.NewTable("audit.refusals").Since(7) // sequence numbers of the entries with an error
+
+	retainedTable = fsm.NewTable("audit.retained").Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
 )
 
 // Module returns the state machine module that stores the audit log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable, RunningTable, endedTable},
+	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable, RunningTable, endedTable, retainedTable},
 		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: fsm.HandleEntry(add), log.AuditBatch: fsm.Handle(addBatch), log.AuditProgress: fsm.Handle(progress)}}
 }
 

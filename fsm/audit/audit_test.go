@@ -47,7 +47,7 @@ func TestOldestEntriesAreDeleted(t *testing.T) {
 	for i := 0; i < 1050; i += 50 {
 		batch := make([]*log.Entry, 50)
 		for j := range batch {
-			batch[j] = audit.Entry(audit.Event{Operation: "a.b", Subject: fmt.Sprint(i + j)})
+			batch[j] = audit.Entry(audit.Event{Operation: "endpoint.set", Subject: fmt.Sprint(i + j)})
 		}
 		r.Must(batch...)
 	}

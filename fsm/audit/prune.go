@@ -32,7 +32,11 @@ func pruneSeparately(tx *fsm.Tx, count *auditpb.CountRow, most uint64) {
 		tx.Scan(Table, nil, key(count.PrunedOther), func(k, _ []byte) bool {
 			count.PrunedOther = binary.BigEndian.Uint64(k)
 			if _, refusal := tx.Get(refusalTable, k); !refusal {
-				remove(tx, k)
+				if retain(tx, k) {
+					count.PrunedOther++
+				} else {
+					remove(tx, k)
+				}
 				count.Notes--
 				removed++
 			}
@@ -44,8 +48,12 @@ func pruneSeparately(tx *fsm.Tx, count *auditpb.CountRow, most uint64) {
 		removed := 0
 		tx.Scan(refusalTable, nil, key(count.PrunedRefusal), func(k, _ []byte) bool {
 			count.PrunedRefusal = binary.BigEndian.Uint64(k)
-			remove(tx, k)
-			tx.Delete(refusalTable, k)
+			if retain(tx, k) {
+				count.PrunedRefusal++
+			} else {
+				remove(tx, k)
+				tx.Delete(refusalTable, k)
+			}
 			count.Notes, count.Refusals = count.Notes-1, count.Refusals-1
 			removed++
 			return removed < maxPruned && excess()

@@ -44,7 +44,8 @@ type Executor struct {
 	PeerOf func(user jid.JID) string
 	Logger *slog.Logger
 
-	all []Operation // sorted by name
+	all   []Operation // sorted by name
+	reads pagedReads
 }
 
 // Optional methods of an operation's input and output.
@@ -128,7 +129,17 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		return out, err
 	}
 
+	page, paged := in.(Paged)
+	paged = paged && outcome == nil
+	if paged && page.Continues() && x.reads.extend(readerOf(ctx, o), subject) {
+		return out, nil
+	}
+
 	lost := x.end(ctx, action, subject, outcome)
+	if paged && lost == nil {
+		x.reads.begin(readerOf(ctx, o), subject)
+	}
+
 	// Administrators must be able to rescue data from a cluster without quorum; the node's log has the entry.
 	if lost != nil && err == nil && o.Sensitive && !CallerOf(ctx).May(Administrator) {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: o.Name, Err: lost,

@@ -199,8 +199,8 @@ var otherTables = map[string]string{
 
 	"calls.calls calls.by-user calls.ended": "calls end with their sessions; TestJingleCallEndedByServer",
 
-	"audit.refusals audit.ended": "indexes of audit.notes",
-	"audit.running":              "the backup's own operation, which the restored cluster ends as interrupted; package audittrail",
+	"audit.refusals audit.ended audit.retained": "indexes of audit.notes",
+	"audit.running": "the backup's own operation, which the restored cluster ends as interrupted; package audittrail",
 
 	"audit.queue audit.queue-status audit.batches": "events for the SIEM; TestSIEMAfterRestore",
 

@@ -17,6 +17,17 @@ type ExportQuery struct {
 	After  string `json:"after" label:"Start after this JID" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 }
 
+// AuditSubject implements operation.Paged.
+func (q *ExportQuery) AuditSubject() string {
+	if q.Prefix == "" {
+		return "all users"
+	}
+	return "all users with the JID prefix " + q.Prefix
+}
+
+// Continues implements operation.Paged.
+func (q *ExportQuery) Continues() bool { return q.After != "" }
+
 // Exported is a page of roster.export.
 type Exported struct {
 	Rows []ExportRow `json:"rows"`

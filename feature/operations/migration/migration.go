@@ -110,7 +110,24 @@ type Place struct {
 	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	After  string `json:"after" label:"Continuation token" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 	NoWait bool   `json:"no_wait,omitempty" label:"Do not wait for replication" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
+
+	Number int    `json:"number,omitempty" label:"Position in an export of all users" help:"Position of this user, from 1, in an export of all users, which gets one audit entry. 0: only this user is exported."`
+	Prefix string `json:"prefix,omitempty" label:"JID prefix" help:"JID prefix to which that export of all users is limited. Empty: no limit."`
 }
+
+// AuditSubject implements operation.Paged.
+func (p *Place) AuditSubject() string {
+	switch {
+	case p.Number <= 0 || !strings.HasPrefix(p.User, p.Prefix):
+		return p.User
+	case p.Prefix == "":
+		return "all users"
+	}
+	return "all users with the JID prefix " + p.Prefix
+}
+
+// Continues implements operation.Paged.
+func (p *Place) Continues() bool { return p.After != "" || p.Number > 1 }
 
 // Part is a part of an account.
 type Part struct {

@@ -1,0 +1,69 @@
+package audit
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/audit/auditpb"
+	"muster/fsm/config"
+	"muster/log"
+)
+
+const year = 365 * 24 * time.Hour
+
+var setSecurityRetention = config.Duration("audit.security_retention", 7*year, 30*24*time.Hour, 100*year, config.Cluster,
+	"Minimum retention period of security and compliance entries in the audit log, however many entries follow them.")
+
+// Routine operations grant no rights, reveal no content and change no policy. Every other operation, including any that
+// a later release adds, writes a security entry. The handler reads these lists, so a change needs a cluster version.
+var (
+	routineGroups     = strings.Fields("absence announcement assign checklist endpoint ha")
+	routineOperations = strings.Fields(`
+		alarm.forget alarm.test calendar.hide calendar.show callcontrol.dial callcontrol.hangup callcontrol.reset cisco.import
+		integration.resume message.announce message.send phone.line presence.override profile.assign profile.unassign
+		room.create room.import room.migrate roster.group-add roster.group-delete roster.group-remove roster.import`)
+)
+
+func isRoutine(operation string) bool {
+	group, _, _ := strings.Cut(operation, ".")
+	return slices.Contains(routineGroups, group) || slices.Contains(routineOperations, operation)
+}
+
+// retain reports whether an entry that audit.max_notes no longer covers stays as a security entry, and then indexes it.
+// A refusal that changed nothing does not stay, because anybody with a role can cause any number of them.
+func retain(tx *fsm.Tx, number []byte) bool {
+	var row auditpb.NoteRow
+	if tx.Version() < log.AuditRetention || !fsm.Load(tx, Table, number, &row) {
+		return false
+	}
+
+	// Ages are measured from this entry's time, so that a jump of the clock expires nothing.
+	expire(tx, min(row.Time, tx.Time().UnixNano())-int64(setSecurityRetention.Get(tx, 0)))
+
+	refused := row.Note.GetCode() != 0 && !row.Applied && !row.Note.GetInterrupted()
+	if refused || isRoutine(row.Note.GetOperation()) {
+		return false
+	}
+
+	tx.Put(retainedTable, number, binary.BigEndian.AppendUint64(nil, uint64(row.Time)))
+	return true
+}
+
+// expire deletes some of the retained entries from before a time, in Unix nanoseconds.
+func expire(tx *fsm.Tx, before int64) {
+	removed := 0
+	tx.Scan(retainedTable, nil, nil, func(number, written []byte) bool {
+		if int64(binary.BigEndian.Uint64(written)) >= before {
+			return false
+		}
+
+		remove(tx, number)
+		tx.Delete(refusalTable, number)
+		tx.Delete(retainedTable, number)
+		removed++
+		return removed < maxPruned
+	})
+}
