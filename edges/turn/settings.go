@@ -29,9 +29,9 @@ var (
 	setHost = config.String("turn.host", "", checkHost, config.Node,
 		"Host name under which a node's TURN server is advertised. Empty: its IP addresses, and for TLS the node's host name.")
 	setAllowed = config.String("turn.allowed_peers", "", check(netlist.Parse), config.Cluster,
-		"IP addresses and CIDR networks to which TURN relays although they are loopback, link-local, a node's own or in turn.denied_peers. Empty: no exceptions.").List(config.Commas)
+		"IP addresses and CIDR networks to which TURN relays although they are private, loopback, link-local or a node's own. A more specific entry in turn.denied_peers takes precedence. Empty: no exceptions.").List(config.Commas)
 	setDenied = config.String("turn.denied_peers", "", check(netlist.Parse), config.Cluster,
-		"IP addresses and CIDR networks to which TURN does not relay, such as server networks. Empty: only the built-in restrictions apply.").List(config.Commas)
+		"IP addresses and CIDR networks to which TURN does not relay, such as internal networks with public addresses. Empty: only the built-in restrictions apply, which include private networks.").List(config.Commas)
 	setUserAllocations = config.Int("turn.user_allocations", 64, 8, 65535, config.Cluster,
 		"Maximum number of TURN allocations per user and node. During call setup, a browser takes one per network interface, transport and media stream.")
 	setNodeAllocations = config.Int("turn.node_allocations", 4000, 8, 65535, config.Node,

@@ -272,7 +272,7 @@ var integrations = []integration{
 	{
 		name: "turn", area: "turn", switches: []string{"calls.servers", "turn.enabled"}, alarms: []string{"turn-"},
 		sections: []section{
-			{"turnbuiltin", []string{"turn.enabled", "turn.port", "turn.tls_port", "turn.relay_ports", "turn.denied_peers"}},
+			{"turnbuiltin", []string{"turn.enabled", "turn.port", "turn.tls_port", "turn.relay_ports", "turn.allowed_peers", "turn.denied_peers"}},
 			{"turnexternal", []string{"calls.servers", "secret.turn", "calls.credentials"}},
 		},
 		status: "turn.status",

@@ -18,7 +18,7 @@ type Guard struct {
 	// Softphone recognizes the ports at which the nodes exchange softphone audio with clients, by IP address.
 	Softphone map[netip.Addr][]func(port uint16) bool
 
-	Allowed, Denied []netip.Prefix // Allowed takes precedence
+	Allowed, Denied []netip.Prefix // the more specific network takes precedence; of equal ones, Allowed
 }
 
 var (
@@ -32,8 +32,29 @@ var (
 		netip.MustParsePrefix("2001::/32"),      // Teredo
 		netip.MustParsePrefix("2002::/16"),      // 6to4
 	}
+	// privateNetworks lie behind the firewall that the relay bridges.
+	privateNetworks = []netip.Prefix{
+		netip.MustParsePrefix("10.0.0.0/8"),
+		netip.MustParsePrefix("172.16.0.0/12"),
+		netip.MustParsePrefix("192.168.0.0/16"),
+		netip.MustParsePrefix("100.64.0.0/10"), // shared address space (RFC 6598)
+		netip.MustParsePrefix("198.18.0.0/15"), // benchmarking (RFC 2544)
+		netip.MustParsePrefix("fc00::/7"),      // unique local
+		netip.MustParsePrefix("fec0::/10"),     // site-local
+	}
 	nat64 = netip.MustParsePrefix("64:ff9b::/96")
 )
+
+// longestMatch returns the prefix length of the most specific network that contains an IP address; -1 if none does.
+func longestMatch(networks []netip.Prefix, ip netip.Addr) int {
+	bits := -1
+	for _, p := range networks {
+		if p.Contains(ip) {
+			bits = max(bits, p.Bits())
+		}
+	}
+	return bits
+}
 
 func contains(networks []netip.Prefix, ip netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(ip) })
@@ -59,10 +80,14 @@ func (g *Guard) allows(ip netip.Addr, port uint16) bool {
 	switch {
 	case !ip.IsValid(), !ip.IsLoopback() && contains(neverPeers, ip), slices.Contains(g.Broadcasts, ip), node && g.Services[port]:
 		return false
-	case contains(g.Allowed, ip), slices.ContainsFunc(g.Softphone[ip], func(serves func(uint16) bool) bool { return serves(port) }):
+	case slices.ContainsFunc(g.Softphone[ip], func(serves func(uint16) bool) bool { return serves(port) }):
 		return true
 	}
-	return !node && !ip.IsLinkLocalUnicast() && !contains(g.Denied, ip)
+
+	if allowed, denied := longestMatch(g.Allowed, ip), longestMatch(g.Denied, ip); max(allowed, denied) >= 0 {
+		return allowed >= denied
+	}
+	return !node && !ip.IsLinkLocalUnicast() && !contains(privateNetworks, ip)
 }
 
 // permits reports whether a client may install a permission. That includes nodes whose relay ports are not known yet,
