@@ -15,7 +15,7 @@ import (
 )
 
 var setUseGroups = config.Bool("cucm.use_groups", true, config.Cluster,
-	"Apply CUCM's presence redundancy groups, including their high availability flag, to nodes that are not in a locally configured group.")
+	"Apply CUCM's presence redundancy groups to nodes that are not in a locally configured group. CUCM's high availability flag is ignored.")
 
 var (
 	automaticGroup = regexp.MustCompile(`^group-[0-9]+$`) // made when a node joins
@@ -39,10 +39,10 @@ func localGroup(r fsm.Reader, g *state.Group, ofCUCM []*state.Group) (want clust
 	case len(g.Servers) == 0:
 		return want, "it has no servers"
 	}
-	if _, applied := cluster.GroupByName(r, groupName(g)); !applied && !g.Ha { // a first sync or an upgrade must not end failover
-		return want, "high availability is off for it in CUCM"
-	}
-	want = cluster.Group{Name: groupName(g), HA: g.Ha}
+
+	// CUCM's high availability flag is about its own servers, and is turned off to upgrade or retire them.
+	local, applied := cluster.GroupByName(r, groupName(g))
+	want = cluster.Group{Name: groupName(g), HA: local.HA || !applied}
 	for _, server := range g.Servers {
 		id, ok := nodeNamed(cluster.Nodes(r), server)
 		if !ok {
@@ -100,7 +100,7 @@ func (f *follower) applyGroups(ctx context.Context, stored, now []*state.Group) 
 			done(nil)
 		}
 		if !want.HA {
-			problems = append(problems, "high availability is off for the presence redundancy group "+g.Name+" in CUCM, so its users do not fail over")
+			problems = append(problems, "high availability is off for the presence redundancy group "+g.Name+", so its users do not fail over; turn it on with muster group put")
 		}
 	}
 	return problems

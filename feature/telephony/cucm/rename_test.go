@@ -163,7 +163,7 @@ func TestGroupsFollowCUCM(t *testing.T) {
 	}
 	apply := func(want string, servers ...string) {
 		t.Helper()
-		g := &state.Group{Name: "East Coast", Servers: servers, Ha: true}
+		g := &state.Group{Name: "East Coast", Servers: servers} // without high availability
 		group, got := localGroup(tr.rig.M, g, []*state.Group{g})
 		if got == "" {
 			tr.rig.Must(groupEntries(tr.rig.M, group)...)
@@ -175,15 +175,10 @@ func TestGroupsFollowCUCM(t *testing.T) {
 			t.Errorf("%v: %s, want %s", servers, got, want)
 		}
 	}
-	withoutHA := &state.Group{Name: "East Coast", Servers: []string{"n1", "n3"}}
-	if _, whyNot := localGroup(tr.rig.M, withoutHA, []*state.Group{withoutHA}); whyNot == "" {
-		t.Error("a new group without high availability turns failover off")
-	}
 	apply("[{East-Coast [1 3] true} {group-1 [2] true}]", "n1.example.com", "N3")
-	if group, whyNot := localGroup(tr.rig.M, withoutHA, []*state.Group{withoutHA}); whyNot != "" || group.HA {
-		t.Errorf("an applied group does not follow CUCM: %+v, %s", group, whyNot)
-	}
 	apply("[{East-Coast [1 2] true} {group-2 [3] true}]", "n1", "n2")
+	tr.rig.Must(cluster.GroupEntry(cluster.Group{Name: "East-Coast", Nodes: []uint32{1, 2}}))
+	apply("[{East-Coast [1 2] false} {group-2 [3] true}]", "n1", "n2")
 	apply("n9 is not a node of this cluster", "n1", "n9")
 	tr.rig.Must(cluster.GroupEntry(cluster.Group{Name: "mine", Nodes: []uint32{3}, HA: true}))
 	apply("n3 is in the locally configured group mine", "n1", "n3")
