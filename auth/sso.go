@@ -22,6 +22,8 @@ const SSOAccount = "sso"
 type Identity struct {
 	User    jid.JID // bare
 	Session string  // the single sign-on session; "": the token is an OpenID Connect provider's
+
+	Until time.Time // when a login with a provider's token must be repeated; zero: never
 }
 
 // Bearers verifies bearer tokens: an OpenID Connect provider's, and those that the web chat gets after a SAML login.
@@ -127,7 +129,7 @@ func (s *Service) checkBearer(ctx context.Context, authzid, token string, p sasl
 	case !exists || account.Disabled:
 		err = fault.New(fault.Forbidden, "auth.token", who.User.String(), "the account was disabled or deleted during the login")
 	}
-	account.Bearer, account.Session = true, who.Session
+	account.Bearer, account.Session, account.Until = true, who.Session, who.Until
 	if err != nil {
 		err = s.refuseSSO(ctx, who.User, ssoVisit(who.User, p.Address, p.Client, sasl.OAuthBearer), err)
 	}

@@ -70,6 +70,8 @@ type Account struct {
 	Bearer  bool   // it logged in with a bearer token, which no FAST token may outlive
 	Session string // the single sign-on session behind that token; "": none
 
+	Until time.Time // when its connection must log in again; zero: never
+
 	CUCMToken bool // CUCM issued that token
 
 	// Confirm, if not nil, must succeed before the login gets a new session. Until then it may only resume one.

@@ -141,6 +141,7 @@ func (st *stream) enter(a sasl.Account) {
 	st.user = a.User
 	st.noteGrant(a.Incarnation, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
 	st.grant.sso = a.Session
+	st.expireAt(a.Until)
 	st.neg.exchange, st.neg.request, st.neg.accepted = nil, nil, time.Now()
 	st.neg.confirm = a.Confirm
 	st.neg.jabber = st.neg.jabber || a.CUCMToken

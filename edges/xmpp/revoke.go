@@ -1,6 +1,8 @@
 package xmpp
 
 import (
+	"time"
+
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -24,6 +26,18 @@ func (st *stream) noteGrant(incarnation uint64, storedKey []byte) {
 	u, _ := user.Get(st.run.srv.o.State, st.user.String())
 	st.grant = &grant{incarnation, routersession.GrantOf(u), ""}
 	st.grant.Password = routersession.PasswordMark(storedKey)
+}
+
+// expireAt ends the stream and its session at a time, unless that is zero. A session that another stream has resumed
+// goes on, because that stream has logged in again.
+func (st *stream) expireAt(until time.Time) {
+	if until.IsZero() {
+		return
+	}
+
+	st.expiry = time.AfterFunc(time.Until(until), func() {
+		st.end(stanza.StreamReset, "the single sign-on session has expired; log in again", nil)
+	})
 }
 
 // revoked handles the revocation event.

@@ -52,11 +52,12 @@ type stream struct {
 	neg       *negotiation // until a session is bound
 	throttle  *throttle    // nil: free of rate limits
 	sess      atomic.Pointer[session]
-	addr      netip.Addr // of the client, for limits
-	domain    string     // of the first stream header: it cannot change
-	lang      string     // of the last stream header: stanzas without a language have this one
-	user      jid.JID    // bare, after login
-	grant     *grant     // the credential of the login
+	addr      netip.Addr  // of the client, for limits
+	domain    string      // of the first stream header: it cannot change
+	lang      string      // of the last stream header: stanzas without a language have this one
+	user      jid.JID     // bare, after login
+	grant     *grant      // the credential of the login
+	expiry    *time.Timer // ends the stream when its login expires; nil: it does not
 	began     time.Time
 	index     int   // in the set of streams
 	shard     int   // of the set
@@ -246,6 +247,9 @@ func (st *stream) teardown() {
 	st.dec.Release()
 	st.admitted()
 	st.noteUnbound()
+	if st.expiry != nil {
+		st.expiry.Stop()
+	}
 	st.run.streams.remove(st)
 	if st.web != nil {
 		st.run.srv.counters.webSockets.Add(-1)

@@ -61,6 +61,7 @@ try {
   await step("OAUTHBEARER with slixmpp and Strophe.js, and a key rotation", async () => {
     const fresh = (client = "xmpp") => token("corp", client, user.name, user.password);
     muster("settings", "set", "sso.oidc_audience", "muster");
+    muster("settings", "set", "sso.oidc_user_claim", "preferred_username");
     muster("settings", "set", "sso.oidc_issuer", issuer);
     const first = await fresh();
     assert.equal(slixmpp(first), admin.jid);

@@ -176,6 +176,7 @@ try {
       return `${body}.${sign("sha256", Buffer.from(body), { key: privateKey, dsaEncoding: "ieee-p1363" }).toString("base64url")}`;
     };
     muster("settings", "set", "sso.oidc_audience", "chat");
+    muster("settings", "set", "sso.oidc_user_claim", "preferred_username");
     muster("settings", "set", "sso.oidc_issuer", issuer);
     for (const url of [origin().replace("https", "wss") + "/xmpp-websocket", origin() + "/http-bind"]) {
       assert.equal(await d.strophe(url, jid, token("chat")), jid, url);
@@ -188,5 +189,5 @@ try {
   await browser.close();
   server.kill();
   for (const command of ["disable", "recovery off", "remove"]) muster("sso", ...command.split(" "));
-  for (const name of ["urls", "role_attribute", "administrator_groups", "oidc_issuer", "oidc_audience"]) muster("settings", "reset", "sso." + name);
+  for (const name of ["urls", "role_attribute", "administrator_groups", "oidc_issuer", "oidc_user_claim", "oidc_audience"]) muster("settings", "reset", "sso." + name);
 }

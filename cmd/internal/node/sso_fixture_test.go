@@ -79,6 +79,7 @@ func (l *lab) newIdP() *labIdP {
 	l.set("sso.urls", "https://"+l.HTTPS())
 	l.set("sso.oidc_issuer", p.server.URL)
 	l.set("sso.oidc_audience", "chat")
+	l.set("sso.oidc_user_claim", "preferred_username")
 	l.do("sso.import", &ssoapi.Import{URL: p.server.URL + "/metadata"})
 	p.audience = submatch(`"sp_entity_id": ?"(.*?)"`, l.admin("POST", "/operations/sso.status", "{}"))
 	return p

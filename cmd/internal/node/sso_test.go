@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/sso"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/admin/ssoapi"
 	"muster/internal/operation"
@@ -34,6 +35,40 @@ func testSSO(t *testing.T) {
 		testIdPInitiated, testChatRequiresSSO, testBearerTokens, testSAMLRollover, testSSORevocation} {
 		part(t, p)
 	}
+}
+
+func TestBearerSessionEnds(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "local")
+		p := l.newIdP()
+		l.set("sso.session_lifetime", "2m")
+		withToken, withPassword := l.bearerSession(p.freshToken()), l.session("password")
+
+		time.Sleep(110 * time.Second)
+		if !withToken.pings() {
+			t.Error("the session ends early")
+		}
+
+		time.Sleep(20 * time.Second)
+		withToken.exchange("", "<reset .*log in again")
+		if !withPassword.pings() || !l.bearerSession(p.freshToken()).pings() {
+			t.Error("another login has ended too")
+		}
+	})
+}
+
+func TestUserClaimHasNoDefault(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "local")
+		p := l.newIdP()
+		l.commit(config.ResetEntry("sso.oidc_user_claim", 0))
+
+		if l.bearerWorks(p.freshToken())() {
+			t.Error("preferred_username is trusted")
+		}
+		l.expect("the login history", l.lastRefusal(), "sso.oidc_user_claim is empty")
+		l.expect("the health check", l.healthReport(), "sso.oidc_user_claim is empty")
+	})
 }
 
 func (l *lab) lastRefusal() string { return l.logins.Recent()[0].Reason }

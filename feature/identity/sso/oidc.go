@@ -25,6 +25,8 @@ const maxToken = 32 << 10
 // entraBackdating is how long before the time of issue Microsoft Entra ID dates iat and nbf.
 const entraBackdating = 5 * time.Minute
 
+const textNoUserClaim = "sso.oidc_user_claim is empty, so every token is refused: set it to a claim that users cannot change"
+
 const discoveryPath = "/.well-known/openid-configuration"
 
 // algorithms are all asymmetric, so a public key cannot be used as an HMAC secret.
@@ -81,6 +83,8 @@ func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (w
 	switch { // from here on, claims are those of the verified payload
 	case err != nil:
 		return who, err
+	case claim == "":
+		return refuse(textNoUserClaim)
 	case name == "":
 		return refuse("the token has no claim " + claim + ": check sso.oidc_user_claim")
 	case claim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false"):
@@ -102,6 +106,7 @@ func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (w
 		return who, err
 	}
 	f.tokens.Add(1)
+	who.Until = time.Now().Add(live.Duration(setLifetime))
 	return who, nil
 }
 

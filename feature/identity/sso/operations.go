@@ -84,6 +84,9 @@ func (f *Feature) check(ctx context.Context, _ *operation.None) (*operation.Test
 		if strings.TrimSpace(live.String(setAudience)) == "" {
 			step("OpenID Connect audience", false, "sso.oidc_audience is empty, so every token is refused")
 		}
+		if live.String(setUserClaim) == "" {
+			step("OpenID Connect user claim", false, textNoUserClaim)
+		}
 	}
 	if len(out.Steps) == 0 {
 		out.Text, out.Failed = "Neither a SAML IdP nor an OpenID Connect provider is configured.", true

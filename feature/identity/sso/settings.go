@@ -26,7 +26,7 @@ var (
 	setSuffixes = config.String("sso.upn_suffixes", "", nil, config.Cluster,
 		"UPN or email suffixes, such as corp.example.com, that are replaced by sso.domain when a login name is mapped to an account. Empty: only IM domains are accepted as suffixes.").List(config.Spaces)
 	setLifetime = config.Duration("sso.session_lifetime", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
-		"Maximum lifetime of a session after a SAML login. The IdP can shorten it, and a console session lasts at most 12 hours.")
+		"Maximum lifetime of a session after a SAML or OpenID Connect login. A SAML IdP can shorten it, and a console session lasts at most 12 hours.")
 	setTolerance = config.Duration("sso.clock_tolerance", 5*time.Minute, 0, maxTolerance, config.Cluster,
 		"Maximum clock difference between the identity provider and the nodes, for SAML messages and a token's nbf and iat claims. It does not extend a token's exp. 0: none.")
 	setUnsolicited = config.Bool("sso.idp_initiated", false, config.Cluster,
@@ -40,8 +40,8 @@ var (
 		"Issuer URL of the OpenID Connect provider whose tokens XMPP clients may present with SASL OAUTHBEARER. Empty: no provider's tokens are accepted.")
 	setAudience = config.String("sso.oidc_audience", "", nil, config.Cluster,
 		"Accepted audiences (client IDs) of OpenID Connect tokens. A token's aud claim must contain one of them. Empty: no token is accepted.").List(config.Spaces)
-	setUserClaim = config.String("sso.oidc_user_claim", "preferred_username", nil, config.Cluster,
-		"Claim of an OpenID Connect token that holds the user name or JID. Users must not be able to change it at the provider.")
+	setUserClaim = config.String("sso.oidc_user_claim", "", nil, config.Cluster,
+		"Claim of an OpenID Connect token that holds the user name or JID, such as upn. Users must not be able to change it at the provider. Empty: no token is accepted.")
 	setScope = config.String("sso.oidc_scope", "openid profile", nil, config.Cluster,
 		"OAuth scope that the OAUTHBEARER error challenge tells clients to request. Empty: none is named.").Items(" ")
 )
