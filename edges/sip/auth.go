@@ -80,6 +80,10 @@ func (s *service) password(u jid.JID) (string, error) {
 	if !ok || !account.Active() {
 		return "", fault.New(fault.NotFound, "phone.password", u.String(), "there is no user "+u.String()+" who may log in: the account does not exist or is not active")
 	}
+	if s.Auth.Unconfirmable(u.String()) {
+		return "", fault.New(fault.Forbidden, "phone.password", u.String(),
+			"LDAP users have no SIP password without a search account, because it would outlive their entry: set ldap.base and ldap.bind_dn")
+	}
 	mac := hmac.New(sha256.New, s.Key)
 	mac.Write([]byte("phone password\x00" + u.String() + "\x00"))
 	mac.Write(binary.BigEndian.AppendUint64(nil, account.Incarnation()))

@@ -191,6 +191,7 @@ func refuseBind(code uint16, diagnostic string) func(*lab) func() {
 		return func() {
 			l.bindError.Store(nil)
 			l.expect("login while enabled", l.plainLogin("lea", labPassword), "<success")
+			l.set("ldap.user_dn", "") // so that new SIP passwords and API tokens work
 		}
 	}
 }

@@ -190,17 +190,26 @@ func testHelpDeskCannotAdmitLeaver(t *testing.T) {
 	b.check(b.resetAsHelpDesk("tim", "from the help desk"))
 }
 
-func TestHelpDeskPasswordWithoutSearchAccount(t *testing.T) {
+func TestCredentialsWithoutSearchAccount(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "ldap")
+		l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("own"), Name: "own", Owner: labUser.String(), Role: operation.Reader, Expires: time.Now().Add(time.Hour)}))
+		useToken := func() string { return l.https("GET", "/api/nodes", "", "Authorization", "Bearer own").Status }
+		l.expect("the API token with a search account", useToken(), "200")
 		l.set("ldap.user_dn", "cn={user},dc=test")
-		l.expectUntiedPassword()
+
+		l.expect("the API token", useToken(), "401")
+		asOwner := operation.As(t.Context(), operation.Caller{Name: labUser.String(), Role: operation.Administrator})
+		for name, in := range map[string]map[string]string{"token.create": {"name": "new"}, "phone.password": {"user": labUser.String()}} {
+			l.expect(name, fmt.Sprint(l.router.Executor().Call(asOwner, name, in, nil)), "without a search account")
+		}
+		l.expect("a password from help desk", l.resetByHelpDeskToken(), "reset its password there")
 		l.expect("the health check", l.healthReport(), "disabled accounts cannot be detected")
 	})
 }
 
-// expectUntiedPassword resets the user's password as help desk, and expects both warnings that it outlives the LDAP entry.
-func (l *lab) expectUntiedPassword() {
+// resetByHelpDeskToken resets the user's password as help desk, and returns the response.
+func (l *lab) resetByHelpDeskToken() string {
 	no := false
 	l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))
 	l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("desk"), Name: "desk", Owner: "bob@x.test", Role: operation.HelpDesk, Expires: time.Now().Add(time.Hour)}))
@@ -208,7 +217,12 @@ func (l *lab) expectUntiedPassword() {
 	reset := l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", "Bearer desk", "Content-Type", "application/json")
 	body, err := io.ReadAll(reset.Body)
 	l.check(err)
-	l.expect("the response", string(body), "keeps working if the LDAP entry")
+	return string(body)
+}
+
+// expectUntiedPassword expects both warnings that a password from help desk outlives the LDAP entry.
+func (l *lab) expectUntiedPassword() {
+	l.expect("the response", l.resetByHelpDeskToken(), "keeps working if the LDAP entry")
 	l.expect("the login", l.plainLogin("lea", "local password"), "<success")
 	l.expect("the health check", l.healthReport(), "disabled or deleted: 1.")
 }

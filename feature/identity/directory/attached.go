@@ -15,7 +15,7 @@ import (
 // governs the account. It records the entry's ID, without which a deletion of the entry would go unnoticed.
 func (f *Feature) PrepareLocalPassword(who jid.JID) (allowed, tied bool) {
 	if f.bindOnly(who.Domain) {
-		return true, false
+		return false, false
 	}
 
 	tied = f.tieToEntry(who)

@@ -14,7 +14,7 @@ var connectionCheck = health.DeclareConnection(health.Connection{Name: "ldap", T
 
 var ruleRevocation = health.Declare(health.Rule{Name: "ldap-revocation", Group: health.Integrations, Severity: health.Warning,
 	Failed:  "LDAP directory: disabled accounts cannot be detected",
-	Problem: "Users who are disabled or deleted in LDAP keep their sessions, push registrations, API tokens and SIP passwords.",
+	Problem: "Users who are disabled or deleted in LDAP keep their open sessions and push registrations. LDAP users cannot use API tokens or SIP passwords.",
 	Fix:     "Set ldap.base and a search account (ldap.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
 
 var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: health.Integrations, Severity: health.Warning, Page: "users",

@@ -29,6 +29,9 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 	case !time.Now().Before(t.Expires):
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" has expired; create a new token with muster token create")
 	}
+	if f.unconfirmable(t.Owner) {
+		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, textUnconfirmable)
+	}
 	if f.ldap != nil && f.ldap.ConfirmAccount(t.Owner) != nil {
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", whose LDAP account is disabled or missing; create a new token with muster token create")
 	}
@@ -36,6 +39,13 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", who is no longer an administrator; create a new token with muster token create")
 	}
 	return tokenCaller + t.Name, t.Role, nil
+}
+
+const textUnconfirmable = "LDAP users cannot own API tokens without a search account, because a token would outlive their entry: " +
+	"set ldap.base and ldap.bind_dn, or create the token on a node with muster token create"
+
+func (f *Feature) unconfirmable(owner string) bool {
+	return f.ldap != nil && f.ldap.Unconfirmable(owner)
 }
 
 func (f *Feature) tokenOperations() []operation.Operation {
@@ -62,6 +72,9 @@ func (f *Feature) createToken(ctx context.Context, in *rolesapi.NewToken) (*role
 	owner, err := f.ownerFor(operation.CallerOf(ctx).Name)
 	if err != nil {
 		return nil, err
+	}
+	if f.unconfirmable(owner) {
+		return nil, fault.New(fault.Forbidden, "token.create", owner, textUnconfirmable)
 	}
 	secret, until := "muster_"+rand.Text()+rand.Text(), time.Now().Add(time.Duration(min(in.Days, 10_000))*day).UTC().Truncate(time.Second)
 	t := state.Token{Hash: state.HashToken(secret), Name: in.Name, Owner: owner, Role: role, Expires: until}
