@@ -70,6 +70,11 @@ func RevokeEntry(v Revocation) *log.Entry {
 	return log.New(log.TokenRevoke, &tokenpb.Void{User: fsm.Text(v.User), Agent: v.Agent[:], Before: v.Before})
 }
 
+// RevokeAllEntry returns the log entry that revokes the login tokens of all of a user's clients. It requires log.RevokeTokens.
+func RevokeAllEntry(name string) *log.Entry {
+	return log.New(log.TokenRevoke, &tokenpb.Void{User: fsm.Text(name)})
+}
+
 // Validity holds the data that decides which of a client's FAST login tokens are revoked.
 type Validity struct {
 	Generation uint64 // changes when all of the user's tokens are revoked
@@ -125,13 +130,18 @@ func deleteClients(tx *fsm.Tx, name string, gone func(key []byte, before uint32)
 // revoke is the handler of RevokeEntry.
 func revoke(tx *fsm.Tx, body *tokenpb.Void) error {
 	today := DayOf(tx.Time())
+	all := len(body.Agent) == 0 && tx.Version() >= log.RevokeTokens
 	switch {
-	case len(body.Agent) != len(Agent{}):
+	case len(body.Agent) != len(Agent{}) && !all:
 		return fault.New(fault.BadRequest, "token.void", body.User, "a client is named by a UUID")
 	case body.Before > today+MaxAhead:
 		return fault.New(fault.NotAcceptable, "token.void", body.User, "that day is too far ahead")
 	case !user.Exists(tx, body.User):
 		return fault.New(fault.NotFound, "token.void", body.User, "no such user")
+	case all:
+		deleteClients(tx, body.User, func([]byte, uint32) bool { return true })
+		tx.Save(userTable, []byte(body.User), &tokenpb.UserRow{Generation: tx.Index(), Before: today})
+		return nil
 	}
 	agent := Agent(body.Agent)
 	if body.Before <= ValidityOf(tx, body.User, agent).Before {
@@ -174,8 +184,11 @@ func evictClients(tx *fsm.Tx, name string, today uint32) {
 
 // revoked is fsm.Module.Revoked.
 func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
-	if c.Table != clientTable || c.After == nil {
+	if c.After == nil {
 		return fsm.Revocation{}
+	}
+	if c.Table == userTable {
+		return revokedAll(h, c)
 	}
 	agent := len(c.Key) - len(Agent{})
 	name := h.JID(string(c.Key[:agent-1]))
@@ -185,4 +198,17 @@ func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
 	var row tokenpb.ClientRow
 	fsm.Decode(clientTable, c.After, &row)
 	return fsm.Revokes(name, "a FAST token was revoked", RevokeEntry(Revocation{name, Agent(c.Key[agent:]), row.Before}))
+}
+
+// revokedAll repeats a RevokeAllEntry, which alone sets a new generation together with a cutoff day.
+func revokedAll(h fsm.History, c fsm.Change) fsm.Revocation {
+	var before, after tokenpb.UserRow
+	fsm.Decode(userTable, c.Before, &before)
+	fsm.Decode(userTable, c.After, &after)
+
+	name := h.JID(string(c.Key))
+	if name == "" || after.Generation == before.Generation || after.Before == 0 {
+		return fsm.Revocation{}
+	}
+	return fsm.Revokes(name, "all FAST tokens were revoked", RevokeAllEntry(name))
 }

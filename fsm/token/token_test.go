@@ -3,10 +3,12 @@ package token_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -274,5 +276,25 @@ func BenchmarkToken(b *testing.B) {
 	b.ReportAllocs()
 	for i := range b.N {
 		d.Token(uint32(i))
+	}
+}
+
+func TestRestoreRepeatsRevokeAll(t *testing.T) {
+	r := fsmtest.New(t, cluster.Module(), config.Module(), user.ModuleWith(user.Hooks{Disable: []user.Hook{token.DisableUser}}), token.Module())
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.RevokeTokens}}))
+	r.Must(config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice, IM: true}))
+	repeated := func(e *log.Entry) (n int) {
+		r.Must(e)
+		for _, c := range r.Changes {
+			if slices.Contains(token.Module().Tables, c.Table) {
+				n += len(r.M.Revocations(fsm.History{JID: func(name string) string { return name }}, c))
+			}
+		}
+		return n
+	}
+
+	no := false
+	if all, disabled := repeated(token.RevokeAllEntry(alice)), repeated(user.UpdateEntry(alice, user.Update{IM: &no})); all != 1 || disabled != 0 {
+		t.Errorf("%d revocations for all tokens, %d for disabling", all, disabled)
 	}
 }

@@ -182,23 +182,13 @@ try {
     assert(await page.$(".rooms"));
   });
 
-  await step("sessions end leaves a disconnected page its token", async () => {
-    await tab.sleep();
-    muster("sessions", "end", ann.jid);
-    await tab.wake();
-
-    const sender = await colleague(ben);
-    await sender.post(ann.jid, ["Still there?"]);
-    await tab.shows("Still there?");
-    await sender.client.stop();
-  });
-
   const newPassword = () => execFileSync(`${process.env.BIN}/muster`, ["--data", cluster().nodes[0].data, "user", "passwd", ann.jid, "--stdin"], { input: `${ann.password}\n` });
   /** @type {(revoke: () => unknown) => () => Promise<void>} The page does not learn of it, and presents its token. */
   const unnoticed = (revoke) => async () => { await tab.sleep(); revoke(); };
   for (const [name, end] of Object.entries({
     "logout": async () => { await tab.click("[data-do=settings]"); await tab.click("[data-do=log-out]"); await page.waitForSelector("#name"); },
     "sessions end": async () => { muster("sessions", "end", ann.jid); await page.waitForSelector("#name"); },
+    "sessions end while it is disconnected": unnoticed(() => muster("sessions", "end", ann.jid)),
     "a new password": unnoticed(newPassword),
     "disabling": unnoticed(() => { muster("user", "disable", ann.jid); muster("user", "enable", ann.jid); }),
     "re-creation": unnoticed(() => { muster("user", "delete", ann.jid); createUser("Ann"); }),

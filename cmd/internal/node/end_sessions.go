@@ -2,15 +2,48 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
+	sso "muster/feature/identity/sso/state"
+	"muster/feature/identity/sso/state/ssopb"
 	message "muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
+	"muster/fsm/token"
 	"muster/internal/jid"
+	"muster/log"
 )
 
-// endSessions ends the sessions of a bare or full JID. Those of a failed node exist only as records, which it deletes
-// so that no client resumes them.
+// endSessions ends the sessions of a bare or full JID. It first revokes the tokens with which they would log in again.
 func (n *Node) endSessions(ctx context.Context, who jid.JID) error {
+	revoked := n.revokeLoginTokens(ctx, who)
+	return cmp.Or(n.terminateSessions(ctx, who), revoked)
+}
+
+// revokeLoginTokens revokes all FAST tokens of a user, because a session does not tell which are its client's.
+// For a bare JID, it also ends the SAML sessions, from which the web chat gets its tokens.
+func (n *Node) revokeLoginTokens(ctx context.Context, who jid.JID) error {
+	name, state := who.Bare().String(), n.router.State()
+
+	var entries []*log.Entry
+	if cluster.AtLeast(state, log.RevokeTokens) {
+		entries = append(entries, token.RevokeAllEntry(name))
+	}
+	if who.IsBare() {
+		for _, s := range sso.Sessions(state, name) {
+			entries = append(entries, sso.EndEntry(&ssopb.End_Key{User: name, Id: s.Id}))
+		}
+	}
+
+	if len(entries) == 0 {
+		return nil
+	}
+	return n.router.Propose(ctx, entries...)
+}
+
+// terminateSessions ends the sessions of a bare or full JID. Those of a failed node exist only as records, which it
+// deletes so that no client resumes them.
+func (n *Node) terminateSessions(ctx context.Context, who jid.JID) error {
 	records := n.sessionRecords(who)
 	confirmed, err := n.router.TerminateSessions(ctx, who)
 

@@ -224,7 +224,7 @@ var (
 		"List available sessions.",
 		operation.Route("GET /sessions"))
 	OpSessionsEnd = operation.Declare[EndSessions, Done]("sessions.end", operation.HelpDesk,
-		"End a user's sessions, or one of them.",
+		"End a user's sessions, or one of them, and revoke the user's login tokens.",
 		operation.Route("DELETE /sessions"), operation.Changes, operation.Command,
 		operation.Confirms("sessions of {address} are being ended"))
 )
