@@ -239,7 +239,11 @@ func TestPeerRemoval(t *testing.T) {
 		}
 		defer stream.Close()
 
+		a.Must(config.SetEntry("peering.accept_moves_from", "B c", 0))
 		a.MustDo("peer.remove", peeringapi.Removal{Peer: "b"}, nil)
+		if left, _, _ := config.Effective(controlOf(a), "peering.accept_moves_from", 0); left != "c" {
+			t.Errorf("after the removal, moves are accepted from %q", left)
+		}
 		_ = stream.SetDeadline(time.Now().Add(time.Second))
 		if _, err := stream.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the stream is still open: %v", err)

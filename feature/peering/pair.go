@@ -14,11 +14,13 @@ import (
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/log"
 )
 
 const (
@@ -187,7 +189,7 @@ func (f *Feature) find(name string) (Peer, error) {
 	return Peer{}, errNoPeer
 }
 
-var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this cluster there too, and delete the name from peering.accept_moves_from if it is listed.")
+var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this cluster there too.")
 
 // BeforeRemove registers fn to refuse the removal of a peer that would lose files. Call it before the router starts.
 func (f *Feature) BeforeRemove(fn func(ctx context.Context, peerID string) error) {
@@ -202,6 +204,22 @@ func (f *Feature) remove(ctx context.Context, in *peeringapi.Removal) (*peeringa
 	if err != nil {
 		return nil, err
 	}
+
 	defer f.refresh()
-	return &peeringapi.Removed{Sentence: operation.Sentence{Text: textRemoved.Text(p.Name)}, Peer: p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
+	entries := append(f.withdrawMoveConsent(p.Name), state.RemoveEntry(p.ID))
+	return &peeringapi.Removed{Sentence: operation.Sentence{Text: textRemoved.Text(p.Name)}, Peer: p.Name}, f.router.Propose(ctx, entries...)
+}
+
+// AcceptMovesSetting lists the peers that may move users to this cluster. Package move declares it.
+const AcceptMovesSetting = "peering.accept_moves_from"
+
+// withdrawMoveConsent returns the entries that delete a name from AcceptMovesSetting, so that no later peer inherits it.
+func (f *Feature) withdrawMoveConsent(peer string) []*log.Entry {
+	value, _, _ := config.Effective(f.router.State(), AcceptMovesSetting, 0)
+	listed := strings.Fields(value)
+	others := slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return strings.EqualFold(name, peer) })
+	if len(others) == len(listed) {
+		return nil
+	}
+	return []*log.Entry{config.SetEntry(AcceptMovesSetting, strings.Join(others, " "), 0)}
 }

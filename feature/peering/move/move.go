@@ -31,7 +31,7 @@ import (
 	"muster/router/userdata"
 )
 
-var setAcceptFrom = config.String("peering.accept_moves_from", "", nil, config.Cluster,
+var setAcceptFrom = config.String(peering.AcceptMovesSetting, "", nil, config.Cluster,
 	"Names of the peer clusters that may move their users to this cluster. Empty: none.").List(config.Spaces)
 
 const (
