@@ -22,7 +22,7 @@ import (
 
 var (
 	alarmPending = monitor.DeclareAlarm("retention-pending", monitor.Warning,
-		"Existing messages, compliance records or files will be deleted when the grace period (`retention.grace`) ends. A retention setting or rule was changed, a user joined a group that has a retention rule, or the cluster was restored from a backup.",
+		"Existing messages, compliance records or files will be deleted when the grace period (`retention.grace`) ends. A retention setting or rule was changed, a user joined a group that has a retention rule, a legal hold was released, or the cluster was restored from a backup.",
 		"See how much data will be deleted with `muster retention pending`. If the deletion is not intended, run `muster retention cancel NAME`.")
 
 	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted starting at %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
@@ -111,6 +111,9 @@ func (f *Feature) waiting() (names []string, since []time.Time) {
 	for _, n := range f.waitingMembers() {
 		names, since = append(names, n.name()), append(since, n.since)
 	}
+	for _, r := range state.PendingReleases(f.r.State()) {
+		names, since = append(names, holdScope+r.Hold), append(since, r.Since)
+	}
 	return names, since
 }
 
@@ -151,6 +154,9 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *compliancea
 	for _, n := range f.waitingMembers() {
 		out.Deletions = append(out.Deletions, f.estimateMembers(ctx, n, due(n.since)))
 	}
+	for _, r := range state.PendingReleases(f.r.State()) {
+		out.Deletions = append(out.Deletions, releaseDeletion(r.Hold, due(r.Since)))
+	}
 	return out
 }
 
@@ -163,6 +169,11 @@ func (f *Feature) cancelPending(ctx context.Context, in *complianceapi.Cancellat
 	for _, n := range f.waitingMembers() {
 		if strings.EqualFold(n.name(), strings.TrimSpace(in.Name)) {
 			return &complianceapi.Done{Sentence: operation.Sentence{Text: textMembersCanceled.Text(n.title())}}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
+		}
+	}
+	for _, r := range state.PendingReleases(f.r.State()) {
+		if holdScope+r.Hold == strings.TrimSpace(in.Name) {
+			return &complianceapi.Done{Sentence: operation.Sentence{Text: textHoldStays.Text(r.Hold)}}, f.r.Propose(ctx, state.ForgetReleaseEntry(r.Hold))
 		}
 	}
 	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")

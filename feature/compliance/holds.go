@@ -11,7 +11,6 @@ import (
 	"muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/admin/complianceapi"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/phrase"
@@ -20,7 +19,6 @@ import (
 var (
 	textHeld        = phrase.New("compliance.held", "Legal hold %s is in effect. Earlier messages are being copied from the message archive; nothing is deleted meanwhile.")
 	textHeldUnknown = phrase.New("compliance.held-unknown", "Legal hold %s is in effect, but these are not current users or rooms: %s. Check the spelling unless they are deleted or federated.")
-	textReleased    = phrase.New("compliance.released", "Legal hold %s is released. Its records and files expire normally unless another hold covers them.")
 )
 
 // actor returns who is responsible for a call: the caller, or the owner of the caller's API token.
@@ -61,7 +59,7 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 		}
 		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Custodians(f.r.State(), g.ID)...)
 	}
-	if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
+	if err := f.r.Propose(ctx, append(f.forgetRelease(in.Name), state.PlaceEntry(in.Name, in.Reason, by, all, ids...))...); err != nil {
 		return nil, err
 	}
 	if len(ids) > 0 { // later members are added by their own entries
@@ -87,18 +85,11 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 	return g, err
 }
 
-func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*complianceapi.Done, error) {
-	by, _ := f.actor(ctx)
-	if slices.ContainsFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Name == in.Name && slices.Contains(h.JIDs, by) }) {
-		return nil, fault.New(fault.Forbidden, "compliance.release", in.Name, "this hold covers your own account; another compliance officer must release it")
-	}
-	return &complianceapi.Done{Sentence: operation.Sentence{Text: textReleased.Text(in.Name)}}, f.r.Propose(ctx, state.ReleaseEntry(in.Name))
-}
-
 func (f *Feature) listHolds(context.Context, *complianceapi.None) (*complianceapi.HoldList, error) {
 	out := &complianceapi.HoldList{Holds: []complianceapi.HoldLine{}}
+	ends := f.releaseTimes()
 	for _, h := range state.Holds(f.r.State()) {
-		out.Holds = append(out.Holds, complianceapi.HoldLine{Name: h.Name, JIDs: h.JIDs, Secured: h.Secured, Created: h.Time, By: h.By, Reason: h.Reason, Groups: groups.Names(f.r.State(), h.Groups)})
+		out.Holds = append(out.Holds, complianceapi.HoldLine{Name: h.Name, JIDs: h.JIDs, Secured: h.Secured, Created: h.Time, By: h.By, Reason: h.Reason, Groups: groups.Names(f.r.State(), h.Groups), Ends: ends[h.Name]})
 	}
 	return out, nil
 }

@@ -38,7 +38,7 @@ func (f *Feature) maintenance() router.Job {
 			var waiting bool
 			secure := func(ctx context.Context) (err error) { waiting, err = f.secureHolds(ctx, copied); return err }
 			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
-			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, secure, expire} {
+			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.followReleases, secure, expire} {
 				if err := task(ctx); err != nil {
 					x = expiry{}
 					return false, err

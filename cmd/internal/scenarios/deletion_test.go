@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"fmt"
 	"io"
 	"net/http/httptest"
 	"regexp"
@@ -205,12 +206,45 @@ func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 		w.wantDeleted("after retention", gone...)
 
 		w.mustOfficer("release", map[string]any{"name": "case", "reason": "settled"}, nil)
+		time.Sleep(testGrace + 5*time.Minute)
 		w.mustOfficer("retain", map[string]any{"scope": "group", "name": "Traders", "period": "default"}, nil)
 		time.Sleep(testGrace / 2)
 		gone = append(gone, heldRecord, heldAttachment)
 		w.wantDeleted("while the removed rule applies", gone...)
 		time.Sleep(testGrace)
 		w.wantDeleted("at the end", append(gone, ruledRecord, ruledAttachment)...)
+	})
+}
+
+// TestReleasedHoldWaits: a hold outlasts its release by the grace period, during which the release can be undone.
+func TestReleasedHoldWaits(t *testing.T) {
+	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
+		for name, undo := range map[string]func(){
+			"canceled": func() {
+				if err := w.call("retention.cancel", map[string]any{"name": "hold:case"}, nil); err != nil {
+					t.Error(err)
+				}
+			},
+			"placed again": func() { w.mustOfficer("hold", map[string]any{"name": "case", "jids": []string{at("ann")}}, nil) },
+			"restored":     func() { w.must(restore.RecordEntry(restore.Source{ClusterID: "c-0"})) },
+		} {
+			w.mustOfficer("release", map[string]any{"name": "case", "reason": "mistake"}, nil)
+			time.Sleep(testGrace / 2)
+
+			var pending complianceapi.Deletions
+			if err := w.call("retention.pending", nil, &pending); err != nil || !w.alarmed() || !strings.Contains(fmt.Sprint(pending), "hold:case") {
+				t.Errorf("%s: alarm: %v; pending: %+v, %v", name, w.alarmed(), pending, err)
+			}
+
+			undo()
+			time.Sleep(testGrace)
+
+			var list complianceapi.HoldList
+			w.mustOfficer("holds", nil, &list)
+			if len(list.Holds) != 1 || !list.Holds[0].Ends.IsZero() {
+				t.Fatalf("%s: %+v", name, list)
+			}
+		}
 	})
 }
 

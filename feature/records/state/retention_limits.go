@@ -114,7 +114,8 @@ func Limits(control fsm.Reader, now time.Time) (all []Limit) {
 	}
 	for _, key := range fsm.Keys(control, LimitTable, nil) {
 		l := Limit{Name: string(key), Wanted: NoRule}
-		if !strings.HasPrefix(l.Name, servedPrefix) && !slices.ContainsFunc(all, func(other Limit) bool { return other.Name == l.Name }) {
+		isLimit := !strings.HasPrefix(l.Name, servedPrefix) && !strings.HasPrefix(l.Name, releasePrefix)
+		if isLimit && !slices.ContainsFunc(all, func(other Limit) bool { return other.Name == l.Name }) {
 			l.load(control)
 			all = append(all, l)
 		}

@@ -68,7 +68,7 @@ var (
 	formerNames = fsm.NewTable("compliance.renames").Since(Since) // new JID, time → old JID; and "", old JID, new JID → empty
 	exports     = fsm.NewTable("compliance.exports").Since(Since) // ID → Export
 
-	LimitTable = fsm.NewTable("compliance.limits").Since(GuardSince)   // setting or rule → Limit; and servedPrefix
+	LimitTable = fsm.NewTable("compliance.limits").Since(GuardSince)   // setting or rule → Limit; and servedPrefix, releasePrefix
 	released   = fsm.NewTable("compliance.released").Since(GuardSince) // name → Hold with the time of its release
 	facts      = fsm.NewTable("compliance.facts").Since(GuardSince)    // adoptionKey → Adoption; recordedKey → 1
 )

@@ -26,7 +26,7 @@ var (
 	OpHold = operation.Declare[NewHold, Done]("compliance.hold", operation.Compliance,
 		"Place a legal hold on users, a user group or MUC rooms, or add them to an existing hold.", operation.Changes)
 	OpRelease = operation.Declare[Release, Done]("compliance.release", operation.Compliance,
-		"Release a legal hold. Its records and files then expire normally.", operation.Commits)
+		"Release a legal hold. After the grace period (retention.grace), its records and files expire normally.", operation.Commits)
 	OpRules = operation.Declare[None, RuleList]("compliance.rules", operation.Compliance,
 		"List the retention rules of the compliance record.")
 	OpRetain = operation.Declare[NewRule, Done]("compliance.retain", operation.Compliance,
@@ -202,6 +202,7 @@ type HoldLine struct {
 	By      string    `json:"by"`
 	Reason  string    `json:"reason"`
 	Groups  []string  `json:"groups,omitempty"`
+	Ends    time.Time `json:"ends,omitzero" label:"Ends"` // of a released hold in its grace period
 }
 
 // Proposal is the input of retention.preview.
