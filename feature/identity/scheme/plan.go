@@ -123,7 +123,10 @@ func (f *Feature) newJIDs(ctx context.Context, scheme, domain string, local bool
 			}
 		}
 	}
-	return lines, nil
+	if scheme == user.SchemeDirectoryURI {
+		err = checkLDAPLogins(ctx, r, f.directory, lines)
+	}
+	return lines, err
 }
 
 // classify sorts the users into renames, conflicts and missing ones. A JID is free if its holder is renamed first.
@@ -168,7 +171,7 @@ func (p *plan) classify(r fsm.Reader, lines []Line) {
 				line.Problem = "the email address is missing or is not a valid JID"
 			}
 			p.missing = append(p.missing, *line)
-		case line.To == line.User:
+		case line.To == line.User && line.Problem == "":
 			p.unchanged++
 		case problem(line) != "":
 			p.conflicts = append(p.conflicts, *line)
