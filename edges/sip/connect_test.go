@@ -17,22 +17,20 @@ func TestIsFor(t *testing.T) {
 	modern := &x509.Certificate{DNSNames: []string{"cucm1.example.net"}, IPAddresses: []net.IP{net.IPv4(192, 0, 2, 7)}}
 	old := &x509.Certificate{Subject: pkix.Name{CommonName: "cucm1.example.net"}}
 	for name, c := range map[string]struct {
-		leaf    *x509.Certificate
-		name    string
-		trunks  []string
-		vouched bool
-		want    bool
+		leaf   *x509.Certificate
+		name   string
+		trunks []string
+		want   bool
 	}{
-		"by its name":                     {modern, "cucm1.example.net", nil, false, true},
-		"by its address":                  {modern, "192.0.2.7", nil, false, true},
-		"by its old name":                 {old, "CUCM1.example.net", nil, false, true},
-		"by a name of a trunk":            {modern, "cluster.example.net", []string{"cucm2.example.net", "cucm1.example.net"}, false, true},
-		"another name":                    {modern, "cucm2.example.net", nil, true, false},
-		"an address that it does not say": {old, "192.0.2.7", nil, true, true},
-		"the same, of a public authority": {old, "192.0.2.7", nil, false, false},
-		"the same, and trunks have names": {old, "192.0.2.7", []string{"cucm2.example.net"}, true, false},
+		"by its name":                     {modern, "cucm1.example.net", nil, true},
+		"by its address":                  {modern, "192.0.2.7", nil, true},
+		"by its old name":                 {old, "CUCM1.example.net", nil, true},
+		"by a name of a trunk":            {modern, "cluster.example.net", []string{"cucm2.example.net", "cucm1.example.net"}, true},
+		"another name":                    {modern, "cucm2.example.net", nil, false},
+		"an address that it does not say": {old, "192.0.2.7", nil, false},
+		"the same, and trunks have names": {old, "192.0.2.7", []string{"cucm2.example.net"}, false},
 	} {
-		if got := isFor(c.leaf, c.name, c.trunks, c.vouched); got != c.want {
+		if got := isFor(c.leaf, c.name, c.trunks); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -134,12 +134,9 @@ func (s *service) mutualTLS() *tls.Config {
 	return conf
 }
 
-// isFor reports whether a certificate is for whom this node connects to. It has to have the name that led there, which may be an
-// address, or one of trunks. Many call managers are known by an address that is not in their certificate: without names of trunks,
-// it is enough that sip.authorities vouch for it.
-func isFor(leaf *x509.Certificate, name string, trunks []string, vouched bool) bool {
-	_, noAddress := netip.ParseAddr(name)
-	return stack.HasName(leaf, name) || stack.HasName(leaf, trunks...) || vouched && noAddress == nil && len(trunks) == 0
+// isFor reports whether a certificate has the dialed name, which may be an IP address, or the name of a trunk.
+func isFor(leaf *x509.Certificate, name string, trunks []string) bool {
+	return stack.HasName(leaf, name) || stack.HasName(leaf, trunks...)
 }
 
 // verifyDialed authenticates a TLS connection that this node opens, and records its certificate.
@@ -156,7 +153,7 @@ func verifyGateway(live *config.Live, chain []*x509.Certificate, name string) (a
 	if anchor, err = judge(live, chain); err != nil {
 		return "", err
 	}
-	if leaf := chain[0]; !isFor(leaf, name, strings.Fields(live.String(stack.SetTrunkNames)), anchor != systemAnchor) {
+	if leaf := chain[0]; !isFor(leaf, name, strings.Fields(live.String(stack.SetTrunkNames))) {
 		return "", fmt.Errorf("its certificate is for %s %v, not for %s: add one of its names to sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
 	}
 	return anchor, nil

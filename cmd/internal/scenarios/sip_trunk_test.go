@@ -171,6 +171,7 @@ func TestGatewayOverTLS(t *testing.T) {
 	o.must(config.SetEntry("sip.authorities", string(o.ca.PEM()), 0))
 	cucm := o.trunk("cucm1.example.net")
 	o.must(config.SetEntry("sip.gateway_tls", "true", 0))
+	o.must(config.SetEntry("sip.trunk_names", "cucm1.example.net", 0))
 	o.must(config.SetEntry("sip.gateways", cucm.ln.Addr().String(), 0))
 	o.must(state.LineEntry(jid.MustParse("alice@example.com"), "8001"))
 	asks := cucm.called()
