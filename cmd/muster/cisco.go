@@ -27,6 +27,7 @@ type ciscoCmd struct {
 type ciscoFlags struct {
 	Sources            []string `arg:"" help:"External databases (postgresql://USER@HOST/DATABASE), CSV exports of their tables, contact list and non-presence contact exports, or directories of such files."`
 	Conference         []string `placeholder:"[OLD=]NEW" help:"Move the rooms of the conference domain OLD to the MUC domain NEW. Without OLD: those of all other domains. Default: rooms keep their JIDs."`
+	History            string   `placeholder:"archives|record" help:"Where the one-to-one messages of the table jm go, which requires a choice. archives: to the message archives of whoever has the JIDs now. record: only to the compliance record."`
 	PasswordFile       string   `placeholder:"FILE" help:"File with the PostgreSQL password (default: PGPASSWORD or ~/.pgpass)."`
 	Files              []string `placeholder:"[SERVER=]LOCATION" sep:"none" help:"Read transferred files from this copy of the file server's directory, or from sftp://USER@HOST/DIRECTORY. Requires the table aft_log. For several servers, repeat it with SERVER, a value of aft_log.file_server."`
 	SFTPHostKey        []string `name:"sftp-host-key" sep:"none" placeholder:"KEY" help:"Host key of the SFTP server, as ssh-keyscan prints it. Repeat it for several servers."`
@@ -107,7 +108,7 @@ func (c *ciscoFlags) conclude(a *app, status cisco.Status, problem string) error
 }
 
 func (c *ciscoFlags) run(a *app, setMode func(*cisco.Import)) (status cisco.Status, err error) {
-	im, err := cisco.Options{Conference: c.Conference, TimeZone: c.TimeZone, Since: c.Since}.NewImport()
+	im, err := cisco.Options{Conference: c.Conference, TimeZone: c.TimeZone, Since: c.Since, History: c.History}.NewImport()
 	if err != nil {
 		return status, &outcome{usageStatus, fault.Public(err)}
 	}

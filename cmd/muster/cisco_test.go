@@ -62,7 +62,7 @@ func (s *ciscoSite) write(path, text string) {
 func (s *ciscoSite) cisco(want int, args ...string) string {
 	s.t.Helper()
 	var out bytes.Buffer
-	args = append(append([]string{"--data", s.config.Data, "cisco"}, args...), "-q", "--conference", ciscoMUC, s.export)
+	args = append(append([]string{"--data", s.config.Data, "cisco"}, args...), "-q", "--history", "archives", "--conference", ciscoMUC, s.export)
 	if status := run(s.t.Context(), args, strings.NewReader(""), &out, &out); status != want {
 		s.t.Fatalf("%v: status %d, want %d: %s", args, status, want, &out)
 	}

@@ -139,6 +139,7 @@ secrets:
     await page.goto(console_() + "cisco");
     await page.type("#databases", database.url);
     await page.type("#password", "muster");
+    await page.select("#history", "archives");
     await (await page.$("#exports")).uploadFile(repository + "testdata/cisco/contacts.csv", repository + "testdata/cisco/non-presence-contacts.csv");
     await press(page, "form.form button.main");
     await says(page, "Dry run finished");
@@ -150,7 +151,7 @@ secrets:
   });
   await step("the CLI repeats the import at the cutover", async () => {
     /** @type {(...flags: string[]) => string} */
-    const importCisco = (...flags) => muster("cisco", "import", ...flags, "--conference", "conference." + DOMAIN, "--password-file", "database.password",
+    const importCisco = (...flags) => muster("cisco", "import", ...flags, "--history", "archives", "--conference", "conference." + DOMAIN, "--password-file", "database.password",
       database.url, repository + "testdata/cisco/non-presence-contacts.csv");
     importCisco("--dry-run");
     assert.match(importCisco(), /Archived messages +10 +0 +9 /);

@@ -30,7 +30,7 @@ SQL
 node_ticks() { for pid in $(pgrep -P "$demo"); do cat "/proc/$pid/stat"; done | awk '{ sum += $14 + $15 } END { print sum }'; }
 for run in import repeat; do
 	before=$(node_ticks)
-	python3 - "$run" "$messages" bin/muster cisco import --quiet "$url" <<'PYTHON'
+	python3 - "$run" "$messages" bin/muster cisco import --history archives --quiet "$url" <<'PYTHON'
 import resource, subprocess, sys, time
 messages: int = int(sys.argv[2])
 begun: float = time.monotonic()

@@ -3,6 +3,7 @@
 package scenarios_test
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"os"
@@ -22,6 +23,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/format/sheet"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/internal/migrate/cisco"
@@ -56,6 +58,7 @@ func TestCiscoImport(t *testing.T) {
 	for name, test := range map[string]func(*ciscoRig){
 		"first": (*ciscoRig).first, "cutover": (*ciscoRig).cutover, "resume": (*ciscoRig).resume, "accounts": (*ciscoRig).accounts, "stanzas": (*ciscoRig).stanzas,
 		"renamed": (*ciscoRig).renamed, "held": (*ciscoRig).held, "recorded": (*ciscoRig).recordedOnce,
+		"record only": (*ciscoRig).recordOnly, "deletions": (*ciscoRig).deletions,
 		"locked": func(r *ciscoRig) {
 			r.exec("BEGIN; LOCK jm")
 			defer r.exec("ROLLBACK")
@@ -90,6 +93,7 @@ func TestCiscoImport(t *testing.T) {
 
 func (r *ciscoRig) try(im *cisco.Import) error {
 	im.Sources, im.Zone, im.Conferences = &r.sources, time.UTC, map[string]string{"conference-2-standalonecluster1a2b3." + domain: "conference." + domain}
+	im.History = cmp.Or(im.History, cisco.HistoryArchives)
 	if im.Call == nil {
 		im.Call = r.importCaller()
 	}
@@ -305,6 +309,55 @@ func (r *ciscoRig) recordedOnce() {
 	r.mustMessage(compliance.CursorEntry("db", math.MaxInt64))
 	r.mustMessage(compliance.DropEntry(math.MaxInt64))
 	want("the records moved to PostgreSQL", 0)
+}
+
+// recordOnly: with that choice, no user's archive gets a message.
+func (r *ciscoRig) recordOnly() {
+	if err := (&cisco.Import{Sources: &r.sources}).Run(r.t.Context()); !strings.Contains(fault.Public(err), "--history") {
+		r.t.Errorf("without a choice: %v", err)
+	}
+	if err := r.try(&cisco.Import{History: cisco.HistoryRecord}); !fault.Is(err, fault.NotAcceptable) {
+		r.t.Errorf("without recording: %v", err)
+	}
+
+	r.startRecording(true)
+	for range 2 {
+		if err := r.try(&cisco.Import{History: cisco.HistoryRecord}); err != nil || len(r.recorded(0)) != 8 {
+			r.t.Fatalf("want 8 records, got %q, %v", r.recorded(0), err)
+		}
+	}
+	r.wantArchive("alice@", "")
+	r.wantArchive("bob@", "")
+	r.wantArchive("board@conference.", "The budget is approved")
+}
+
+// deletions: a repeated import leaves out the rooms and roster items that were deleted in Muster.
+func (r *ciscoRig) deletions() {
+	list := r.t.TempDir() + "/list.csv"
+	if err := os.WriteFile(list, []byte("User ID,User Domain,Contact ID,Contact Domain,Nickname,Group Name\nalice,"+domain+",bob,"+domain+",Bob,Team\n"), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+	if err := r.sources.AddFiles(list); err != nil {
+		r.t.Fatal(err)
+	}
+
+	written := 0
+	addAll := func(_ context.Context, items []*sheet.RosterItem, _ bool) ([]error, error) {
+		written += len(items) // none stays, as if the user deleted it
+		return make([]error, len(items)), nil
+	}
+	r.run(&cisco.Import{Rosters: addAll}, ciscoItems+1, 0)
+
+	board := jid.MustParse("board@conference." + domain)
+	if err := r.importCaller()(r.t.Context(), "room.destroy", map[string]string{"room": board.String()}, new(any)); err != nil {
+		r.t.Fatal(err)
+	}
+	r.settle()
+
+	r.run(&cisco.Import{Rosters: addAll, UpdateRooms: true}, 0, 0)
+	if _, exists := rooms.Get(r.machine, board); exists || written != 1 {
+		r.t.Errorf("the room is back: %v; the roster item was written %d times", exists, written)
+	}
 }
 
 func (r *ciscoRig) preserve(who string) {

@@ -40,7 +40,7 @@ func showCiscoForm(q *request) error {
 	if previous.TimeZone == "" {
 		previous = cisco.Options{Conference: []string{"conference." + q.domain()}, TimeZone: "UTC"}
 	}
-	return q.page("cisco", map[string]any{"Conference": strings.Join(previous.Conference, " "), "Zone": previous.TimeZone, "Encodings": encodings})
+	return q.page("cisco", map[string]any{"Conference": strings.Join(previous.Conference, " "), "Zone": previous.TimeZone, "History": previous.History, "Encodings": encodings})
 }
 
 // checkCisco takes the sources and starts a dry run.
@@ -119,7 +119,8 @@ func (q *request) adoptSources(sources *cisco.Sources) error {
 	}
 	j.discard()
 	j.sources = sources
-	j.options = cisco.Options{Conference: strings.Fields(form.Get("conference")), TimeZone: cmp.Or(strings.TrimSpace(form.Get("zone")), "UTC"), Since: strings.TrimSpace(form.Get("since"))}
+	j.options = cisco.Options{Conference: strings.Fields(form.Get("conference")), TimeZone: cmp.Or(strings.TrimSpace(form.Get("zone")), "UTC"), Since: strings.TrimSpace(form.Get("since")),
+		History: form.Get("history")}
 	err := j.start(q, rand.Text(), ciscoCheck, false)
 	if err != nil {
 		j.discard()

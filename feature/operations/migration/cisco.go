@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/feature/operations/migration/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -18,10 +19,18 @@ import (
 // Its users come from CUCM or LDAP, so it never creates an account.
 type CiscoPiece struct {
 	Messages string `json:"messages" label:"Messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza, body and, optionally, the source of a transferred file."`
+	History  string `json:"history" label:"Destination of one-to-one messages" help:"archives or empty: the users' message archives. record: only the compliance record."`
+	Contacts string `json:"contacts" label:"Roster items" secret:"" help:"Imported roster items to remember, so that a later import does not create them again: a user's and a contact's JID per line. The result lists the lines that were remembered before."`
 	Users    string `json:"users" label:"Users" help:"JIDs to check for an account, one per line. Nothing is imported."`
 	User     string `json:"user" label:"User" account:"" help:"JID of the existing account that receives the XML data. Empty: import messages."`
 	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
 }
+
+// The values of CiscoPiece.History.
+const (
+	toArchives = "archives"
+	toRecord   = "record"
+)
 
 const whyNoAccount = "the user has no account in this cluster: unless this is a former employee, create it and import again"
 
@@ -37,11 +46,19 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 	if f.r.MessageLog() == nil {
 		return nil, fault.New(fault.NotSupported, "cisco.import", "", "the message archive is not available on this cluster")
 	}
-	if im.itemized = true; in.Users != "" {
+	if err := im.checkHistory(in.History); err != nil {
+		return nil, err
+	}
+
+	im.itemized = true
+	if in.Contacts != "" {
+		return im.newCiscoBatch().rememberContacts(ctx, in.Contacts)
+	}
+	if in.Users != "" {
 		return im.newCiscoBatch().countUsers(ctx, in.Users)
 	}
 	if in.User == "" {
-		return im.ciscoMessages(ctx, in.Messages)
+		return im.ciscoMessages(ctx, in.Messages, in.History == toRecord)
 	}
 	if now := im.presentJID(im.User); now != im.User {
 		im.User, im.Earlier = now, state.Imported(im.State, now)
@@ -55,6 +72,18 @@ func (f *Feature) takeCisco(ctx context.Context, in *CiscoPiece, dryRun bool) (*
 	im.recognizeBookmarks()
 	im.collect()
 	return im.write(ctx)
+}
+
+func (im *imported) checkHistory(history string) error {
+	switch {
+	case history == "", history == toArchives:
+		return nil
+	case history != toRecord:
+		return fault.New(fault.BadRequest, "cisco.import", history, "history must be archives or record")
+	case !compliance.Enabled.Get(im.State, 0):
+		return fault.New(fault.NotAcceptable, "cisco.import", history, "compliance recording is off, so the one-to-one messages would be stored nowhere: set compliance.enabled")
+	}
+	return nil
 }
 
 // whyNoOwner returns the reason why no existing account may receive a JID's data; "" if one may.

@@ -30,9 +30,12 @@ type ciscoBatch struct {
 	oldest, now time.Time
 	zoneChecked bool // on one message of the request
 	recording   ciscoRecording
+	recordOnly  bool               // one-to-one messages enter no archive
 	handled     map[[2]string]bool // messages of this request, by archive and ID
 	files       map[string]bool    // of this request, by message content and source
 }
+
+const whyRecordOnly = "they go only to the compliance record, as --history record asks"
 
 // ciscoRow is a row of CiscoPiece.Messages.
 type ciscoRow struct {
@@ -61,7 +64,7 @@ func (im *imported) newCiscoBatch() *ciscoBatch {
 		handled: map[[2]string]bool{}, files: map[string]bool{}, now: time.Now()}
 }
 
-func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, error) {
+func (im *imported) ciscoMessages(ctx context.Context, text string, recordOnly bool) (*Taken, error) {
 	r := csv.NewReader(strings.NewReader(text))
 	rows, err := r.ReadAll()
 	if err == nil && len(rows) > 0 && len(rows[0]) != 7 && len(rows[0]) != 8 {
@@ -74,6 +77,7 @@ func (im *imported) ciscoMessages(ctx context.Context, text string) (*Taken, err
 	if cutoff, expires := compliance.NewGuard(im.State, nil, b.now).Cutoff(compliance.Archived); expires {
 		b.oldest = cutoff
 	}
+	b.recordOnly = recordOnly
 	b.recording = newCiscoRecording(im.State, b.ids.archives, b.now)
 	for i, cells := range rows {
 		cells = append(cells, "")
@@ -183,6 +187,9 @@ func (b *ciscoBatch) read(row *ciscoRow) (_ *ciscoMessage, why string) {
 	}
 	if m.key.sent.Before(b.oldest) { // the compliance record may have a longer retention period
 		m.refusal, m.refused, m.absent = "they are older than archive.max_age: to archive them, raise it and import again", migrate.Ignored, nil
+	}
+	if b.recordOnly && row.nick == "" && len(m.copies) > 0 {
+		m.refusal, m.refused, m.absent = whyRecordOnly, migrate.Ignored, nil
 	}
 	return m, ""
 }

@@ -123,6 +123,8 @@ func supplement(p *stanza.Packet, stored []message.Message, text, url string) (*
 func (b *ciscoBatch) wantsFile(ctx context.Context, m *ciscoMessage) bool {
 	f := migrate.Finding{Kind: migrate.Files, Result: migrate.Skipped, Item: m.row.file, Count: 1}
 	switch _, linked := storedTransfer(m.stored); {
+	case m.refusal == whyRecordOnly:
+		f.Reason = "--history record imports no files of one-to-one messages: retain the file server's copy"
 	case m.refusal != "":
 		f.Result, f.Reason, f.Absent = m.refused, "its message was skipped", m.absent
 	case m.url != "" && b.f.files.HasImported(ctx, m.row.file):

@@ -2,7 +2,6 @@ package migration
 
 import (
 	"context"
-	"slices"
 
 	"muster/feature/operations/migration/state"
 	compliance "muster/feature/records/state"
@@ -35,8 +34,7 @@ func (im *imported) importedAs(j jid.JID) bool { return im.importedInto(j, j) }
 
 // importedInto reports whether an account is recorded as the user with a JID of the source.
 func (im *imported) importedInto(account, source jid.JID) bool {
-	_, ok := slices.BinarySearch(state.Imported(im.State, account), accountFingerprint(source))
-	return ok
+	return im.hasFingerprint(account, accountFingerprint(source))
 }
 
 // departed reports whether the account that was imported under a JID no longer has it.

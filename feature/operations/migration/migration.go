@@ -171,6 +171,7 @@ type Taken struct {
 	// Only for Cisco IM and Presence.
 	Findings    []migrate.Finding    `json:"findings,omitempty"`
 	WantedFiles []migrate.WantedFile `json:"wanted_files,omitempty"`
+	Earlier     []int                `json:"earlier,omitempty"` // lines of CiscoPiece.Contacts, from 0
 }
 
 func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, error) {

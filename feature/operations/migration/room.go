@@ -90,9 +90,24 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	if d.RandomPassword {
 		ch.Config.Password = cmp.Or(have.Config.GetPassword(), rand.Text())
 	}
-	if exists {
-		return im.compareRoom(ctx, have, ch, d)
+
+	var err error
+	switch {
+	case exists:
+		err = im.compareRoom(ctx, have, ch, d)
+	case d.Live && im.roomWasImported(people):
+		err = fault.New(fault.Gone, "room.migrate", im.User.String(), "the room was deleted after an earlier import")
+	default:
+		err = im.createRoom(ctx, ch, d)
 	}
+	if err != nil || !d.Live {
+		return err
+	}
+	return im.rememberRoom(ctx, people)
+}
+
+func (im *imported) createRoom(ctx context.Context, ch rooms.Change, d *migrate.Room) error {
+	people := ch.People
 	if d.Live && !slices.ContainsFunc(people, func(p rooms.Person) bool { return p.Affiliation == rooms.Owner }) {
 		im.Report.Warn(migrate.Rooms, im.User.String(), "no owner of the room has an account: assign an owner after the last import")
 	}

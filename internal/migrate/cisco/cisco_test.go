@@ -23,7 +23,7 @@ import (
 func requests(t *testing.T, files ...string) (sent string, report migrate.Report, err error) {
 	var mu sync.Mutex
 	var all []string
-	im := &Import{Sources: &Sources{}, Zone: time.UTC, Conferences: map[string]string{"": "muc.x"}, Call: func(_ context.Context, _ string, in, _ any) error {
+	im := &Import{Sources: &Sources{}, History: HistoryArchives, Zone: time.UTC, Conferences: map[string]string{"": "muc.x"}, Call: func(_ context.Context, _ string, in, _ any) error {
 		mu.Lock()
 		defer mu.Unlock()
 		fields := in.(map[string]string)
@@ -137,8 +137,8 @@ func TestRoomConfig(t *testing.T) {
 		"silent":              {configForm("roomname=A"), migrate.Room{Name: "A", MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true}, true},
 		"contradictory":       {configForm(openRoom + "invite-only=1"), migrate.Room{MembersOnly: true}, true},
 		"missing password":    {configForm(openRoom + "passwordprotectedroom=1"), migrate.Room{RandomPassword: true}, true},
-		"unknown password":    {configForm(openRoom + "passcode=s"), migrate.Room{}, true},
-		"unknown access":      {configForm(openRoom + "allowinvites=1 access-group=sales"), migrate.Room{OpenInvites: true}, true},
+		"unknown password":    {configForm(openRoom + "passcode=s"), migrate.Room{Hidden: true}, true},
+		"unknown access":      {configForm(openRoom + "allowinvites=1 access-group=sales"), migrate.Room{Hidden: true, OpenInvites: true}, true},
 		"Cisco, public":       {cisco("members-only=0 password=0 secret="), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true}}, false},
 		"Cisco, stale secret": {cisco("members-only=0 password=0 secret=s"), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true, RandomPassword: true}}, false},
 		"Cisco, restricted": {cisco("members-only=1 password=1 secret=s"),

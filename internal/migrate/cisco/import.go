@@ -25,6 +25,12 @@ const (
 	lanes     = 4 // requests at once
 )
 
+// Where one-to-one messages go.
+const (
+	HistoryArchives = "archives" // to the present holders of the JIDs, and to the compliance record if that is on
+	HistoryRecord   = "record"   // only to the compliance record
+)
+
 // Import is one run over the sources.
 type Import struct {
 	Sources     *Sources
@@ -34,6 +40,7 @@ type Import struct {
 	Zone        *time.Location    // of times without an offset
 	Since       time.Time         // earlier messages are not read
 	FormerUsers map[string]bool   // by bare JID; none of them may have an account
+	History     string            // HistoryArchives or HistoryRecord; the table jm requires one
 	UpdateRooms bool
 	DryRun      bool
 	Compare     bool      // a dry run that lists whatever the cluster lacks as a problem
@@ -51,6 +58,7 @@ type response struct {
 	Kinds       migrate.Report
 	Findings    []migrate.Finding
 	WantedFiles []migrate.WantedFile `json:"wanted_files"`
+	Earlier     []int
 }
 
 // Run imports the sources. After an error, Status tells what was imported until then.
@@ -86,11 +94,14 @@ func (im *Import) check(ctx context.Context) error {
 	if len(im.Sources.roots) > 0 && (!has(aftLog) || !has(jm) && !has(tcArchive)) {
 		return invalid("transferred files require aft_log, which locates them, and their messages in jm or tc_msgarchive: add the missing table, or check that it can be read")
 	}
+	if has(jm) && im.History == "" {
+		return invalid("choose who can read the one-to-one messages: --history archives (whoever has the JID now) or --history record (only compliance officers)")
+	}
 	if err := im.sampleMessages(ctx); err != nil {
 		return err
 	}
-	_, err := im.call(ctx, operation, map[string]string{"users": ""})
-	if fault.Is(err, fault.BadRequest) { // release 1.6 does not know the field
+	_, err := im.call(ctx, operation, map[string]string{"users": "", "history": im.History})
+	if fault.Is(err, fault.BadRequest) { // earlier releases do not know the fields
 		return fault.New(fault.NotSupported, operation, "", "the node runs an older release than this command, so nothing was imported: upgrade or restart the node")
 	}
 	if err != nil {

@@ -121,5 +121,5 @@ func (im *Import) sendBatch(ctx context.Context, batch []*message) (response, er
 		_ = rows.Write(m.cells()) // a Builder never fails
 	}
 	rows.Flush()
-	return im.call(ctx, operation, map[string]string{"messages": text.String()})
+	return im.call(ctx, operation, map[string]string{"messages": text.String(), "history": im.History})
 }

@@ -173,6 +173,8 @@ func (im *Import) acceptRoomMessage(r *row, m *message) bool {
 		im.ignore(migrate.RoomMessages, m.label(), "they were not sent to the whole room")
 	case room == nil:
 		im.ignore(migrate.RoomMessages, m.label(), "tc_rooms has no persistent room with this JID")
+	case room.deleted:
+		im.ignore(migrate.RoomMessages, m.label(), "their room was deleted after an earlier import")
 	case !room.accepted:
 		im.skip(migrate.RoomMessages, m.label(), "their room was skipped")
 	default:

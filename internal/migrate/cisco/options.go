@@ -13,11 +13,16 @@ import (
 type Options struct {
 	Conference      []string // [OLD=]NEW
 	TimeZone, Since string
+	History         string // see Import
 }
 
 // NewImport validates the options. The caller adds the sources, the cluster and the mode.
 func (o Options) NewImport() (im *Import, err error) {
-	im = &Import{Conferences: map[string]string{}}
+	if o.History != "" && o.History != HistoryArchives && o.History != HistoryRecord {
+		return nil, invalid("--history must be archives or record")
+	}
+
+	im = &Import{Conferences: map[string]string{}, History: o.History}
 	if im.Zone, err = time.LoadLocation(cmp.Or(o.TimeZone, "UTC")); err != nil {
 		return nil, invalid("--time-zone must be an IANA time zone, such as Europe/Berlin")
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	neturl "net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -55,9 +57,32 @@ func (s *Sources) AddRemoteDatabase(ctx context.Context, url, password string) e
 	return s.AddDatabase(ctx, checked.String(), cmp.Or(password, "none")) // an empty one would select the stored passwords
 }
 
+// parseURL is pgconn.ParseConfig, but the default of sslmode is verify-full, unless the server is on this machine.
+func parseURL(url string) (*pgconn.Config, error) {
+	config, err := pgconn.ParseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+
+	base, query, _ := strings.Cut(url, "?")
+	parameters, _ := neturl.ParseQuery(query) // ParseConfig has accepted it
+	chosen := parameters.Has("sslmode") || os.Getenv("PGSSLMODE") != ""
+	local := isLocal(config.Host) && !slices.ContainsFunc(config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return !isLocal(f.Host) })
+	if chosen || local {
+		return config, nil
+	}
+	return pgconn.ParseConfig(base + "?" + strings.TrimPrefix(query+"&sslmode=verify-full", "&"))
+}
+
+// isLocal reports whether a host is a Unix socket's directory or loopback.
+func isLocal(host string) bool {
+	ip, _ := netip.ParseAddr(host) // the zero address is no loopback
+	return ip.IsLoopback() || host == "localhost" || strings.HasPrefix(host, "/")
+}
+
 // AddDatabase adds the tables of a PostgreSQL database. Without a password, the rules of libpq apply.
 func (s *Sources) AddDatabase(ctx context.Context, url, password string) error {
-	config, err := pgconn.ParseConfig(url)
+	config, err := parseURL(url)
 	if err != nil { // its text may contain the password
 		return invalid("the PostgreSQL URL is invalid, or names a certificate file that cannot be read: expected postgresql://USER@HOST:PORT/DATABASE")
 	}
@@ -126,6 +151,8 @@ func (db database) query(parent context.Context, t *table, sql string, timeout t
 			why = fmt.Sprintf("no response for %.0f minutes; check the database server and the network, and import again", timeout.Minutes())
 		case errors.As(err, &refusal) && refusal.Code == lockNotAvailable:
 			why = "the table is locked by another session; wait for that session or end it (see pg_locks), and import again"
+		case strings.Contains(why, "tls error") || strings.Contains(why, "x509:"):
+			why += "; name the server's CA with ?sslrootcert=FILE in the URL, or accept an unverified server with ?sslmode=prefer"
 		}
 		return &fault.Error{Code: fault.Unavailable, Op: operation, Subject: db.name, Err: err, Text: "cannot read " + t.name + " from PostgreSQL at " + db.name + ": " + why}
 	}

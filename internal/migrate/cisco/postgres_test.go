@@ -49,3 +49,28 @@ func TestStalledDatabase(t *testing.T) {
 		time.Sleep(time.Minute) // the driver closes in the background
 	})
 }
+
+func TestDatabaseIsVerifiedByDefault(t *testing.T) {
+	t.Setenv("PGSSLMODE", "")
+	for url, want := range map[string]bool{
+		"postgresql://reader@db.example.com/db":                 true,
+		"postgresql://reader@db.example.com/db?search_path=a":   true,
+		"postgresql://reader@127.0.0.1,db.example.com/db":       true,
+		"postgresql://reader@localhost/db?host=db.example.com":  true,
+		"postgresql://reader@db.example.com/db?sslmode=require": false,
+		"postgresql://reader@127.0.0.1/db":                      false,
+	} {
+		config, err := parseURL(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		verified := config.TLSConfig != nil && !config.TLSConfig.InsecureSkipVerify
+		for _, f := range config.Fallbacks {
+			verified = verified && f.TLSConfig != nil && !f.TLSConfig.InsecureSkipVerify
+		}
+		if verified != want {
+			t.Errorf("%s: verified: %v", url, verified)
+		}
+	}
+}

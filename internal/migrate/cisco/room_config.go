@@ -144,7 +144,8 @@ func readConfig(config string) (migrate.Room, []string) {
 		c.Misread = nil
 	}
 	if len(f.Form) > 0 {
-		c.warnings = append(c.warnings, "these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f.Form)), ", "))
+		c.Hidden = true // one of them may mark a secret room
+		c.warnings = append(c.warnings, "the room becomes hidden, because these configuration fields are unknown and not imported: "+strings.Join(slices.Sorted(maps.Keys(f.Form)), ", "))
 	}
 	return c.Room, c.warnings
 }

@@ -22,6 +22,7 @@ type room struct {
 	users           map[string]migrate.Affiliation // by bare JID
 	refusal         string
 	accepted        bool // by the cluster
+	deleted         bool // in the cluster, after an earlier import
 }
 
 // precedence decides between several rows of one user: the first wins.
@@ -118,6 +119,11 @@ func (im *Import) createRooms(ctx context.Context) error {
 		if r.Affiliations = r.affiliations(); r.refusal == "" {
 			definition, _ := json.Marshal(r.Room) // has no value that can fail
 			out, err := im.call(ctx, "room.migrate", map[string]string{"room": r.target.String(), "definition": string(definition)})
+			if fault.Is(err, fault.Gone) {
+				r.deleted = true
+				im.ignore(migrate.Rooms, name, fault.Public(err))
+				return nil
+			}
 			if r.accepted = err == nil; r.accepted || !migrate.IsRefusal(err) {
 				im.add(out)
 				return err

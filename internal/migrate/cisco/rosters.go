@@ -1,10 +1,12 @@
 package cisco
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -81,14 +83,22 @@ func (im *Import) sendRosters(ctx context.Context, items []*sheet.RosterItem) er
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	items, err := im.withoutEarlier(ctx, items)
+	if err != nil || len(items) == 0 {
+		return err
+	}
+
+	var present []*sheet.RosterItem
 	results, err := im.Rosters(ctx, items, im.readOnly())
 	for i, refusal := range results {
 		item := items[i]
 		label := item.User + " (" + item.Contact + ")"
 		switch {
 		case refusal == nil:
+			present = append(present, item)
 			im.imported(migrate.Contacts, label)
 		case fault.Is(refusal, fault.Conflict):
+			present = append(present, item)
 			im.add(response{Kinds: migrate.Report{{Kind: migrate.Contacts, Present: 1}}})
 		case item.User == item.Contact:
 			im.ignore(migrate.Contacts, label, "users cannot be their own contact")
@@ -96,5 +106,34 @@ func (im *Import) sendRosters(ctx context.Context, items []*sheet.RosterItem) er
 			im.skip(migrate.Contacts, label, fault.Public(refusal))
 		}
 	}
-	return err
+	if len(present) == 0 || im.readOnly() {
+		return err
+	}
+
+	_, unremembered := im.call(ctx, operation, contactsRequest(present))
+	return cmp.Or(err, unremembered)
+}
+
+// withoutEarlier counts the items of an earlier import as present, also if their users have deleted them, and returns the others.
+func (im *Import) withoutEarlier(ctx context.Context, items []*sheet.RosterItem) (others []*sheet.RosterItem, _ error) {
+	var out response
+	if err := im.Call.Retry(ctx, operation+"-check", contactsRequest(items), &out); err != nil {
+		return nil, err
+	}
+
+	for i, item := range items {
+		if _, earlier := slices.BinarySearch(out.Earlier, i); !earlier {
+			others = append(others, item)
+		}
+	}
+	im.add(response{Kinds: migrate.Report{{Kind: migrate.Contacts, Present: len(out.Earlier)}}})
+	return others, nil
+}
+
+func contactsRequest(items []*sheet.RosterItem) map[string]string {
+	lines := make([]string, len(items))
+	for i, item := range items {
+		lines[i] = parseJID(item.User).String() + " " + parseJID(item.Contact).String()
+	}
+	return map[string]string{"contacts": strings.Join(lines, "\n")}
 }
