@@ -78,6 +78,9 @@ type Module struct {
 	// UserDeleting is called before any module's UserDeleted hook when a user is deleted. It is not called for a rename
 	// or a move to another cluster. It may be nil.
 	UserDeleting func(tx *Tx, user string) error
+	// UserPurging is called before UserDeleting if an administrator purges the account, for rows that outlast any other
+	// deletion. It may be nil.
+	UserPurging func(tx *Tx, user string) error
 	// ContactDeleted revokes the rights granted to a peer cluster's user when that cluster deletes the user. It is nil
 	// if the module grants no such rights.
 	ContactDeleted DeletionHook

@@ -9,6 +9,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/log"
 )
 
 // Env gives features access to the node's facilities, such as secrets and connections to other nodes. Some fields are
@@ -72,11 +73,11 @@ func (noSecrets) Open(string) (string, error) { return "", nil }
 // Env returns the node's environment.
 func (g *Registry) Env() Env { return g.router.env }
 
-// StoreSecret stores a secret in the control log, replacing the one of that name.
-func (r *Router) StoreSecret(ctx context.Context, name, secret string) error {
+// StoreSecret stores a secret in the control log, replacing the one of that name, in one record with any further entries.
+func (r *Router) StoreSecret(ctx context.Context, name, secret string, with ...*log.Entry) error {
 	sealed, err := r.env.Secrets.Seal(name, secret)
 	if err != nil {
 		return err
 	}
-	return r.Propose(ctx, cluster.SecretEntry(name, sealed))
+	return r.Propose(ctx, append([]*log.Entry{cluster.SecretEntry(name, sealed)}, with...)...)
 }

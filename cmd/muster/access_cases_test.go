@@ -148,6 +148,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	r.set("components.domains", "tickets.x.test")
 	r.set("federation.refused", "partner.test")
 	r.set("rooms.archive_joins", "true")
+	r.set("backup.daily", "")
 	r.must("roster.import", object{"body": []object{{"user": alice, "contact": bob}}})
 	r.must("room.create", object{"room": lobby, "owner": bob})
 	online := r.bind(alice)

@@ -43,7 +43,7 @@ type backupCreateCmd struct {
 	File string `arg:"" help:"Backup file to create, or - for standard output. If it is a directory, the file name is generated."`
 	passphraseFlag
 	Keep       int  `placeholder:"N" help:"After a backup to a directory, delete all but this cluster's latest N backup files. Backups that nodes have stored there are not affected."`
-	Files      bool `help:"Include uploaded files."`
+	Files      bool `default:"true" negatable:"" help:"Include uploaded files (default), or omit them."`
 	NoMessages bool `help:"Omit message archives and offline messages."`
 	Quiet      bool `short:"q" help:"Do not show progress."`
 }
@@ -61,7 +61,7 @@ func (c *backupCreateCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	body, total, err := a.node.Download(a.ctx, adminapi.OpBackupCreate.Operation, adminapi.CreateBackup{Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files}})
+	body, total, err := a.node.Download(a.ctx, adminapi.OpBackupCreate.Operation, adminapi.CreateBackup{Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: &c.Files}})
 	if err != nil {
 		return err
 	}
@@ -280,6 +280,7 @@ func describeBackup(r *backup.Report) string {
 var countLabels = map[string][2]string{
 	"messages from other servers' archives": {"imported archive message", "imported archive messages"},
 	"users for whom messages wait":          {"user with offline messages", "users with offline messages"},
+	"omitted files":                         {"uploaded file not included", "uploaded files not included"},
 	"sessions on record":                    {"resumable session", "resumable sessions"},
 }
 

@@ -67,6 +67,7 @@ func testCheckPassesOnSingleNode(t *testing.T) {
 			return one.Status.Bad() && !ignored(one.Name) && !slices.ContainsFunc(one.Alarms, ignored)
 		})
 	}
+	r.shell().must("checklist", "dismiss", "backups")
 	r.await("the checks to pass", passes)
 	if !strings.Contains(out.String(), "single-node installation has no failover") {
 		t.Error("the lack of failover is not listed")

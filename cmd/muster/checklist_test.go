@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -76,15 +77,54 @@ func testChecklistDismissal(t *testing.T) {
 	mentioned(true)
 }
 
+// otherDisk returns a directory on another file system than t.TempDir.
+func otherDisk(t *testing.T) string {
+	parent, err := os.MkdirTemp("/dev/shm", "muster-test-")
+	if err != nil || strings.HasPrefix(t.TempDir(), "/dev/shm") {
+		t.Skip("there is no second file system: ", err)
+	}
+	t.Cleanup(func() { os.RemoveAll(parent) })
+	return filepath.Join(parent, "backups")
+}
+
+func TestCheckNeedsBackupOffDataDisk(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		folder := otherDisk(t)
+		r := newAccessRig(t)
+		s := r.shell()
+		fails := func() bool {
+			out, _, status := s.run("check")
+			return status != 0 && strings.Contains(out, "No recent backup is stored outside the data disk")
+		}
+		if !fails() {
+			t.Error("the check passes without a backup")
+		}
+
+		s.must("checklist", "dismiss", "backups")
+		if fails() {
+			t.Error("the check fails after the dismissal")
+		}
+		s.must("checklist", "restore", "backups")
+
+		s.must("secret", "set", "backup-passphrase") // starts the schedule
+		r.awaitItem("backups", health.ItemOpen, "same file system")
+		if !fails() {
+			t.Error("the check accepts a backup on the data disk")
+		}
+
+		r.set("backup.folder", folder)
+		r.await("the check to pass", func() bool { return !fails() })
+	})
+}
+
 func TestChecklistNeedsVerifiedBackup(t *testing.T) {
 	for _, verification := range []string{"manual", "scheduled"} {
 		t.Run(verification, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T) {
-				folder := t.TempDir()
+				folder := otherDisk(t)
 				r := newAccessRig(t)
 				r.set("backup.verify_interval", "0s")
 				r.set("backup.folder", folder)
-				r.set("backup.files", "true")
 				r.set("backup.daily", "02:30")
 				r.awaitItem("backups", health.ItemOpen, "no passphrase")
 				r.shell().must("secret", "set", "backup-passphrase")
@@ -94,10 +134,6 @@ func TestChecklistNeedsVerifiedBackup(t *testing.T) {
 				} else {
 					r.set("backup.verify_interval", "7d")
 				}
-				r.awaitItem("backups", health.ItemDone, "")
-				r.set("backup.files", "false")
-				r.awaitItem("backups", health.ItemOpen, "omit uploaded files")
-				r.set("files.enabled", "false")
 				r.awaitItem("backups", health.ItemDone, "")
 				r.check(os.Rename(folder, folder+".unmounted"))
 				r.awaitItem("backups", health.ItemOpen, "lacks backup repository")

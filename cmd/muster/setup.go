@@ -242,6 +242,9 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 		if err := q.createAdministrator(); err != nil {
 			return err
 		}
+		if err := q.setFilesAddress(); err != nil {
+			return err
+		}
 	}
 	if q.file.Configuration != "" {
 		if err := (&configApplyCmd{configFlags: configFlags{File: q.file.Configuration}}).Run(a); err != nil {

@@ -27,6 +27,7 @@ type setupFile struct {
 	Administrator string               `yaml:"administrator"`
 	Password      configfile.Reference `yaml:"password"`
 	Configuration string               `yaml:"configuration"`
+	FilesAddress  string               `yaml:"files_address"`
 	TURN          bool                 `yaml:"turn"`
 	TURNAddress   string               `yaml:"turn_external_address"`
 
@@ -74,7 +75,7 @@ func (f setupFile) validate() error {
 	password, passwordErr := f.secret("password", f.Password)
 	err := cmp.Or(tokenErr, passwordErr, checkKey("domain", f.Domain, isDomain), checkKey("join", f.Join, isJoinAddress),
 		checkKey("token", token, isJoinToken), checkKey("administrator", f.Administrator, isUserName),
-		checkKey("turn_external_address", f.TURNAddress, isTURNAddress))
+		checkKey("files_address", f.FilesAddress, isFilesAddress), checkKey("turn_external_address", f.TURNAddress, isTURNAddress))
 	weak := auth.DefaultPolicy.Check(password)
 	switch {
 	case err != nil:
@@ -86,6 +87,8 @@ func (f setupFile) validate() error {
 		err = errors.New("password: " + fault.Public(weak))
 	case f.Join == "" && f.Witness:
 		err = errors.New("witness requires join")
+	case f.Join != "" && f.FilesAddress != "":
+		err = errors.New("files_address applies to a new cluster; remove it, and use muster settings set files.address")
 	case f.Certificate == "" && f.Key+f.Chain != "":
 		err = errors.New("key and chain require certificate")
 	case f.TURN && f.Witness:

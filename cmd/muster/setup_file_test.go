@@ -61,9 +61,9 @@ func testSetupUnattended(t *testing.T) {
 	first.useCertificate(append(cert, ca.PEM()...), key, err)
 	first.write("password", testSecret)
 	first.write("cluster.yaml", "settings: {ha.fallback_rate: 700}")
-	contains(t, setup(first, "domain: x.test\npassword: {file: password}\nconfiguration: cluster.yaml\nturn: true\nturn_external_address: 127.0.0.9"),
+	contains(t, setup(first, "domain: x.test\npassword: {file: password}\nconfiguration: cluster.yaml\nfiles_address: https://files.x.test\nturn: true\nturn_external_address: 127.0.0.9"),
 		"lacks conference.x.test, pubsub.x.test", "admin@x.test created\n", "Applied 1 change.")
-	contains(t, first.must("config", "export"), "turn.enabled@first: true", "turn.external_addresses@first: 127.0.0.9")
+	contains(t, first.must("config", "export"), "files.address: https://files.x.test", "turn.enabled@first: true", "turn.external_addresses@first: 127.0.0.9")
 
 	conf, err := bootstrap.Load(first.config)
 	if err != nil {
@@ -99,6 +99,7 @@ func TestSetupValidatesBeforeWriting(t *testing.T) {
 		"password: hunter2":                       "must be a reference",
 		valid + "jion: im1.x.test:7400":           "unknown key jion",
 		valid + "administrator: a@x.test":         "without the domain",
+		valid + "files_address: files.x.test":     "must be as https://",
 		valid + "turn_external_address: x":        "not a unicast IP address",
 		valid + "certificate: password":           "neither PEM nor DER",
 		valid + "configuration: missing":          "cannot read the cluster configuration",

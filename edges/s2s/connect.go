@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/router/stanza"
 	"muster/router/xmltok"
@@ -280,6 +281,10 @@ func (s *Server) probe(ctx context.Context, domain string, tell func(string, tim
 	own := s.n.Router.IMDomains()
 	if len(own) == 0 {
 		tell("begin", 0, fault.New(fault.NotFound, "server.probe", domain, "this cluster has no domain yet; add one with muster domain add"))
+		return
+	}
+	if restore.Pending(s.n.State) {
+		tell("begin", 0, fault.New(fault.Unavailable, "server.probe", domain, "this restored cluster does not federate until you run muster backup confirm-restore"))
 		return
 	}
 	key := pair{own[0], domain}

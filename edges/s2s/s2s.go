@@ -22,6 +22,7 @@ import (
 
 	"muster/edges"
 	"muster/fsm"
+	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
@@ -203,8 +204,9 @@ func (s *Server) tend(ctx context.Context) {
 		case <-s.poked:
 		case <-tick.C:
 		}
+		unconfirmed := restore.Pending(s.n.State) // it could not answer, so remote servers keep their stanzas
 		s.mu.Lock()
-		switch wanted := s.fed.Open() && !s.draining && ctx.Err() == nil; {
+		switch wanted := s.fed.Open() && !unconfirmed && !s.draining && ctx.Err() == nil; {
 		case wanted && len(s.listeners) == 0:
 			s.listen(ctx)
 		case !wanted && len(s.listeners) > 0:

@@ -190,8 +190,6 @@ func revert(l state.Limit) *log.Entry {
 		return config.ResetEntry(l.Name, 0)
 	case l.Name == state.MaxBytes.Name():
 		return config.SetEntry(l.Name, strconv.FormatInt(l.Applied, 10), 0)
-	case l.Applied == 0: // files always expire
-		return config.SetEntry(l.Name, state.MaxPeriod.String(), 0)
 	}
 	return config.SetEntry(l.Name, time.Duration(l.Applied).String(), 0)
 }

@@ -30,8 +30,10 @@ var (
 	textRecords  = phrase.New("retention.records", "compliance records")
 	textMessages = phrase.New("retention.messages", "stored messages")
 	textFiles    = phrase.New("retention.files", "uploaded files")
-	textNoLimit  = phrase.New("retention.unlimited", "unlimited")
-	textNoRule   = phrase.New("retention.no-rule", "no rule")
+
+	textMessagesAndFiles = phrase.New("retention.messages-and-files", "stored messages and uploaded files")
+	textNoLimit          = phrase.New("retention.unlimited", "unlimited")
+	textNoRule           = phrase.New("retention.no-rule", "no rule")
 )
 
 // ArchiveCounter is a store that also has the messages that were moved off the nodes.
@@ -144,17 +146,28 @@ func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at 
 	case isRule || l.Name == state.Retention.Name():
 		what = textRecords
 		d.Complete = f.expiringRecords(ctx, before, after, nil, count) && d.Complete
+	case l.Name == state.FileExpiry.Name():
+		what = textFiles
+		f.expiringFiles(before, after, count)
 	case l.InForce() == l.Wanted: // it is not lowered
 	case l.Name == state.MaxAge.Name():
 		f.expiringMessages(ctx, before, after, &d, count)
+		messages := d.Count
+		f.expiringFiles(before, after, count)
+		if d.Count > messages {
+			what = textMessagesAndFiles
+		}
 	case l.Name == state.MaxBytes.Name():
 		f.surplusMessages(ctx, after, &d, count)
-	case f.files != nil:
-		what = textFiles
-		f.files.Expiring(before, after, count)
 	}
 	summarize(&d, d.Name, valueOf(l, l.Applied), valueOf(l, l.Wanted), what.Text())
 	return d
+}
+
+func (f *Feature) expiringFiles(before, after *state.Guard, count func(time.Time) bool) {
+	if f.files != nil {
+		f.files.Expiring(before, after, count)
+	}
 }
 
 // counterOf returns a function that adds an item, and reports whether there is time for more.
@@ -201,8 +214,8 @@ func (f *Feature) expiringRecords(ctx context.Context, before, after *state.Guar
 }
 
 func (f *Feature) expiringMessages(ctx context.Context, before, after *state.Guard, d *complianceapi.Deletion, count func(time.Time) bool) {
-	end, _ := after.Cutoff(state.Archived)
-	start, expires := before.Cutoff(state.Archived)
+	end, _ := after.Cutoff()
+	start, expires := before.Cutoff()
 	if !expires {
 		start = time.Unix(0, 0)
 	}

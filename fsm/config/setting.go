@@ -49,7 +49,9 @@ type Declaration struct {
 	retired   bool
 	parse     func(value string) (any, error)
 	def       any
-	longSince log.ClusterVersion // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies
+	longSince log.ClusterVersion              // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies
+	zeroSince log.ClusterVersion              // first cluster version in which a duration below Min may be 0
+	parseOld  func(value string) (any, error) // replaces parse below zeroSince
 
 	separator    Separator // delimiter between list items; empty if the setting is not a list
 	joiner       string    // like separator, for a setting declared with Items
@@ -145,7 +147,11 @@ func (d *Declaration) check(name, value string, version log.ClusterVersion) erro
 	if len(value) > most || !utf8.ValidString(value) {
 		return fault.New(fault.NotAcceptable, "setting.set", name, "the value is too long or not UTF-8")
 	}
-	if _, err := d.parse(value); err != nil {
+	parse := d.parse
+	if version < d.zeroSince {
+		parse = d.parseOld
+	}
+	if _, err := parse(value); err != nil {
 		return fault.New(fault.NotAcceptable, "setting.set", name, err.Error())
 	}
 	return nil
@@ -253,6 +259,21 @@ func Duration(name string, def, min, max time.Duration, scope Scope, doc string)
 		Name: name, Type: "duration", Default: def.String(), Min: min.String(), Max: max.String(),
 		Scope: scope, Doc: doc, parse: parse,
 	})}
+}
+
+// DefaultsToZero makes 0 the default of a released setting whose bounds exclude it. It can be stored from a cluster
+// version on. No log handler may read the setting.
+func (s *DurationSetting) DefaultsToZero(since log.ClusterVersion) *DurationSetting {
+	d := s.d
+	d.Default, d.def = time.Duration(0).String(), time.Duration(0)
+	d.zeroSince, d.parseOld = since, d.parse
+	d.parse = func(text string) (any, error) {
+		if v, err := time.ParseDuration(text); err == nil && v == 0 {
+			return v, nil
+		}
+		return d.parseOld(text)
+	}
+	return s
 }
 
 // Get returns the setting's effective value on the given node, or the cluster-wide value if node is 0.

@@ -58,8 +58,11 @@ func CheckRename(r *fsmtest.Rig) {
 // synchronization repeats.
 var endedByDeletion = []string{"bots.credentials", "bots.jids", "sync.lines", "sync.reach"}
 
+// endedByPurge lists the tables whose rows stay under the alias unless an administrator purges the account.
+var endedByPurge = []string{"files.files", "files.owned", "files.usages"}
+
 // CheckRestore deletes Alice reversibly. It fails the test for each table that names her meanwhile, has lost rows after
-// a restore, or has her alias after a purge.
+// a restore, or has her alias after her erasure.
 func CheckRestore(r *fsmtest.Rig) {
 	r.TB.Helper()
 	name, no := Alice.String(), ""
@@ -91,7 +94,9 @@ func CheckRestore(r *fsmtest.Rig) {
 	r.Must(user.EraseEntry(remove()))
 	Settle(r)
 	for table := range rowsNaming(r, alias) {
-		r.TB.Errorf("%s still has the alias after a purge", table)
+		if !slices.Contains(endedByPurge, table) {
+			r.TB.Errorf("%s still has the alias after its erasure", table)
+		}
 	}
 	r.Verify()
 }

@@ -2,7 +2,7 @@
 // original cluster's external systems.
 //
 // Callers: the restore command writes the record and an administrator confirms it. Code that deletes or overwrites data
-// in an external system checks Pending first.
+// in an external system, or sends anything to users or partners outside the cluster, checks Pending first.
 //
 // Invariants: after every restore the cluster is pending (unconfirmed), regardless of the state in the backup. A
 // restored cluster starts at the newest cluster version, so this holds for backups of every release. A deferred

@@ -136,7 +136,7 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 			return err
 		}
 	}
-	if err := run(tx, name, slices.Concat(h.Deleting, h.Delete)); err != nil {
+	if err := run(tx, name, h.deletion(kind)); err != nil {
 		return err
 	}
 	tx.Delete(Table, []byte(name))
@@ -209,7 +209,15 @@ func (h Hooks) purge(tx *fsm.Tx, d Deleted, kind tombstoneKind) error {
 	tx.Delete(DeletedTable, []byte(d.Alias))
 	dropKept(tx, d.Alias)
 	putTombstone(tx, d.MessageName(tx), kind)
-	return run(tx, d.Alias, slices.Concat(h.Deleting, h.Delete))
+	return run(tx, d.Alias, h.deletion(kind))
+}
+
+// deletion returns the hooks that erase an account's rows.
+func (h Hooks) deletion(kind tombstoneKind) []Hook {
+	if kind == finalTombstone {
+		return slices.Concat(h.Purging, h.Deleting, h.Delete)
+	}
+	return slices.Concat(h.Deleting, h.Delete)
 }
 
 const keptSettings = "settings"

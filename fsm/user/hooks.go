@@ -8,9 +8,9 @@ type Hook = func(tx *fsm.Tx, user string) error
 // Hooks holds other modules' callbacks for each user event; fsm.Module describes them. They run in order, in the
 // transaction that causes the event.
 type Hooks struct {
-	Create, Disable, Deleting, Delete, Depart []Hook
-	Revoke                                    []fsm.RevokeHook
-	Rename, Retain, Restore, MoveMessages     []fsm.RenameHook
+	Create, Disable, Purging, Deleting, Delete, Depart []Hook
+	Revoke                                             []fsm.RevokeHook
+	Rename, Retain, Restore, MoveMessages              []fsm.RenameHook
 
 	RenamingContact, Shelve []fsm.RenameHook
 	RenameContact           []fsm.ContactHook
@@ -23,6 +23,7 @@ func HooksOf(modules ...fsm.Module) (h Hooks) {
 	for _, m := range modules {
 		h.Create = with(h.Create, m.UserCreated)
 		h.Disable = with(h.Disable, m.UserDisabled)
+		h.Purging = with(h.Purging, m.UserPurging)
 		h.Deleting = with(h.Deleting, m.UserDeleting)
 		h.Delete = with(h.Delete, m.UserDeleted)
 		h.Depart = with(h.Depart, m.UserDeparted, m.UserDeleted)

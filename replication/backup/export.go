@@ -1,9 +1,7 @@
 package backup
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +9,6 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
-	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
@@ -32,31 +29,6 @@ func Export(ctx context.Context, w io.Writer, in Input, passphrase pki.Secret, m
 		return writeFault(e.writeWithUploads(w, in, machines))
 	}
 	return writeFault(e.write(w, nil))
-}
-
-// SingleFile turns the content r of a stored backup into a file that restores without the pool, and returns its size.
-// Uploaded files stay in the pool. Only a deduplicated backup is converted, and needs the passphrase. The caller closes
-// the result before r.
-func SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase pki.Secret) (io.ReadCloser, int64, error) {
-	content := bufio.NewReader(r)
-	if head, err := content.Peek(len(magic)); err != nil && err != io.EOF {
-		return nil, 0, err
-	} else if !backupstore.IsDeduplicatedMagic(head) {
-		return io.NopCloser(content), size, nil
-	}
-	e, err := newExporter(ctx, content, Input{Stream: content, Store: from}, passphrase)
-	if errors.Is(err, errLocked) {
-		return nil, 0, fault.New(fault.NotAcceptable, "backup.export", "", textBackupOtherPassphrase.Text())
-	} else if err != nil {
-		return nil, 0, err
-	}
-	head, err := e.m.encode()
-	if err != nil {
-		return nil, 0, err
-	}
-	out, w := io.Pipe()
-	go func() { w.CloseWithError(e.write(w, nil)) }()
-	return out, sealedSize(int64(len(head)) + e.m.stateSize()), nil
 }
 
 // exporter merges a backup file with its pool.

@@ -322,7 +322,7 @@ func TestSingleFile(t *testing.T) {
 	deduplicated := h.backup(2)
 	for name, passphrase := range map[string]pki.Secret{deduplicated: pass, h.first: nil} {
 		stored := h.input(name, nil).Stream.(*bytes.Reader)
-		r, size, err := SingleFile(t.Context(), stored, stored.Size(), h.dir, passphrase)
+		r, size, err := SingleFile(t.Context(), Input{Stream: stored, Store: h.dir}, stored.Size(), passphrase, Machines{})
 		h.check(err)
 		file, err := io.ReadAll(r)
 		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magicFor(false))) {
@@ -331,7 +331,7 @@ func TestSingleFile(t *testing.T) {
 		_, err = h.verify(Input{Stream: bytes.NewReader(file)})
 		h.check(err)
 	}
-	if _, _, err := SingleFile(t.Context(), h.input(deduplicated, nil).Stream, 0, h.dir, nil); !strings.Contains(fault.Explain(err), "muster backup export") {
+	if _, _, err := SingleFile(t.Context(), Input{Stream: h.input(deduplicated, nil).Stream, Store: h.dir}, 0, nil, Machines{}); !strings.Contains(fault.Explain(err), "muster backup export") {
 		t.Errorf("without its passphrase: %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/log"
 	"muster/router"
 )
 
@@ -18,6 +19,8 @@ type Owner struct {
 	Router *router.Router
 	// Check can refuse a new value.
 	Check func(value string) error
+	// With returns further entries that are committed with a new value.
+	With func(ctx context.Context) []*log.Entry
 	// System is resumed when a value is stored, even the same one: the account may have been unlocked there.
 	System *outside.System
 	// After runs after each attempt to store a value, also one that failed and may still be committed.
@@ -51,7 +54,12 @@ func store(ctx context.Context, o Owner, r request) error {
 	if o.After != nil {
 		defer o.After()
 	}
-	if err := o.Router.StoreSecret(ctx, r.name, r.value); err != nil {
+
+	var with []*log.Entry
+	if o.With != nil {
+		with = o.With(ctx)
+	}
+	if err := o.Router.StoreSecret(ctx, r.name, r.value, with...); err != nil {
 		return err
 	}
 	if o.System != nil {

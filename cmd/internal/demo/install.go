@@ -18,6 +18,7 @@ import (
 // install takes the steps of the installation checklist that an administrator would. The certificate is complete already.
 func (c *Cluster) install(ctx context.Context) error {
 	first := c.Nodes[0]
+	// The first backup starts at once.
 	if err := first.operate(ctx, "backup.passphrase", map[string]string{"passphrase": c.BackupPassphrase}, nil); err != nil {
 		return err
 	}
@@ -30,8 +31,6 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"presence.end_times", "true"},
 		{"presence.meeting_alone", "true"},
 		{"push.web", "true"},
-		{"backup.files", "true"},
-		{"backup.daily", "02:30"}, // the first backup starts at once, and is verified
 	} {
 		if err := first.client().Call(ctx, http.MethodPut, "/settings/"+setting[0], adminapi.SettingChange{Value: setting[1]}, nil); err != nil {
 			return err

@@ -329,6 +329,10 @@ func (r *Runner) populate(ctx context.Context) error {
 			}
 		}
 	}
+	// A demo has no second disk.
+	if err := c.Nodes[0].operate(ctx, "checklist.dismiss", map[string]string{"item": "backups"}, nil); err != nil {
+		return err
+	}
 	// whoever is on this machine may play the call manager
 	return c.Nodes[0].client().Call(ctx, http.MethodPut, "/settings/sip.trunks", adminapi.SettingChange{Value: "127.0.0.1"}, nil)
 }

@@ -110,7 +110,7 @@ func (k archivist) Archiver() backups.Archiver { return k.archiver() }
 
 // StoreBackup implements backups.Host.
 func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files, base bool, progress func(done, total int64)) error {
-	return k.n.takeBackup(ctx, adminapi.BackupRequest{Files: files}, func(src backup.Source) (*backup.Manifest, error) {
+	return k.n.takeBackup(ctx, adminapi.BackupRequest{Files: &files}, func(src backup.Source) (*backup.Manifest, error) {
 		if base {
 			src.Archiver = k.archiver()
 		}
@@ -135,6 +135,9 @@ func (k archivist) CheckBackup(ctx context.Context, r io.Reader, from backupstor
 	if m.Uploads != nil && !m.UploadReport.Unchecked {
 		c.Counts = append(c.Counts, backupfile.Count{Name: "uploaded files", Count: m.UploadReport.Present})
 	}
+	if m.Uploads == nil && m.UploadReport.Listed > 0 {
+		c.Counts = append(c.Counts, backupfile.Count{Name: "omitted files", Count: m.UploadReport.Listed})
+	}
 	return c, backupfile.Whole, nil
 }
 
@@ -156,7 +159,8 @@ func (n *Node) takeBackup(ctx context.Context, req adminapi.BackupRequest, write
 	}
 	defer n.backingUp.Unlock()
 	src := backup.Source{Control: n.state, Machines: BackupMachines(), Identity: n.identity, Temp: n.o.Config.Data, Software: n.o.Release}
-	if store := part[uploadStore](n); req.Files && store != nil {
+	withFiles := req.Files == nil || *req.Files
+	if store := part[uploadStore](n); withFiles && store != nil {
 		src.OpenUpload = store.OpenForBackup
 		src.Uploaded = func(set backup.UploadSet) {
 			for _, f := range partsAs[interface{ FilesBackedUp(int64) }](n) {

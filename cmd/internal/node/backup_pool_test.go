@@ -3,6 +3,8 @@ package node
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -43,6 +45,8 @@ func TestDownloadedBackupRestoresAlone(t *testing.T) {
 				nodetest.AwaitReady(t, n)
 				_, err := n.propose(t.Context(), config.SetEntry("backup.deduplicate", tc.setting, 0))
 				check(err)
+				_, err = n.propose(t.Context(), config.SetEntry("backup.daily", "", 0))
+				check(err)
 				check(storePassphrase(t.Context(), f, stored))
 				check(n.state.Flush())
 				check(n.state.Pebble().Flush()) // writes an SSTable
@@ -67,4 +71,17 @@ func TestDownloadedBackupRestoresAlone(t *testing.T) {
 			})
 		})
 	}
+}
+
+// downloadStored saves a stored backup as the console sends it, away from the repository.
+func (l *lab) downloadStored(name string) (path string) {
+	r, _, err := l.backups().Kept(l.t.Context(), name)
+	l.check(err)
+	defer r.Close()
+	content, err := io.ReadAll(r)
+	l.check(err)
+
+	path = filepath.Join(l.t.TempDir(), name)
+	l.check(os.WriteFile(path, content, 0o600))
+	return path
 }

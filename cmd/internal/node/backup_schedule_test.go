@@ -29,6 +29,7 @@ func (m *machine) setBackupPassphrase(passphrase string) {
 }
 
 func (m *machine) scheduleBackups(interval string, node uint32) {
+	m.must(config.SetEntry("backup.daily", "", 0))
 	m.setBackupPassphrase(labPassphrase)
 	m.must(config.SetEntry("backup.log_interval", interval, 0))
 	m.must(config.SetEntry("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"), node))

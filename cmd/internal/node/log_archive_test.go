@@ -19,8 +19,8 @@ import (
 
 // scheduleBackups starts log archiving. The next daily backup is hours away.
 func (l *lab) scheduleBackups(passphrase string) {
+	l.set("backup.daily", "")
 	l.check(storePassphrase(l.t.Context(), l.backups(), passphrase))
-	l.set("backup.files", "true")
 	l.set("backup.log_interval", "2s")
 	l.set("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"))
 }
@@ -143,6 +143,7 @@ func TestManualCheckFindsDamage(t *testing.T) { nodetest.Run(t, testManualCheckF
 func testManualCheckFindsDamage(t *testing.T) {
 	for _, interval := range []string{"2s", "0s"} {
 		l := newLab(t, "local")
+		l.set("backup.daily", "")
 		l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
 		l.set("backup.verify_interval", "0s")
 		l.set("backup.log_interval", interval)

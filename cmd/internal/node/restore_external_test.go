@@ -87,6 +87,7 @@ func testTrialRestore(t *testing.T) {
 	t.Cleanup(func() { cm.Close() })
 	l.do("sync.password", url.Values{"password": {"secret"}})
 	l.admin("POST", "/operations/file.secret", `{"of":"bucket","secret":"secret"}`)
+	l.set("backup.daily", "")
 	l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
 	for _, s := range [][2]string{{"files.bucket_key", s3.Key}, {"files.bucket_region", "here"}, {"files.bucket", s3.Address}, {"files.storage", "bucket"},
 		{"files.copies", l.sftpServer("files.copies_host_key", copies.Path)}, {"backup.destination", l.sftpServer("backup.sftp_host_key", stored.Path)}, {"backup.keep", "1"},
@@ -101,7 +102,7 @@ func testTrialRestore(t *testing.T) {
 	l.await("the original does not call back", func() bool { return callbacks.Load() > 0 })
 	path := l.upload("contract.txt", "signed")
 	l.await("the original does not copy or write back", func() bool { return len(namesIn(t, copies)) == 1 && cm.Assigned("user00001") == "n1" })
-	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true})
+	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase})
 	old := backupfile.Name("test", time.Now().Add(-48*time.Hour))
 	l.check(os.WriteFile(filepath.Join(stored.Path, old), nil, 0o600))
 	original := slices.Collect(maps.Keys(s3.Objects()))[0]
@@ -259,8 +260,10 @@ func testBackupWithUnreadableFiles(t *testing.T) {
 			l.check(os.WriteFile(path, []byte("DAMAGED"), 0o600))
 		}
 	}
-	l.set("backup.files", "true")
-	for _, file := range []string{filepath.Join(l.o.Config.Data+"-backups", l.storeBackup()), l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true, NoMessages: true})} {
+	l.set("backup.daily", "")
+	l.check(storePassphrase(t.Context(), l.backups(), labPassphrase))
+	stored := l.storeBackup()
+	for _, file := range []string{filepath.Join(l.o.Config.Data+"-backups", stored), l.downloadStored(stored), l.download(adminapi.BackupRequest{Passphrase: labPassphrase, NoMessages: true})} {
 		r, err := backup.Verify(t.Context(), backup.Input{Path: file}, pki.Secret(labPassphrase), BackupMachines(), nil)
 		if err != nil || r.UploadReport != (backup.UploadReport{Listed: 3, Present: 1}) {
 			t.Errorf("%s: %+v, %v", file, r, err)
@@ -268,7 +271,7 @@ func testBackupWithUnreadableFiles(t *testing.T) {
 	}
 	l.await("no alarm is raised", func() bool { return l.alarmed("backup-incomplete") })
 	password := l.admin("POST", "/operations/phone.password", `{"user":"lea@x.test"}`)
-	options := restoreOptions(l.o.Config, backup.Input{Path: l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true})})
+	options := restoreOptions(l.o.Config, backup.Input{Path: l.download(adminapi.BackupRequest{Passphrase: labPassphrase})})
 	conf := l.elsewhere()
 	options.Dir, options.NewKey = conf.Data, true
 	_, _, err := backup.Restore(t.Context(), options)

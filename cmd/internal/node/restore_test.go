@@ -302,7 +302,7 @@ func testRestoreGivesBackTheService(t *testing.T) {
 		t.Errorf("the cluster stores the secrets %v, the test covers %v", got, want)
 	}
 
-	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true})
+	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase})
 	conf := l.o.Config
 	l.Kill()
 	l.check(os.RemoveAll(conf.Data))

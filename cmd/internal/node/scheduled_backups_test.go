@@ -29,6 +29,9 @@ func testKeptBackups(t *testing.T) {
 	if err := f.WriteNow(""); !fault.Is(err, fault.NotAcceptable) {
 		t.Errorf("without a passphrase: %v", err)
 	}
+	if _, err := n.propose(t.Context(), config.SetEntry("backup.daily", "", 0)); err != nil {
+		t.Fatal(err)
+	}
 	if err := storePassphrase(t.Context(), f, "correct horse"); err != nil {
 		t.Fatal(err)
 	}

@@ -266,6 +266,6 @@ func (w *deletionWorld) alarmed() bool {
 
 func (w *deletionWorld) deleteUsers() {
 	for _, name := range deletionUsers {
-		w.must(user.EraseEntry(at(name)))
+		w.must(user.PurgeEntry(at(name)))
 	}
 }

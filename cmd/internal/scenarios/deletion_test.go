@@ -38,7 +38,7 @@ var deletionPaths = []struct {
 	counted     int64 // by the preview
 	deletes     []string
 }{
-	{name: "archive.max_age", value: "1s", counted: 5, deletes: []string{plainMessage, plainRoom, offlineMessage}},
+	{name: "archive.max_age", value: "1s", counted: 10, deletes: []string{plainMessage, plainRoom, offlineMessage, plainFile}},
 	{name: "archive.max_bytes", value: "1", counted: 4, deletes: []string{plainMessage, plainRoom}},
 	{name: "compliance.retention", value: "1s", counted: 1, deletes: []string{plainRecord}},
 	{name: "files.expiry", value: "1h", files: fileSetup{age: time.Hour}, counted: 5, deletes: []string{plainFile}},
@@ -52,7 +52,7 @@ var deletionPaths = []struct {
 		w.must(directory.RosterEntry("g2", "Interns", everyone, nil))
 	}},
 	{name: "deleting all users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: (*deletionWorld).deleteUsers},
-	{name: "the end of account.deleted_retention", deletes: []string{plainMessage, offlineMessage, plainFile}, run: func(w *deletionWorld) {
+	{name: "the end of account.deleted_retention", deletes: []string{plainMessage, offlineMessage}, run: func(w *deletionWorld) {
 		w.must(config.SetEntry("account.deleted_retention", "1h", 0))
 		for _, name := range deletionUsers {
 			w.must(user.DeleteEntry(w.machine, at(name)))
@@ -67,7 +67,7 @@ var deletionPaths = []struct {
 			w.t.Errorf("purging a held user: %v", err)
 		}
 	}},
-	{name: "importing over deleted users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: importOverDeletedUsers},
+	{name: "importing over deleted users", deletes: []string{plainMessage, offlineMessage}, run: importOverDeletedUsers},
 	{name: "moving all users to a peer", deletes: []string{plainMessage, offlineMessage}, run: moveUsers},
 	{name: "destroying all rooms", deletes: []string{plainRoom}, run: func(w *deletionWorld) {
 		for _, room := range w.rooms {
@@ -196,10 +196,10 @@ func TestHoldCoversDeletedUsersFiles(t *testing.T) {
 	})
 }
 
-// TestAttachmentsEndWithTheirRecords: the files of a deleted user go when their records expire or their hold is released.
+// TestAttachmentsEndWithTheirRecords: the files of a purged user go when their records expire or their hold is released.
 func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
-		w.must(user.EraseEntry(at("ann")))
+		w.must(user.PurgeEntry(at("ann")))
 		w.must(config.SetEntry("compliance.retention", "1s", 0))
 		time.Sleep(testGrace + 5*time.Minute)
 		gone := []string{plainFile, plainRecord, plainAttachment}

@@ -83,7 +83,7 @@ func TestFileRetraction(t *testing.T) {
 
 		m.post("alice", "r", retractionXML(posted))
 		m.wantFileRetracted(true)
-		if files.Room(m.machine, jid.MustParse(at("alice")), 1) == nil {
+		if files.Room(m.machine, jid.MustParse(at("alice")), 1, time.Now()) == nil {
 			m.t.Error("the retracted file has left the quota")
 		}
 	})
@@ -98,6 +98,31 @@ func TestFileRetraction(t *testing.T) {
 		m.step("wait 30s")
 		m.wantFileRetracted(true)
 	})
+}
+
+func TestFileModeration(t *testing.T) {
+	for name, tt := range map[string]struct {
+		poster    string
+		forwarded bool
+		ends      bool
+	}{
+		"of the uploader's message": {"bob", false, true},
+		"of another user's message": {"alice", false, false},
+		"after a forward":           {"bob", true, false},
+	} {
+		withRoom(t, name, "", func(m *mucRig) {
+			m.must(files.PutEntry(files.File{ID: keyOf(plainFile), Owner: at("bob"), Digest: make([]byte, 32), Copy: "c", Object: "c"}))
+			m.join("bob", "")
+			posted := m.idOf("stanza-id", m.post(tt.poster, "p", attachmentXML(plainFile)))
+			if tt.forwarded {
+				m.send("bob", "%s", directXML("carol", "1", attachmentXML(plainFile)))
+			}
+
+			moderate := "<moderate xmlns='urn:xmpp:message-moderate:1' id='" + posted + "'><retract xmlns='urn:xmpp:message-retract:1'/></moderate>"
+			m.has(m.iq("alice", "set", moderate), iqAccepted)
+			m.wantFileRetracted(tt.ends)
+		})
+	}
 }
 
 func (w *deletionWorld) wantDownload(kind string, want bool) {

@@ -7,7 +7,11 @@ import (
 	"time"
 
 	files "muster/feature/filetransfer/files/state"
+	record "muster/feature/records/state"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/log"
 )
 
 // TestFilesExpire: a file goes when the time that the setting gives it is over, and those that are newer stay.
@@ -31,6 +35,55 @@ func TestFilesExpire(t *testing.T) {
 		time.Sleep(time.Hour + 5*time.Minute)
 		if there("old") || !there("new") {
 			t.Errorf("after two hours the old file is there: %v, the new one: %v", there("old"), there("new"))
+		}
+	})
+}
+
+// TestFilesOfDeletedUser: recipients can download them until the user is purged.
+func TestFilesOfDeletedUser(t *testing.T) {
+	for name, purged := range map[string]bool{"the retention period ends": false, "purged": true} {
+		t.Run(name, func(t *testing.T) {
+			withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
+				w.must(config.SetEntry("account.deleted_retention", "1h", 0))
+				w.must(user.DeleteEntry(w.machine, at("ann")))
+				w.wantDownload(plainFile, true)
+
+				if purged {
+					w.run("user.purge", map[string]any{"user": "ann"})
+				}
+				time.Sleep(time.Hour + 5*time.Minute)
+				if len(user.DeletedWith(w.machine, at("ann"))) > 0 {
+					t.Fatal("the account was not erased")
+				}
+				w.wantDownload(plainFile, !purged)
+			})
+		})
+	}
+}
+
+// TestUpgradeKeepsFiles: archive.max_age deletes new files, but none that release 1.9 has stored for a year.
+func TestUpgradeKeepsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newClusterAt(t, log.LastingFiles-1, 1)
+		defer w.close()
+		w.addUser("alice", false)
+		put := func(id string) {
+			w.must(files.PutEntry(files.File{ID: id, Owner: at("alice"), Digest: make([]byte, 32), Copy: id, Holders: []uint32{1}}))
+		}
+		there := func(id string) bool { _, ok := files.Get(w.router.State(), id); return ok }
+
+		const year = int64(365 * 24 * time.Hour)
+		w.must(config.SetEntry("retention.grace", "0s", 0))
+		w.must(config.SetEntry("archive.max_age", "1h", 0))
+		w.must(record.LimitsEntry(record.Limit{Name: "files.expiry", Wanted: year, Applied: year})) // as 1.9 has stored it
+		put("old")
+		time.Sleep(2 * time.Hour)
+
+		w.must(cluster.VersionEntry(log.LastingFiles))
+		put("new")
+		time.Sleep(time.Hour + 5*time.Minute)
+		if !there("old") || there("new") {
+			t.Errorf("the old file is there: %v, the new one: %v", there("old"), there("new"))
 		}
 	})
 }

@@ -91,16 +91,18 @@ func (w *world) retractFile(args []string) bool {
 	return response != nil && response.StatusCode == http.StatusNotFound
 }
 
-// checkFiles checks that a file can be downloaded until its owner is deleted.
+// checkFiles checks that a file can be downloaded until its owner is purged.
 func (w *world) checkFiles(report reporter) {
 	for _, u := range w.uploads {
 		w.count("downloads")
 		_, content, err := w.request(u.cluster, http.MethodGet, u.url, "", nil)
-		switch deleted := w.facts().name(u.owner) == ""; {
-		case err == nil && content != u.content, err != nil && !deleted && !u.optional:
+		deleted := w.facts().name(u.owner) == ""
+		purged := deleted && !w.facts().has(fact{kind: deletedFact, to: u.owner.number})
+		switch {
+		case err == nil && content != u.content, err != nil && !purged && !u.optional:
 			report("loss.file", "%s of %v has %q: %v", u.url, u.owner, content, err)
-		case err == nil && deleted && !u.owner.moved:
-			report("revoked.file", "%s can be downloaded after the deletion of %v", u.url, u.owner)
+		case err == nil && purged && !u.owner.moved:
+			report("revoked.file", "%s can be downloaded after the purge of %v", u.url, u.owner)
 		}
 	}
 }

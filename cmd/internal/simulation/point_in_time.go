@@ -31,13 +31,12 @@ func (w *world) scheduleBackups([]string) bool {
 		return false
 	}
 	w.repository.scheduled = w.change(func() error {
-		err := w.do(w.main, "backup.passphrase", input{"passphrase": datacenter.Passphrase}, nil)
-		for _, s := range [][2]string{{"backup.folder", datacenter.BackupFolder}, {"backup.files", "true"}, {"backup.log_interval", logInterval.String()}, {"backup.daily", "02:30"}} {
-			if err == nil {
-				err = w.do(w.main, "settings.set", setting(s[0], s[1]), nil)
+		for _, s := range [][2]string{{"backup.folder", datacenter.BackupFolder}, {"backup.log_interval", logInterval.String()}} {
+			if err := w.do(w.main, "settings.set", setting(s[0], s[1]), nil); err != nil {
+				return err
 			}
 		}
-		return err
+		return w.do(w.main, "backup.passphrase", input{"passphrase": datacenter.Passphrase}, nil)
 	}, func(facts) {})
 	w.repository.version = len(w.versions) - 1
 	return true

@@ -159,6 +159,7 @@ func (g *growth) schedule() {
 	n.set("backup.deduplicate", "true")
 	n.set("backup.verify_interval", "0s")
 	n.set("backup.log_interval", "10s")
+	n.set("backup.daily", "")
 	if _, errs, status := n.musterIn(growthPassphrase, "backup", "passphrase"); status != 0 {
 		g.t.Fatal(errs)
 	}

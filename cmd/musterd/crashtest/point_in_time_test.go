@@ -28,6 +28,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	if err := os.WriteFile(key, []byte(passphrase+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	c.nodes[0].set("backup.daily", "")
 	if _, errs, status := c.nodes[0].musterIn(passphrase+"\n", "backup", "passphrase"); status != 0 {
 		t.Fatal(errs)
 	}

@@ -138,6 +138,7 @@ func (s *healthySite) scheduleBackups() {
 	}
 
 	first := s.nodes[0]
+	first.set("backup.daily", "")
 	first.must(http.MethodPost, "/operations/backup.passphrase", map[string]string{"passphrase": "correct horse battery staple"}, nil)
 	first.set("backup.folder", folder)
 	first.set("backup.log_interval", "5s")

@@ -432,7 +432,7 @@ type Rebalance struct {
 type BackupRequest struct {
 	Passphrase string `json:"passphrase"`
 	NoMessages bool   `json:"no_messages,omitempty"` // leave archives and waiting messages out
-	Files      bool   `json:"files,omitempty"`       // include uploaded files
+	Files      *bool  `json:"files,omitempty"`       // include uploaded files; nil: true
 }
 
 // Event is a part of the state, sent when it differs from what was sent of that name before.

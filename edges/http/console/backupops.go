@@ -47,7 +47,9 @@ func backupOperations(b Backups) []operation.Operation {
 			return err
 		}
 		defer f.Close()
-		in.to.SetSize(size)
+		if size >= 0 {
+			in.to.SetSize(size)
+		}
 		_, err = io.Copy(in.to, f)
 		return fault.Wrap(err, fault.Unavailable, backupSend.Name, in.name)
 	})

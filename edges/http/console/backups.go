@@ -72,7 +72,7 @@ func makeBackup(q *request) error {
 	info, _ := cluster.Get(q.c.o.State)
 	q.w.Header().Set("Content-Disposition", `attachment; filename="`+backupfile.Name(info.Name, q.c.now())+`"`)
 	file := http.NewDownload(q.w)
-	_, err := execute(q, adminapi.OpBackupCreate, adminapi.CreateBackup{To: file, Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == "", Files: q.PostFormValue("files") != ""}})
+	_, err := execute(q, adminapi.OpBackupCreate, adminapi.CreateBackup{To: file, Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == "", Files: new(q.PostFormValue("files") != "")}})
 	if file.Finish(err) != nil {
 		return q.again(showBackups, err)
 	}

@@ -24,6 +24,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -343,9 +344,18 @@ func (r *fedRun) peer(domain string) *fedPeer {
 	return r.peers[domain]
 }
 
+// owner returns a remote JID's node. There is none in a partition, or while a restore is unconfirmed: the original
+// cluster may still have the same dialogs.
+func (r *fedRun) owner(remote jid.JID) (node uint32, known bool) {
+	if restore.Pending(r.State) {
+		return 0, false
+	}
+	return r.Router.ServiceHome(remote)
+}
+
 // owns reports whether this node is a remote JID's owner.
 func (r *fedRun) owns(remote jid.JID) bool {
-	node, ok := r.Router.ServiceHome(remote)
+	node, ok := r.owner(remote)
 	if !ok {
 		r.awaitRejoin()
 	}
@@ -354,7 +364,7 @@ func (r *fedRun) owns(remote jid.JID) bool {
 
 // partitioned reports whether this node cannot tell what it owns. Its dialogs then rest until awaitRejoin wakes them.
 func (r *fedRun) partitioned(remote jid.JID) bool {
-	_, known := r.Router.ServiceHome(remote)
+	_, known := r.owner(remote)
 	if !known {
 		r.awaitRejoin()
 	}

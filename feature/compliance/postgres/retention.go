@@ -73,7 +73,7 @@ func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *co
 	if s.exported, _ = oldestUnexported(e.messages, p.next); s.exported.IsZero() {
 		s.exported = p.latest
 	}
-	if cutoff, expires := guard.Cutoff(compliance.Archived); expires {
+	if cutoff, expires := guard.Cutoff(); expires {
 		if err := s.step(ctx, "archive", cutoff); err != nil {
 			return false, err
 		}

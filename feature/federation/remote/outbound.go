@@ -12,6 +12,7 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/feature/presence/endtime"
 	"muster/fsm"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -122,7 +123,7 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
-	if f.dormant(to.String()) {
+	if f.dormant(to.String()) || restore.Pending(c.State()) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}

@@ -107,6 +107,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
 	reg.OnCallNode(askRetry, f.retry)
 	reg.Schedule(router.Job{Name: "federation", Every: sweepInterval, Step: f.sweep})
+	f.followRestore(reg)
 	return nil
 }
 
@@ -143,6 +144,8 @@ func (f *Feature) transmit(p *stanza.Packet, id router.Transfer, done func(error
 	switch t := f.named(f.r.Resolve(p.To).Transport); {
 	case t == nil:
 		done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()+": neither federation nor a peer cluster serves this JID"))
+	case f.withholds(t):
+		done(errUnconfirmed)
 	case t.SendOnce != nil:
 		t.SendOnce(p, id, done)
 	default:

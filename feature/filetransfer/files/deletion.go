@@ -17,7 +17,8 @@ func (f *Feature) deletionGuard() *compliance.Guard {
 func (f *Feature) deletionTime() time.Time { return compliance.DeletionTime(f.r.State(), time.Now()) }
 
 func itemOf(file state.File) compliance.Item {
-	return compliance.Item{Kind: compliance.File, Parties: []string{file.Owner}, Time: file.Time, File: file.ID}
+	return compliance.Item{Kind: compliance.File, Parties: []string{file.Owner}, Time: file.Time, File: file.ID,
+		Retracted: file.Retracted, KeptForYear: !file.FollowsMessages}
 }
 
 // keptCopies returns the IDs among those without a row whose bytes must stay, because a later backup may bring the row back.
@@ -105,7 +106,7 @@ func (d *deletion) commit(ctx context.Context) error {
 	return nil
 }
 
-// expire deletes the files beyond files.expiry, and the orphans that nothing protects any more.
+// expire deletes the files beyond their retention period, and the orphans that nothing protects any more.
 func (f *Feature) expire(ctx context.Context, peers *claims) error {
 	old, copying := f.newDeletion(), f.r.Live().String(state.CopyTo) != ""
 	state.Each(f.r.State(), "", func(file state.File) bool {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
 	"muster/internal/storage/blob"
@@ -54,7 +53,7 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 
 // served reports whether a file exists for users, and not only for compliance exports.
 func served(file state.File) bool {
-	return !file.Orphan && !file.Retracted && !user.IsAlias(file.Owner)
+	return !file.Orphan && !file.Retracted
 }
 
 func (f *Feature) open(ctx context.Context, file state.File, during outage) (*blob.Content, error) {

@@ -219,7 +219,7 @@ func (f *Feature) request(c *router.Ctx, iq *stanza.Packet) {
 		refuse(e)
 		return
 	}
-	if err := state.Room(c.State(), owner, size); err != nil {
+	if err := state.Room(c.State(), owner, size, time.Now()); err != nil {
 		c.ReplyFault(iq, err)
 		return
 	}

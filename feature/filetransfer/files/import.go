@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/url"
 	"path"
+	"time"
 
 	"muster/feature/filetransfer/files/state"
 	"muster/fsm/user"
@@ -77,7 +78,7 @@ func (f *Feature) admitImport(s slot) error {
 		return fault.New(fault.NotAcceptable, "file.import", s.Owner, "the file's owner has no account")
 	case s.Size > f.largest():
 		return fault.New(fault.TooLarge, "file.import", "", "the file is larger than files.max_size: raise it and import again")
-	case state.Room(f.r.State(), owner, s.Size) != nil:
+	case state.Room(f.r.State(), owner, s.Size, time.Now()) != nil:
 		return fault.New(fault.TooLarge, "file.import", s.Owner, "the file exceeds files.quota of its owner, or files.space: raise the limit and import again")
 	}
 	return nil

@@ -118,7 +118,7 @@ type Shown struct {
 	MB      string    `json:"mb"`
 	Digest  string    `json:"sha256"`
 	Added   time.Time `json:"added"`
-	Expires time.Time `json:"expires"`
+	Expires time.Time `json:"expires,omitzero"` // zero: never
 	Held    string    `json:"held,omitempty"`
 	Nodes   []string  `json:"nodes,omitempty"`
 	Object  string    `json:"object,omitempty"`
@@ -130,7 +130,10 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 		return nil, noSuchFile("file.show", in.File)
 	}
 	out := &Shown{ID: fileid.Public(file.ID), Owner: file.Owner, Name: file.Name, Type: file.Type, MB: megabytes(file.Size), Digest: fmt.Sprintf("%x", file.Digest),
-		Added: file.Time.UTC().Truncate(time.Second), Expires: file.Time.Add(f.r.Live().Duration(compliance.FileExpiry)).UTC().Truncate(time.Second)}
+		Added: file.Time.UTC().Truncate(time.Second)}
+	if end, expires := f.deletionGuard().FileExpires(itemOf(file)); expires {
+		out.Expires = end.UTC().Truncate(time.Second)
+	}
 	switch file.Verdict {
 	case state.Awaited:
 		out.Held = "until it is checked"

@@ -11,6 +11,7 @@ import (
 	"muster/feature/filetransfer/files/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -18,8 +19,8 @@ import (
 	"muster/router"
 )
 
-// A file's download ends when its uploader retracts (XEP-0424) a message that has it attached, unless it is still in
-// use (uses.go). The cluster with the message finds the file, and the cluster with the file decides.
+// A file's download ends when the uploader's message that has it attached is retracted (XEP-0424) or moderated (XEP-0425),
+// unless it is still in use (uses.go). The cluster with the message finds the file, and the cluster with the file decides.
 
 const (
 	retractMethod = "files.retract" // the uploader has retracted the file in a room of the calling cluster
@@ -51,11 +52,17 @@ func (f *Feature) isRoom(address string) bool {
 	return err == nil && f.r.Resolve(j).Class == router.ServiceJID
 }
 
+// isPeerOccupant reports whether a message goes from a peer cluster's user to a room of this cluster.
+func (f *Feature) isPeerOccupant(from, to string) bool {
+	j, err := jid.Parse(from)
+	return err == nil && f.isRoom(to) && f.r.IsPeer(j)
+}
+
 // applyRetraction does nothing for a message that retracts no file. m has no Number if it is not stored.
 func (f *Feature) applyRetraction(ctx context.Context, m *message.Message) error {
-	author, _ := jid.Parse(m.From) // the zero JID owns no file
-	fromPeer := f.isRoom(m.To) && f.r.IsPeer(author)
-	if uploads, _ := state.Usage(f.r.State(), author); uploads == 0 && !fromPeer {
+	sender, _ := jid.Parse(m.From) // the zero JID owns no file
+	moderated := f.isRoom(m.To) && revision.IsModeration(m)
+	if uploads, _ := state.Usage(f.r.State(), sender); uploads == 0 && !moderated && !f.isPeerOccupant(m.From, m.To) {
 		return nil
 	}
 
@@ -89,12 +96,16 @@ func (f *Feature) applyRetraction(ctx context.Context, m *message.Message) error
 		return err
 	}
 
+	author := m.From
+	if moderated {
+		author = compliance.PresentName(f.r.State(), versions[0].From, versions[0].Time)
+	}
 	for _, id := range slices.Sorted(maps.Keys(sent)) {
 		retract := f.retractHere
-		if _, here := state.Get(f.r.State(), id); !here && fromPeer {
+		if _, here := state.Get(f.r.State(), id); !here && f.isPeerOccupant(author, m.To) {
 			retract = f.retractOnPeer
 		}
-		err = errors.Join(err, retract(ctx, retractedFile{id, m.From, m.To, sent[id], versions}))
+		err = errors.Join(err, retract(ctx, retractedFile{id, author, m.To, sent[id], versions}))
 	}
 	return err
 }

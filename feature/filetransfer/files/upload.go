@@ -112,7 +112,7 @@ func (f *Feature) expect(id string, owner jid.JID, size int64) error {
 	if _, coming := f.coming[id]; coming {
 		return fault.New(fault.Conflict, "file.put", id, "an upload of this file is already in progress")
 	}
-	if err := state.Room(f.r.State(), owner, size+f.by[owner.String()]); err != nil {
+	if err := state.Room(f.r.State(), owner, size+f.by[owner.String()], time.Now()); err != nil {
 		return err
 	}
 	f.coming[id] = size

@@ -269,7 +269,7 @@ func (t *Retention) forgetLost(ctx context.Context) error {
 
 // trimAge removes what is too old.
 func (t *Retention) trimAge(ctx context.Context) error {
-	cutoff, expires := t.guard().Cutoff(compliance.Archived)
+	cutoff, expires := t.guard().Cutoff()
 	if !expires {
 		return nil
 	}

@@ -35,6 +35,7 @@ import (
 	"muster/feature/presence/interruption"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/outside"
@@ -359,7 +360,7 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n alert.Alert) {
 	if u, _ := user.Get(c.State(), c.User().String()); !u.Active() || !state.Registered(c.State(), c.User(), s) {
 		return // revoked while the notification was queued
 	}
-	if n.Obsolete(f.r) || f.silenced(n) {
+	if n.Obsolete(f.r) || f.silenced(n) || restore.Pending(c.State()) {
 		return
 	}
 	if !f.reachable(s.JID.Domain) {

@@ -41,10 +41,10 @@ var (
 		"The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
 		"`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume.")
 	alarmStale = monitor.DeclareAlarm("backup-stale", monitor.Warning,
-		"Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed.",
-		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue.")
+		"Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed, or the enabled `muster-backup.timer` has written no backup for 36 hours.",
+		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue. For the timer, see `journalctl -u muster-backup`.")
 	alarmUnconfirmed = monitor.DeclareAlarm("restore-unconfirmed", monitor.Warning,
-		"The cluster was restored from a backup. Until you confirm the restore, the cluster does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
+		"The cluster was restored from a backup. Until you confirm the restore, the cluster sends nothing to federated servers or peer clusters, and no push notifications or email to users. It does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
 		"If this cluster replaces the original cluster, run `muster backup confirm-restore`. Do not confirm a trial restore.")
 )
 
@@ -63,6 +63,7 @@ var (
 	reasonUnlocked    = phrase.New("alarm.backup-unlocked", "the Object Lock of the files that %s reuses in %s could not be extended. Grant s3:GetObjectRetention and s3:PutObjectRetention")
 	reasonSpace       = phrase.New("alarm.backup-space", "%s has %d MB left for backups, and each takes about %d MB. Delete manual backups with muster backup delete, or lower backup.retention for scheduled ones; muster backup list says what is retained")
 	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
-	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+
+	reasonTimer       = phrase.New("alarm.backup-stale.timer", "muster-backup.timer has written no backup to %s since %s, so later changes would be lost with the cluster. See journalctl -u muster-backup")
+	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; federation, peering, push notifications, email to users, deletions in S3, SFTP file copies, CUCM write-back "+
 		"and scheduled backups are suspended. If it replaces the original, run muster backup confirm-restore")
 )

@@ -40,7 +40,7 @@ import (
 var (
 	setFolder = config.String("backup.folder", "", checkFolder, config.Node,
 		"Directory in which a node stores backups; the service user needs write access. Empty: the data directory's path with -backups appended.")
-	setFiles = config.Bool("backup.files", false, config.Node,
+	setFiles = config.Bool("backup.files", true, config.Node,
 		"Whether stored backups include uploaded files. Each file is stored once and shared by all retained backups. Files in files.bucket are not included.")
 )
 
@@ -62,8 +62,9 @@ type Host interface {
 	Spare() int64
 	// Pool is where this cluster's stored backups share uploaded files.
 	Pool() backupstore.Pool
-	// SingleFile turns the content of a stored backup into a file that restores on its own, and returns its size.
-	SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error)
+	// SingleFile turns the content of a stored backup into a file that restores on its own, and returns its size,
+	// which is negative if it is unknown.
+	SingleFile(ctx context.Context, name string, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error)
 	// SFTPKeySeed is the seed of the cluster's Ed25519 client key.
 	SFTPKeySeed() []byte
 	// Archiver returns the node's log archiver.
@@ -83,6 +84,7 @@ type Feature struct {
 	system *outside.System // the destination
 
 	files      vfs.FS // nil: the node has no data directory
+	dataDir    string
 	damagePath string
 
 	wakeSchedule, wakeVerify jobs.Signal              // end the backoff of these jobs
@@ -110,7 +112,7 @@ type Feature struct {
 	activity   activity
 	expiry     expiryState
 
-	receipts, space, stray []monitor.Alarm // see the files of these names
+	receipts, space, stray, timer []monitor.Alarm // see the files of these names
 
 	unreadable int64     // uploaded files that the latest backup with files lacks
 	incomplete time.Time // since when
@@ -143,7 +145,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	f.host = router.Part[Host](reg.Env())
-	f.r = reg.Router()
+	f.r, f.dataDir = reg.Router(), reg.Env().DataDir
 	f.loadDamage(reg.Env())
 	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster test backup", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
 	reg.OnCallNode(askActivity, f.answerActivity)
@@ -181,7 +183,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	all = append(all, f.staleAlarms(all)...)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all = append(all, f.space...)
+	all = slices.Concat(all, f.space, f.timer)
 	if failed := cmp.Or(f.failed, f.expiry.failed); failed != nil {
 		all = append(all, *failed)
 	}

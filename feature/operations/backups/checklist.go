@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/feature/operations/backups/state"
-	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/phrase"
 	"muster/internal/storage/backupfile"
@@ -16,11 +15,11 @@ import (
 const askVerified = "backups.verified"
 
 var (
-	textUnscheduled    = phrase.New("checklist.backups.unscheduled", "No backups are scheduled, so all data would be lost with the cluster. Run muster secret set backup-passphrase, then set backup.folder, backup.files and backup.daily.")
-	textWithoutUploads = phrase.New("checklist.backups.without-uploads", "The backups of %s omit uploaded files, so a restore would lose them. Set backup.files to true.")
-	textUnconfirmed    = phrase.New("checklist.backups.unconfirmed", "This restored cluster writes no scheduled backups until you run muster backup confirm-restore.")
-	textUnverified     = phrase.New("checklist.backups.unverified", "No stored backup has been verified. Find the latest with muster backup list, and run muster backup check NAME.")
-	textUnreported     = phrase.New("checklist.backups.silent", "node %s did not report its backups; check the node with muster status")
+	textUnscheduled = phrase.New("checklist.backups.unscheduled", "No backups are scheduled, so all data would be lost with the cluster. Set backup.folder or backup.destination, then run muster secret set backup-passphrase. If you have turned the schedule off, set backup.daily.")
+	textOnDataDisk  = phrase.New("checklist.backups.on-data-disk", "The backups are on the same file system as the data, and would be lost with it. Set backup.folder to a remote mount, or set backup.destination.")
+	textUnconfirmed = phrase.New("checklist.backups.unconfirmed", "This restored cluster writes no scheduled backups until you run muster backup confirm-restore.")
+	textUnverified  = phrase.New("checklist.backups.unverified", "No stored backup has been verified. Find the latest with muster backup list, and run muster backup check NAME.")
+	textUnreported  = phrase.New("checklist.backups.silent", "node %s did not report its backups; check the node with muster status")
 )
 
 // evidence is a node's answer to askVerified.
@@ -29,8 +28,8 @@ type evidence struct {
 	Problem  string `json:"problem,omitempty"`
 }
 
-// Unfinished returns what the installation checklist lacks: "" if backups are scheduled, current and include uploads,
-// every scheduled node answers without a backup alarm, and a backup that is still stored has passed verification.
+// Unfinished returns what the installation checklist lacks: "" if backups are scheduled and current,
+// every scheduled node answers without a backup alarm, a stored backup has passed verification, and one is off the data disk.
 func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 	switch {
 	case len(state.Scheduled(f.r.State())) == 0:
@@ -51,9 +50,6 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 
 	answers, verified := f.r.CallNodes(ctx, askVerified, nil), false
 	for _, n := range state.Scheduled(f.r.State()) {
-		if f.storesUploads() && !setFiles.Get(f.r.State(), n.ID) {
-			return textWithoutUploads.Text(n.Name), nil
-		}
 		var e evidence
 		if json.Unmarshal(answers[n.ID], &e) != nil {
 			err = fault.New(fault.Unavailable, "checklist.list", n.Name, textUnreported.Text(n.Name))
@@ -62,17 +58,13 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 			return e.Problem, nil
 		}
 	}
-	if verified {
-		return "", err
+	switch {
+	case !verified:
+		return textUnverified.Text(), err
+	case !f.hasBackupOffDisk(ctx):
+		return textOnDataDisk.Text(), err
 	}
-	return textUnverified.Text(), err
-}
-
-// storesUploads reports whether new uploads are stored on the nodes.
-func (f *Feature) storesUploads() bool {
-	on, _, _ := config.Effective(f.r.State(), "files.enabled", 0)
-	storage, _, _ := config.Effective(f.r.State(), "files.storage", 0)
-	return on == "true" && storage != "bucket"
+	return "", err
 }
 
 func (f *Feature) answerVerified([]byte) []byte {

@@ -31,7 +31,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*backu
 	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
 		return nil, err
 	}
-	text := "This cluster now replaces the original. Deletions in S3, SFTP file copies, CUCM write-back, the export to PostgreSQL and scheduled backups resume."
+	text := "This cluster now replaces the original. Federation, peering, push notifications, email to users, deletions in S3, SFTP file copies, CUCM write-back, the export to PostgreSQL and scheduled backups resume."
 	if deferred > 0 {
 		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // download returns a stored backup as a file that restores on its own, and its size. It takes over file.
-func (f *Feature) download(ctx context.Context, file *opened) (io.ReadCloser, int64, error) {
+func (f *Feature) download(ctx context.Context, name string, file *opened) (io.ReadCloser, int64, error) {
 	passphrase, _ := f.vault.Open(secretName) // if it is needed and missing, SingleFile says so
-	r, size, err := f.host.SingleFile(ctx, file, file.size, file.store, passphrase)
+	r, size, err := f.host.SingleFile(ctx, name, file, file.size, file.store, passphrase)
 	if err != nil {
 		file.Close()
 		return nil, 0, err

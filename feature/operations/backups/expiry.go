@@ -105,6 +105,7 @@ func (f *Feature) expireScheduled(ctx context.Context) (bool, error) {
 	backupstore.Sweep(ctx, f.directory())
 	defer f.checkSpace(ctx)
 	f.recheckStray(ctx)
+	f.checkTimer(ctx)
 	f.mu.Lock()
 	last := f.expiry
 	f.mu.Unlock()

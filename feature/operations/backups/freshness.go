@@ -151,5 +151,5 @@ func (f *Feature) Checks() []health.Check {
 		}
 		problem := f.problem(s)
 		return []health.Result{ruleRestorable.Result(problem == "", s.location).Because(problem).Explaining(alarmStale, alarmMissing)}, nil
-	}}}
+	}}, {Name: "backups-off-disk", Run: f.checkOffDisk}}
 }

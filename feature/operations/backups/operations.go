@@ -67,7 +67,7 @@ func (f *Feature) answerList([]byte) []byte {
 		out.Daily, out.Repository = "", ""
 	}
 	out.Retention, out.Keep = state.Retention(f.r.State(), f.r.Node())
-	out.Failures = f.failures()
+	out.Failures, out.OffDataDisk = f.failures(), f.offDataDisk()
 	var err error
 	if out.Backups, err = f.local(); err != nil {
 		out.Problem, out.Missing = fault.Explain(err), isMissing(err)
@@ -98,7 +98,7 @@ func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folder {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	out := backupfile.Folder{Node: f.node(), Path: url, Repository: f.attachment(f.r.Node()).Repository}
+	out := backupfile.Folder{Node: f.node(), Path: url, OffDataDisk: true, Repository: f.attachment(f.r.Node()).Repository}
 	out.Retention, out.Keep = state.Retention(f.r.State(), f.r.Node())
 	var err error
 	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
@@ -234,7 +234,7 @@ func (f *Feature) Check(ctx context.Context, node, name, passphrase string) erro
 	return nil
 }
 
-// Kept opens a backup in this node's directory or at the destination, and returns its size.
+// Kept opens a backup in this node's directory or at the destination, and returns its size; negative if it is unknown.
 func (f *Feature) Kept(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	if f.host == nil {
 		return nil, 0, errNoFolder
@@ -243,7 +243,7 @@ func (f *Feature) Kept(ctx context.Context, name string) (io.ReadCloser, int64, 
 	if err != nil {
 		return nil, 0, err
 	}
-	return f.download(ctx, file)
+	return f.download(ctx, name, file)
 }
 
 // CheckHanded checks a backup that somebody hands over and that is not kept. It
@@ -369,14 +369,14 @@ func (f *Feature) HasPassphrase() bool { return f.host != nil && f.hasPassphrase
 var storedPassphrase = secret.Declare(secret.Declaration{
 	Secrets: []secret.Secret{{Key: "backup_passphrase", Name: secretName, About: "passphrase that encrypts stored backups"}},
 	Field:   "passphrase", FieldLabel: "Passphrase", FieldHelp: "New passphrase. Store it outside the cluster too: a restore requires it.",
-	Set: secret.Action{Operation: "backup.passphrase", Help: "Set the passphrase that encrypts scheduled and stored backups.",
-		Done: "The passphrase is stored. Schedule daily backups with muster settings set backup.daily 02:30."},
+	Set: secret.Action{Operation: "backup.passphrase", Help: "Set the passphrase that encrypts scheduled and stored backups, and start the schedule unless backup.daily is set.",
+		Done: "The passphrase is stored. Backups now run daily at " + state.UsualTime + ", unless backup.daily says otherwise."},
 	Delete: secret.Action{Operation: "backup.forget", Help: "Delete the stored backup passphrase.",
 		Done: "The passphrase is deleted."},
 })
 
 func (f *Feature) passphraseOwner(string) secret.Owner {
-	return secret.Owner{Router: f.r, After: f.wakeSchedule.Send, Check: func(passphrase string) error {
+	return secret.Owner{Router: f.r, With: f.startSchedule, After: f.wakeSchedule.Send, Check: func(passphrase string) error {
 		if f.host == nil {
 			return errNoFolder
 		}

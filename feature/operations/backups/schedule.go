@@ -11,9 +11,11 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/operation"
 	"muster/internal/process/pause"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -62,6 +64,17 @@ func (f *Feature) acceptWork() (end func()) {
 		cancel()
 		f.work.Wait()
 	}
+}
+
+// startSchedule returns the entry that goes with a new passphrase, unless an administrator has set backup.daily.
+func (f *Feature) startSchedule(ctx context.Context) []*log.Entry {
+	r := operation.Pending[fsm.Reader](ctx, f.r.State())
+	for _, n := range cluster.Nodes(r) {
+		if _, source, _ := config.Effective(r, state.Daily.Name(), n.ID); source != "default" {
+			return nil
+		}
+	}
+	return []*log.Entry{config.SetEntry(state.Daily.Name(), state.UsualTime, 0)}
 }
 
 // scheduled reports whether this node has a schedule that is in force.

@@ -74,7 +74,7 @@ func (im *imported) ciscoMessages(ctx context.Context, text string, recordOnly b
 		return nil, fault.New(fault.BadRequest, "cisco.import", "", "the messages are not valid CSV with seven or eight columns: "+err.Error())
 	}
 	b := im.newCiscoBatch()
-	if cutoff, expires := compliance.NewGuard(im.State, nil, b.now).Cutoff(compliance.Archived); expires {
+	if cutoff, expires := compliance.NewGuard(im.State, nil, b.now).Cutoff(); expires {
 		b.oldest = cutoff
 	}
 	b.recordOnly = recordOnly

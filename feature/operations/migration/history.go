@@ -70,7 +70,7 @@ func (im *imported) keep(it userdata.Item, past message.Past) {
 	h := &im.history
 	if h.taken == nil {
 		h.taken = map[string]message.Past{}
-		if cutoff, expires := compliance.NewGuard(im.State, nil, time.Now()).Cutoff(compliance.Archived); expires {
+		if cutoff, expires := compliance.NewGuard(im.State, nil, time.Now()).Cutoff(); expires {
 			h.oldest = cutoff
 		}
 	}

@@ -41,6 +41,8 @@ type Item struct {
 	Undelivered bool
 	File        string // ID, or public ID
 	Claim       Reason // what peer clusters require of a file: OnHold, Attached or Unconfirmed
+	Retracted   bool   // no message has the file any more
+	KeptForYear bool   // the file was uploaded below log.LastingFiles, so MaxAge does not delete it within a year
 }
 
 // Reason is why data must stay.
@@ -143,7 +145,11 @@ func (g *Guard) expired(it Item) bool {
 		p := g.policies()
 		return p[0].Expired(it.Parties, it.Time, g.now) && p[1].Expired(it.Parties, it.Time, g.now)
 	}
-	cutoff, ok := g.Cutoff(it.Kind)
+	if it.Kind == File {
+		end, ok := g.FileExpires(it)
+		return ok && end.Before(g.now)
+	}
+	cutoff, ok := g.Cutoff()
 	return ok && it.Time.Before(cutoff)
 }
 
@@ -164,22 +170,20 @@ func (g *Guard) links(file string) (reason Reason) {
 // Now returns the time from which ages are measured.
 func (g *Guard) Now() time.Time { return g.now }
 
-// Cutoff returns the time before which archived messages or files have expired; false if they do not expire.
-func (g *Guard) Cutoff(kind Kind) (time.Time, bool) {
-	name := MaxAge.Name()
-	if kind == File {
-		name = FileExpiry.Name()
-	}
-	period := g.inForce(name)
+// Cutoff returns the time before which archived messages have expired; false if they do not expire.
+func (g *Guard) Cutoff() (time.Time, bool) {
+	period := g.inForce(MaxAge.Name())
 	return g.now.Add(-time.Duration(period)), period > 0
 }
 
 // MaxBytes returns the size limit of the message archive; 0 if there is none.
 func (g *Guard) MaxBytes() uint64 { return uint64(g.inForce(MaxBytes.Name())) }
 
-func (g *Guard) inForce(name string) int64 {
+func (g *Guard) inForce(name string) int64 { return g.limit(name).InForce() }
+
+func (g *Guard) limit(name string) Limit {
 	all := g.limits()
-	return all[slices.IndexFunc(all, func(l Limit) bool { return l.Name == name })].InForce()
+	return all[slices.IndexFunc(all, func(l Limit) bool { return l.Name == name })]
 }
 
 // Periods returns the ages at which a record can expire, shortest first.

@@ -24,16 +24,14 @@ const MaxPeriod = 100 * 365 * 24 * time.Hour
 // DefaultGrace is the default of Grace.
 const DefaultGrace = 24 * time.Hour
 
-const defaultFileExpiry = 365 * 24 * time.Hour
-
 // Settings that delete data. Read them through a Guard, which applies the grace period.
 var (
 	MaxAge = config.Duration("archive.max_age", 0, 0, MaxPeriod, config.Cluster,
-		"Message retention period, such as 365d. Older messages are deleted from all archives and offline storage. 0: retain forever.")
+		"Message retention period, such as 365d. Older messages are deleted from all archives and offline storage, and so are older uploaded files unless files.expiry is set. 0: retain forever.")
 	MaxBytes = config.Int("archive.max_bytes", 0, 0, math.MaxInt64, config.Cluster,
 		"Maximum size of the message archive on each node, in bytes, not counting the compliance record. The oldest delivered messages are deleted first. 0: no limit.").Size(config.Bytes)
-	FileExpiry = config.Duration("files.expiry", defaultFileExpiry, time.Hour, MaxPeriod, config.Cluster,
-		"Retention period for uploaded files, counted from the upload. Older files are deleted. A file that a compliance record refers to is retained, but only for compliance exports.")
+	FileExpiry = config.Duration("files.expiry", fileYear, time.Hour, MaxPeriod, config.Cluster,
+		"Retention period for uploaded files, counted from the upload. A file that a compliance record refers to is retained longer, but only for compliance exports. 0: as long as messages (archive.max_age).").DefaultsToZero(log.LastingFiles)
 )
 
 // Grace delays the deletions that a changed limit causes.
@@ -44,7 +42,7 @@ var Grace = config.Duration("retention.grace", DefaultGrace, 0, 90*24*time.Hour,
 const NoRule = -1
 
 // Limit is a retention setting or rule. Its values are nanoseconds, or bytes for MaxBytes; 0 means unlimited.
-// Data is deleted only if both values allow it.
+// For FileExpiry, 0 leaves the decision to MaxAge. Data is deleted only if both values allow it.
 type Limit struct {
 	Name    string    // of the setting, or a RuleName
 	Title   string    // of a rule
@@ -76,8 +74,6 @@ func lenient(a, b int64) int64 {
 // ParseLimit reads the stored form of a limit's setting. nil is the default.
 func ParseLimit(name string, value *string) int64 {
 	switch {
-	case value == nil && name == FileExpiry.Name():
-		return int64(defaultFileExpiry)
 	case value == nil:
 		return 0
 	case name == MaxBytes.Name():
@@ -132,6 +128,7 @@ func SettingLimit(control fsm.Reader, name string, now time.Time) Limit {
 	}
 	now = DeletionTime(control, now)
 	if JustRestored(control, now) && name != MaxBytes.Name() {
+		l.Applied = l.unlimited()
 		return l
 	}
 	l.Applied = l.Wanted
@@ -158,12 +155,20 @@ func (l *Limit) load(control fsm.Reader) bool {
 	}
 	restored := row.Restored != restoredAt(control)
 	if restored && l.Name != MaxBytes.Name() {
-		l.Applied = 0
+		l.Applied = l.unlimited()
 	}
 	if l.Stored = !restored && row.Wanted == l.Wanted; l.Stored {
 		l.Since = timeOf(row.Since)
 	}
 	return true
+}
+
+// unlimited returns the Applied value that keeps the Wanted one from deleting anything.
+func (l *Limit) unlimited() int64 {
+	if l.Name == FileExpiry.Name() && l.Wanted != 0 {
+		return int64(MaxPeriod)
+	}
+	return 0
 }
 
 // restoredAt returns the Unix time of the latest restore; 0 if there was none.

@@ -220,6 +220,8 @@ type Folder struct {
 	Repository string        `json:"repository,omitempty"` // ID
 	Missing    bool          `json:"missing,omitempty"`    // the location lacks that ID
 
+	OffDataDisk bool `json:"off_data_disk,omitempty"` // it is remote, or on another file system than the node's data
+
 	Failures []string `json:"failures,omitempty"` // of the node's backups and log archiving
 }
 

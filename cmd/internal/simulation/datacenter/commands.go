@@ -132,7 +132,7 @@ func (m *Machine) recoverRunning(confirm func(*replication.Recovery) error) erro
 func (m *Machine) Backup() ([]byte, error) {
 	var file bytes.Buffer
 	err := m.Call(commandTimeout, func(ctx context.Context, n *node.Node) error {
-		return n.Operator().Backup(ctx, &file, adminapi.BackupRequest{Passphrase: Passphrase, Files: true}, func(int64) {})
+		return n.Operator().Backup(ctx, &file, adminapi.BackupRequest{Passphrase: Passphrase}, func(int64) {})
 	})
 	return file.Bytes(), err
 }

@@ -1,18 +1,16 @@
 // Package state stores the metadata of uploaded files (XEP-0363) in replicated state: each file's owner, and the nodes
 // that hold it or its object name in a bucket.
 //
-// Callers: the files feature proposes and reads. Invariants: a file belongs to a user and is deleted with the user;
-// adding a file never exceeds the per-user or total quota; the usage counters match the rows.
+// Callers: the files feature proposes and reads. Invariants: a file belongs to a user or to a deleted user's alias, and
+// a purge deletes it; adding a file never exceeds the per-user or total quota; the usage counters match the rows.
 package state
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"slices"
 	"time"
 
 	"muster/feature/filetransfer/files/state/filespb"
-	peering "muster/feature/identity/peers/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -36,7 +34,7 @@ const (
 // The settings that bound what is kept. They count for the next file.
 var (
 	Quota = config.Int("files.quota", 4096, 0, 1<<40, config.Cluster,
-		"Storage quota for uploaded files per user, in MiB. 0: no limit.").Size(config.MiB)
+		"Maximum size of the stored files that one user has uploaded in the last 365 days, in MiB. 0: no limit.").Size(config.MiB)
 	Space = config.Int("files.space", 0, 0, 1<<40, config.Cluster,
 		"Storage limit for the uploaded files of all users, in MiB, not counting replicas. 0: limited by disk space only.").Size(config.MiB)
 )
@@ -57,7 +55,8 @@ func Module() fsm.Module {
 		Tables: []*fsm.Table{files, owned, usages, trail},
 		Handlers: map[log.Kind]fsm.Handler{log.FilePut: fsm.Handle(put), log.FileRemove: fsm.Handle(remove), log.FileHold: fsm.Handle(hold),
 			log.FileTrail: fsm.Handle(note), log.FileTrailTrim: fsm.Handle(forgetTrail), log.FileVerdict: fsm.Handle(judge), log.FileCopied: fsm.Handle(copied)},
-		UserDeleted:    forget,
+		UserPurging:    purgeUser,
+		UserDeleted:    keepForRecipients,
 		UserRenamed:    renameUser,
 		UserDeparted:   fsm.KeepRows, // links in messages keep working until the files expire
 		ContactRenamed: fsm.ForContacts(renameUser),
@@ -85,6 +84,8 @@ type File struct {
 	// Retracted ends the download and nothing else. The file stays in its owner's quota until it expires, so that
 	// the quota bounds what is retained and does not show whether a legal hold applies.
 	Retracted bool
+
+	FollowsMessages bool // it was uploaded at log.LastingFiles or later
 }
 
 // Verdict is what the check of files says of one.
@@ -137,7 +138,7 @@ func Get(r fsm.Reader, id string) (File, bool) {
 
 func fileOf(id string, row *filespb.Row) File {
 	return File{ID: id, Owner: row.Owner, Name: row.Name, Type: row.Type, Size: row.Size, Digest: row.Digest, Copy: row.Copy, Holders: row.Holders, Object: row.Object, Time: time.Unix(0, row.Time),
-		Verdict: row.Verdict, Reason: row.Reason, Orphan: row.Orphan, Retracted: row.Retracted}
+		Verdict: row.Verdict, Reason: row.Reason, Orphan: row.Orphan, Retracted: row.Retracted, FollowsMessages: row.FollowsMessages}
 }
 
 // Each calls fn for all files in order of id, from one on, until it returns false.
@@ -189,19 +190,6 @@ func DecodeGone(c fsm.Change) (File, bool) {
 	return fileOf(string(c.Key), &row), true
 }
 
-// Room says why a user cannot have so many more bytes; nil if there is room. The handler asks it, and whoever wants to know before.
-func Room(r fsm.Reader, owner jid.JID, size int64) error { return room(r, owner.Bare().String(), size) }
-
-func room(r fsm.Reader, owner string, size int64) error {
-	if quota := Quota.Get(r, 0) << 20; quota > 0 && usageOf(r, owner).Bytes+size > quota {
-		return fault.New(fault.Overloaded, "file.put", owner, fmt.Sprintf("your files would take more than the %d MB that each user has; when older ones expire there is room again, and administrators can delete some", quota>>20))
-	}
-	if space := Space.Get(r, 0) << 20; space > 0 && usageOf(r, "").Bytes+size > space {
-		return fault.New(fault.Overloaded, "file.put", owner, "the server has no more room for files; administrators can delete some, or raise files.space")
-	}
-	return nil
-}
-
 func put(tx *fsm.Tx, body *filespb.Put) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "file.put", body.Id, text) }
 	switch {
@@ -215,7 +203,7 @@ func put(tx *fsm.Tx, body *filespb.Put) error {
 	if _, there := tx.Get(files, []byte(body.Id)); there {
 		return refuse(fault.Conflict, "this address has a file already; ask for another one")
 	}
-	if err := room(tx, body.Owner, body.Size); err != nil {
+	if err := room(tx, body.Owner, body.Size, tx.Time(), tx.Version() >= log.LastingFiles); err != nil {
 		return err
 	}
 	verdict := Good
@@ -223,7 +211,7 @@ func put(tx *fsm.Tx, body *filespb.Put) error {
 		verdict = Awaited
 	}
 	tx.Save(files, []byte(body.Id), &filespb.Row{Verdict: verdict, Owner: body.Owner, Name: body.Name, Type: body.Type, Size: body.Size, Digest: body.Digest, Copy: body.Copy,
-		Holders: body.Holders, Object: body.Object, Time: tx.Time().UnixNano()})
+		Holders: body.Holders, Object: body.Object, Time: tx.Time().UnixNano(), FollowsMessages: tx.Version() >= log.LastingFiles})
 	tx.Put(owned, fsm.Key(body.Owner, body.Id), nil)
 	if CopyTo.Get(tx, 0) != "" {
 		tx.Put(owned, fsm.Key(nobody, body.Id), nil)
@@ -300,18 +288,6 @@ func hold(tx *fsm.Tx, body *filespb.Hold) error {
 		}
 		row.Holders = f.Holders
 		tx.Save(files, []byte(f.Id), &row)
-	}
-	return nil
-}
-
-// forget deletes a user's files. What protects one depends on the message log and on peer clusters, so they become orphans if anything may.
-func forget(tx *fsm.Tx, name string) error {
-	ids, remove := idsOf(tx, name), drop
-	if len(ids) > 0 && (compliance.MayLinkFiles(tx) || tx.Version() >= compliance.GuardSince && len(peering.Peers(tx)) > 0) {
-		remove = withdraw
-	}
-	for _, id := range ids {
-		remove(tx, id)
 	}
 	return nil
 }

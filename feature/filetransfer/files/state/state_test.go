@@ -26,9 +26,11 @@ var (
 	digest = bytes.Repeat([]byte{1}, 32)
 )
 
-func rig(t *testing.T) *fsmtest.Rig {
-	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module(state.Module().UserDeleted), state.Module())
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: log.NewestVersion, Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}),
+func rig(t *testing.T) *fsmtest.Rig { return rigAt(t, log.NewestVersion) }
+
+func rigAt(t *testing.T, version log.ClusterVersion) *fsmtest.Rig {
+	r := fsmtest.New(t, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(state.Module())), state.Module())
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}),
 		config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice.String()}), user.CreateEntry(user.User{Name: bob.String()}))
 	return r
 }
@@ -61,11 +63,47 @@ func TestCounted(t *testing.T) {
 	if gone, ok := state.DecodeGone(r.Changes[0]); !ok || gone.Copy != "b.x" {
 		t.Errorf("the change says %v %+v", ok, gone)
 	}
-	r.Must(user.EraseEntry(alice.String()))
+	r.Must(user.PurgeEntry(alice.String()))
 	if a, all := usage(r, alice), usage(r, jid.JID{}); a != "0 0" || all != "1 5" {
 		t.Errorf("after her account was deleted alice has %s, all have %s", a, all)
 	}
 	r.Verify()
+}
+
+func TestErasedUsersFiles(t *testing.T) {
+	for version, kept := range map[log.ClusterVersion]bool{log.LastingFiles - 1: false, log.LastingFiles: true} {
+		r := rigAt(t, version)
+		r.Must(state.PutEntry(file("a", alice, 10)))
+		r.Must(user.EraseEntry(alice.String()))
+
+		got, exists := state.Get(r.M, "a")
+		if exists != kept || kept && !user.IsAlias(got.Owner) || usage(r, alice) != "0 0" {
+			t.Errorf("version %d: %+v, and the JID has %s", version, got, usage(r, alice))
+		}
+		r.Verify()
+	}
+}
+
+func TestQuotaCountsLastYear(t *testing.T) {
+	for version, freed := range map[log.ClusterVersion]bool{log.LastingFiles - 1: false, log.LastingFiles: true} {
+		r := rigAt(t, version)
+		r.Must(config.SetEntry("files.quota", "2", 0), state.PutEntry(file("a", alice, 2<<20)))
+		putAfter := func(days int, id string, size int64) error {
+			e := state.PutEntry(file(id, alice, size))
+			e.Time = fsmtest.Start.AddDate(0, 0, days)
+			return r.Apply(e)[0].Err
+		}
+
+		if err := putAfter(364, "b", 1); !fault.Is(err, fault.Overloaded) {
+			t.Errorf("version %d, within the year: %v", version, err)
+		}
+		if err := putAfter(366, "b", 2<<20); (err == nil) != freed {
+			t.Errorf("version %d, after the year: %v", version, err)
+		}
+		if err := putAfter(367, "c", 1); !fault.Is(err, fault.Overloaded) {
+			t.Errorf("version %d, in the second year: %v", version, err)
+		}
+	}
 }
 
 func TestRefused(t *testing.T) {
@@ -139,7 +177,7 @@ func TestCopies(t *testing.T) {
 	if got := waiting(); got != "bcd" || !state.WaitsForCopy(r.M, "b") || state.WaitsForCopy(r.M, "a") || len(state.Of(r.M, bob)) != 2 {
 		t.Errorf("%q wait", got)
 	}
-	r.Must(state.CopiedEntry("b", "gone"), state.RemoveEntry("c"), user.EraseEntry(bob.String()))
+	r.Must(state.CopiedEntry("b", "gone"), state.RemoveEntry("c"), user.PurgeEntry(bob.String()))
 	if got := waiting(); got != "" {
 		t.Errorf("%q still wait", got)
 	}

@@ -9,6 +9,7 @@ import (
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/outside"
@@ -125,6 +126,10 @@ func (s *Sender) hasMissedCall(t target, conversation string) bool {
 
 // attempt returns nil if the notification was sent or is no longer due.
 func (s *Sender) attempt(t target, n *notification, withText bool) error {
+	if restore.Pending(s.r.State()) { // the browser belongs to the original cluster
+		return nil
+	}
+
 	sub, host, ok := s.subscription(t)
 	if !ok || s.watching(t.user, sub) || n.Kind == kindRead && s.withdrawsItself(t.user, sub) {
 		return nil

@@ -15,10 +15,13 @@ const (
 	maxDays = 36500 // of a retention period; backup.keep times backup.full_days could overflow a Duration
 )
 
+// UsualTime is the value that Daily gets when the passphrase is stored.
+const UsualTime = "02:30"
+
 // The schedule of full backups.
 var (
 	Daily = config.String("backup.daily", "", checkClock, config.Node,
-		"Time of the scheduled full backup as HH:MM, in the node's time zone. Set the encryption passphrase first with muster secret set backup-passphrase. Empty: no scheduled backups and no log archiving.")
+		"Time of the scheduled full backup as HH:MM, in the node's time zone. If it is not set, muster secret set backup-passphrase sets it to "+UsualTime+". Empty: no scheduled backups and no log archiving.")
 	FullDays = config.Int("backup.full_days", 1, 1, 365, config.Cluster,
 		"Number of days between scheduled full backups. Changes between full backups are saved by log archiving (backup.log_interval).")
 )

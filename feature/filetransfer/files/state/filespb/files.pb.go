@@ -293,22 +293,23 @@ func (x *Hold) GetFiles() []*Hold_File {
 }
 
 type Row struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Type          string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
-	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
-	Copy          string                 `protobuf:"bytes,6,opt,name=copy,proto3" json:"copy,omitempty"`
-	Holders       []uint32               `protobuf:"varint,7,rep,packed,name=holders,proto3" json:"holders,omitempty"`
-	Time          int64                  `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
-	Verdict       Verdict                `protobuf:"varint,9,opt,name=verdict,proto3,enum=muster.feature.files.Verdict" json:"verdict,omitempty"`
-	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`        // of a refusal
-	Object        string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"`        // in the bucket
-	Orphan        bool                   `protobuf:"varint,12,opt,name=orphan,proto3" json:"orphan,omitempty"`       // its owner was deleted while there were legal holds
-	Retracted     bool                   `protobuf:"varint,13,opt,name=retracted,proto3" json:"retracted,omitempty"` // its owner has retracted its message
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Owner           string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Type            string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	Size            int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Digest          []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	Copy            string                 `protobuf:"bytes,6,opt,name=copy,proto3" json:"copy,omitempty"`
+	Holders         []uint32               `protobuf:"varint,7,rep,packed,name=holders,proto3" json:"holders,omitempty"`
+	Time            int64                  `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
+	Verdict         Verdict                `protobuf:"varint,9,opt,name=verdict,proto3,enum=muster.feature.files.Verdict" json:"verdict,omitempty"`
+	Reason          string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`                                           // of a refusal
+	Object          string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"`                                           // in the bucket
+	Orphan          bool                   `protobuf:"varint,12,opt,name=orphan,proto3" json:"orphan,omitempty"`                                          // its owner was deleted while there were legal holds
+	Retracted       bool                   `protobuf:"varint,13,opt,name=retracted,proto3" json:"retracted,omitempty"`                                    // its message was retracted or moderated
+	FollowsMessages bool                   `protobuf:"varint,14,opt,name=follows_messages,json=followsMessages,proto3" json:"follows_messages,omitempty"` // uploaded at cluster version 10 or later
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Row) Reset() {
@@ -428,6 +429,13 @@ func (x *Row) GetOrphan() bool {
 func (x *Row) GetRetracted() bool {
 	if x != nil {
 		return x.Retracted
+	}
+	return false
+}
+
+func (x *Row) GetFollowsMessages() bool {
+	if x != nil {
+		return x.FollowsMessages
 	}
 	return false
 }
@@ -870,7 +878,7 @@ const file_feature_filetransfer_files_state_filespb_files_proto_rawDesc = "" +
 	"\x05files\x18\x01 \x03(\v2\x1f.muster.feature.files.Hold.FileR\x05files\x1a0\n" +
 	"\x04File\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\aholders\x18\x02 \x03(\rR\aholders\"\xd0\x02\n" +
+	"\aholders\x18\x02 \x03(\rR\aholders\"\xfb\x02\n" +
 	"\x03Row\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -885,7 +893,8 @@ const file_feature_filetransfer_files_state_filespb_files_proto_rawDesc = "" +
 	" \x01(\tR\x06reason\x12\x16\n" +
 	"\x06object\x18\v \x01(\tR\x06object\x12\x16\n" +
 	"\x06orphan\x18\f \x01(\bR\x06orphan\x12\x1c\n" +
-	"\tretracted\x18\r \x01(\bR\tretracted\"\x1a\n" +
+	"\tretracted\x18\r \x01(\bR\tretracted\x12)\n" +
+	"\x10follows_messages\x18\x0e \x01(\bR\x0ffollowsMessages\"\x1a\n" +
 	"\x06Copied\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"h\n" +
 	"\x05Judge\x12\x0e\n" +
