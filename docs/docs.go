@@ -7,6 +7,6 @@ import "embed"
 
 // Manual has the pages for administrators, with their pictures and examples. Those for developers are left out.
 //
-//go:embed operator reference examples/*.py examples/echobot/*.go moved.txt
+//go:embed operator reference examples/*.py examples/echobot/*.go
 //go:embed bench.md chaos.md doap.xml formats.md limits.md releases.md threats.md xmpp.md
 var Manual embed.FS

@@ -76,22 +76,12 @@ func TestEmbeddedPages(t *testing.T) {
 	}
 }
 
-// TestFormerPaths: the paths that earlier releases printed or installed still lead to a page.
-func TestFormerPaths(t *testing.T) {
+// TestPrintedPaths: the paths that programs print lead to a page.
+func TestPrintedPaths(t *testing.T) {
 	embedded := manual.New(Manual)
 	for _, printed := range []string{"operator/first-steps.md", "operator/federation.md", "chaos.md"} {
 		if !embedded.Has(printed) {
 			t.Errorf("%s is missing", printed)
-		}
-	}
-
-	moved := embedded.Moved()
-	if len(moved) < 15 {
-		t.Errorf("only %d pages have moved", len(moved))
-	}
-	for old, target := range moved {
-		if embedded.Has(old) || !embedded.Has(target) || path.Dir(old) != path.Dir(target) {
-			t.Errorf("%s must be gone, and %s must exist in the same folder", old, target)
 		}
 	}
 }

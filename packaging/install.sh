@@ -17,10 +17,7 @@ cp LICENSE "$to/share/doc/muster/copyright"
 # The manual is installed without the docs/ level, so the links that cross it are rewritten.
 doc=$to/share/doc/muster
 cp -r docs/. LICENSE "$doc"
-rm "$doc"/*.go "$doc/moved.txt"
-grep '^[^#]' docs/moved.txt | while read -r old new; do
-	echo "This page has moved to [${new##*/}](${new##*/})." >"$doc/$old"
-done
+rm "$doc"/*.go
 for page in docs/*.md; do
 	sed 's|](\.\./|](|g' "$page" >"$doc/${page#docs/}"
 done

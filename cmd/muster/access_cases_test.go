@@ -252,7 +252,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"certs.names":   {{web: "GET certificates/request", shows: "conference.x.test"}},
 		"certs.request": {{in: object{"body": object{"key_type": "p256"}}, cli: "certs request --key-type p256", web: "POST certificates/request?key_type=p256", shows: "BEGIN CERTIFICATE REQUEST"}},
 
-		"certs.check":  {{in: cert, cli: "certs check " + certFiles, web: uploadCert}},
+		"certs.check":  {{in: cert, cli: "certs test " + certFiles, web: uploadCert}},
 		"certs.forget": {{cli: "certs forget", web: "POST certificates/forget", prepare: first("certs.install", cert)}},
 		"certs.install": {{in: cert, cli: "certs install " + certFiles, prepare: func(c *accessCase) {
 			resp, err := r.browse(r.actors[0], uploadCert)
@@ -484,7 +484,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sync.connect":    {{in: berlin, prepare: first("sync.disconnect", object{"name": "berlin"})}},
 		"sync.disconnect": {{in: object{"name": "berlin"}, prepare: first("sync.connect", berlin)}},
 		"sync.forget":     {{in: object{"days": 30}, noop: true}},
-		"sync.now":        {{cli: "sync now --no-wait", fails: "CUCM is not configured"}},
+		"sync.now":        {{cli: "cucm sync --no-wait", fails: "CUCM is not configured"}},
 		"sync.password":   {{in: password}},
 		"sync.profile":    {{in: ofAlice, fails: "has no service profile"}},
 		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "no node has read the CUCM users"}},

@@ -62,7 +62,8 @@ func formValues(in object) url.Values {
 func (r *accessRig) viaCLI(_ *actor, o operation.Operation, c accessCase) (verdict, string) {
 	args := strings.Fields(c.cli)
 	if c.cli == "" {
-		args = strings.Split(o.Name, ".")
+		group, verb := commandWords(o.Name)
+		args = []string{group, verb}
 		form := formValues(c.in)
 		for _, f := range o.Fields() {
 			for _, v := range form[f.Name] {

@@ -23,9 +23,9 @@ func testCertsCheck(t *testing.T) {
 	}
 	s := newShell(t)
 	both := s.file(string(key) + string(cert) + string(ca.PEM()))
-	contains(t, s.must("certs", "check", both, "--domain", "corp.test"), "corp.test")
-	contains(t, s.must("certs", "check", s.file(string(key)), s.file(string(cert)+string(ca.PEM())), "--domain", "corp.test"), "note: the files are swapped")
-	s.fails(fault.NotAcceptable, "clients would reject", "certs", "check", both, "--domain", "other.test")
-	s.fails(fault.NotAcceptable, "clients would reject", "certs", "check", both) // by the domain of the node that runs
-	s.fails(fault.BadRequest, "holds no private key", "certs", "check", s.file(string(cert)))
+	contains(t, s.must("certs", "test", both, "--domain", "corp.test"), "corp.test")
+	contains(t, s.must("certs", "test", s.file(string(key)), s.file(string(cert)+string(ca.PEM())), "--domain", "corp.test"), "note: the files are swapped")
+	s.fails(fault.NotAcceptable, "clients would reject", "certs", "test", both, "--domain", "other.test")
+	s.fails(fault.NotAcceptable, "clients would reject", "certs", "test", both) // by the domain of the node that runs
+	s.fails(fault.BadRequest, "holds no private key", "certs", "test", s.file(string(cert)))
 }

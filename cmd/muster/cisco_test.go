@@ -179,68 +179,9 @@ func TestCiscoFiles(t *testing.T) {
 	})
 }
 
-// misimport sends what release 1.6 sent for the rooms.
-func (s *ciscoSite) misimport() {
-	for room, password := range map[string]bool{ciscoDesk: false, ciscoPager: true} {
-		s.must("room.migrate", object{"room": room, "definition": fmt.Sprintf(`{"live":true,"hidden":true,"members_only":true,"random_password":%v,
-			"affiliations":[{"jid":%q,"affiliation":"owner"},{"jid":%q,"affiliation":"member"}]}`, password, alice, bob)})
-	}
-}
-
-func TestCiscoRoomRepair(t *testing.T) {
+func TestCiscoMoreOpenRoomGetsNoHistory(t *testing.T) {
 	withCiscoSite(t, func(s *ciscoSite) {
-		for name, c := range map[string]struct {
-			changes []object
-			want    string // name, members-only, hidden, password
-		}{
-			"untouched":         {nil, "service desk false false "},
-			"renamed":           {[]object{{"name": "Help"}}, "Help false false "},
-			"closed again":      {[]object{{"members_only": "false"}, {"members_only": "true"}}, "service desk true true "},
-			"listed but closed": {[]object{{"public": "true"}}, "service desk true false "},
-			"member expelled":   {[]object{{"jid": bob, "affiliation": "none"}}, "service desk true true "},
-			"given a password":  {[]object{{"password": "our-own-password"}}, "service desk true true our-own-password"},
-		} {
-			s.misimport()
-			for _, change := range c.changes {
-				change["room"] = ciscoDesk
-				if change["affiliation"] != nil {
-					s.must("room.affiliation", change)
-				} else {
-					s.must("room.configure", change)
-				}
-			}
-			if s.cisco(0, "import", "-n", s.formerUsers()); s.roomConfig(ciscoDesk).History != 0 {
-				s.t.Errorf("%s: the dry run changed the room", name)
-			}
-			s.cisco(0, "import", s.formerUsers())
-			got := s.roomConfig(ciscoDesk)
-			if pager := s.roomConfig(ciscoPager); fmt.Sprintf("%s %v %v %s", got.Name, got.MembersOnly, got.Hidden, got.Password) != c.want || pager.Password != "Pager & 77" || !pager.MembersOnly {
-				s.t.Errorf("%s: the rooms are %v and %v", name, got, pager)
-			}
-			got.MembersOnly, got.Hidden, got.OpenInvites = true, true, false // as an owner does, without an audit entry
-			s.check(s.node.Router().Propose(s.t.Context(), rooms.SetEntry(rooms.Change{Room: jid.MustParse(ciscoDesk), Config: got})))
-			if s.cisco(0, "import", s.formerUsers()); !s.roomConfig(ciscoDesk).MembersOnly {
-				s.t.Errorf("%s: a room that was closed after its repair is open", name)
-			}
-			s.must("room.destroy", object{"room": ciscoDesk})
-			s.must("room.destroy", object{"room": ciscoPager})
-			time.Sleep(time.Second) // orders the audit entries in virtual time
-		}
-	})
-}
-
-func TestCiscoRepairExposesNothing(t *testing.T) {
-	withCiscoSite(t, func(s *ciscoSite) {
-		s.misimport()
-		session := s.bind(alice)
-		s.send(session, "<presence to='"+ciscoDesk+"/Alice'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
-		time.Sleep(time.Second)
-		s.send(session, "<message type='groupchat' to='"+ciscoDesk+"'><body>among us</body></message>")
-		time.Sleep(5 * time.Second) // virtual
-		contains(s.t, s.cisco(0, "import", s.formerUsers()), "--members-only false")
-		if !s.roomConfig(ciscoDesk).MembersOnly {
-			s.t.Error("a room with new messages was opened")
-		}
+		s.cisco(0, "import", s.formerUsers())
 		s.write(s.export+"/tc_rooms.csv", strings.Replace(s.read(s.export+"/tc_rooms.csv"), "Pager &amp; 77", "changed", 1))
 		contains(s.t, s.cisco(partStatus, "import", s.formerUsers()), "more open than in the source")
 	})

@@ -1,9 +1,14 @@
 package main
 
-import "github.com/alecthomas/kong"
+import (
+	"cmp"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
 
 // renamed gives each outside system one name and each task one verb. The keys are the declared names, which the REST API
-// and the audit log use. They keep working as aliases that the help does not show.
+// and the audit log use.
 var renamed = map[string]string{
 	"muster sync":             "cucm",
 	"muster sync now":         "sync",
@@ -26,11 +31,27 @@ func nameCommands(node *kong.Node, declaredPath string) {
 	for _, child := range node.Children {
 		path := declaredPath + " " + child.Name
 		if name, ok := renamed[path]; ok {
-			child.Name, child.Aliases = name, append(child.Aliases, child.Name)
+			child.Name = name
 		}
 		child.Hidden = child.Hidden || unlisted[path]
 		nameCommands(child, path)
 	}
+}
+
+// commandWords returns the group and verb of an operation's command: sync.now is cucm sync.
+func commandWords(operation string) (group, verb string) {
+	group, verb, _ = strings.Cut(operation, ".")
+	return cmp.Or(renamed["muster "+group], group), cmp.Or(renamed["muster "+group+" "+verb], verb)
+}
+
+// declaredGroup returns the name under which a top-level command is declared.
+func declaredGroup(name string) string {
+	for path, shown := range renamed {
+		if words := strings.Fields(path); len(words) == 2 && shown == name {
+			return words[1]
+		}
+	}
+	return name
 }
 
 // hideAliases removes the aliases below a node, because kong prints them. Call it after parsing.

@@ -39,9 +39,9 @@ func TestSecretsAreNoArguments(t *testing.T) { nodetest.Run(t, testSecretsAreNoA
 
 func testSecretsAreNoArguments(t *testing.T) {
 	s := newShell(t)
-	if _, errs, status := s.run("directory", "password", "--password=x"); status != exitStatuses[fault.BadRequest] {
+	if _, errs, status := s.run("ldap", "password", "--password=x"); status != exitStatuses[fault.BadRequest] {
 		t.Errorf("a password was taken as an argument: %d %s", status, errs)
 	}
 	s.input = "\n"
-	s.fails(fault.BadRequest, "the password is empty", "directory", "password")
+	s.fails(fault.BadRequest, "the password is empty", "ldap", "password")
 }

@@ -25,22 +25,6 @@ func TestHelpFitsOneScreen(t *testing.T) {
 	}
 }
 
-func TestReleasedCommandNamesAreHiddenAliases(t *testing.T) {
-	for released := range renamed {
-		words := strings.Fields(released)
-		for i := len(words) - 1; i > 0; i-- {
-			if name, ok := renamed[strings.Join(words[:i+1], " ")]; ok {
-				words[i] = name
-			}
-		}
-		current := strings.Join(words, " ")
-		help := helpOf(t, released)
-		if usage, _, _ := strings.Cut(help, "\n"); help != helpOf(t, current) || !strings.HasPrefix(usage, "Usage: "+current+" ") || strings.Contains(usage, "(") {
-			t.Errorf("%s is not a hidden alias of %s: %s", released, current, usage)
-		}
-	}
-}
-
 func TestCommonTasksAreCommands(t *testing.T) {
 	for _, task := range commonTasks {
 		group, rest, _ := strings.Cut(task[0], " ")

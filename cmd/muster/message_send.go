@@ -47,7 +47,7 @@ func readMessageText(in io.Reader) (string, error) {
 	if len(raw) > limit {
 		return "", bots.ErrTooLong
 	}
-	decoded, _, err := text.Decode(raw, "")
+	decoded, err := text.Decode(raw, "")
 	if err != nil {
 		return "", fault.New(fault.BadRequest, "message.send", "", err.Error()+"; nothing was sent. Convert the text to UTF-8, for example with iconv")
 	}

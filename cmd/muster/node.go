@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/dustin/go-humanize"
 
 	"muster/cmd/internal/bootstrap"
 	"muster/edges/http/adminapi"
@@ -182,14 +183,4 @@ type publisherCmd struct {
 }
 
 // humanBytes renders a size.
-func humanBytes(n int64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", n)
-	}
-	v, units := float64(n)/unit, "KMGT"
-	for v >= unit && len(units) > 1 {
-		v, units = v/unit, units[1:]
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0") + " " + units[:1] + "iB"
-}
+func humanBytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }

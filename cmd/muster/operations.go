@@ -295,6 +295,5 @@ func readTextFile(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	content, _, err := text.Decode(raw, "")
-	return content, err
+	return text.Decode(raw, "")
 }

@@ -36,11 +36,6 @@ func parse(args []string, operations []operation.Operation, out, errs io.Writer)
 	}
 
 	cmd, err := parser.Parse(args)
-	if former := asBackupFile(args); err != nil && status < 0 && former != nil {
-		if create, invalid := parser.Parse(former); invalid == nil {
-			cmd, err = create, nil
-		}
-	}
 	switch {
 	case status >= 0: // help or the release was asked for
 		return nil, nil, status
@@ -102,6 +97,7 @@ func parseInGroup(args []string, operations []operation.Operation) (*cli, *kong.
 
 // newGroupParser returns a silent parser of the global flags and one top-level command.
 func newGroupParser(c *cli, group string, operations []operation.Operation, exit func(int)) (*kong.Kong, error) {
+	group = declaredGroup(group)
 	var others []string
 	for f := range reflect.TypeFor[cli]().Fields() {
 		if _, isCommand := f.Tag.Lookup("cmd"); isCommand && commandName(f) != group {

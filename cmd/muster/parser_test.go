@@ -39,15 +39,14 @@ func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
 			continue
 		}
 
+		parser, err := newGroupParser(new(cli), want.Name, operations, func(int) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+
 		var got []string
-		for _, name := range append([]string{want.Name}, want.Aliases...) { // one of them is the declared name
-			parser, err := newGroupParser(new(cli), name, operations, func(int) {})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, group := range parser.Model.Children {
-				got = append(got, grammarOf(group)...)
-			}
+		for _, group := range parser.Model.Children {
+			got = append(got, grammarOf(group)...)
 		}
 		if !slices.Equal(got, grammarOf(want)) {
 			t.Errorf("%s alone:\n%s\nin the whole grammar:\n%s", want.Name, strings.Join(got, "\n"), strings.Join(grammarOf(want), "\n"))
@@ -62,6 +61,8 @@ func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
 		"--data room wall list":    "wall list",
 		"--data=/x node list -d y": "node list",
 		"-c room wall list":        "wall list",
+		"cucm sync":                "cucm sync",
+		"sync now":                 "",
 		"user list --help":         "",
 		"user lost":                "",
 		"--version user list":      "",

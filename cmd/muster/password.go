@@ -47,12 +47,18 @@ func (a *app) passwordPolicy() (p auth.Policy, err error) {
 
 // readSecret asks for a secret: from the terminal without echo, else the first line of the input.
 func (a *app) readSecret(prompt string) (string, error) {
+	in, _ := text.NewReader(a.in, "") // UTF-8 is always known
 	if f, ok := a.in.(*os.File); ok && isTerminal(f) {
 		fmt.Fprint(a.errs, prompt+": ")
-		restore := echoOff(f)
-		defer func() { restore(); fmt.Fprintln(a.errs) }()
+		typed, err := readUnechoed(f)
+		fmt.Fprintln(a.errs)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return "", fault.Wrap(err, fault.BadRequest, "password", "")
+		}
+		in = strings.NewReader(typed)
 	}
-	line, err := readLine(a.in)
+
+	line, err := readLine(in)
 	if err != nil {
 		return "", err
 	}
@@ -68,15 +74,12 @@ func readLine(r io.Reader) (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fault.Wrap(err, fault.BadRequest, "password", "")
 	}
-	line = strings.TrimRight(strings.TrimPrefix(line, byteOrderMark), "\r\n")
+	line = strings.TrimRight(line, "\r\n")
 	if len(line) > maxSecret {
 		return "", fault.New(fault.TooLarge, "password", "", "a secret must not exceed 1024 bytes")
 	}
 	return line, nil
 }
-
-// byteOrderMark is what Windows' editors and shells put before a text in UTF-8.
-const byteOrderMark = "\ufeff"
 
 // readSecretFile returns the first line of a file that holds a secret. Windows' editors mark a text
 // and may save it in UTF-16; what they add is no part of the secret. literal is what the first
@@ -91,16 +94,12 @@ func readSecretFile(path string) (secret, literal string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if secret, err = readLine(bytes.NewReader(raw)); err != nil {
+	converted, _ := text.NewReader(bytes.NewReader(raw), "") // UTF-8 is always known
+	if secret, err = readLine(converted); err != nil {
 		return "", "", err
 	}
 	first, _, _ := bytes.Cut(raw, []byte("\n"))
 	literal = strings.TrimRight(string(first), "\r")
-	if bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff")) {
-		if line, err := text.FirstLine(raw); err == nil {
-			secret = line
-		}
-	}
 	if literal == secret {
 		literal = ""
 	}

@@ -244,7 +244,7 @@ func (q *questions) reportCertificate() error {
 		q.say("Warning: %s", served.Problem)
 	}
 	needed, err := call(q.a, adminapi.OpCertsNames, operation.None{})
-	if err != nil && !fault.Is(err, fault.NotFound) { // earlier releases lack the route
+	if err != nil {
 		return err
 	}
 	covered := q.warned

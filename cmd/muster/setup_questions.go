@@ -68,15 +68,11 @@ func (q *questions) ask(one question) (string, error) {
 }
 
 func (q *questions) prompt(one question) (string, error) {
-	if f, ok := q.terminal(); ok && one.secret {
-		defer q.say("")
-		defer echoOff(f)()
-	}
 	if one.usual != "" {
 		one.text += " [" + one.usual + "]"
 	}
 	fmt.Fprint(q.a.out, one.text+": ")
-	line, err := q.in.ReadString('\n')
+	line, err := q.readAnswer(one.secret)
 	if err != nil && (!errors.Is(err, io.EOF) || line == "") {
 		q.say("")
 		return "", badAnswer("the input ended before all questions were answered; run muster setup again to continue")
@@ -85,6 +81,14 @@ func (q *questions) prompt(one question) (string, error) {
 		return strings.TrimRight(line, "\r\n"), nil
 	}
 	return cmp.Or(strings.TrimSpace(line), one.usual), nil
+}
+
+func (q *questions) readAnswer(secret bool) (string, error) {
+	if f, ok := q.terminal(); ok && secret {
+		defer q.say("")
+		return readUnechoed(f)
+	}
+	return q.in.ReadString('\n')
 }
 
 // askDomain sets q.domain, unless it is known.

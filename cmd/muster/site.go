@@ -44,11 +44,8 @@ func (c *nodeSiteCmd) Run(a *app) error {
 	return change(a, adminapi.OpNodeSite, adminapi.SetSite{Name: c.Node, Body: adminapi.NodeSite{Site: &site}}, done+"; muster ha status shows the redundancy groups and the fault tolerance")
 }
 
-// printTolerance shows which failures the cluster survives. A node of an older release reports none.
+// printTolerance shows which failures the cluster survives.
 func printTolerance(w io.Writer, t monitor.Tolerance) {
-	if len(t.Outages) == 0 {
-		return
-	}
 	fmt.Fprintln(w, "Fault tolerance:", t.Summary())
 	for _, o := range t.Outages {
 		fmt.Fprintln(w, "  "+o.String())

@@ -100,7 +100,7 @@ func TestMessageLogIsShown(t *testing.T) { nodetest.Run(t, testMessageLogIsShown
 func testMessageLogIsShown(t *testing.T) {
 	s := newShell(t)
 	s.w.Health, s.w.Messages.Nodes = clusterHealth(), messageHealth()
-	row := []string{"MESSAGE LOG", "ON DISK", "node2", "leader", "900", "5 MiB"}
+	row := []string{"MESSAGE LOG", "ON DISK", "node2", "leader", "900", "5.0 MiB"}
 	contains(t, s.must("status"), row...)
 	out := s.must("replication", "runtimestate")
 	contains(t, out, row...)

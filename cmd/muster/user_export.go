@@ -28,11 +28,7 @@ type userExportCmd struct {
 // Run writes all accounts, domain by domain.
 func (c *userExportCmd) Run(a *app) (err error) {
 	var freshness migration.Freshness
-	err = a.operate(a.ctx, "user.export-check", struct{}{}, &freshness)
-	checked := err == nil
-	if fault.Is(err, fault.NotFound) {
-		fmt.Fprintln(a.errs, "warning: the node runs an older release that cannot confirm that its data is up to date")
-	} else if err != nil {
+	if err := a.operate(a.ctx, "user.export-check", struct{}{}, &freshness); err != nil {
 		return err
 	}
 	out := a.out
@@ -64,7 +60,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 			}
 			fmt.Fprintf(w, "<user name='%s'>", xmltree.Escape(name))
 			number := line.next()
-			for place := (migration.Place{User: name + "@" + of, NoWait: checked, Number: number, Prefix: c.Prefix}); ; {
+			for place := (migration.Place{User: name + "@" + of, NoWait: true, Number: number, Prefix: c.Prefix}); ; {
 				var part migration.Part
 				if err := a.operate(a.ctx, "user.export", place, &part); err != nil {
 					return err

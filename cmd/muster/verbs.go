@@ -39,7 +39,8 @@ func gatherVerbs(root *kong.Node) {
 				continue
 			}
 			path := addPath(childNamed(root, verb), group.Name, declared, "")
-			if path.Aliases, path.Hidden = group.Aliases, slices.Contains(procedures, group.Name); !path.Hidden {
+			path.Hidden = slices.Contains(procedures, group.Name)
+			if !path.Hidden {
 				moved[declared] = append(moved[declared], path)
 			}
 		}
@@ -114,10 +115,10 @@ func commandLine(n *kong.Node) string {
 	return commandLine(n.Parent) + " " + n.Name
 }
 
-// childNamed returns the subcommand with a name or alias; nil if there is none.
+// childNamed returns the subcommand with a name; nil if there is none.
 func childNamed(parent *kong.Node, name string) *kong.Node {
 	for _, child := range parent.Children {
-		if child.Name == name || slices.Contains(child.Aliases, name) {
+		if child.Name == name {
 			return child
 		}
 	}
@@ -125,6 +126,6 @@ func childNamed(parent *kong.Node, name string) *kong.Node {
 }
 
 func commandOf(root *kong.Node, operation string) *kong.Node {
-	group, verb, _ := strings.Cut(operation, ".")
+	group, verb := commandWords(operation)
 	return childNamed(childNamed(root, group), verb)
 }

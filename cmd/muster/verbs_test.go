@@ -13,10 +13,10 @@ func TestVerbsRunTheReleasedCommands(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		s := newAccessRig(t).shell()
 		for current, released := range map[string]string{
-			"test ldap": "directory test", "test directory --json": "ldap test --json", "test cucm": "sync preflight", "test alarm mail": "alarm test mail",
-			"status cucm --json": "sync status --json", "status push": "push status", "status backup": "backup list",
+			"test ldap": "ldap test", "test ldap --json": "ldap test --json", "test cucm": "cucm test", "test alarm mail": "alarm test mail",
+			"status cucm --json": "cucm status --json", "status push": "push status", "status backup": "backup list",
 			"status ldap": "integration status ldap", "status upgrade": "upgrade status",
-			"secret set cucm --callmanager berlin": "sync password --callmanager berlin",
+			"secret set cucm --callmanager berlin": "cucm password --callmanager berlin",
 		} {
 			out, errs, status := s.run(strings.Fields(current)...)
 			if wantOut, wantErrs, want := s.run(strings.Fields(released)...); out != wantOut || errs != wantErrs || status != want || status == usageStatus {

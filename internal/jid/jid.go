@@ -1,6 +1,6 @@
 // Package jid holds the XMPP address (RFC 7622) in a comparable form that can
 // be a map key. Plain ASCII addresses take a fast path; all others are
-// prepared and checked with PRECIS and IDNA (enforce.go).
+// prepared and checked by mellium.im/xmpp/jid (enforce.go).
 package jid
 
 import (

@@ -138,8 +138,6 @@ func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 			return err
 		} else if err != nil {
 			refusal = strings.TrimPrefix(fault.Public(err), p.owner+": ")
-		} else if out.Kinds == nil && creates {
-			return fault.New(fault.NotSupported, operation, p.owner, "the node runs an older release that cannot report on an import: upgrade it first")
 		}
 	case announced:
 		refusal = "their " + strings.TrimSuffix(string(kind), "s") + " was skipped"

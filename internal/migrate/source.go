@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 
 	"muster/internal/fault"
+	"muster/internal/format/text"
 )
 
 // Format is the format of an export.
@@ -213,7 +214,8 @@ func CheckTable(name string, in io.Reader) (io.Reader, error) {
 
 // sniff returns the format of a file by its start; part is true for a fragment that another XEP-0227 file may include.
 func sniff(head []byte) (format Format, part bool) {
-	if bytes.HasPrefix(bytes.TrimLeft(head, "\ufeff \r\n"), []byte("{tables,")) {
+	converted, _ := text.Convert(head, "") // UTF-8 is always known
+	if bytes.HasPrefix(bytes.TrimLeft(converted, " \r\n"), []byte("{tables,")) {
 		return Ejabberd, false
 	}
 	root, _ := newXMLFile(bytes.NewReader(head)).child()

@@ -83,8 +83,6 @@ type Room struct {
 	RandomPassword bool `json:"random_password,omitempty"`
 	// Update replaces an existing room's configuration, subject and affiliations.
 	Update bool `json:"update,omitempty"`
-	// Misread is set if release 1.6 closed this room by mistake. It has the name, visibility and password that the room got.
-	Misread *Room `json:"misread,omitempty"`
 }
 
 // Affiliation is a user's or a domain's affiliation with a room.

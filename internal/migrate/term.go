@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"muster/internal/format/text"
 )
 
 // Bounds of one Erlang term or Lua value.
@@ -178,7 +180,8 @@ func (s *scanner) quoted(base int, escapes map[byte]byte) string {
 // eachRecord splits input into records that end with a line ending in a terminator. An oversized record is cut off and comes with an error.
 // The bytes are valid only during the call.
 func eachRecord(r io.Reader, terminator string, visit func(record []byte, place string, err error) error) error {
-	in := bufio.NewReaderSize(r, 64<<10)
+	converted, _ := text.NewReader(r, "") // UTF-8 is always known
+	in := bufio.NewReaderSize(converted, 64<<10)
 	var record, tail []byte
 	var refusal error
 	for line, first := 1, 1; ; {
@@ -198,8 +201,8 @@ func eachRecord(r io.Reader, terminator string, visit func(record []byte, place 
 		}
 		line++
 		if err == io.EOF || bytes.HasSuffix(bytes.TrimRight(tail, "\r\n"), []byte(terminator)) {
-			if text := bytes.TrimLeft(record, "\ufeff \t\r\n"); len(text) > 0 {
-				if err := visit(text, fmt.Sprint("line ", first), refusal); err != nil {
+			if trimmed := bytes.TrimLeft(record, " \t\r\n"); len(trimmed) > 0 {
+				if err := visit(trimmed, fmt.Sprint("line ", first), refusal); err != nil {
 					return err
 				}
 			}

@@ -9,11 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/internal/format/text"
 	"muster/internal/format/xmltree"
-
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // maxNested is the deepest nesting of an XML file that is read at all.
@@ -28,18 +25,8 @@ type xmlFile struct {
 }
 
 func newXMLFile(r io.Reader) *xmlFile {
-	f := &xmlFile{in: transform.NewReader(r, unicode.BOMOverride(transform.Nop))}
-	f.d = xml.NewDecoder(bufio.NewReaderSize(f, 64<<10))
-	f.d.CharsetReader = func(name string, in io.Reader) (io.Reader, error) {
-		if strings.HasPrefix(strings.ToLower(name), "utf-16") { // converted above
-			return in, nil
-		}
-		encoding, err := htmlindex.Get(name)
-		if err != nil {
-			return nil, err
-		}
-		return encoding.NewDecoder().Reader(in), nil
-	}
+	f := &xmlFile{in: r, budget: maxRecord}
+	f.d = text.NewXMLDecoder(bufio.NewReaderSize(f, 64<<10))
 	return f
 }
 

@@ -21,7 +21,7 @@ const [ann, ben] = ["Ann", "Ben"].map((name) => {
   return user;
 });
 
-const ldap = spawn(process.env.BIN + "/muster", ["demo", "directory", "--users", "9", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
+const ldap = spawn(process.env.BIN + "/muster", ["demo", "ldap", "--users", "9", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
 process.on("exit", () => ldap.kill("SIGINT"));
 let ldapOutput = "";
 ldap.stdout.on("data", (part) => { ldapOutput += part; });
@@ -267,7 +267,7 @@ try {
     set("authorities", readFileSync(join(dir, "directory", "ca.pem"), "utf8"));
     set("make_accounts", "true");
     set("match_by_name", "true"); // each start of the LDAP servers gives the entries new IDs
-    withInput(ldapOutput.match(/echo (\S+) \|/)[1] + "\n", "directory", "password");
+    withInput(ldapOutput.match(/echo (\S+) \|/)[1] + "\n", "ldap", "password");
     for (const name of ["base", "bind_dn", "servers"]) set(name);
     const user = { jid: `user00009@${domain}`, password: ldapOutput.match(/password is (\S+)\./)[1] };
     await logIn(user);

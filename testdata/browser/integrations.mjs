@@ -61,7 +61,7 @@ async function save() {
 try {
   await logIn(page);
   await step("LDAP is tested before it is saved", async () => {
-    const told = await simulate("directory", "--users", "5");
+    const told = await simulate("ldap", "--users", "5");
     await addIntegration("LDAP directory");
     await says(page, "Not configured");
     await fill("LDAP servers", [...new Set(told.match(/ldaps?:\/\/[\d.:]+\d/g))].join(" "));
@@ -80,7 +80,7 @@ try {
     assert.equal(setting("ldap.servers"), "", "a test saves nothing");
     await save();
     await says(page, "A value is stored");
-    muster("directory", "test", "user00001");
+    muster("ldap", "test", "user00001");
   });
   await step("the trust store replaces LDAP's own CA", async () => {
     muster("settings", "reset", "ldap.authorities");
@@ -94,7 +94,7 @@ try {
     await test("Test passed");
   });
   await step("CUCM users are synchronized", async () => {
-    const told = await simulate("callmanager", "--users", "5");
+    const told = await simulate("cucm", "--users", "5");
     await addIntegration("Unified CM (CUCM)");
     await fill("CUCM servers", told.match(/callmanager\.servers (\S+)/)[1]);
     await fill("AXL username", "muster");

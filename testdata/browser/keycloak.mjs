@@ -70,7 +70,7 @@ try {
     const second = await fresh();
     assert.notEqual(second.split(".")[0], first.split(".")[0], "the key ID is unchanged");
     assert.equal(await d.strophe(origin().replace("https", "wss") + "/xmpp-websocket", admin.jid, second), admin.jid);
-    console.log(muster("sso", "check"));
+    console.log(muster("sso", "test"));
   });
   assert.deepEqual(problems, []);
 } finally {

@@ -28,7 +28,7 @@ class CallManager:
 
     def __init__(self, cluster: Cluster, name: str = "") -> None:
         self.folder = Path(cluster.path).parent
-        command = [cluster.bin / "muster", "demo", "callmanager", "--dir", self.folder, "--users", 5 if name else PEOPLE, "--listen", "127.0.0.1:0"]
+        command = [cluster.bin / "muster", "demo", "cucm", "--dir", self.folder, "--users", 5 if name else PEOPLE, "--listen", "127.0.0.1:0"]
         if name:
             command += ["--name", name]
         self.process = subprocess.Popen([str(c) for c in command], stdout=subprocess.PIPE, text=True)
@@ -87,9 +87,9 @@ async def public_client(manager: CallManager) -> str:
 async def people_come(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
     for name, value in (("user", manager.user), ("certificate", manager.certificate.read_text()), ("interval", "5s")):
         admin("settings", "set", "cucm." + name, "--", value)
-    admin("sync", "password", text=manager.password + "\n")
+    admin("cucm", "password", text=manager.password + "\n")
     admin("settings", "set", "cucm.servers", manager.address)
-    return admin("sync", "now").strip()
+    return admin("cucm", "sync").strip()
 
 
 async def logs_in(cluster: Cluster, admin: Admin, local: str) -> None:
@@ -140,7 +140,7 @@ async def renamed(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
         axl.updateUser(userid="user00600", newUserid="married", serviceProfile=profile)
         await until(lambda: new in contact.client_roster and contact.client_roster[new]["subscription"] == "both", 30, "the contact gets a roster push")
         await after.arrive(node)
-        await until(lambda: profile in admin("sync", "profile", new), 15, "the service profile is assigned")
+        await until(lambda: profile in admin("cucm", "profile", new), 15, "the service profile is assigned")
         axl.doChangeDNDStatus(userID="married", dndStatus="false")
         admin("settings", "set", "cucm.write_dnd", "true")
         after.send_presence(pshow="dnd")
@@ -156,12 +156,12 @@ async def renamed(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
 async def second_one(cluster: Cluster, admin: Admin) -> str:
     berlin = CallManager(cluster, "berlin")
     try:
-        admin("sync", "connect", "berlin", "--servers", berlin.address, "--user", berlin.user, f"--certificate={berlin.certificate.read_text()}")
-        admin("sync", "password", "--callmanager", "berlin", text=berlin.password + "\n")
+        admin("cucm", "connect", "berlin", "--servers", berlin.address, "--user", berlin.user, f"--certificate={berlin.certificate.read_text()}")
+        admin("cucm", "password", "--callmanager", "berlin", text=berlin.password + "\n")
         await until(lambda: "berlinuser00001" in admin("user", "list"), 30, "its people come")
-        await until(lambda: "is enabled in two CUCM clusters" in admin("sync", "status"), 30, "who is in both is listed")
+        await until(lambda: "is enabled in two CUCM clusters" in admin("cucm", "status"), 30, "who is in both is listed")
     finally:
-        admin("sync", "disconnect", "berlin")
+        admin("cucm", "disconnect", "berlin")
         berlin.stop()
     return "who is in both is listed"
 

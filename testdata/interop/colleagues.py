@@ -84,26 +84,26 @@ def groups_with(person: Person, contact: str) -> list[str]:
 async def gets_group(company: Company, anna: Person, bert: Person) -> str:
     begun = time.monotonic()
     company.set(groups="(&(objectClass=groupOfNames)(cn=team-*))")
-    await until(lambda: "team-Sales (EU)" in groups_with(anna, bert.bare), 60, f"the group is in the contact list: {company.admin('directory', 'groups')}")
+    await until(lambda: "team-Sales (EU)" in groups_with(anna, bert.bare), 60, f"the group is in the contact list: {company.admin('ldap', 'groups')}")
     await until(lambda: anna.latest(bert.boundjid) is not None, 20, "a colleague is seen")
     return f"{time.monotonic() - begun:.1f} s after the setting"
 
 
 async def loses_group(company: Company, anna: Person, bert: Person) -> None:
     company.slapd.modify("cn=team-Sales (EU)", f"delete: member\nmember: uid={local(company.bert)},{SUFFIX}")
-    company.admin("directory", "sync")
+    company.admin("ldap", "sync-groups")
     await until(lambda: not groups_with(anna, bert.bare), 60, "who left the group is gone from the list")
 
 
 async def goes_on_alone(company: Company, anna: Person, bert: Person) -> None:
     company.slapd.modify("cn=team-Sales (EU)", f"add: member\nmember: uid={local(company.bert)},{SUFFIX}")
-    company.admin("directory", "sync")
+    company.admin("ldap", "sync-groups")
     await until(lambda: groups_with(anna, bert.bare), 60, "who is in the group again is in the list")
     company.slapd.stop()
     found, _ = await search(anna, local(company.bert))
     expect(bert.bare in found, found)
-    company.admin("directory", "sync")
-    await until(lambda: json.loads(company.admin("directory", "groups", "--json")).get("problem"), 60, "the failed reading is reported")
+    company.admin("ldap", "sync-groups")
+    await until(lambda: json.loads(company.admin("ldap", "groups", "--json")).get("problem"), 60, "the failed reading is reported")
     expect(groups_with(anna, bert.bare), "the group went with the directory")
 
 
@@ -119,7 +119,7 @@ async def main(arguments: argparse.Namespace) -> int:
         try:
             company.set(authorities=(company.slapd.dir / "good.pem").read_text(), base=SUFFIX, bind_dn=f"cn=search,{SUFFIX}", make_accounts="true",
                         timeout="1s", servers=f"ldaps://127.0.0.1:{dead.getsockname()[1]},ldap://127.0.0.1:{company.slapd.port}")
-            company.admin("directory", "password", text="searching\n")
+            company.admin("ldap", "password", text="searching\n")
             await anna.arrive(cluster.nodes[0]["name"])
             await bert.arrive(cluster.nodes[-1]["name"])
             await checks.attempt("people are found in a large directory, page by page", finds(anna), 60)

@@ -74,7 +74,7 @@ async def finds(person: Person, colleague: str) -> None:
 
 
 async def all_goes_on(cluster: Cluster, alice: Person, bob: Person, manager: Beside, directory: Beside) -> None:
-    Admin(cluster)("directory", "poll")  # records the entries' IDs from the first server, which the second must match
+    Admin(cluster)("ldap", "poll")  # records the entries' IDs from the first server, which the second must match
     manager.stop()
     os.kill(int(re.search(r"kill (\d+)", directory.said).group(1)), signal.SIGTERM)
     await alice.say(bob, "Is the directory down?")
@@ -91,7 +91,7 @@ async def main(arguments: argparse.Namespace) -> int:
     checks = Checks()
     cluster = Cluster(Path(arguments.cluster).resolve(), Path(__file__).resolve().parents[2])
     admin, first, second = Admin(cluster), cluster.users[0], cluster.users[1]
-    manager, directory = Beside(cluster, "callmanager"), Beside(cluster, "directory")
+    manager, directory = Beside(cluster, "cucm"), Beside(cluster, "ldap")
     alice, bob = Person(cluster, first | {"password": "in-the-directory"}), Person(cluster, second)
     try:
         checks.record("a call manager's people become users by typing what the demo says", "1005 users in CUCM" in (told := type_in(cluster, manager)), told)

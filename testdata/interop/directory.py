@@ -68,7 +68,7 @@ async def names_expiry(admin: "Admin", slapd: Slapd) -> None:
     slapd.stop()
     slapd.expire()
     slapd.start()
-    steps = json.loads(admin("directory", "test", "--json", status=22))["steps"]  # 22: it does not work
+    steps = json.loads(admin("ldap", "test", "--json", status=22))["steps"]  # 22: it does not work
     expect(any(s["step"] == "TLS" and not s["ok"] and "expired" in s["result"] for s in steps), steps)
 
 
@@ -92,7 +92,7 @@ async def main(arguments):
                 ("make_accounts", "true"), ("servers", f"ldaps://127.0.0.1:{dead.getsockname()[1]},ldap://127.0.0.1:{slapd.port}"),
             ):
                 admin("settings", "set", "ldap." + name, "--", value)
-            admin("directory", "password", text="searching\n")
+            admin("ldap", "password", text="searching\n")
             await checks.attempt("people of the directory log in, with a dead server before it", everybody(cluster))
             await checks.attempt("a wrong password is refused", refused(cluster, "dora", "wrong"))
             await checks.attempt("no password is refused, though the directory takes it", needs_password(cluster, slapd))

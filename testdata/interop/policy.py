@@ -85,7 +85,7 @@ async def wall(alice: Person, bob: Person) -> None:
         await bob.sees(alice, "unavailable", 30)
         await alice.sees(bob, "unavailable", 30)
         await bounces(bob, alice, "across the wall", "policy-violation")
-        expect("deal" in muster("wall", "check", bob.bare, alice.bare), "wall check does not name the wall")
+        expect("deal" in muster("wall", "test", bob.bare, alice.bare), "wall check does not name the wall")
     finally:
         muster("wall", "delete", "deal")
     await bob.sees(alice, "dnd", 30)

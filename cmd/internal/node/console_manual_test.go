@@ -16,7 +16,6 @@ func TestConsoleServesTheManual(t *testing.T) {
 		"operator/README.md": {Data: []byte("# Guide\n## Jobs\nThey send `<gone/>`.\n")},
 		"operator/a.svg":     {Data: []byte("<svg/>")},
 		"doap.xml":           {Data: []byte("<rdf/>")},
-		"moved.txt":          {Data: []byte("operator/jobs.md operator/README.md#jobs\n")},
 	}
 	d.open()
 	d.world.Alarms.Raise(monitor.Alarm{Name: "job-failed/erasure", Severity: monitor.Warning, Reason: "the job failed"})
@@ -31,7 +30,6 @@ func TestConsoleServesTheManual(t *testing.T) {
 		{"manual", nethttp.StatusSeeOther, "/console/manual/operator/README.md"},
 		{"manual/", nethttp.StatusSeeOther, "/console/manual/operator/README.md"},
 		{"manual/operator/README.md", nethttp.StatusOK, `<h2 id="jobs">`},
-		{"manual/operator/jobs.md", nethttp.StatusSeeOther, "/console/manual/operator/README.md#jobs"},
 		{"manual/operator/a.svg", nethttp.StatusOK, "image/svg+xml"},
 		{"manual/doap.xml", nethttp.StatusOK, "text/plain"},
 		{"manual/operator", nethttp.StatusNotFound, "text/html"},

@@ -102,9 +102,6 @@ func (c *Client) unreachable(err error) error {
 	return &fault.Error{Code: code, Op: "admin.connect", Text: text, Err: err}
 }
 
-// ErrNoRoute is the cause of the error for a request that the node's release does not know.
-var ErrNoRoute = errors.New("no such route")
-
 // refused turns an error answer into the fault that the node reported.
 func refused(resp *http.Response, path string) error {
 	var e Error
@@ -115,9 +112,5 @@ func refused(resp *http.Response, path string) error {
 		}
 	}
 
-	unexplained := &fault.Error{Code: fault.Internal, Op: "admin", Subject: path, Text: "the node answered " + resp.Status}
-	if resp.StatusCode == http.StatusNotFound {
-		unexplained.Err = ErrNoRoute
-	}
-	return unexplained
+	return &fault.Error{Code: fault.Internal, Op: "admin", Subject: path, Text: "the node answered " + resp.Status}
 }

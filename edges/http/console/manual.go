@@ -45,9 +45,6 @@ func showManual(q *request) error {
 	if q.c.manual == nil || name == "" {
 		return searchManual(q)
 	}
-	if target, ok := q.c.manual.Moved()[name]; ok {
-		return q.leave(manualRoot + target)
-	}
 
 	contents, err := q.c.manual.File(name)
 	if err != nil {

@@ -37,7 +37,7 @@ func importIdPMetadata(q *request) error {
 	if err != nil {
 		return err
 	}
-	document, _, err := text.Decode(file, "")
+	document, err := text.Decode(file, "")
 	if err != nil {
 		err = fault.New(fault.BadRequest, "sso.import", name, q.texts.say("sso.nottext"))
 	} else {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // times are shown in the reader's zone, also where the system has no list of them
+
+	bcp47 "golang.org/x/text/language"
 )
 
 //go:embed texts/*.txt
@@ -51,10 +53,11 @@ func language(r *nethttp.Request) *texts {
 	if c, err := r.Cookie("lang"); err == nil && languages[c.Value] != nil {
 		return languages[c.Value]
 	}
-	for _, one := range strings.Split(r.Header.Get("Accept-Language"), ",") {
-		code, _, _ := strings.Cut(strings.TrimSpace(one), ";")
-		code, _, _ = strings.Cut(code, "-")
-		if t := languages[strings.ToLower(code)]; t != nil {
+
+	wanted, _, _ := bcp47.ParseAcceptLanguage(r.Header.Get("Accept-Language")) // none for a malformed header
+	for _, tag := range wanted {
+		base, _ := tag.Base()
+		if t := languages[base.String()]; t != nil {
 			return t
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"muster/edges/http"
 	"muster/internal/operation"
-	"muster/internal/process/pkgname"
 )
 
 // object is a JSON object.
@@ -219,9 +218,8 @@ func (s *schemas) named(t reflect.Type, in bool) object {
 }
 
 func nameOf(t reflect.Type) string {
-	pkg := pkgname.Public(strings.TrimPrefix(t.PkgPath(), "muster/"))
-	pkg = pkg[strings.LastIndexByte(pkg, '/')+1:]
-	if pkg == "adminapi" || pkg == "rest" {
+	pkg := strings.TrimSuffix(t.PkgPath()[strings.LastIndexByte(t.PkgPath(), '/')+1:], "api")
+	if pkg == "admin" || pkg == "rest" {
 		return t.Name()
 	}
 	return pkg + "." + t.Name()

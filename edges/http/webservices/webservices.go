@@ -202,7 +202,7 @@ func readBody(r *http.Request) (*xmltree.Element, error) {
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	head, _, _ := bytes.Cut(body, []byte(">"))
 	if charset := params["charset"]; charset != "" && body[0] == '<' && !bytes.Contains(head, []byte("encoding")) {
-		if decoded, _, err := text.Decode(body, charset); err == nil { // else it must be UTF-8
+		if decoded, err := text.Decode(body, charset); err == nil { // else it must be UTF-8
 			body = []byte(decoded)
 		}
 	}

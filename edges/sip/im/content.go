@@ -14,6 +14,7 @@ import (
 
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
+	"muster/internal/format/text"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
 )
@@ -81,11 +82,8 @@ func readText(charset string, body []byte) (string, error) {
 	case "", "utf-8", "utf8", "us-ascii":
 		return Clean(string(body)), nil
 	case "iso-8859-1", "latin1":
-		text := make([]rune, len(body))
-		for i, b := range body {
-			text[i] = rune(b)
-		}
-		return Clean(string(text)), nil
+		converted, err := text.Convert(body, charset)
+		return Clean(string(converted)), err
 	}
 	return "", UnknownType(TextType + " in " + charset)
 }

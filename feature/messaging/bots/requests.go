@@ -63,12 +63,13 @@ func (f *Feature) serve(r botapi.Request, webhook bool, send func(c *state.Crede
 // toUTF8 converts a body by its byte order mark or declared charset. Valid UTF-8 wins, because HTTP libraries declare
 // ISO-8859-1 by default. Other bodies are returned as they are: one damaged character must not cost an alert.
 func toUTF8(body []byte, charset string) []byte {
-	if !utf8.Valid(body) {
-		if decoded, _, err := text.Decode(body, charset); err == nil {
-			return []byte(decoded)
-		}
+	if utf8.Valid(body) {
+		charset = ""
 	}
-	return bytes.TrimPrefix(body, []byte("\uFEFF"))
+	if converted, err := text.Convert(body, charset); err == nil {
+		return converted
+	}
+	return body
 }
 
 // PostMessage implements botapi.Sender.

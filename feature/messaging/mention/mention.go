@@ -7,10 +7,11 @@ package mention
 
 import (
 	"bytes"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"mellium.im/xmpp/uri"
 
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
@@ -121,16 +122,13 @@ func (u User) In(m *Message) bool {
 	return slices.ContainsFunc(u.Names, m.text.Names) || m.text.Addresses(jid.Unescape(u.JID.Local))
 }
 
-func jidOfURI(uri string) string {
-	address, ok := strings.CutPrefix(uri, "xmpp:")
-	if !ok {
+// jidOfURI returns the recipient of an xmpp: URI (RFC 5122), or "".
+func jidOfURI(text string) string {
+	u, err := uri.Parse(text)
+	if err != nil {
 		return ""
 	}
-	address, _, _ = strings.Cut(address, "?")
-	if plain, err := url.PathUnescape(address); err == nil {
-		return plain
-	}
-	return address
+	return u.ToAddr.String()
 }
 
 // hasJID reports whether j is the user's real JID or occupant JID.

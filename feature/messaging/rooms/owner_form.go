@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"mellium.im/xmpp/uri"
 
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/fault"
@@ -140,7 +141,9 @@ func readOtherFields(cfg *state.Config, form stanza.Form) *stanza.Error {
 	}
 	if form.Has(prefix + "pubsub") {
 		node := form.Value(prefix + "pubsub")
-		if node != "" && !strings.HasPrefix(node, "xmpp:") || len(node) > state.MaxName {
+		_, err := uri.Parse(node)
+		malformed := err != nil && node != "" && node != cfg.Pubsub // a client sends the stored value back
+		if malformed || len(node) > state.MaxName {
 			return stanza.NewError(stanza.NotAcceptable, "the room's publish-subscribe node must be a URI such as xmpp:alice@example.com?;node=plans")
 		}
 		cfg.Pubsub = node

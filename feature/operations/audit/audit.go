@@ -9,6 +9,7 @@ import (
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/format/timetext"
 	"muster/internal/operation"
 	"muster/router"
 )
@@ -115,10 +116,8 @@ func moment(s string, now time.Time) (time.Time, error) {
 	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
-	for _, layout := range []string{"2006-01-02", "2006-01-02 15:04", "2006-01-02T15:04", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
-			return t, nil
-		}
+	if t, ok := timetext.Parse(s, now.Location(), false); ok {
+		return t, nil
 	}
 	return time.Time{}, fault.New(fault.BadRequest, "audit.list", s, "since must be a duration (90m, 12h) or a time (2026-01-31, 2026-01-31 15:04)")
 }

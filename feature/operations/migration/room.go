@@ -147,32 +147,15 @@ func (im *imported) compareRoom(ctx context.Context, have rooms.Room, ch rooms.C
 	if d.Update {
 		return im.updateRoom(ctx, have, ch)
 	}
-	if have.Config.History != 0 { // not, or no longer, as release 1.6 left it
-		d.Misread = nil
-	}
-	config, err := im.repairRoom(ctx, have, ch, d.Misread)
-	if err != nil {
-		return err
-	}
-	repaired := config != have.Config
-	if have.Config = config; d.Live && im.isMoreOpen(have, ch, d.Misread) {
-		why := "the room exists and is more open than in the source, so it gets no history: " + updateRemedy
-		if repaired {
-			why += ". Its name, password and history limit from release 1.6 are still repaired"
-		}
-		return fault.New(fault.Conflict, "room.migrate", im.User.String(), why)
+	if d.Live && im.isMoreOpen(have, ch) {
+		return fault.New(fault.Conflict, "room.migrate", im.User.String(), "the room exists and is more open than in the source, so it gets no history: "+updateRemedy)
 	}
 	retained := "the room exists, and its affiliations are retained"
 	if d.Live {
 		retained += ": " + updateRemedy
 		im.noteAccessDifference(have.Config, ch.Config)
 	}
-	if repaired {
-		im.Report.Import(migrate.Rooms)
-		im.noteMissing(migrate.Rooms, "the configuration of "+im.User.String())
-	} else {
-		im.Report.Have(migrate.Rooms)
-	}
+	im.Report.Have(migrate.Rooms)
 	for _, p := range people {
 		if same(p) {
 			im.Report.Have(migrate.Affiliations)

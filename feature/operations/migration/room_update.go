@@ -49,10 +49,9 @@ func (im *imported) differences(have rooms.Room, exported rooms.Change) (ch room
 }
 
 // isMoreOpen reports whether an existing room shows its history, or its authors, to a user whom the exported room excludes.
-func (im *imported) isMoreOpen(have rooms.Room, exported rooms.Change, misread *migrate.Room) bool {
+func (im *imported) isMoreOpen(have rooms.Room, exported rooms.Change) bool {
 	c, old := exported.Config, have.Config
-	replaced := misread != nil && misread.RandomPassword && old.Password != "" // release 1.6 told the owners to choose a password
-	if c.MembersOnly && !old.MembersOnly || c.Password != "" && c.Password != old.Password && !replaced || c.Anonymous && !old.Anonymous || c.Unlogged && !old.Unlogged {
+	if c.MembersOnly && !old.MembersOnly || c.Password != "" && c.Password != old.Password || c.Anonymous && !old.Anonymous || c.Unlogged && !old.Unlogged {
 		return true
 	}
 	ch, _ := im.differences(have, exported)
@@ -105,5 +104,5 @@ func (im *imported) noteAccessDifference(have, source *rooms.Config) {
 func (im *imported) isLateAccount(room rooms.Room, who jid.JID) bool {
 	u, exists := user.Get(im.State, who.String())
 	return exists && u.ExistsSince().After(room.Created) && len(state.Imported(im.State, who)) <= 1 &&
-		rooms.PersonOf(im.State, im.User, who).Affiliation == rooms.None && im.f.roomAudit.of(im.State, room).accessSet.Before(room.Created)
+		rooms.PersonOf(im.State, im.User, who).Affiliation == rooms.None && im.f.roomAudit.lastAccessChange(im.State, room).Before(room.Created)
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-
 	"muster/internal/phrase"
 )
 
@@ -58,30 +56,15 @@ func chooseSeparator(s string, o plan) (rune, string) {
 	return best, s
 }
 
-// firstSeparator is for a table without a heading: what ends the first cell of
-// most lines. Later cells may hold the others: a name "Weiß, Jörg", a password "a;b".
+// firstCell matches the first cell of a line that is no comment, and the separator behind it.
+var firstCell = regexp.MustCompile(`(?m)^(?:"[^"\n]*"|[^#",;\t\n][^,;\t\n]*)?([,;\t])`)
+
+// firstSeparator is for a table without a header. Later cells may hold the other separators: a name "Weiß, Jörg".
 func firstSeparator(sample string) rune {
-	counts := map[rune]int{}
-	for line := range strings.Lines(sample) {
-		if strings.HasPrefix(line, "#") {
-			continue
-		}
-		if line[0] == '"' {
-			if end := strings.IndexByte(line[1:], '"'); end >= 0 {
-				line = line[end+2:]
-			}
-		}
-		if i := strings.IndexAny(line, ",;\t"); i >= 0 {
-			counts[rune(line[i])]++
-		}
+	if m := firstCell.FindStringSubmatch(sample); m != nil {
+		return rune(m[1][0])
 	}
-	best := ','
-	for _, r := range []rune{';', '\t'} {
-		if counts[r] > counts[best] {
-			best = r
-		}
-	}
-	return best
+	return ','
 }
 
 // split reads the records of a text. A row that cannot be read is one with a
@@ -132,18 +115,4 @@ func tooLong(cells []string) bool {
 		}
 	}
 	return false
-}
-
-// foreignWord returns the first word of a cell that is not ASCII, in the bytes
-// of its file; nil if there is none. The cell was read as ISO 8859-1.
-func foreignWord(cell string) []byte {
-	for word := range strings.FieldsSeq(cell) {
-		for _, r := range word {
-			if r >= utf8.RuneSelf {
-				raw, _ := charmap.ISO8859_1.NewEncoder().Bytes([]byte(word))
-				return raw
-			}
-		}
-	}
-	return nil
 }

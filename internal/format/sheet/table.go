@@ -11,13 +11,10 @@ package sheet
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"slices"
 	"strings"
-
-	"golang.org/x/text/encoding/charmap"
 
 	"muster/internal/fault"
 	"muster/internal/format/text"
@@ -126,15 +123,19 @@ func read(raw []byte, o plan) (*Table, error) {
 	if what := foreign(raw); what != "" {
 		return nil, errors.New(textForeign.Text(what))
 	}
-	s, encoding, err := text.Decode(raw, o.Encoding)
-	var page *text.CodePageError
-	if errors.As(err, &page) {
-		return nil, codePage(raw, page, o)
+
+	s, err := text.Decode(raw, o.Encoding)
+	if wrong, ok := errors.AsType[*text.EncodingError](err); ok {
+		remedy := `add --encoding with the right one, or save the file as "CSV UTF-8"`
+		if o.Form {
+			remedy = textSelectEncoding.Text()
+		}
+		return nil, errors.New(textEncoding.Text(wrong.Line, remedy))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return readText(s, encoding, o)
+	return readText(s, text.EncodingOf(raw, o.Encoding), o)
 }
 
 func readText(s, encoding string, o plan) (*Table, error) {
@@ -160,29 +161,4 @@ func foreign(raw []byte) string {
 		}
 	}
 	return ""
-}
-
-// codePage explains a text whose encoding nothing names. It shows the first
-// word of it that is no secret, as the usual code pages read it.
-func codePage(raw []byte, e *text.CodePageError, o plan) error {
-	remedy := `add --encoding with the right one, or save the file as "CSV UTF-8"`
-	if o.Form {
-		remedy = textSelectEncoding.Text()
-	}
-	wide, _ := charmap.ISO8859_1.NewDecoder().Bytes(raw) // keeps each byte apart: good enough to find the columns
-	s, _, err := text.Decode(wide, "")
-	if err != nil {
-		return err
-	}
-	sample := ""
-	o.Each = func(r Row) string {
-		for _, c := range o.Columns {
-			if word := foreignWord(r.Values[c.Name]); sample == "" && word != nil && !c.Secret {
-				sample = textEncodingSample.Text(r.Line, c.Name, text.Readings(word), remedy)
-			}
-		}
-		return ""
-	}
-	_, _ = readText(s, "", o) // without a sample, the general advice applies
-	return errors.New(cmp.Or(sample, textEncoding.Text(e.Line, remedy)))
 }

@@ -145,6 +145,7 @@ func TestColumns(t *testing.T) {
 	}{
 		{"a name with a comma between semicolons", "jw;geheim;Weiß, Jörg\nal;geheim;Lee, Ann\n", people, "1: user=jw password=geheim name=Weiß, Jörg\n2: user=al password=geheim name=Lee, Ann\n"},
 		{"a password with a semicolon between commas", "jw,ge;heim\n", people, "1: user=jw password=ge;heim\n"},
+		{"a comment and a quoted cell", "# staff, 2026\n\"j,w\";geheim\n", people, "2: user=j,w password=geheim\n"},
 		{"a line break in a name", "jw,geheim,\"Weiß,\r\nJörg\"\nal,x\n", people, "1: user=jw password=geheim name=Weiß, Jörg\n3: user=al password=x\n"},
 		{"letters taken apart", "jw,Gru\u0308n,Jo\u0308rg\n", people, "1: user=jw password=Gru\u0308n name=Jörg\n"},
 		{"given and family names", "Vorname;Nachname;Benutzer;Kennwort\nAnn;Lee;al;x\n", people, "2: user=al password=x given name=Ann family name=Lee\n"},
@@ -193,8 +194,8 @@ func TestRefused(t *testing.T) {
 		want      string
 		code      fault.Code
 	}{
-		{"a code page", old, Options{}, "line 3 has characters in an unknown encoding: name reads Jörg in windows-1252 or windows-1250", fault.BadRequest},
-		{"a code page in secrets only", "al,p\xe4ss\n", Options{}, "line 1 has characters in an unknown encoding", fault.BadRequest},
+		{"a code page", old, Options{}, "line 2 has characters in an unknown encoding", fault.BadRequest},
+		{"UTF-16 without a mark", "a\x00,\x00b\x00", Options{}, "add --encoding", fault.BadRequest},
 		{"no password column", "Benutzer;Name\nal;Ann\n", Options{}, `has no column "password"`, fault.BadRequest},
 		{"a heading with an unknown word", "who,password\nal,x\n", Options{}, "if that line is data, add --no-heading", fault.BadRequest},
 		{"two headings for a column", "Kennwort;Benutzer;Passwort\nx;al;y\n", Options{}, `"Kennwort" and "Passwort" may both be the column "password"`, fault.BadRequest},

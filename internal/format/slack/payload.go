@@ -68,7 +68,7 @@ func (o object) objects(key string) (all []object) {
 // Parse reads JSON, or a form with JSON in its field "payload". The media type plays no part, because curl -d
 // declares JSON as a form.
 func Parse(body []byte) (Message, error) {
-	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\uFEFF")))
+	body = bytes.TrimSpace(body)
 	if unencoded, ok := bytes.CutPrefix(body, []byte("payload=")); ok && json.Valid(escapeControls(unencoded)) {
 		body = unencoded
 	} else if !bytes.HasPrefix(body, []byte("{")) {

@@ -14,7 +14,7 @@ var payloads = map[string]struct{ body, want string }{
 	"mentions":       {`{"text":"<!channel> <!here|here> @channel <@ann> <#C1|ops> <!date^1^{date}|today>"}`, "@all @here @all @ann #ops today"},
 	"form":           {`x=1&payload=%7B%22text%22%3A%22a+%26+b%22%7D`, "a & b"},
 	"unencoded form": {`payload={"text":"95% & C++; up"}`, "95% & C++; up"},
-	"raw line break": {"\uFEFF{\"text\":\"a\\\"\n\tb\xff\"}\n", "a\"\n\tb\uFFFD"},
+	"raw line break": {"{\"text\":\"a\\\"\n\tb\xff\"}\n", "a\"\n\tb\uFFFD"},
 	"attachment": {`{"text":"top","attachments":[null,{"pretext":"pre","title":"Disk","title_link":"https://a.test","text":"full","fallback":"no","ts":1,
 		"fields":[{"title":"Free","value":0},{"value":true}],"actions":[{"text":"Mute","url":"https://m.test"}],"footer":"v1"},{"fallback":"only"}]}`,
 		"top\n\npre\n*Disk* (https://a.test)\nfull\nFree: 0\ntrue\nMute (https://m.test)\nv1\n\nonly"},

@@ -28,14 +28,12 @@ func TestDecode(t *testing.T) {
 		{"line ends of old Macs", strings.ReplaceAll(want, "\n", "\r"), "", "UTF-8"},
 		{"UTF-16, little-endian", utf16(t, want, unicode.LittleEndian, unicode.UseBOM), "", "UTF-16"},
 		{"UTF-16, big-endian", utf16(t, want, unicode.BigEndian, unicode.UseBOM), "", "UTF-16"},
-		{"UTF-16 without a mark", utf16(t, want, unicode.LittleEndian, unicode.IgnoreBOM), "", "UTF-16"},
-		{"UTF-16 without a mark, big-endian", utf16(t, want, unicode.BigEndian, unicode.IgnoreBOM), "", "UTF-16"},
-		{"zeros behind a text", strings.ReplaceAll(want, "ß", "ß\x00"), "", "UTF-8"},
+		{"UTF-16 by name", utf16(t, want, unicode.BigEndian, unicode.IgnoreBOM), "utf-16be", "utf-16be"},
 		{"a mark beats the name", "\ufeff" + want, "windows-1252", "UTF-8"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, name, err := Decode([]byte(tc.raw), tc.page)
-			if got != want || name != tc.encoding || err != nil {
+			got, err := Decode([]byte(tc.raw), tc.page)
+			if name := EncodingOf([]byte(tc.raw), tc.page); got != want || name != tc.encoding || err != nil {
 				t.Errorf("got %q, %s, %v", got, name, err)
 			}
 		})
@@ -47,31 +45,30 @@ func TestDecodeCodePages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _, err = Decode([]byte(old), "")
-	var page *CodePageError
-	if !errors.As(err, &page) || page.Line != 2 || page.Offset != 3 {
+	_, err = Decode([]byte(old), "")
+	var page *EncodingError
+	if !errors.As(err, &page) || page.Line != 2 {
 		t.Errorf("without a name: %v", err)
 	}
-	for _, name := range []string{"windows-1252", "cp1252", "1252", "ISO-8859-1"} {
-		if got, _, err := Decode([]byte(old), name); got != "a\nJörg" || err != nil {
+	for _, name := range []string{"windows-1252", "cp1252", "ISO-8859-1"} {
+		if got, err := Decode([]byte(old), name); got != "a\nJörg" || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
-	if got, _, err := Decode([]byte("J\x94rg"), "cp850"); got != "Jörg" || err != nil {
+	if got, err := Decode([]byte("J\x94rg"), "cp850"); got != "Jörg" || err != nil {
 		t.Errorf("cp850: %q, %v", got, err)
-	}
-	if got := Readings([]byte("J\xf6rg")); !strings.HasPrefix(got, "Jörg in windows-1252 or windows-1250, Jцrg in windows-1251") {
-		t.Errorf("readings %q", got)
 	}
 }
 
 func TestDecodeRefuses(t *testing.T) {
 	for _, tc := range []struct{ raw, page, want string }{
 		{"a", "klingon", "unknown encoding"},
-		{"\xff\xfea\x00b", "", "cut off"},
-		{"\x00\x00\x00\x00", "", "not a text file"},
+		{"a", "utf-7", "unknown encoding"},
+		{"a\x00,\x00b\x00", "", "line 1 is not in UTF-8"},
+		{"\ufeffa\rJ\xf6rg", "windows-1252", "line 2 is not in UTF-8"},
+		{"J\xf6rg", "utf-8", "line 1 is not in utf-8"},
 	} {
-		if _, _, err := Decode([]byte(tc.raw), tc.page); err == nil || !strings.Contains(err.Error(), tc.want) {
+		if _, err := Decode([]byte(tc.raw), tc.page); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q: %v", tc.raw, err)
 		}
 	}
@@ -88,20 +85,37 @@ func TestFirstLine(t *testing.T) {
 	}
 }
 
+func TestXMLDecoder(t *testing.T) {
+	document := func(encoding, name string) string {
+		return `<?xml version="1.0" encoding="` + encoding + `"?><a>` + name + `</a>`
+	}
+	for name, raw := range map[string]string{
+		"declared":                     document("ISO-8859-1", "J\xf6rg"),
+		"marked":                       utf16(t, document("UTF-16", "Jörg"), unicode.BigEndian, unicode.UseBOM),
+		"the mark beats a declaration": "\ufeff" + document("ISO-8859-1", "Jörg"),
+		"saved again as UTF-8":         document("utf-16", "Jörg"),
+	} {
+		var got string
+		if err := NewXMLDecoder(strings.NewReader(raw)).Decode(&got); got != "Jörg" || err != nil {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("a,b\r\n"), "")
 	f.Add([]byte("\xff\xfea\x00"), "")
 	f.Add([]byte("J\xf6rg"), "windows-1252")
 	f.Add([]byte("\x83e"), "shift_jis")
 	f.Fuzz(func(t *testing.T, raw []byte, page string) {
-		s, name, err := Decode(raw, page)
+		s, err := Decode(raw, page)
 		if err != nil {
 			return
 		}
-		if !utf8.ValidString(s) || strings.ContainsAny(s, "\r\x00") || name == "" {
-			t.Errorf("%q became %q (%s)", raw, s, name)
+		if !utf8.ValidString(s) || strings.ContainsAny(s, "\r\x00") {
+			t.Errorf("%q became %q", raw, s)
 		}
-		if again, _, err := Decode([]byte(s), ""); strings.HasPrefix(s, "\ufeff") || again == s && err == nil {
+		if again, err := Decode([]byte(s), ""); strings.HasPrefix(s, "\ufeff") || again == s && err == nil {
 			return
 		}
 		t.Errorf("%q is not stable", s)

@@ -139,10 +139,10 @@ func TestRoomConfig(t *testing.T) {
 		"missing password":    {configForm(openRoom + "passwordprotectedroom=1"), migrate.Room{RandomPassword: true}, true},
 		"unknown password":    {configForm(openRoom + "passcode=s"), migrate.Room{Hidden: true}, true},
 		"unknown access":      {configForm(openRoom + "allowinvites=1 access-group=sales"), migrate.Room{Hidden: true, OpenInvites: true}, true},
-		"Cisco, public":       {cisco("members-only=0 password=0 secret="), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true}}, false},
-		"Cisco, stale secret": {cisco("members-only=0 password=0 secret=s"), migrate.Room{OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true, RandomPassword: true}}, false},
+		"Cisco, public":       {cisco("members-only=0 password=0 secret="), migrate.Room{OpenInvites: true, History: new(uint32(15))}, false},
+		"Cisco, stale secret": {cisco("members-only=0 password=0 secret=s"), migrate.Room{OpenInvites: true, History: new(uint32(15))}, false},
 		"Cisco, restricted": {cisco("members-only=1 password=1 secret=s"),
-			migrate.Room{MembersOnly: true, Hidden: true, Password: "s", OpenInvites: true, History: new(uint32(15)), Misread: &migrate.Room{Hidden: true, RandomPassword: true}}, false},
+			migrate.Room{MembersOnly: true, Hidden: true, Password: "s", OpenInvites: true, History: new(uint32(15))}, false},
 	} {
 		if got, warnings := readConfig(tc.config); !reflect.DeepEqual(got, tc.want) || len(warnings) > 0 != tc.warns {
 			t.Errorf("%s: %+v, %q", name, got, warnings)
@@ -162,19 +162,6 @@ func TestUncertainRooms(t *testing.T) {
 	}
 	if sent, report, err := requests(t, rooms+"R@c2.x,persistent,\n", users); err != nil || sent != "" || report.Of(migrate.Rooms).Skipped != 2 {
 		t.Errorf("two rooms with one new JID: %q, %+v, %v", sent, report, err)
-	}
-}
-
-func TestUncertainRoomsAreNotRepaired(t *testing.T) {
-	const owner = "r@c1.x,a@x,owner\n"
-	for _, c := range []struct {
-		field, users string
-		repaired     bool
-	}{{"", owner, true}, {"", "", false}, {"", owner + "r@c1.x,b@x,banned\n", false}, {"restricted=1", owner, false}} {
-		sent, _, err := requests(t, "room_jid,type,config\nr@c1.x,persistent,"+configForm(openRoom+"subject-acl=moderator "+c.field)+"\n", "room_jid,real_jid,affiliation\n"+c.users)
-		if err != nil || strings.Contains(sent, "misread") != c.repaired {
-			t.Errorf("%+v: %s, %v", c, sent, err)
-		}
 	}
 }
 

@@ -3,7 +3,6 @@ package cisco
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -11,10 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"muster/internal/format/text"
 	"muster/internal/migrate"
 )
 
@@ -108,6 +104,8 @@ func (s *Sources) addFile(f file) error {
 			s.contacts, s.Found = append(s.contacts, f), append(s.Found, f.name+": non-presence contacts")
 		case errors.Is(err, errUnknownFile) && rosterExport.Match(head):
 			s.rosters, s.Found = append(s.rosters, f), append(s.Found, f.name+": contact lists")
+		case errors.Is(err, errUnknownFile) && bytes.Contains(head, []byte{0}):
+			return invalid("%s is compressed or not in UTF-8: export it as uncompressed CSV in UTF-8, or name its encoding, such as --encoding utf-16", f.name)
 		default:
 			return invalid("%s has %v: export the table as uncompressed CSV with all columns and their names, or leave out this file", f.name, err)
 		}
@@ -118,29 +116,24 @@ func (s *Sources) addFile(f file) error {
 
 // read streams a file as UTF-8. Invalid UTF-8 is passed on, so that readers can name its line.
 func (s *Sources) read(f file, use func(*bufio.Reader) error) error {
-	encoding, err := htmlindex.Get(cmp.Or(s.Encoding, "utf-8"))
-	if err != nil {
-		return invalid("unknown encoding %q: use a name such as windows-1252, gb18030 or utf-16", s.Encoding)
-	}
 	content, err := f.open()
 	if err != nil {
 		return invalid("cannot read the source: %v", err)
 	}
 	defer content.Close()
-	var decoder transform.Transformer = transform.Nop
-	raw := bufio.NewReader(content)
-	if start, err := raw.Peek(2); err == nil && start[0] != 0 && start[1] == 0 {
-		encoding = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+
+	converted, err := text.NewReader(content, s.Encoding)
+	if err != nil {
+		return invalid("%v", err)
 	}
-	if encoding != unicode.UTF8 {
-		decoder = encoding.NewDecoder()
-	}
-	in := bufio.NewReaderSize(transform.NewReader(raw, unicode.BOMOverride(decoder)), headBytes)
+	in := bufio.NewReaderSize(converted, headBytes)
 	head, err := in.Peek(headBytes)
 	if err != nil && err != io.EOF {
 		return invalid("cannot read %s: %v", f.name, err)
 	}
-	if first, _, _ := bytes.Cut(head, []byte("\n")); !bytes.Contains(first, []byte{0}) && bytes.Contains(bytes.TrimSpace(first), []byte("\r")) {
+
+	first, _, _ := bytes.Cut(head, []byte("\n"))
+	if !bytes.Contains(first, []byte{0}) && bytes.Contains(bytes.TrimSpace(first), []byte("\r")) {
 		in = bufio.NewReaderSize(crToLF{in}, headBytes)
 	}
 	return use(in)

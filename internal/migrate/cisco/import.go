@@ -100,11 +100,7 @@ func (im *Import) check(ctx context.Context) error {
 	if err := im.sampleMessages(ctx); err != nil {
 		return err
 	}
-	_, err := im.call(ctx, operation, map[string]string{"users": "", "history": im.History})
-	if fault.Is(err, fault.BadRequest) { // earlier releases do not know the fields
-		return fault.New(fault.NotSupported, operation, "", "the node runs an older release than this command, so nothing was imported: upgrade or restart the node")
-	}
-	if err != nil {
+	if _, err := im.call(ctx, operation, map[string]string{"users": "", "history": im.History}); err != nil { // the cluster may refuse any import
 		return err
 	}
 	return im.checkFormerUsers(ctx)

@@ -30,7 +30,6 @@ var roomFields = []roomField{
 	}},
 	{roomform.Public, func(c *roomConfig, v values) {
 		c.Hidden = c.restricts("hidden", roomform.Public.IsOn(v), roomform.Public.IsOff(v))
-		c.misread.Hidden = c.Hidden
 	}},
 	{roomform.Moderated, func(c *roomConfig, v values) {
 		c.Moderated = c.restricts("moderated", roomform.Moderated.IsOff(v), roomform.Moderated.IsOn(v))
@@ -92,15 +91,9 @@ func (f form) collect(e *xmltree.Element) {
 	}
 }
 
-func (f form) isSet(name string) bool {
-	v := f.Form[roomform.Key(name)]
-	return v.Word() != "" && !roomform.Named(name).IsOff(v)
-}
-
 // roomConfig is a form that is being converted.
 type roomConfig struct {
 	migrate.Room
-	misread  migrate.Room // by release 1.6
 	readable bool
 	warnings []string
 }
@@ -123,10 +116,7 @@ func readConfig(config string) (migrate.Room, []string) {
 		return migrate.Room{MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true, RandomPassword: true, PrivateMessages: "none"},
 			[]string{"the configuration cannot be read, so the room becomes members-only, hidden, moderated and anonymous, with a random password: have an owner configure it"}
 	}
-	c := &roomConfig{Room: migrate.Room{Anonymous: true}, misread: migrate.Room{Hidden: true, RandomPassword: f.isSet("password") || f.isSet("secret")}}
-	if f.isSet("subject-acl") {
-		c.Misread = &c.misread
-	}
+	c := &roomConfig{Room: migrate.Room{Anonymous: true}}
 	for _, field := range roomFields {
 		if v := f.Take(field.option); len(v) > 0 {
 			field.apply(c, v)
@@ -136,12 +126,9 @@ func readConfig(config string) (migrate.Room, []string) {
 		f.Take(option)
 	}
 
-	if c.misread.Name = c.Name; !c.readable {
+	if !c.readable {
 		c.MembersOnly, c.Hidden, c.Moderated, c.OpenInvites = true, true, true, false
 		c.warnings = append(c.warnings, "the configuration has no members-only field, so the room becomes members-only, hidden and moderated: have an owner configure it")
-	}
-	if slices.ContainsFunc(slices.Collect(maps.Keys(f.Form)), f.isSet) { // release 1.6 may have been right
-		c.Misread = nil
 	}
 	if len(f.Form) > 0 {
 		c.Hidden = true // one of them may mark a secret room

@@ -83,9 +83,6 @@ func (im *Import) readAffiliation(r *row) error {
 	case room == nil:
 		im.ignore(migrate.Affiliations, name+" ("+r.word("real_jid")+")", "tc_rooms has no persistent room with this JID")
 	case rank < 0 || who.IsZero():
-		if rank <= 0 { // a closed room must not open without its bans
-			room.Misread = nil
-		}
 		im.skip(migrate.Affiliations, name+" ("+r.word("real_jid")+")", "invalid JID or affiliation: if the row is a ban, set it with `muster room affiliation`")
 	default:
 		if a.Affiliation != "outcast" {
@@ -113,7 +110,6 @@ func (r *room) affiliations() []migrate.Affiliation {
 func (im *Import) createRooms(ctx context.Context) error {
 	return each(ctx, im.rooms, func(ctx context.Context, name string, r *room) error {
 		if len(r.users) == 0 {
-			r.Misread = nil
 			im.warn(migrate.Rooms, name, "tc_users has no row for the room, so it gets no members or bans, and its creator owns it: check that the export is complete")
 		}
 		if r.Affiliations = r.affiliations(); r.refusal == "" {

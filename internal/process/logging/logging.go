@@ -10,13 +10,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	"muster/internal/process/pkgname"
 )
 
 // Key is the attribute that names a line's component.
@@ -137,6 +136,9 @@ func componentOf(pc uintptr) string {
 	return c
 }
 
+// featureFolder matches a feature below the folder of its subject: feature/messaging/rooms.
+var featureFolder = regexp.MustCompile(`^feature/\w+/(\w+)`)
+
 // component names the part of the program that a function belongs to: "muster/router/presencestore.(*Store).Put" is of "router".
 func component(function string) string {
 	slash := strings.LastIndexByte(function, '/') + 1
@@ -149,7 +151,9 @@ func component(function string) string {
 	if !ours {
 		return pkg[slash:] // a library's own line: net/http is "http"
 	}
-	own = pkgname.Public(own)
+	if feature := featureFolder.FindStringSubmatch(own); feature != nil && feature[1] != "state" {
+		return feature[1]
+	}
 	for _, folder := range []string{"cmd/", "internal/", "edges/", "feature/"} {
 		own = strings.TrimPrefix(own, folder)
 	}

@@ -43,9 +43,9 @@ func TestComponent(t *testing.T) {
 	for function, want := range map[string]string{
 		"muster/router/presencestore.(*Store).Put": "router", "muster/edges/xmpp.(*conn).read.func1": "xmpp", "muster/cmd/internal/node.(*Node).Start": "node",
 		"muster/feature/messaging/message.deliver": "message", "muster/cmd/musterd.run": "musterd", "muster/replication.(*slogSink).Accept": "replication",
-		"muster/edges/s2s.dial": "server", "muster/feature/identity/cucm/state.apply": "sync", "muster/feature/presence.send": "presence",
-		"muster/feature/records/capture.record": "compliance", "muster/feature/compliance/postgres.export": "postgres",
-		"muster/internal/security/certs.load": "certs", "muster/auth/sasl.step": "auth", "muster/store.Open": "store",
+		"muster/edges/s2s.dial": "s2s", "muster/feature/identity/cucm/state.apply": "cucm", "muster/feature/presence.send": "presence",
+		"muster/feature/records/state.apply": "records", "muster/edges/sip/leg.dial": "sip", "muster/feature/compliance/postgres.export": "postgres",
+		"muster/internal/security/certs.load": "security", "muster/auth/sasl.step": "auth", "muster/store.Open": "store",
 		"main.run": "main", "net/http.(*Server).logf": "http", "": "unknown",
 	} {
 		if got := component(function); got != want {

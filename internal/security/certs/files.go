@@ -128,7 +128,7 @@ func (c *contents) parse(raw []byte, secret opener) error {
 			return err
 		}
 	}
-	s, _, err := text.Decode(raw, "windows-1252") // comments beside the blocks may be in any encoding
+	s, err := text.Decode(raw, "windows-1252") // comments beside the blocks may be in any encoding
 	if err != nil {
 		return errUnknownFormat
 	}

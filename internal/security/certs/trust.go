@@ -46,7 +46,7 @@ func ReadTrust(name string, raw []byte) (string, error) {
 
 // trustRefusal says why a file, whose parsing ended with err, is no list of trusted certificates; "" if it is one.
 func (c *contents) trustRefusal(raw []byte, err error) string {
-	s, _, undecoded := text.Decode(raw, "windows-1252")
+	s, undecoded := text.Decode(raw, "windows-1252")
 	if undecoded != nil {
 		s = string(raw)
 	}

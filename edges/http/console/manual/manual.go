@@ -13,9 +13,6 @@ import (
 	"muster/internal/fault"
 )
 
-// movedTable lists former pages. Each line has the old path and the page, with an anchor, that replaces it.
-const movedTable = "moved.txt"
-
 // Manual is a tree of pages and the files that they link to. It is safe for concurrent use.
 type Manual struct {
 	files fs.FS
@@ -79,19 +76,6 @@ func (m *Manual) Pages() ([]*Page, error) {
 		return nil
 	})
 	return all, err
-}
-
-// Moved maps the path of each former page to the target that replaces it.
-func (m *Manual) Moved() map[string]string {
-	table, _ := m.File(movedTable) // without a table, no page has moved
-
-	moved := map[string]string{}
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) == 2 && !strings.HasPrefix(line, "#") {
-			moved[fields[0]] = fields[1]
-		}
-	}
-	return moved
 }
 
 // Has reports whether a target exists. A target is a file's path, optionally with # and an anchor.
