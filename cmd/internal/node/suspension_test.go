@@ -220,13 +220,6 @@ func (l *lab) resetByHelpDeskToken() string {
 	return string(body)
 }
 
-// expectUntiedPassword expects both warnings that a password from help desk outlives the LDAP entry.
-func (l *lab) expectUntiedPassword() {
-	l.expect("the response", l.resetByHelpDeskToken(), "keeps working if the LDAP entry")
-	l.expect("the login", l.plainLogin("lea", "local password"), "<success")
-	l.expect("the health check", l.healthReport(), "disabled or deleted: 1.")
-}
-
 func (l *lab) healthReport() string {
 	var report any
 	l.asAdministrator("system.check", nil, &report)

@@ -335,15 +335,12 @@ func setPassword(q *request) error {
 	if password == "" {
 		return q.again(userForm("password"), fault.New(fault.BadRequest, "user.password", "", q.texts.say("user.nopassword")))
 	}
-	done, err := q.changeUser(adminapi.UserChange{Password: &password, KeepSessions: q.PostFormValue("end") == ""})
+	_, err := q.changeUser(adminapi.UserChange{Password: &password, KeepSessions: q.PostFormValue("end") == ""})
 	if err != nil {
 		return q.again(userForm("password"), err)
 	}
 	if bareOf(q.PathValue("user")) == q.who.User { // the password signs the session
 		q.keep(q.who)
-	}
-	if done.Warning != "" {
-		return q.done(userURL(q.PathValue("user")), "user.passworduntied")
 	}
 	return q.done(userURL(q.PathValue("user")), "user.passwordset")
 }

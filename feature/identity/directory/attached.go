@@ -11,15 +11,10 @@ import (
 
 // An attached account has a password from help desk, and still follows its LDAP entry.
 
-// PrepareLocalPassword reports whether help desk may give an LDAP user a local password, and whether the entry then still
-// governs the account. It records the entry's ID, without which a deletion of the entry would go unnoticed.
-func (f *Feature) PrepareLocalPassword(who jid.JID) (allowed, tied bool) {
-	if f.bindOnly(who.Domain) {
-		return false, false
-	}
-
-	tied = f.tieToEntry(who)
-	return tied, tied
+// PrepareLocalPassword reports whether help desk may give an LDAP user a local password, which the entry then still
+// governs. It records the entry's ID, without which a deletion of the entry would go unnoticed.
+func (f *Feature) PrepareLocalPassword(who jid.JID) bool {
+	return !f.bindOnly(who.Domain) && f.tieToEntry(who)
 }
 
 // tieToEntry reports whether a user's entry is enabled, and can govern the account once its logins involve no bind.

@@ -27,6 +27,9 @@ var (
 
 func dismissed(r fsm.Reader) []string { return strings.Fields(setDismissed.Get(r, 0)) }
 
+// IsDismissed reports whether an administrator has dismissed the item.
+func IsDismissed(r fsm.Reader, item string) bool { return slices.Contains(dismissed(r), item) }
+
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{

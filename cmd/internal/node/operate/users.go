@@ -21,7 +21,6 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/security/scram"
 	"muster/log"
-	"muster/router/stanza"
 )
 
 func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (adminapi.UserPage, error) {
@@ -124,8 +123,8 @@ var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a pe
 type LDAPAccounts interface {
 	// PrepareAccounts puts the JIDs of future accounts behind their ethical walls.
 	PrepareAccounts(ctx context.Context, names ...string) error
-	// PrepareLocalPassword reports whether help desk may set a local password, and whether the LDAP entry still governs it.
-	PrepareLocalPassword(who jid.JID) (allowed, tied bool)
+	// PrepareLocalPassword reports whether help desk may set a local password, which the LDAP entry then still governs.
+	PrepareLocalPassword(who jid.JID) bool
 }
 
 // CreateUsers creates all users in one record, each with an outcome of its own.
@@ -214,12 +213,12 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 	hasEntry := u.Directory.ID != "" || o.inDirectory(u.Name) // also while LDAP is off
 	governed := u.Directory.Attached || !u.HasPassword() && hasEntry
 	attached := c.Password != nil && governed && !operation.CallerOf(ctx).May(operation.Administrator)
-	var done adminapi.Done
 	if attached && o.inDirectory(u.Name) {
-		if done.Warning, err = o.prepareLocalPassword(u.Name); err != nil {
-			return adminapi.Done{}, err
+		if o.p.LDAPAccounts == nil || !o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(u.Name)) {
+			return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name, textUserDetach.Text(u.Name))
 		}
 	}
+	var done adminapi.Done
 	var entries []*log.Entry
 	up := user.Update{IM: c.IM, Presence: c.Presence, Admin: c.Admin, DisplayName: c.DisplayName, Email: c.Email}
 	if c.Email != nil && !operation.CallerOf(ctx).May(operation.Administrator) {
@@ -269,27 +268,8 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 			return adminapi.Done{}, r.Err
 		}
 	}
-	if (c.Password != nil || c.Directory) && !done.Kept && len(done.Uncounted) > 0 { // a node of an earlier release does not do so by itself
-		o.p.Router.EndSessions(jid.MustParse(u.Name), "", stanza.StreamNotAuthorized, "the password was changed")
-	}
 	done.Index = res[0].Index
 	return done, nil
-}
-
-// prepareLocalPassword refuses a password from help desk for an LDAP user, or returns the warning that goes with it.
-func (o *Operator) prepareLocalPassword(name string) (warning string, err error) {
-	allowed, tied := false, false
-	if o.p.LDAPAccounts != nil {
-		allowed, tied = o.p.LDAPAccounts.PrepareLocalPassword(jid.MustParse(name))
-	}
-
-	switch {
-	case !allowed:
-		return "", fault.New(fault.Forbidden, "admin.user", name, textUserDetach.Text(name))
-	case !tied:
-		return textUserUntied.Text(name, name), nil
-	}
-	return "", nil
 }
 
 func (o *Operator) deleteUser(ctx context.Context, in *adminapi.ByUser) (adminapi.Done, error) {
