@@ -105,9 +105,6 @@ func TestAPITokenLockoutCountsDistinctTokens(t *testing.T) {
 
 func TestPasswordPolicy(t *testing.T) {
 	s, _, rig := newService(t)
-	if err := PolicyOf(rig.M).Check("x"); err != nil {
-		t.Errorf("by default: %v", err)
-	}
 	for password, want := range map[string]bool{
 		"": false, "1234567": false, "12345678": true, "密码密码": false, "密码密码密码密码": true,
 		strings.Repeat("e\u0301", 4): false, "a" + strings.Repeat("\u00ad", 8): false,

@@ -14,8 +14,13 @@ const (
 	unreleased     = "unreleased"
 )
 
-// changelogHeadings are the headings that a release may have, in their order.
-var changelogHeadings = []string{"Security fixes", "Data safety fixes", actionRequired, "Added", "Other fixes"}
+// changelogHeadings returns the headings that a release may have, in their order.
+func changelogHeadings(version string) []string {
+	if strings.HasPrefix(version, "1.") {
+		return []string{"Security fixes", "Data safety fixes", actionRequired, "Added", "Other fixes"}
+	}
+	return []string{actionRequired, "Security fixes", "Data safety fixes", "Added", "Other fixes"}
+}
 
 // unsortedReleases predate the headings.
 var unsortedReleases = []string{"1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"}
@@ -92,7 +97,7 @@ func changelogProblems(changelog, releases string) []string {
 		if slices.Contains(unsortedReleases, version) {
 			continue
 		}
-		for _, problem := range headingProblems(strings.TrimPrefix(section, title), commit != unreleased) {
+		for _, problem := range headingProblems(strings.TrimPrefix(section, title), changelogHeadings(version), commit != unreleased) {
 			problems = append(problems, version+": "+problem)
 		}
 	}
@@ -110,7 +115,7 @@ func changelogProblems(changelog, releases string) []string {
 }
 
 // headingProblems checks the text that follows the title of one release.
-func headingProblems(text string, released bool) []string {
+func headingProblems(text string, headings []string, released bool) []string {
 	var problems []string
 	parts := strings.Split(text, "\n### ")
 	if strings.TrimSpace(parts[0]) != "" {
@@ -120,12 +125,12 @@ func headingProblems(text string, released bool) []string {
 	previous, hasActions := -1, false
 	for _, part := range parts[1:] {
 		heading, _, _ := strings.Cut(part, "\n")
-		position := slices.Index(changelogHeadings, heading)
+		position := slices.Index(headings, heading)
 		switch {
 		case position < 0:
-			problems = append(problems, fmt.Sprintf("unknown heading %q: use one of %q", heading, changelogHeadings))
+			problems = append(problems, fmt.Sprintf("unknown heading %q: use one of %q", heading, headings))
 		case position <= previous:
-			problems = append(problems, fmt.Sprintf("%q is repeated or out of order: follow %q", heading, changelogHeadings))
+			problems = append(problems, fmt.Sprintf("%q is repeated or out of order: follow %q", heading, headings))
 		case !strings.Contains(part, "\n- "):
 			problems = append(problems, fmt.Sprintf("%q has no bullet", heading))
 		}

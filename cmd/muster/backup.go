@@ -121,7 +121,7 @@ func checkComplete(a *app) error {
 		return err
 	}
 	return fault.New(fault.Unavailable, "backup", "", "the backup can be restored, but lacks "+plural.Count(kept.UnreadableFiles, "uploaded file", "uploaded files")+
-		" that no node could supply; muster file problems lists them. Start the nodes that are down, if any, and back up again")
+		" that no node could supply; muster file problems lists them. Start the nodes that are down, or remove lost files with muster file delete, and back up again")
 }
 
 // inFolder names the file if a directory was given, and then returns the cluster's status.

@@ -177,11 +177,8 @@ func TestUsers(t *testing.T) {
 	if u, _ := user.Get(s.w.Rig.M, "bob@example.test"); !u.Retained.Sessions || !reflect.DeepEqual(u.TokenKeys(), before.TokenKeys()) {
 		t.Errorf("kept %+v", u.Retained)
 	}
-	s.w.Logins.Missing, s.w.Ended = []string{"node2"}, nil // of an earlier release: it is told to end them
+	s.w.Logins.Missing = []string{"node2"}
 	contains(t, s.must("user", "passwd", "bob"), "sessions on node2 are not counted")
-	if !slices.Contains(s.w.Ended, "bob@example.test") {
-		t.Errorf("told to end the sessions of %v", s.w.Ended)
-	}
 	s.must("settings", "set", "account.end_sessions_on_password", "false")
 	contains(t, s.must("user", "passwd", "bob"), "2 sessions opened with the old password remain")
 	if u, _ := user.Get(s.w.Rig.M, "bob@example.test"); !scramOf(u.SHA256).Matches(scram.SHA256, "new password") {
@@ -439,7 +436,7 @@ func testBackup(t *testing.T) {
 	}
 	key := s.file("open sesame\nanother line\n")
 	target := filepath.Join(t.TempDir(), "b")
-	_, errs, status := s.run("backup", target, "--passphrase-file", key)
+	_, errs, status := s.run("backup", target, "--no-files", "--passphrase-file", key)
 	if status != 0 {
 		t.Fatalf("status %d: %s", status, errs)
 	}

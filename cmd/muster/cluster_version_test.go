@@ -18,7 +18,7 @@ func TestClusterVersion(t *testing.T) {
 	s.fails(fault.NotAcceptable, "node2 (release 1.0) supports version 1 at most", "cluster", "version", "raise")
 
 	w.Rig.Must(cluster.StartEntry(2, "2.0", log.NewestVersion))
-	contains(t, s.must("cluster", "version", "show"), "every node can run "+newest+": muster cluster version raise")
+	contains(t, s.must("cluster", "version", "show"), "it is raised to "+newest+" automatically on", "or now with muster cluster version raise")
 	contains(t, s.must("cluster", "version", "raise"), "cluster version "+newest+" is in force")
 	contains(t, s.must("cluster", "version"), "the newest that this release supports")
 	s.fails(fault.Conflict, "the newest that this release supports", "cluster", "version", "raise")

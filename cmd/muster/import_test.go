@@ -23,7 +23,7 @@ func testUserImport(t *testing.T) {
 	csv.WriteString("user,password,name\n# a comment\n")
 	const users = 1203 // several batches
 	for i := range users {
-		fmt.Fprintf(&csv, "u%d,\"pass, %d\",User %d\n", i, i, i)
+		fmt.Fprintf(&csv, "u%d,\"password, %d\",User %d\n", i, i, i)
 	}
 	file := s.file(csv.String())
 	s.w.FailNext(fault.New(fault.NoQuorum, "x", "", ""), fault.New(fault.Timeout, "x", "", ""))
@@ -37,7 +37,7 @@ func testUserImport(t *testing.T) {
 		t.Errorf("%d users exist", n)
 	}
 	u, _ := user.Get(s.w.Rig.M, "u7@example.test")
-	if u.DisplayName != "User 7" || u.SHA256.Iterations != 4096 || !scramOf(u.SHA256).Matches(scram.SHA256, "pass, 7") {
+	if u.DisplayName != "User 7" || u.SHA256.Iterations != 4096 || !scramOf(u.SHA256).Matches(scram.SHA256, "password, 7") {
 		t.Errorf("u7 is %+v", u)
 	}
 	s.must("user", "delete", "u7")
@@ -141,7 +141,7 @@ func testImportRefusesRepetition(t *testing.T) {
 	out, _, status := s.run("user", "import", "-q", s.file("user,password,e-mail\nAnn,long-enough,ann@corp.test\nann@Example.test,another-one,\n"))
 	contains(t, out, "1 created", "line 3: ann@Example.test appears in an earlier row")
 	u, _ := user.Get(s.w.Rig.M, "ann@example.test")
-	if status != partStatus || u.Email != "ann@corp.test" || !scramOf(u.SHA256).Matches(scram.SHA256, "pw") {
+	if status != partStatus || u.Email != "ann@corp.test" || !scramOf(u.SHA256).Matches(scram.SHA256, "long-enough") {
 		t.Errorf("status %d, %+v", status, u)
 	}
 }
@@ -169,7 +169,7 @@ func testImportOfNames(t *testing.T) {
 	contains(t, s.must("user", "import", "--names", "-q", names), "2 changed, 1 unchanged, 0 failed")
 	a, _ := user.Get(s.w.Rig.M, "a@example.test")
 	b, _ := user.Get(s.w.Rig.M, "b@example.test")
-	if a.DisplayName != "Jörg Weiß" || b.Email != "b@corp.test" || b.DisplayName != "" || !scramOf(a.SHA256).Matches(scram.SHA256, "pw") {
+	if a.DisplayName != "Jörg Weiß" || b.Email != "b@corp.test" || b.DisplayName != "" || !scramOf(a.SHA256).Matches(scram.SHA256, "long-enough") {
 		t.Errorf("a is %+v, b is %+v", a, b)
 	}
 	out, _, _ := s.run("user", "import", "--names", "-q", s.file("a,Ann\nx,Xaver\nb\n"))

@@ -35,7 +35,7 @@ func TestInstall(t *testing.T) {
 	}
 	for _, want := range []string{"bin/muster", "bin/musterd", "share/man/man1/muster.1.gz", "share/man/man1/muster-user.1.gz", "share/man/man8/musterd.8.gz",
 		"share/bash-completion/completions/muster", "share/doc/muster/musterd.yaml.example", "lib/sysusers.d/muster.conf",
-		"share/doc/muster/operator/first-steps.md", "share/doc/muster/operator/jobs.md",
+		"share/doc/muster/operator/first-steps.md", "share/doc/muster/operator/health.md",
 		"share/doc/muster/operator/install.md", "share/muster/monitoring/muster.rules.yml", "share/muster/monitoring/grafana.json"} {
 		if info, err := os.Stat(filepath.Join(root, "opt/muster", want)); err != nil || info.Size() == 0 {
 			t.Errorf("%s: %v", want, err)

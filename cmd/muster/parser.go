@@ -71,7 +71,7 @@ func buildParser(c *cli, operations []operation.Operation, more ...kong.Option) 
 	}
 
 	c.addOperations(operations)
-	return kong.New(c, slices.Concat(options, switchMappers, more)...)
+	return kong.New(c, slices.Concat(options, switchMappers, []kong.Option{durationMapper}, more)...)
 }
 
 // parseInGroup prints nothing. It returns nil unless args are a valid command of one group.

@@ -67,7 +67,7 @@ func (c *restoreCmd) notRestored(r *backup.Report, data string) (lines []string)
 	if missing := r.UploadReport.Listed - r.UploadReport.Present; missing > 0 {
 		why := "missing or damaged in the backup"
 		if r.Uploads == nil {
-			why = "the backup was written without --files or by an earlier release"
+			why = "the backup was written without them"
 		}
 		lines = append(lines, fmt.Sprintf("%s: %s. If you have a copy of the nodes' files directories, merge it into %s/files",
 			plural.Count(missing, "uploaded file", "uploaded files"), why, data))

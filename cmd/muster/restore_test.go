@@ -44,7 +44,7 @@ func testRestoreFromDestination(t *testing.T) {
 		p.fails(fault.BadRequest, "--until requires", "restore", url, "--until", "")
 		put("muster-acme-20260202-023000.mbk", string(content))
 		put("muster-acme-20260201-023000.mbk", "older, but written later")
-		contains(t, p.must(restore...), "Not restored:", "written without --files or by an earlier release", "such as API tokens", "muster backup confirm-restore")
+		contains(t, p.must(restore...), "Not restored:", "written without them", "such as API tokens", "muster backup confirm-restore")
 		put("muster-berlin-20260203-023000.mbk", "")
 		p.fails(fault.BadRequest, "several clusters", append([]string{"backup", "verify", url}, flags...)...)
 		contains(t, p.must(append([]string{"backup", "verify", url + "/muster-acme-20260202-023000.mbk"}, flags...)...), "is intact")
@@ -65,7 +65,8 @@ func testRestoredClusterKeepsOldBackups(t *testing.T) {
 	if err := os.WriteFile(old, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.must("backup", "-q", "--keep", "1", dir)
+	p.fails(fault.Unavailable, "lacks 1 uploaded file", "backup", "-q", t.TempDir()) // the restored backup had none
+	p.must("backup", "-q", "--no-files", "--keep", "1", dir)
 	if _, err := os.Stat(old); err != nil {
 		t.Error(err)
 	}

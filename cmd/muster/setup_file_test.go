@@ -99,7 +99,7 @@ func TestSetupValidatesBeforeWriting(t *testing.T) {
 		"password: hunter2":                       "must be a reference",
 		valid + "jion: im1.x.test:7400":           "unknown key jion",
 		valid + "administrator: a@x.test":         "without the domain",
-		valid + "files_address: files.x.test":     "must be as https://",
+		valid + "files_address: files.x.test":     "must be a URL without a path",
 		valid + "turn_external_address: x":        "not a unicast IP address",
 		valid + "certificate: password":           "neither PEM nor DER",
 		valid + "configuration: missing":          "cannot read the cluster configuration",

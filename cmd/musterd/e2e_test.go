@@ -38,6 +38,8 @@ type rig struct {
 	dir   string
 	confs []bootstrap.Config
 	nodes []*node.Node
+
+	released bool // the users come from a release's stored data
 }
 
 // newRig starts a cluster of n nodes.
@@ -146,6 +148,9 @@ func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
 		TLS: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}
 	if direct {
 		o.Address = r.confs[i].ClientTLSListen
+	}
+	if r.released {
+		o.Password = "pw-" + name
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -35,7 +35,6 @@ func testHardeningCoversEveryNode(t *testing.T) {
 	set("for all nodes", "")
 	set("for one node", "n3")
 	expect("hardening-firewall", "n1 unknown, n2 unknown, n3 attested")
-	expect("hardening-profile", "n1 critical, n2 critical, n3 critical")
 	nodetest.Stop(t, r.nodes[2])
 	expect("hardening-firewall", "n1 unknown, n2 unknown")
 	expect("hardening-reported", "n3 unknown")

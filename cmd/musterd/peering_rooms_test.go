@@ -93,6 +93,6 @@ func TestWallsApplyInPeerRooms(t *testing.T) {
 
 		var jobs json.RawMessage
 		a.MustDo("job.list", nil, &jobs)
-		mustContain(t, "jobs", string(jobs), "does not apply this cluster")
+		mustContain(t, "jobs", string(jobs), "cannot update the ethical walls of peer c")
 	})
 }

@@ -44,6 +44,9 @@ var changedByRestore = slices.Concat(changedByStart, []string{
 	"message.sessions", "message.inputs", "message.ended", "message.forgotten", // all sessions end
 })
 
+// unlimitedExpiry is the row of files.expiry under today's default, which replaces the earlier default of a year.
+const unlimitedExpiry = "\n\ffiles.expiry"
+
 // digests identifies the state of a log at an index.
 type digests struct {
 	Index  uint64
@@ -94,6 +97,7 @@ func startOnDirectory(t *testing.T, file string) (*rig, map[log.Name]logState) {
 			stored[name] = readState(t, name, filepath.Join(replication.LogDir(filepath.Join(untouched, "data"), string(name)), "state"))
 		}
 	})
+	r.released = true
 	return r, stored
 }
 
@@ -145,6 +149,7 @@ func startOnBackup(t *testing.T, in backup.Input) (*rig, map[log.Name]logState) 
 		messages.Index = report.Messages.Index // the new cluster's message log starts at a higher one
 		restored[log.Message] = messages
 	})
+	r.released = true
 
 	if !guard.Pending(r.nodes[0].State()) {
 		t.Error("the restored cluster may change external systems without a confirmation")
@@ -212,6 +217,9 @@ func expectKept(t *testing.T, r *rig, name log.Name, rows map[*fsm.Table]map[str
 			continue
 		}
 		for key, value := range want {
+			if table.Name() == "compliance.limits" && key == "files.expiry" && now[table][key] == unlimitedExpiry {
+				continue
+			}
 			if got, ok := now[table][key]; !ok {
 				t.Errorf("%s: the row %q is gone", table.Name(), key)
 			} else if got != value {

@@ -143,9 +143,9 @@ func TestConfigurationFileOfRelease19(t *testing.T) {
 
 		s := r.nodes[0].State()
 		for name, want := range map[string]string{
-			"directory.base": "ou=people,dc=example,dc=test", "directory.kind": "active-directory", "directory.timeout": "5s",
-			"directory.servers": "ldaps://127.0.0.1:1", "callmanager.user": "muster-axl", "callmanager.interval": "2m",
-			"callmanager.write_dnd": "true", "presence.away_when_lost": "true", "presence.end_times": "true",
+			"ldap.base": "ou=people,dc=example,dc=test", "ldap.kind": "active-directory", "ldap.timeout": "5s",
+			"ldap.servers": "ldaps://127.0.0.1:1", "cucm.user": "muster-axl", "cucm.interval": "2m",
+			"cucm.write_dnd": "true", "presence.away_when_lost": "true", "presence.end_times": "true",
 			"rooms.remote_join": "invited", "rooms.history": "30", "backup.keep": "7", "backup.deduplicate": "true",
 			"archive.max_age": "8760h0m0s", "roster.max_contacts": "500",
 		} {

@@ -161,6 +161,7 @@ func TestRegisterThenLogIn(t *testing.T) {
 	c.expect(`<stream:error><not-authorized `)
 	f.set("register.enabled", "true")
 	f.set("register.per_address_per_hour", "2")
+	f.set("account.min_password_length", "6") // for testPassword
 	c, features = f.beforeLogin()
 	if !strings.Contains(features, registerFeature) {
 		t.Errorf("not offered: %s", features)

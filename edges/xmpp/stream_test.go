@@ -91,7 +91,7 @@ func TestFeaturesAfterLogin(t *testing.T) {
 	c.send(openStream)
 	features := c.expect(`<stream:features>.*</stream:features>`)
 	for _, want := range []string{"<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>", "<session xmlns='urn:ietf:params:xml:ns:xmpp-session'><optional/></session>",
-		"<sm xmlns='urn:xmpp:sm:3'/>", "<csi xmlns='urn:xmpp:csi:0'/>", "urn:xmpp:features:rosterver", "<max-bytes>262144</max-bytes><idle-seconds>600</idle-seconds>"} {
+		"<sm xmlns='urn:xmpp:sm:3'/>", "<csi xmlns='urn:xmpp:csi:0'/>", "urn:xmpp:features:rosterver", "<max-bytes>262144</max-bytes><idle-seconds>110</idle-seconds>"} {
 		if !strings.Contains(features, want) {
 			t.Errorf("no %s in %s", want, features)
 		}

@@ -10,7 +10,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
-	"muster/log"
 )
 
 // A released hold stays in effect for retention.grace, and is listed with the pending retention changes.
@@ -32,7 +31,7 @@ func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*
 		return nil, fault.New(fault.NotFound, "compliance.release", in.Name, "there is no legal hold with this name")
 	case slices.Contains(holds[i].JIDs, by):
 		return nil, fault.New(fault.Forbidden, "compliance.release", in.Name, "this hold covers your own account; another compliance officer must release it")
-	case f.grace() == 0 || !state.HasGuard(f.r.State()):
+	case f.grace() == 0:
 		return &complianceapi.Done{Sentence: operation.Sentence{Text: textReleased.Text(in.Name)}}, f.endHold(ctx, in.Name)
 	}
 
@@ -44,17 +43,9 @@ func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*
 	return &complianceapi.Done{Sentence: operation.Sentence{Text: text}}, f.r.Propose(ctx, state.BeginReleaseEntry(in.Name, since))
 }
 
+// endHold does not ask whether a release is pending, because this node may lag.
 func (f *Feature) endHold(ctx context.Context, name string) error {
-	return f.r.Propose(ctx, append(f.forgetRelease(name), state.ReleaseEntry(name))...)
-}
-
-// forgetRelease returns the entries that end a hold's pending release. It does not ask whether there is one, because
-// this node may lag.
-func (f *Feature) forgetRelease(name string) []*log.Entry {
-	if !state.HasGuard(f.r.State()) {
-		return nil
-	}
-	return []*log.Entry{state.ForgetReleaseEntry(name)}
+	return f.r.Propose(ctx, state.ForgetReleaseEntry(name), state.ReleaseEntry(name))
 }
 
 // releaseTimes returns when the released holds end, by name.

@@ -59,7 +59,7 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 		}
 		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Custodians(f.r.State(), g.ID)...)
 	}
-	if err := f.r.Propose(ctx, append(f.forgetRelease(in.Name), state.PlaceEntry(in.Name, in.Reason, by, all, ids...))...); err != nil {
+	if err := f.r.Propose(ctx, state.ForgetReleaseEntry(in.Name), state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
 		return nil, err
 	}
 	if len(ids) > 0 { // later members are added by their own entries

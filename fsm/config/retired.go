@@ -21,6 +21,6 @@ func Retired(name string) (instead string, retired bool) {
 	return d.Doc, true
 }
 
-func (d *Declaration) errRetired() error {
-	return fault.New(fault.NotFound, "setting.set", d.Name, "this setting no longer exists. "+d.Doc)
-}
+var errRetired = fault.Declare("setting.retired", fault.NotFound, "this setting no longer exists. %s")
+
+func (d *Declaration) errRetired() error { return errRetired.New(d.Name, d.Doc) }

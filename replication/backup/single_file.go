@@ -15,24 +15,27 @@ import (
 const UnknownSize = -1
 
 // SingleFile turns in.Stream, a stored backup of some size, into a file that restores without the pool, and returns the
-// new size. A backup that the passphrase does not open is returned unchanged, unless it is deduplicated. The caller
-// closes the result before in.Stream.
+// new size. A file that is unreadable, or that the passphrase does not open, is returned unchanged unless it is
+// deduplicated. The caller closes the result before in.Stream.
 func SingleFile(ctx context.Context, in Input, size int64, passphrase pki.Secret, machines Machines) (io.ReadCloser, int64, error) {
 	source := &rewinder{rest: in.Stream, head: new(bytes.Buffer)}
 	e, err := newExporter(ctx, source, in, passphrase)
 	head := source.stop()
 
+	unchanged := io.NopCloser(io.MultiReader(bytes.NewReader(head), in.Stream))
 	deduplicated := backupstore.IsDeduplicatedMagic(head[:min(len(head), len(magic))])
 	withUploads := err == nil && e.m.Uploads != nil && e.m.Uploads.Count > 0 && !e.m.embeds()
 	switch {
+	case !deduplicated && (errors.Is(err, errLocked) || fault.Is(err, fault.BadRequest)):
+		return unchanged, size, nil
 	case deduplicated && errors.Is(err, errLocked):
 		return nil, 0, fault.New(fault.NotAcceptable, "backup.export", "", textBackupOtherPassphrase.Text())
-	case err != nil && !errors.Is(err, errLocked):
+	case err != nil:
 		return nil, 0, err
 	case withUploads:
 		return piped(func(w io.Writer) error { return e.writeWithUploads(w, in, machines) }), UnknownSize, nil
 	case !deduplicated:
-		return io.NopCloser(io.MultiReader(bytes.NewReader(head), in.Stream)), size, nil
+		return unchanged, size, nil
 	}
 
 	manifest, err := e.m.encode()

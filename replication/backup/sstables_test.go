@@ -322,10 +322,11 @@ func TestSingleFile(t *testing.T) {
 	deduplicated := h.backup(2)
 	for name, passphrase := range map[string]pki.Secret{deduplicated: pass, h.first: nil} {
 		stored := h.input(name, nil).Stream.(*bytes.Reader)
-		r, size, err := SingleFile(t.Context(), Input{Stream: stored, Store: h.dir}, stored.Size(), passphrase, Machines{})
+		r, size, err := SingleFile(t.Context(), Input{Stream: stored, Store: h.dir}, stored.Size(), passphrase, h.src.Machines)
 		h.check(err)
 		file, err := io.ReadAll(r)
-		if h.check(err); int64(len(file)) != size || !bytes.HasPrefix(file, []byte(magicFor(false))) {
+		wantSize := map[string]int64{deduplicated: UnknownSize, h.first: int64(len(file))}[name] // only the first has no uploads
+		if h.check(err); size != wantSize || !bytes.HasPrefix(file, []byte(magicFor(false))) {
 			t.Errorf("%d bytes that begin with %.9q, %d announced", len(file), file, size)
 		}
 		_, err = h.verify(Input{Stream: bytes.NewReader(file)})

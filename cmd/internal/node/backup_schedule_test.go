@@ -30,6 +30,9 @@ func (m *machine) setBackupPassphrase(passphrase string) {
 
 func (m *machine) scheduleBackups(interval string, node uint32) {
 	m.must(config.SetEntry("backup.daily", "", 0))
+	if part[uploadStore](m.Node) == nil {
+		m.must(config.SetEntry("backup.files", "false", 0))
+	}
 	m.setBackupPassphrase(labPassphrase)
 	m.must(config.SetEntry("backup.log_interval", interval, 0))
 	m.must(config.SetEntry("backup.daily", time.Now().Add(12*time.Hour).Format("15:04"), node))

@@ -43,9 +43,9 @@ func testLegalHoldCoversFiles(t *testing.T) {
 	if l.check(remove(unrelated)); l.serves(unrelated, "soup")() {
 		t.Error("a deleted attachment is still served")
 	}
-	l.commit(user.EraseEntry(labUser.String()))
+	l.commit(user.PurgeEntry(labUser.String()))
 	if count, _ := files.Usage(l.State(), labUser); count != 0 || l.serves(sent, "the deal")() {
-		t.Error("the deleted user's file is still served, or counts for the JID's next holder")
+		t.Error("the purged user's file is still served, or counts for the JID's next holder")
 	}
 
 	l.admin("POST", "/operations/compliance.export", `{"format":"eml","participant":"lea@x.test","files":true}`)

@@ -199,7 +199,7 @@ func testLoginAtPeer(t *testing.T) {
 		})
 	}
 	outcome, _ = front.scramLogin("lea", labPassword)
-	front.expect("peer with an earlier release", outcome, wrongSCRAM)
+	front.expect("peer that cannot verify", outcome, "temporary-auth-failure")
 
 	home.Kill()
 	down := front.plainLogin("lea", labPassword)

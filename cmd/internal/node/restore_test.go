@@ -243,6 +243,7 @@ var keyUsers = strings.Fields(`
 	feature/compliance/journal/operations.go feature/compliance/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation/request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/ldap.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/operate/certificate_request.go cmd/internal/node/secrets.go
+	cmd/internal/node/operate/raise_time.go
 	cmd/internal/node/env.go feature/operations/notify/checklist.go feature/operations/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/s2s/component.go edges/s2s/dialback.go edges/sip/auth.go edges/xmpp/sasl2.go edges/xmpp/tokens.go
 	feature/operations/backups/destination.go feature/operations/backups/operations.go feature/presence/calendar/operations.go feature/telephony/turn/turn.go feature/identity/directory/directory.go
@@ -330,6 +331,7 @@ func testRestoreGivesBackTheService(t *testing.T) {
 			}
 		}
 	}
+	l.admin("POST", "/operations/backup.confirm-restore", "{}") // no push notification is sent before
 	for name, works := range probes {
 		l.await(name+" does not survive the restore", works)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"io"
 	nethttp "net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -36,6 +38,7 @@ func newChatLab(t *testing.T, agent string) *chatLab {
 	l.commit(roster.ConnectEntry(labUser, jid.MustParse("bob@x.test"), false))
 	l.bob = l.sessionOf("bob", "desk")
 	l.bob.exchange("<presence/>", "<presence")
+	go l.bob.keepAlive(t.Context())
 	time.Sleep(time.Second) // else the new subscription can send lea his presence a second time
 
 	id := submatch(`<enabled [^>]* id='(.*?)'`, l.connect())
@@ -44,6 +47,13 @@ func newChatLab(t *testing.T, agent string) *chatLab {
 	l.acknowledge()
 	l.bob.exchange("", `<presence from="lea@`)
 	return l
+}
+
+// keepAlive sends whitespace, as a client does that has nothing to say.
+func (c *labConn) keepAlive(ctx context.Context) {
+	for pause.For(ctx, time.Minute) == nil {
+		_, _ = io.WriteString(c, " ") // a failure shows in the next exchange
+	}
 }
 
 // connect logs lea in as the web chat does, and returns the server's response.

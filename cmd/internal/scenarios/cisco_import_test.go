@@ -349,7 +349,7 @@ func (r *ciscoRig) deletions() {
 	r.run(&cisco.Import{Rosters: addAll}, ciscoItems+1, 0)
 
 	board := jid.MustParse("board@conference." + domain)
-	if err := r.importCaller()(r.t.Context(), "room.destroy", map[string]string{"room": board.String()}, new(any)); err != nil {
+	if err := r.call("room.destroy", map[string]any{"room": board.String()}, nil); err != nil {
 		r.t.Fatal(err)
 	}
 	r.settle()

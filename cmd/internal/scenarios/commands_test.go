@@ -106,7 +106,7 @@ func TestAdministerAccounts(t *testing.T) {
 			t.Errorf("the added user is %+v", u)
 		}
 		completed(t, root.run("change-user-password", "accountjid", "dora@example.com", "password", "another one"), "")
-		if !matches(get("dora"), "other") {
+		if !matches(get("dora"), "another one") {
 			t.Error("the password did not change")
 		}
 		dora := w.login("dora/phone")

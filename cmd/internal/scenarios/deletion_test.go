@@ -273,7 +273,7 @@ func TestPeersKeepTheirAttachments(t *testing.T) {
 			return slices.ContainsFunc(w.uploads().Alarms(), func(a monitor.Alarm) bool { return a.Name == "files-peer" })
 		}
 		w.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
-		w.must(user.EraseEntry(at("ann")))
+		w.must(user.PurgeEntry(at("ann")))
 		time.Sleep(20 * time.Minute)
 		if w.wantDeleted("while the peer is unreachable"); !alarmed() {
 			t.Error("no alarm says that deletions wait")
@@ -327,7 +327,7 @@ func TestPeerKeepsFileOfUnrecordedSender(t *testing.T) {
 		}
 		w.login("ann/desk").send("<message type='chat' to='" + at("pat") + "'><body>https://example.com/files/" + keyOf(peerAttachment) + "/a.pdf</body></message>")
 		time.Sleep(10 * time.Second)
-		w.must(user.EraseEntry(at("ann")))
+		w.must(user.PurgeEntry(at("ann")))
 		time.Sleep(3 * time.Minute)
 		_, plain := files.Get(w.machine, keyOf(plainFile))
 		if linked, _ := files.Get(w.machine, keyOf(peerAttachment)); plain || !linked.Orphan {

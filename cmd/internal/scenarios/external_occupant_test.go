@@ -15,6 +15,7 @@ func TestExternalOccupantIsMarked(t *testing.T) {
 		bob := w.login("bob/desk")
 		bob.send("<presence to='" + room + "/Bob'>" + join)
 		bob.request(room, "set", "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>")
+		bob.send("<message to='" + room + "'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='eve@partner.example'/></x></message>")
 		w.fromPartner("<presence from='eve@partner.example/pc' to='" + room + "/Eve'>" + join)
 		w.fromPartner("<message type='groupchat' from='eve@partner.example/pc' to='" + room + "'><body>hello</body></message>")
 		bob.send("<message type='groupchat' to='" + room + "'><body>welcome</body></message>")

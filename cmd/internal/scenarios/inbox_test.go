@@ -278,6 +278,7 @@ func TestInboxRooms(t *testing.T) {
 	})
 	withRoom(t, "ethical wall", "", func(m *mucRig) {
 		m.affiliate("bob@"+domain, "member")
+		m.mediate("alice", "invite", remoteJID)
 		m.join(remoteUser, "")
 		m.post("alice", "1", bodyXML("one"))
 		m.post(remoteUser, "2", bodyXML("@bob deal"))

@@ -85,6 +85,8 @@ func TestPubSubService(t *testing.T) {
 		s.has(s.create("bob", "tree", "node_type=collection"), `feature="collections"`)
 		s.has(s.publish("alice", "news", "1"), `<item id="1"`)
 		s.has(s.subscribe("bob", "news"), `subscription="subscribed"`, "text of 1", "<delay")
+		s.has(s.subscribe(remoteUser, "news"), "<forbidden")
+		s.setAffiliation("alice", "news", remoteUser, "member")
 		s.has(s.subscribe(remoteUser, "news"), `subscription="subscribed"`, "text of 1")
 		s.has(s.publish("bob", "news", "no"), "<forbidden")
 		s.lacks(s.publish("alice", "news", "2"), "<event") // an owner is not subscribed implicitly
@@ -332,6 +334,7 @@ func TestPubSubService(t *testing.T) {
 		s.create("alice", "news", "")
 		s.publish("alice", "news", "1")
 		s.subscribe("bob", "news")
+		s.setAffiliation("alice", "news", remoteUser, "member")
 		s.subscribe(remoteUser, "news")
 		for _, name := range []string{"alice", "bob"} {
 			s.step("close " + name + "/pc")

@@ -14,6 +14,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
 	"muster/log"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -46,6 +47,9 @@ func (w *world) markRestored() {
 
 func TestUnconfirmedRestoreSendsNothingToPartners(t *testing.T) {
 	withPartner(t, func(w *world, p *partner) {
+		for _, n := range w.nodes {
+			go n.router.Jobs().Run(w.t.Context(), func(where jobs.Placement) bool { return where == jobs.EveryNode })
+		}
 		alice := w.login("alice/desk")
 		w.fromPartner("<presence from='bob@partner.example' to='alice@example.com' type='subscribe'/>")
 		alice.send("<presence to='bob@partner.example' type='subscribed'/>")

@@ -474,6 +474,7 @@ func TestRoomStripsItsOwnElements(t *testing.T) {
 			"<retract xmlns='urn:xmpp:message-retract:1' id='forged'><moderated xmlns='urn:xmpp:message-moderate:1'/></retract>" +
 			"<apply-to xmlns='urn:xmpp:fasten:0' id='forged'><moderated xmlns='urn:xmpp:message-moderate:0'/></apply-to>" +
 			"<retracted xmlns='urn:xmpp:message-retract:1' id='forged'/><delay xmlns='urn:xmpp:delay'/><delay xmlns='urn:xmpp:delay' stamp='forged' from='" + m.room.String() + "'/>"
+		m.mediate("alice", "invite", remoteJID)
 		for _, who := range []string{"bob", remoteUser} {
 			m.join(who, "")
 			for _, format := range []string{"<message type='groupchat' to='%s'>%s</message>", "<message type='chat' to='%s/alice'>%s</message>",

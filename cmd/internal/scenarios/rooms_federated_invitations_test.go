@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -55,7 +56,9 @@ func TestEarlierGuestsStay(t *testing.T) {
 			m.must(state.SetEntry(state.Change{Room: m.room, People: []state.Person{{JID: remoteJID, Affiliation: state.None}}}))
 			if !entitled {
 				seat := `{"jid":"` + remoteJID + `/pc","nick":"dan","mark":"0 participant  dan"}`
-				m.nodes[1].router.CallNodes(m.t.Context(), "rooms.copy", []byte(`{"room":"`+m.room.String()+`","seats":[`+seat+`]}`))
+				ctx, cancel := context.WithTimeout(m.t.Context(), time.Second) // node 3 never answers
+				defer cancel()
+				m.nodes[1].router.CallNodes(ctx, "rooms.copy", []byte(`{"room":"`+m.room.String()+`","seats":[`+seat+`]}`))
 			}
 			m.down(3)
 			time.Sleep(10 * time.Second)

@@ -44,7 +44,7 @@ func Paths() []Path {
 		{Nodes, "members:Interns", records},
 		{Nodes, "deleting all users", purge},
 		{Nodes, "the end of account.deleted_retention", "identity/account/deleted.go:protection " + purge},
-		{Nodes, "importing over deleted users", "operations/migration/history.go:afresh"},
+		{Nodes, "importing over deleted users", purge},
 		{Nodes, "moving all users to a peer", "peering/move/operations.go:start " + purge},
 		{Nodes, "destroying all rooms", "messaging/rooms/destroy.go:purge messaging/rooms/destroy.go:sweep messaging/rooms/group_chats.go:expired"},
 		{Nodes, "files.expiry", "filetransfer/files/deletion.go:expire filetransfer/files/deletion.go:newDeletion filetransfer/files/deletion.go:add filetransfer/files/deletion.go:decide filetransfer/files/deletion.go:commit filetransfer/files/peer_claims.go:answerClaims"},

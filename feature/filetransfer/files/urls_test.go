@@ -16,7 +16,7 @@ func TestBaseURL(t *testing.T) {
 	}{
 		"new cluster":      {7, "im1.example.com:8443", "", "https://im1.example.com:8443"},
 		"default port":     {7, "im1.example.com:443", "", "https://im1.example.com"},
-		"upgraded cluster": {6, "im1.example.com:8443", "", "https://example.com:8443"},
+		"upgraded cluster": {6, "im1.example.com:8443", "", "https://im1.example.com:8443"},
 		"no host name":     {7, "[2001:db8::1]:8443", "", "https://example.com:8443"},
 		"configured":       {7, "im1.example.com:8443", "https://files.example.com", "https://files.example.com"},
 		"no listener":      {7, "", "", ""},

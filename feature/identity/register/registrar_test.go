@@ -63,7 +63,7 @@ func (s *site) register(name, password, remote string) fault.Code {
 
 func TestRegister(t *testing.T) {
 	s := newSite(t)
-	if s.Open() || s.register("dora@example.com", "sesame", "a") != fault.NotAllowed {
+	if s.Open() || s.register("dora@example.com", "open sesame", "a") != fault.NotAllowed {
 		t.Error("open by default")
 	}
 	s.set("register.enabled", "true")
@@ -72,12 +72,12 @@ func TestRegister(t *testing.T) {
 		name, account, password string
 		want                    fault.Code
 	}{
-		{"a new account", "dora@example.com", "sesame", 0},
-		{"the same again", "dora@example.com", "sesame", fault.Conflict},
-		{"no address", "", "sesame", fault.NotAcceptable},
-		{"a domain", "example.com", "sesame", fault.NotAcceptable},
-		{"a full address", "emil@example.com/desk", "sesame", fault.NotAcceptable},
-		{"a foreign domain", "emil@example.org", "sesame", fault.NotAcceptable},
+		{"a new account", "dora@example.com", "open sesame", 0},
+		{"the same again", "dora@example.com", "open sesame", fault.Conflict},
+		{"no address", "", "open sesame", fault.NotAcceptable},
+		{"a domain", "example.com", "open sesame", fault.NotAcceptable},
+		{"a full address", "emil@example.com/desk", "open sesame", fault.NotAcceptable},
+		{"a foreign domain", "emil@example.org", "open sesame", fault.NotAcceptable},
 		{"no password", "emil@example.com", "", fault.NotAcceptable},
 		{"a huge password", "emil@example.com", strings.Repeat("x", scram.MaxPassword+1), fault.NotAcceptable},
 		{"a password of control characters", "emil@example.com", "a\x00b", fault.NotAcceptable},
@@ -94,7 +94,7 @@ func TestRegister(t *testing.T) {
 	}
 	for hash, v := range map[scram.Hash]user.Verifier{scram.SHA256: u.SHA256, scram.SHA1: u.SHA1} {
 		own := scram.Verifier{Salt: v.Salt, Iterations: v.Iterations, StoredKey: v.StoredKey, ServerKey: v.ServerKey}
-		if !own.Matches(hash, "sesame") || own.Iterations != scram.DefaultIterations {
+		if !own.Matches(hash, "open sesame") || own.Iterations != scram.DefaultIterations {
 			t.Errorf("%v: not this password, or too weak", hash)
 		}
 	}
@@ -102,7 +102,7 @@ func TestRegister(t *testing.T) {
 		t.Errorf("proposed by %s through %s at %v", e.Actor, e.Surface, e.Time)
 	}
 	s.set("register.enabled", "false")
-	if s.Open() || s.register("emil@example.com", "sesame", "a") != fault.NotAllowed {
+	if s.Open() || s.register("emil@example.com", "open sesame", "a") != fault.NotAllowed {
 		t.Error("still open")
 	}
 }
@@ -111,7 +111,7 @@ func TestRegisterRefusesUserOfPeer(t *testing.T) {
 	s := newSite(t)
 	s.set("register.enabled", "true")
 	s.rig.Must(user.RemoteEntry("remy@example.com", "peer"))
-	if got := s.register("remy@example.com", "sesame", "a"); got != fault.Conflict {
+	if got := s.register("remy@example.com", "open sesame", "a"); got != fault.Conflict {
 		t.Errorf("got %v", got)
 	}
 }
@@ -120,23 +120,23 @@ func TestPerAddressLimit(t *testing.T) {
 	s := newSite(t)
 	s.set("register.enabled", "true")
 	for i := range 5 {
-		if got := s.register(fmt.Sprintf("user%d@example.com", i), "x", "a"); got != 0 {
+		if got := s.register(fmt.Sprintf("user%d@example.com", i), "open sesame", "a"); got != 0 {
 			t.Fatalf("%d: %v", i, got)
 		}
 	}
-	if got := s.register("more@example.com", "x", "a"); got != fault.Overloaded {
+	if got := s.register("more@example.com", "open sesame", "a"); got != fault.Overloaded {
 		t.Errorf("the sixth: %v", got)
 	}
-	if got := s.register("user1@example.com", "x", "a"); got != fault.Conflict {
+	if got := s.register("user1@example.com", "open sesame", "a"); got != fault.Conflict {
 		t.Errorf("a name that is taken: %v", got)
 	}
 	for _, remote := range []string{"b", ""} {
-		if got := s.register("by"+remote+"@example.com", "x", remote); got != 0 {
+		if got := s.register("by"+remote+"@example.com", "open sesame", remote); got != 0 {
 			t.Errorf("from %q: %v", remote, got)
 		}
 	}
 	s.set("register.per_address_per_hour", "6")
-	if got := s.register("more@example.com", "x", "a"); got != 0 {
+	if got := s.register("more@example.com", "open sesame", "a"); got != 0 {
 		t.Errorf("after the setting was raised: %v", got)
 	}
 }
@@ -147,19 +147,19 @@ func TestFailuresAreNotCounted(t *testing.T) {
 	s.set("register.enabled", "true")
 	s.set("register.per_address_per_hour", "1")
 	s.err = fault.New(fault.NoQuorum, "log.propose", "", "")
-	if got := s.register("dora@example.com", "x", "a"); got != fault.NoQuorum {
+	if got := s.register("dora@example.com", "open sesame", "a"); got != fault.NoQuorum {
 		t.Errorf("without a quorum: %v", got)
 	}
 	s.err = nil
-	if got := s.register("dora@example.com", "x", "a"); got != 0 {
+	if got := s.register("dora@example.com", "open sesame", "a"); got != 0 {
 		t.Errorf("with one: %v", got)
 	}
 	s.err = context.DeadlineExceeded // it may yet be made: it counts
-	if got := s.register("emil@example.com", "x", "b"); got != fault.Timeout {
+	if got := s.register("emil@example.com", "open sesame", "b"); got != fault.Timeout {
 		t.Errorf("too late: %v", got)
 	}
 	s.err = nil
-	if got := s.register("emil@example.com", "x", "b"); got != fault.Overloaded {
+	if got := s.register("emil@example.com", "open sesame", "b"); got != fault.Overloaded {
 		t.Errorf("after an unknown outcome: %v", got)
 	}
 }
@@ -199,11 +199,11 @@ func TestHasherIsBounded(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		if _, _, err := h.derive(ctx, auth.Policy{}, "dora", "sesame"); !fault.Is(err, fault.Overloaded) {
+		if _, _, err := h.derive(ctx, auth.Policy{}, "dora", "open sesame"); !fault.Is(err, fault.Overloaded) {
 			t.Errorf("without a free worker: %v", err)
 		}
 		<-h
-		if a, b, err := h.derive(context.Background(), auth.Policy{}, "dora", "sesame"); err != nil || a.IsZero() || b.IsZero() {
+		if a, b, err := h.derive(context.Background(), auth.Policy{}, "dora", "open sesame"); err != nil || a.IsZero() || b.IsZero() {
 			t.Errorf("with one: %v", err)
 		}
 		if len(h) != cap(h)-1 {

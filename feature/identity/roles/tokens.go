@@ -35,7 +35,7 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 	if f.ldap != nil && f.ldap.ConfirmAccount(t.Owner) != nil {
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", whose LDAP account is disabled or missing; create a new token with muster token create")
 	}
-	if local := len(t.Owner) > 6 && t.Owner[:6] == "local:"; !local && f.Role(t.Owner) != operation.Administrator {
+	if kind, _, _ := strings.Cut(t.Owner, ":"); kind != "local" && f.Role(t.Owner) != operation.Administrator {
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", who is no longer an administrator; create a new token with muster token create")
 	}
 	return tokenCaller + t.Name, t.Role, nil

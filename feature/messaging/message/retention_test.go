@@ -237,8 +237,10 @@ func TestWrongClockDoesNotEmptyTheArchive(t *testing.T) {
 
 func TestTooManyMessagesGo(t *testing.T) {
 	keep(t, func(k *keeping) {
+		k.version(log.NewestVersion)
 		k.users("alice", "bob")
 		numbers := k.delivered(1000, "bob@example.com")
+		k.must(config.SetEntry("retention.grace", "0s", 0))
 		k.must(config.SetEntry("archive.max_bytes", "1000000", 0))
 		k.usage.Store(900_000)
 		k.wait(5 * time.Minute)
@@ -302,6 +304,8 @@ func TestMessagesFromElsewhereGo(t *testing.T) {
 	})
 	t.Run("by size, before all others", func(t *testing.T) {
 		keep(t, func(k *keeping) {
+			k.version(log.NewestVersion)
+			k.must(config.SetEntry("retention.grace", "0s", 0))
 			k.users("alice", "bob")
 			k.past("alice", 400, 10)
 			numbers := k.delivered(10, "bob@example.com")

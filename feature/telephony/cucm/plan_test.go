@@ -131,24 +131,21 @@ func TestWhatWasChangedHereStays(t *testing.T) {
 func TestPeopleGoAndComeBack(t *testing.T) {
 	for why, change := range map[string]func(p *Person){
 		goneDisabled: func(p *Person) { p.Enabled = fact.No }, goneElsewhere: func(p *Person) { p.Home = fact.No },
-		goneInactive: func(p *Person) { p.Active = fact.No }, goneRemoved: nil, "now alice2": func(p *Person) { p.UserID = "alice2" },
+		goneInactive: func(p *Person) { p.Active = fact.No }, goneRemoved: nil,
 	} {
 		t.Run(why, func(t *testing.T) {
 			tr := newTrial(t)
 			tr.has("alice")
 			tr.want("+alice")
-			was, did := tr.people["alice"], "-alice"
+			was := tr.people["alice"]
 			if change == nil {
 				delete(tr.people, "alice")
 			} else {
 				p := was
 				change(&p)
 				tr.people["alice"] = p
-				if p.UserID != was.UserID {
-					did = "+alice2 -alice"
-				}
 			}
-			tr.want(did)
+			tr.want("-alice")
 			if u := tr.user("alice"); u.Name == "" || u.IM || u.Presence {
 				t.Errorf("alice is %+v", u)
 			}

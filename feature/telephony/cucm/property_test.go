@@ -1,14 +1,13 @@
 package cucm
 
 import (
-	"strings"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"muster/feature/identity/cucm/state"
 	"muster/fsm/user"
-	"muster/internal/jid"
 	"muster/internal/model/fact"
 )
 
@@ -16,10 +15,10 @@ import (
 // nothing to do, and nobody who was a user loses the account.
 func TestUsersFollowThePeople(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		tr := newTrial(t)
+		tr := newestTrial(t)
 		ids := rapid.SampledFrom([]string{"ada", "Ada", "ADA", "bob", "o'brien", "O'Brien", "a@b", " ada"})
 		uuids := rapid.SampledFrom([]string{"1", "2", "3", "4"})
-		had, owners := map[string]bool{}, map[string]string{}
+		had := map[string]user.ID{} // by UUID
 		for range rapid.IntRange(1, 12).Draw(r, "rounds") {
 			for range rapid.IntRange(0, 3).Draw(r, "changes") {
 				id := uuids.Draw(r, "uuid")
@@ -30,30 +29,52 @@ func TestUsersFollowThePeople(t *testing.T) {
 				tr.people[id] = Person{UUID: id, UserID: ids.Draw(r, "user id"), Name: ids.Draw(r, "name"),
 					Enabled: fact.Of(rapid.Bool().Draw(r, "enabled")), Home: fact.Of(rapid.Bool().Draw(r, "home")), Active: fact.Yes}
 			}
-			tr.sync()
-			if pl, again := tr.sync(); again != "" || len(pl.refused) != len(pl.claims) {
-				r.Fatalf("a repetition does %q, refused %v", again, pl.refused)
+			tr.settle()
+			pl, again := tr.sync()
+			if again != "" {
+				r.Fatalf("a repetition does %q", again)
 			}
-			want := map[string]bool{}
-			for _, p := range tr.people {
-				address := jid.MustParse(jid.Escape(p.UserID) + "@x.test").String()
-				if said, ok := state.Get(tr.rig.M, address); ok && owners[address] == "" {
-					owners[address] = said.UUID
+
+			accounts := map[string]user.User{}
+			state.Each(tr.rig.M, func(address string, p state.Person) {
+				if _, twice := accounts[p.UUID]; twice {
+					r.Fatalf("person %s has two accounts", p.UUID)
 				}
-				if whyGone(p) == "" { // an account stays with its first UUID
-					want[address] = want[address] || owners[address] == p.UUID
+				accounts[p.UUID], _ = user.Get(tr.rig.M, address)
+			})
+			for uuid, id := range had {
+				if accounts[uuid].ID() != id {
+					r.Fatalf("person %s has lost the account, and has %+v", uuid, accounts[uuid])
 				}
 			}
-			for address := range want {
-				had[address] = true
+			for uuid, u := range accounts {
+				had[uuid] = u.ID()
+				if p, exists := tr.people[uuid]; u.IM != (exists && whyGone(p) == "") {
+					r.Fatalf("%+v has the account %+v", p, u)
+				}
 			}
-			for address := range had {
-				u, ok := user.Get(tr.rig.M, address)
-				said, _ := state.Get(tr.rig.M, address)
-				if !ok || u.IM != want[address] || (said.Gone == "") != want[address] {
-					r.Fatalf("%s is %+v, wanted %v: %+v", strings.TrimSuffix(address, "@x.test"), u, want[address], said)
+			for uuid, p := range tr.people {
+				reported := slices.ContainsFunc(pl.pairs, func(pair state.Pair) bool { return pair.Other == p.UserID }) ||
+					slices.ContainsFunc(pl.refused, func(x refusal) bool { return x.UserID == p.UserID })
+				if _, has := accounts[uuid]; whyGone(p) == "" && !has && !reported {
+					r.Fatalf("%+v has no account, and nobody is told", p)
 				}
 			}
 		}
 	})
+}
+
+// settle synchronizes and carries out the renames, until there are no more.
+func (tr *trial) settle() {
+	for range 10 {
+		pl, _ := tr.sync()
+		if len(pl.renames) == 0 {
+			return
+		}
+		for _, r := range pl.renames {
+			index := tr.rig.Must(user.RenameEntry(r.From, r.To)).Index
+			tr.rig.Must(user.RenamedEntry(user.Rename{From: r.From, Index: index}))
+		}
+	}
+	tr.t.Fatal("the renames never end")
 }

@@ -71,7 +71,7 @@ func TestLevelsChangeWhileItRuns(t *testing.T) {
 		logger.Warn("w")
 		got := ""
 		for line := range strings.Lines(out.String()) {
-			if !strings.Contains(line, "node=n1") || !strings.Contains(line, "component=logging") {
+			if !strings.Contains(line, "node=n1") || !strings.Contains(line, "component=process") {
 				t.Errorf("%s names no component", line)
 			}
 			_, rest, _ := strings.Cut(line, "msg=")
@@ -79,7 +79,7 @@ func TestLevelsChangeWhileItRuns(t *testing.T) {
 		}
 		return got
 	}
-	for rules, want := range map[string]string{"": "iw", "debug": "diw", "warn": "w", "error": "", "error,logging=debug": "diw", "xmpp=debug": "iw", "debug,logging=warn": "w"} {
+	for rules, want := range map[string]string{"": "iw", "debug": "diw", "warn": "w", "error": "", "error,process=debug": "diw", "xmpp=debug": "iw", "debug,process=warn": "w"} {
 		if got := said(rules); got != want {
 			t.Errorf("%q: wrote %q, want %q", rules, got, want)
 		}
