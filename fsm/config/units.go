@@ -137,7 +137,9 @@ func parseSpan(text string) (time.Duration, bool) {
 }
 
 // ParseDuration reads a duration as settings accept it, such as "90s" or "30d".
-func ParseDuration(value string) (time.Duration, error) { return time.ParseDuration(normalDuration(value)) }
+func ParseDuration(value string) (time.Duration, error) {
+	return time.ParseDuration(normalDuration(value))
+}
 
 // normalDuration converts a duration such as "30d" to the syntax of time.ParseDuration, which log entries use.
 func normalDuration(value string) string {

@@ -64,14 +64,15 @@ func TestUsersFollowThePeople(t *testing.T) {
 	})
 }
 
-// settle synchronizes and carries out the renames, until there are no more.
+// settle carries out the renames and then synchronizes, as a round does.
 func (tr *trial) settle() {
 	for range 10 {
-		pl, _ := tr.sync()
-		if len(pl.renames) == 0 {
+		renames := tr.decide().renames
+		if len(renames) == 0 {
+			tr.sync()
 			return
 		}
-		for _, r := range pl.renames {
+		for _, r := range renames {
 			index := tr.rig.Must(user.RenameEntry(r.From, r.To)).Index
 			tr.rig.Must(user.RenamedEntry(user.Rename{From: r.From, Index: index}))
 		}
