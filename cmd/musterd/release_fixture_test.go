@@ -13,10 +13,13 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/nodetest"
+	"muster/feature/filetransfer/files/state/filespb"
 	"muster/fsm"
 	"muster/fsm/fsmtest"
 	guard "muster/fsm/restore"
@@ -33,19 +36,19 @@ var logModules = map[log.Name]func() []fsm.Module{log.Control: modules.Control, 
 var changedByStart = []string{
 	"cluster.nodes", "cluster.info", // the release and the cluster version
 	"audit.count", "audit.queue-status", // further audit entries
-	"announcements.items", // the stored one has expired
+	"announcements.items",             // the stored one has expired
+	"files.usages", "pubsub.accounts", // counters: deleted users' files go, and room members get a bookmark
 }
 
-// changedByRestore has the tables whose rows may change when a backup becomes a new cluster.
-var changedByRestore = slices.Concat(changedByStart, []string{
-	"cluster.assignments", "cluster.counts", "cluster.groups", "cluster.holders", // the new node is every user's home node
-	"cluster.secrets",                                                          // sealed again
-	"compliance.limits",                                                        // marked as restored
-	"message.sessions", "message.inputs", "message.ended", "message.forgotten", // all sessions end
-})
+// sessionTables change when the sessions of a killed or restored node end.
+var sessionTables = []string{"message.sessions", "message.inputs", "message.ended", "message.forgotten"}
 
-// unlimitedExpiry is the row of files.expiry under today's default, which replaces the earlier default of a year.
-const unlimitedExpiry = "\n\ffiles.expiry"
+// changedByRestore has the tables whose rows may change when a backup becomes a new cluster.
+var changedByRestore = slices.Concat(changedByStart, sessionTables, []string{
+	"cluster.assignments", "cluster.counts", "cluster.groups", "cluster.holders", // the new node is every user's home node
+	"cluster.secrets",   // sealed again
+	"compliance.limits", // marked as restored
+})
 
 // digests identifies the state of a log at an index.
 type digests struct {
@@ -217,16 +220,33 @@ func expectKept(t *testing.T, r *rig, name log.Name, rows map[*fsm.Table]map[str
 			continue
 		}
 		for key, value := range want {
-			if table.Name() == "compliance.limits" && key == "files.expiry" && now[table][key] == unlimitedExpiry {
+			got, ok := now[table][key]
+			if changesByDesign(table.Name(), key, value, got) {
 				continue
 			}
-			if got, ok := now[table][key]; !ok {
+			if !ok {
 				t.Errorf("%s: the row %q is gone", table.Name(), key)
 			} else if got != value {
 				t.Errorf("%s: the row %q has changed from %q to %q", table.Name(), key, value, got)
 			}
 		}
 	}
+}
+
+// changesByDesign reports whether a stored row may have become now, which is empty if the row is gone.
+func changesByDesign(table, key, stored, now string) bool {
+	switch table {
+	case "compliance.limits":
+		return key == "files.expiry" && now == "\n\ffiles.expiry" // the default of a year has become no limit
+	case "files.files":
+		var before, after filespb.Row
+		if proto.Unmarshal([]byte(stored), &before) != nil || proto.Unmarshal([]byte(now), &after) != nil {
+			return false
+		}
+		before.Holders, after.Holders = nil, nil                          // a restore gives the files to the new node
+		return proto.Equal(&before, &after) || before.Orphan && now == "" // the release had deleted its owner for good
+	}
+	return false
 }
 
 func readJSON[T any](t *testing.T, file string) (value T) {

@@ -48,8 +48,11 @@ var formatChecks = []func(*testing.T, *rig){
 	checkSeventhFormat, checkEighthFormat, checkNinthFormat,
 }
 
-// firstArchivingFormat is the first format with an archived log. The directories of killed nodes are stored from it on.
-const firstArchivingFormat = 6
+// The first formats whose folders have an archived log, and the directory of a killed node.
+const (
+	firstArchivingFormat = 6
+	firstKilledFormat    = 7
+)
 
 // eachFormat runs a test with the folder and the check of each format from first on.
 func eachFormat(t *testing.T, first int, test func(t *testing.T, folder string, check func(*testing.T, *rig))) {
@@ -80,7 +83,7 @@ func TestDataDirectoriesOfTheReleases(t *testing.T) {
 }
 
 func TestKilledNodesOfTheReleases(t *testing.T) {
-	eachFormat(t, firstArchivingFormat, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
+	eachFormat(t, firstKilledFormat, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
 		r, stored := startOnDirectory(t, filepath.Join(folder, "killed.tar.gz"))
 		for name, last := range readJSON[map[log.Name]digests](t, filepath.Join(folder, "killed.json")) {
 			if name == log.Message && stored[name].Index >= last.Index {
@@ -88,7 +91,7 @@ func TestKilledNodesOfTheReleases(t *testing.T) {
 			}
 			state := replayed(t, r, name, last.Index)
 			expectDigests(t, name, state.digests, last)
-			expectKept(t, r, name, state.rows, changedByStart)
+			expectKept(t, r, name, state.rows, slices.Concat(changedByStart, sessionTables))
 		}
 
 		r.expectOffline(0, "tara", "last words")
