@@ -19,6 +19,10 @@ func (p *partner) said(room jid.JID) (all []string) {
 	return all
 }
 
+func inviteToRoom(room jid.JID, who string) string {
+	return "<message to='" + room.String() + "'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='" + who + "'/></x></message>"
+}
+
 // TestGuestsFromPartners: people of another server talk in a room here, stay in it when its node dies, and miss nothing.
 func TestGuestsFromPartners(t *testing.T) {
 	withPartner(t, func(w *world, p *partner) {
@@ -32,6 +36,7 @@ func TestGuestsFromPartners(t *testing.T) {
 		alice := w.login("alice/desk")
 		alice.send("<presence/>")
 		enter(w, room, "alice/desk")
+		alice.send(inviteToRoom(room, "bob@partner.example"))
 		w.fromPartner(join)
 		time.Sleep(time.Second)
 		p.take()
@@ -82,6 +87,7 @@ func TestGuestsOutOfReach(t *testing.T) {
 		alice := w.login("alice/desk")
 		alice.send("<presence/>")
 		enter(w, room, "alice/desk")
+		alice.send(inviteToRoom(room, "bob@partner.example"))
 		w.fromPartner("<presence from='bob@partner.example/pad' to='" + room.String() + "/bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 		time.Sleep(time.Second)
 		alice.take()

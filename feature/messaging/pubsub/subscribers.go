@@ -43,7 +43,7 @@ func (all *audiences) of(index uint64, node state.ServiceNode) *audience {
 // subscriberOf returns a listed JID as a watcher; false if it is not to be notified.
 func (f *Feature) subscriberOf(service jid.JID, n state.Node, p state.Person) (watcher, bool) {
 	p.Subscriptions = running(p)
-	ok := len(p.Subscriptions) > 0 && n.Config.Is(state.Notifications) && f.admitsTo(service, n.Name, p.JID) && refusalOf(f.reg.Router().State(), service, n, p) == nil
+	ok := len(p.Subscriptions) > 0 && n.Config.Is(state.Notifications) && f.admits(p.JID) && refusalOf(f.reg.Router().State(), service, n, p) == nil
 	return watcher{jid: p.JID, subscribed: p.Subscriptions}, ok
 }
 
