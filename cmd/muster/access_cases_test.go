@@ -75,8 +75,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		newCarol                  = object{"body": []object{{"jid": carol, "password": testSecret}}}
 		noCarol, withCarol        = first("user.delete", ofCarol), first("user.create", newCarol)
 		freshCarol                = both(noCarol, withCarol)
-		ofDora                    = object{"user": "dora@x.test"}
-		deletedDora               = both(both(both(first("user.purge", ofDora), first("user.purge", object{"user": "dora@x.test", "delete": true})), first("user.create", object{"body": []object{{"jid": "dora@x.test", "password": testSecret}}})), first("user.delete", ofDora))
+		ofErna                    = object{"user": "erna@x.test"}
+		deletedErna               = both(both(both(first("user.purge", ofErna), first("user.purge", object{"user": "erna@x.test", "delete": true})), first("user.create", object{"body": []object{{"jid": "erna@x.test", "password": testSecret}}})), first("user.delete", ofErna))
 		names                     = object{"body": []object{{"jid": carol, "display_name": "Carol"}}}
 		pair                      = object{"body": []object{{"user": carol, "contact": bob}}}
 		off, on                   = object{"user": carol, "body": object{"im": false, "presence": false}}, object{"user": carol, "body": object{"im": true, "presence": true}}
@@ -510,13 +510,13 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 			xmpp: "add-user?accountjid=" + carol + "&password=" + testSecret + "&password-verify=" + testSecret, prepare: noCarol}},
 		"user.create-check": {{in: newCarol, cli: "user import --dry-run " + usersCSV, web: "UPLOAD import?file=" + usersCSV, prepare: noCarol}},
 		"user.delete":       {{in: ofCarol, cli: "user delete --yes " + carol, web: "POST users/" + carol + "/delete?confirm=carol", xmpp: "delete-user?accountjids=" + carol, prepare: freshCarol, unstable: "sso.expiries"}},
-		"user.export":       {{in: object{"user": "alice@x.test", "no_wait": true}, cli: "user export --prefix alice -", shows: "scram-credentials", repeats: true}},
+		"user.export":       {{in: object{"user": "alice@x.test", "no_wait": true, "number": 1, "prefix": "alice"}, cli: "user export --prefix alice -", shows: "scram-credentials", repeats: true}},
 		"user.import": {{in: object{"user": carol, "password": testSecret, "recreate": true}, prepare: noCarol,
 			cli: "user import --recreate --format xep0227 " + r.file("carol.xml", "<server-data xmlns='urn:xmpp:pie:0'><host jid='x.test'><user name='carol' password='"+testSecret+"'/></host></server-data>")}},
 		"user.list":       {{cli: "user list", web: "GET users", shows: bob}},
-		"user.deleted":    {{cli: "user deleted", web: "GET deleted-users", shows: "dora@x.test", prepare: deletedDora}},
-		"user.restore":    {{in: ofDora, cli: "user restore dora@x.test", web: "POST deleted-users/restore?user=dora@x.test", prepare: deletedDora}},
-		"user.purge":      {{in: ofDora, cli: "user purge dora@x.test", prepare: deletedDora}},
+		"user.deleted":    {{cli: "user deleted", web: "GET deleted-users", shows: "erna@x.test", prepare: deletedErna}},
+		"user.restore":    {{in: ofErna, cli: "user restore erna@x.test", web: "POST deleted-users/restore?user=erna@x.test", prepare: deletedErna}},
+		"user.purge":      {{in: ofErna, cli: "user purge erna@x.test", prepare: deletedErna}},
 		"user.rename":     {{in: object{"user": alice, "to": bob}, web: "POST users/" + alice + "/rename?to=" + bob, fails: "already exists"}},
 		"user.name":       {{in: names, cli: "user import --names " + namesCSV, prepare: freshCarol}},
 		"user.name-check": {{in: names, cli: "user import --names --dry-run " + namesCSV, prepare: freshCarol}},
