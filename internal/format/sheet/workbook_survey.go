@@ -37,7 +37,7 @@ func surveyWorkbook(raw []byte) (*survey, error) {
 		if size > maxUnpacked {
 			return nil, limitError(textUnpacked.Text(maxUnpacked >> 20))
 		}
-		if strings.HasSuffix(part.Name, ".xml") {
+		if strings.HasSuffix(part.Name, ".xml") && !strings.HasPrefix(part.Name, "customXml/") { // add-ins store any bytes there
 			if err := s.read(part); err != nil {
 				return nil, err
 			}

@@ -16,12 +16,12 @@ const (
 	relations   = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
 )
 
-// book packs the parts of a workbook with one visible sheet, as Excel names them.
-func book(t testing.TB, rows, shared, styles string) string {
+// book packs the parts of a workbook with one visible sheet, as Excel names them. Each of more is a name and its content.
+func book(t testing.TB, rows, shared, styles string, more ...[2]string) string {
 	t.Helper()
 	var out bytes.Buffer
 	z := zip.NewWriter(&out)
-	for _, part := range [][2]string{
+	for _, part := range append([][2]string{
 		{"_rels/.rels", `<Relationships` + xmlns + `package/2006/relationships"><Relationship Id="rId1" Type="` + relations + `/officeDocument" Target="xl/workbook.xml"/></Relationships>`},
 		{"xl/workbook.xml", `<workbook` + spreadsheet + ` xmlns:r="` + relations + `"><sheets><sheet name="Notes" sheetId="1" state="hidden" r:id="rId1"/><sheet name="Read me" sheetId="3" r:id="rId1"/><sheet name="Staff" sheetId="2" r:id="rId2"/></sheets></workbook>`},
 		{"xl/_rels/workbook.xml.rels", `<Relationships` + xmlns + `package/2006/relationships"><Relationship Id="rId1" Target="worksheets/sheet1.xml"/><Relationship Id="rId2" Target="/xl/worksheets/sheet2.xml"/></Relationships>`},
@@ -30,7 +30,7 @@ func book(t testing.TB, rows, shared, styles string) string {
 		{"xl/sharedStrings.xml", `<sst` + spreadsheet + `>` + shared + `</sst>`},
 		{"xl/styles.xml", `<styleSheet` + spreadsheet + `><numFmts><numFmt numFmtId="164" formatCode="General"/><numFmt numFmtId="165" formatCode="00000"/></numFmts>
 			<fonts><font/></fonts><fills><fill/></fills><borders><border/></borders><cellStyleXfs><xf numFmtId="14"/></cellStyleXfs><cellXfs>` + styles + `</cellXfs></styleSheet>`},
-	} {
+	}, more...) {
 		w, err := z.Create(part[0])
 		if err != nil {
 			t.Fatal(err)
@@ -91,6 +91,13 @@ func TestWorkbookCells(t *testing.T) {
 			t.Errorf("%s: got %s", cell, show(got))
 		}
 	}
+}
+
+func TestWorkbookIgnoresDataOfAddIns(t *testing.T) {
+	const rows = `<row><c t="s"><v>0</v></c><c t="s"><v>1</v></c></row><row><c><v>1001</v></c><c><v>7</v></c></row>`
+	unmarkedUTF16 := [2]string{"customXml/item1.xml", "<\x00a\x00/\x00>\x00"}
+
+	reads(t, book(t, rows, words, `<xf numFmtId="0"/>`, unmarkedUTF16), Options{Columns: people}, "2: user=1001 password=7\n")
 }
 
 func TestWorkbookRefused(t *testing.T) {
