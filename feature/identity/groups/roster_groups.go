@@ -13,7 +13,7 @@ import (
 	"muster/internal/operation"
 )
 
-// The roster.* operations manage the local groups that are rostered. They work below state.Since too.
+// The roster.* operations manage the local groups that are rostered.
 
 // GroupQuery is the input of roster.groups.
 type GroupQuery struct {

@@ -1,7 +1,5 @@
 package rooms
 
-import ()
-
 // Values of Config.MentionAll and Config.Pin.
 const (
 	byModerators = iota

@@ -31,7 +31,7 @@ const (
 	repeatedQuestion
 
 	keyedQuestion      = 4  // added to one of those if a key precedes the stanza
-	positionedQuestion = 8  // added if a position follows the key; from stepsSince
+	positionedQuestion = 8  // added if a position follows the key
 	namedQuestion      = 16 // added if the client's name follows the position
 )
 

@@ -18,7 +18,7 @@ type sessionAttr struct {
 	large bool // the room was above its threshold
 	nick  string
 
-	// The stamp of the latest self-presence; zero before versionedSince.
+	// The stamp of the latest self-presence.
 	version version
 	order   stanza.Order
 }
