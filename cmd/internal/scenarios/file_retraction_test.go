@@ -11,6 +11,7 @@ import (
 
 	files "muster/feature/filetransfer/files/state"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -121,6 +122,42 @@ func TestFileModeration(t *testing.T) {
 			moderate := "<moderate xmlns='urn:xmpp:message-moderate:1' id='" + posted + "'><retract xmlns='urn:xmpp:message-retract:1'/></moderate>"
 			m.has(m.iq("alice", "set", moderate), iqAccepted)
 			m.wantFileRetracted(tt.ends)
+		})
+	}
+}
+
+func TestFileModerationAfterDeletion(t *testing.T) {
+	for name, tt := range map[string]struct {
+		retention         string
+		reused, forwarded bool
+	}{
+		"restorable":                   {"1h", false, false},
+		"erased":                       {"0s", false, false},
+		"JID reused":                   {"1h", true, false},
+		"erased and JID reused":        {"0s", true, false},
+		"erased after a forward":       {"0s", false, true},
+		"JID reused after the forward": {"1h", true, true},
+	} {
+		withRoom(t, name, "", func(m *mucRig) {
+			m.must(config.SetEntry("account.deleted_retention", tt.retention, 0))
+			m.must(files.PutEntry(files.File{ID: keyOf(plainFile), Owner: at("bob"), Digest: make([]byte, 32), Copy: "c", Object: "c"}))
+			m.join("bob", "")
+			posted := m.idOf("stanza-id", m.post("bob", "p", attachmentXML(plainFile)))
+			if tt.forwarded {
+				m.send("bob", "%s", directXML("carol", "1", attachmentXML(plainFile)))
+			}
+			time.Sleep(time.Minute)
+
+			m.must(user.DeleteEntry(m.machine, at("bob")))
+			time.Sleep(5 * time.Minute)
+			if tt.reused {
+				m.addUser("bob", false)
+				time.Sleep(5 * time.Minute)
+			}
+
+			moderate := "<moderate xmlns='urn:xmpp:message-moderate:1' id='" + posted + "'><retract xmlns='urn:xmpp:message-retract:1'/></moderate>"
+			m.has(m.iq("alice", "set", moderate), iqAccepted)
+			m.wantFileRetracted(!tt.forwarded)
 		})
 	}
 }

@@ -112,7 +112,7 @@ func (f *Feature) applyRetraction(ctx context.Context, m *message.Message) error
 
 func (f *Feature) retractHere(ctx context.Context, x retractedFile) error {
 	file, found := state.Get(f.r.State(), x.ID)
-	if !found || file.Owner != x.Author || file.Retracted {
+	if !found || f.senderOf(file) != x.Author || file.Retracted {
 		return nil
 	}
 	if used, err := f.mayBeInUse(ctx, file, x); used || err != nil {

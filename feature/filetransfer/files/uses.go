@@ -15,6 +15,7 @@ import (
 	"muster/feature/records/capture"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/storage/fileid"
@@ -55,14 +56,24 @@ func (u *uses) addMessage(q usesQuery, to string, sent time.Time) {
 	}
 }
 
+// senderOf returns the name that stored messages give a file's owner. A deleted user's files are under an alias, but the
+// messages keep the JID until it is reused.
+func (f *Feature) senderOf(file state.File) string {
+	if name := user.OriginalJID(file.Owner); user.OwnerName(f.r.State(), name) == file.Owner {
+		return name
+	}
+	return file.Owner
+}
+
 // mayBeInUse reports whether a message other than the retracted one has, or may have, a file of this cluster attached.
 func (f *Feature) mayBeInUse(ctx context.Context, file state.File, x retractedFile) (bool, error) {
+	sender := f.senderOf(file)
 	sentTo, logged := f.loggedRecipients(file)
 	q := usesQuery{
 		File:     fileid.Public(file.ID),
-		Owner:    file.Owner,
+		Owner:    sender,
 		Uploaded: file.Time,
-		Archives: slices.Concat([]string{file.Owner, x.To}, sentTo, f.bookmarkedRooms(file.Owner)),
+		Archives: slices.Concat([]string{sender, x.To}, sentTo, f.bookmarkedRooms(file.Owner)),
 		except:   x.versions,
 	}
 
@@ -84,10 +95,10 @@ func (f *Feature) mayBeInUse(ctx context.Context, file state.File, x retractedFi
 
 // loggedRecipients returns where a file's owner has sent its URL, and whether the transfer log goes back to the upload.
 func (f *Feature) loggedRecipients(file state.File) (sentTo []string, complete bool) {
-	r := f.r.State()
+	r, sender := f.r.State(), f.senderOf(file)
 	for _, e := range state.EventsOf(r, file.ID, file.Time.Add(-uploadSkew)) {
 		complete = complete || e.What == state.Stored
-		if e.What == state.Sent && compliance.PresentName(r, e.Who, e.Time) == file.Owner {
+		if e.What == state.Sent && compliance.PresentName(r, e.Who, e.Time) == sender {
 			sentTo = append(sentTo, compliance.PresentName(r, e.To, e.Time))
 		}
 	}
