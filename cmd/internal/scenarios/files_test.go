@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/operation"
 	"muster/log"
 )
 
@@ -59,6 +61,28 @@ func TestFilesOfDeletedUser(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestFilesOfErasedUser: an administrator who is asked to erase a leaver's data finds the files by the JID.
+func TestFilesOfErasedUser(t *testing.T) {
+	withRoom(t, "by JID", "", func(m *mucRig) {
+		m.must(config.SetEntry("account.deleted_retention", "0s", 0))
+		m.must(files.PutEntry(files.File{ID: keyOf(plainFile), Owner: at("bob"), Digest: make([]byte, 32), Copy: "c", Object: "c"}))
+		m.must(user.DeleteEntry(m.machine, at("bob")))
+		ctx := operation.As(m.t.Context(), operation.Caller{Name: "test", Role: operation.Administrator})
+		call := func(name string) error {
+			return m.router.Executor().Call(ctx, name, map[string]string{"user": at("bob")}, nil)
+		}
+
+		if err := call("user.purge"); err == nil || !strings.Contains(err.Error(), "muster file delete --user "+at("bob")) {
+			m.t.Errorf("the purge answers %v", err)
+		}
+
+		err := call("file.delete")
+		if _, exists := files.Get(m.machine, keyOf(plainFile)); exists || err != nil {
+			m.t.Errorf("the file exists: %v, after %v", exists, err)
+		}
+	})
 }
 
 // TestUpgradeKeepsFiles: archive.max_age deletes new files, but none that release 1.9 has stored for a year.

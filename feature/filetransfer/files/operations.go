@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/filetransfer/files/state"
 	compliance "muster/feature/records/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/jid"
@@ -63,11 +64,23 @@ type Row struct {
 	Added time.Time `json:"added"`
 }
 
+// parseOwner returns the owner that an administrator names. A JID without an account stands for its deleted holder.
+func (f *Feature) parseOwner(text string) (jid.JID, error) {
+	given, err := jid.Parse(text)
+	if err != nil {
+		return given, err
+	}
+	if count, _ := state.Usage(f.r.State(), given); count > 0 { // a user who was moved to a peer cluster has no alias here
+		return given, nil
+	}
+	return jid.Parse(user.OwnerName(f.r.State(), given.Bare().String()))
+}
+
 func (f *Feature) opList(_ context.Context, in *Whose) (*Listed, error) {
 	var owner jid.JID
 	if in.User != "" {
 		var err error
-		if owner, err = jid.Parse(in.User); err != nil {
+		if owner, err = f.parseOwner(in.User); err != nil {
 			return nil, err
 		}
 	}
@@ -171,7 +184,7 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 		ids[file.ID] = true
 	}
 	if in.User != "" {
-		owner, err := jid.Parse(in.User)
+		owner, err := f.parseOwner(in.User)
 		if err != nil {
 			return nil, err
 		}

@@ -99,6 +99,9 @@ func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
 	}
 	if !in.Delete {
 		d, err := findDeleted(r.State(), "user.purge", name)
+		if fault.Is(err, fault.NotFound) && user.VacatedBy(r.State(), name) != "" {
+			return nil, fault.New(fault.NotFound, "user.purge", name, name+" is already erased, but files that the user has sent may remain; delete them with muster file delete --user "+name)
+		}
 		if err != nil {
 			return nil, err
 		}
