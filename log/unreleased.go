@@ -6,5 +6,6 @@ var (
 	OneDefault      = gate(10, "On a cluster created before release 1.7, the values that backup.full_days and rooms.create implied become ordinary settings.")
 	AuditRetention  = gate(10, "Security and compliance entries stay in the audit log for audit.security_retention, however many entries follow.")
 	RevokeTokens    = gate(10, "Ending a user's sessions also revokes the user's FAST login tokens.")
+	GroupRooms      = gate(10, "A MUC room can belong to a user group (rooms.for_groups).")
 	LastingFiles    = gate(10, "Uploaded files outlast their uploader's account unless it is purged, new ones follow archive.max_age, and files.quota counts only the last 365 days.")
 )

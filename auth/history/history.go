@@ -43,6 +43,8 @@ type Record struct {
 	Logins   []Visit `json:"logins,omitempty"`
 	Refusals []Visit `json:"refusals,omitempty"`
 	Account  string  `json:"account,omitempty"` // see Book.Account; empty in the records of earlier releases
+
+	Activity Activity `json:"activity,omitzero"`
 }
 
 // Book keeps the records. It is safe for concurrent use.
@@ -65,7 +67,10 @@ func key(user string) []byte { return append([]byte{keyPrefix}, user...) }
 
 // Entered notes that a user logged in.
 func (b *Book) Entered(v Visit) {
-	b.change(v.User, func(r *Record) { r.Logins = add(r.Logins, v, maxLogins) })
+	b.change(v.User, func(r *Record) {
+		r.Activity = r.activity() // before the list drops a login
+		r.Logins = add(r.Logins, v, maxLogins)
+	})
 }
 
 // Refused notes that a login was refused. exists says whether there is such a user.
@@ -82,10 +87,13 @@ func (b *Book) Refused(v Visit, exists bool) {
 }
 
 // Of returns what is remembered of a user.
-func (b *Book) Of(user string) (r Record) {
-	if v, ok, err := b.store.Get(key(user)); ok && err == nil {
-		_ = json.Unmarshal(v, &r) // what cannot be read is written anew
-	}
+func (b *Book) Of(user string) Record {
+	stored, _, _ := b.store.Get(key(user))
+	return b.decode(user, stored)
+}
+
+func (b *Book) decode(user string, stored []byte) (r Record) {
+	_ = json.Unmarshal(stored, &r) // what cannot be read is written anew
 	if b.Account != nil {
 		holder := b.Account(user)
 		if r.Account != "" && r.Account != holder {

@@ -305,6 +305,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"time.status":  {{shows: "is not ahead"}},
 
 		"directory.accept":     {{in: ofAlice, fails: "was not replaced"}},
+		"directory.connect":    {{in: object{"servers": "nowhere"}, fails: "ldaps://dc1.example.com"}},
+		"directory.rule":       {{in: object{"rooms": "Ward *"}, fails: "LDAP is not configured"}},
+		"user.activity":        {{shows: "users have logged in"}},
 		"directory.poll":       {{fails: "requires ldap.servers"}},
 		"directory.preview":    {{fails: "ldap.servers"}},
 		"directory.sync-users": {{fails: "ldap.servers"}},

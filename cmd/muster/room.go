@@ -13,7 +13,7 @@ type roomCmd struct {
 }
 
 type roomImportCmd struct {
-	File string `arg:"" help:"CSV or Excel file; - for standard input. Columns: room, owner, and optionally name, description, members, members only, moderated, hidden. A room may span several rows."`
+	File string `arg:"" help:"CSV or Excel file; - for standard input. Columns: room, owner, and optionally name, description, members, members only, moderated, hidden. A member can be a user group, as in group:Ward 1; such a room needs no owner. A room may span several rows."`
 	tableFlags
 }
 

@@ -53,7 +53,7 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 	}
 	base, extra := live.String(setBase), splitBases(live.String(setExtraBases))
 	p.bases, p.groupBases = distinctBases(base, extra), distinctBases(cmp.Or(live.String(setGroupsBase), base), extra)
-	p.groups, p.policyGroups = live.String(setGroups), live.String(setPolicyGroups)
+	p.groups, p.policyGroups = live.String(setGroups), policyFilter(live)
 	p.whose = identityOf(p.filter)
 	own, _ := readAttributes(live.String(setAttributes)) // checked when it was set
 	maps.Copy(p.fields, own)
@@ -72,7 +72,7 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 func textOf(live *config.Live) string {
 	return strings.Join([]string{live.String(setServers), live.String(setKind), live.String(setBase), live.String(setFilter), live.String(setUserDN),
 		live.String(setBindDN), live.String(setAuthorities), live.Duration(setTimeout).String(), live.String(setDomains), live.String(setAttributes),
-		live.String(setGroups), live.String(setPolicyGroups), live.String(setGroupsBase), live.String(setExtraBases),
+		live.String(setGroups), live.String(setPolicyGroups), live.String(config.RoomGroups), live.String(setGroupsBase), live.String(setExtraBases),
 		live.String(user.Scheme), live.String(setURIAttribute)}, "\x00")
 }
 

@@ -52,7 +52,7 @@ type groupReading struct {
 
 // GroupsWanted returns a text that changes with the settings that select groups; "" if they select none.
 func (d *Directory) GroupsWanted() string {
-	if d.o.Live.String(setGroups)+d.o.Live.String(setPolicyGroups) == "" {
+	if d.o.Live.String(setGroups)+policyFilter(d.o.Live) == "" {
 		return ""
 	}
 	return d.plan().text

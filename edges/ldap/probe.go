@@ -27,16 +27,22 @@ func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) [
 	for _, s := range p.servers {
 		tell := reporter(func(step string, took time.Duration, result string, err error) {
 			if err != nil {
-				result = plainly(err).Error()
-				if strings.Contains(result, "unknown authority") { // the LDAP library does not wrap the x509 error
-					result += "; add the certificate of its CA to tls.trusted_cas, or to ldap.authorities if that is set"
-				}
+				result = withRemedy(err)
 			}
 			all = append(all, operation.Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Milliseconds: took.Milliseconds()})
 		})
 		d.examine(ctx, p, s, tell, who, password)
 	}
 	return all
+}
+
+// withRemedy describes a failed test for an administrator.
+func withRemedy(err error) string {
+	text := plainly(err).Error()
+	if strings.Contains(text, "unknown authority") { // the LDAP library does not wrap the x509 error
+		text += "; add the certificate of its CA to tls.trusted_cas, or to ldap.authorities if that is set"
+	}
+	return text
 }
 
 func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell reporter, who jid.JID, password string) {

@@ -16,11 +16,11 @@ import (
 // The settings of clients in browsers.
 var (
 	setOrigins = config.String("web.origins", "", checkOrigins, config.Cluster,
-		"Additional web origins allowed to connect over WebSocket or BOSH, such as https://chat.example.com, or * for all. The IM domains and nodes are always allowed. Empty: no others.").List(config.Commas)
+		"Additional web origins allowed to connect over WebSocket or BOSH, such as https://chat.example.com, or * for all. The public name, the IM domains and the nodes are always allowed. Empty: no others.").List(config.Commas)
 	setWebAddress = config.String("web.address", "", checkWebAddress, config.Cluster,
-		"WebSocket URL advertised to XMPP clients: wss://chat.example.com/xmpp-websocket. Empty: the URL of the node that receives the client's discovery request.")
+		"WebSocket URL advertised to XMPP clients: wss://chat.example.com/xmpp-websocket. Empty: the URL of the node that receives the client's discovery request. The default follows cluster.public_name.")
 	setBoshAddress = config.String("web.bosh_address", "", checkBoshAddress, config.Cluster,
-		"BOSH URL advertised to XMPP clients: https://chat.example.com/http-bind. Empty: the URL of the node that receives the client's discovery request.")
+		"BOSH URL advertised to XMPP clients: https://chat.example.com/http-bind. Empty: the URL of the node that receives the client's discovery request. The default follows cluster.public_name.")
 )
 
 func checkOrigins(text string) error {
@@ -65,7 +65,7 @@ func (s *Server) welcomes(origin, host string) bool {
 		return false
 	}
 	name := strings.ToLower(u.Hostname())
-	return strings.EqualFold(u.Host, host) || config.IsDomain(s.o.State, name) || s.isNode(name)
+	return strings.EqualFold(u.Host, host) || config.IsDomain(s.o.State, name) || s.isNode(name) || name == config.PublicHost(s.o.State)
 }
 
 // isNode reports whether the nodes reach one of them by that host name.

@@ -279,6 +279,9 @@ func (f *Feature) opDNS(ctx context.Context, _ *operation.None) (*federationapi.
 			}
 		}
 	}
+
+	serving := cluster.Serving(cluster.Nodes(f.r.State()))
+	out.Records = append(out.Records, publicRecords(ctx, config.PublicHost(f.r.State()), serving, net.DefaultResolver.LookupNetIP)...)
 	return out, nil
 }
 

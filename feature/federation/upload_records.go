@@ -24,7 +24,23 @@ func (f *Feature) inUploadURLs(domain string) bool {
 
 // uploadRecords returns the address records for upload URLs that name the IM
 // domain itself, which the SRV records do not make resolvable. lookup resolves a node's host name.
-func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []federationapi.Record) {
+func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup lookupFunc) []federationapi.Record {
+	comment := "File upload URLs use the name " + domain + ". If it already points to another server, set cluster.public_name instead."
+	return addressRecords(ctx, domain, comment, nodes, lookup)
+}
+
+// publicRecords returns the address records of the public name, if there is one.
+func publicRecords(ctx context.Context, name string, nodes []cluster.Node, lookup lookupFunc) []federationapi.Record {
+	if name == "" {
+		return nil
+	}
+	return addressRecords(ctx, name, "The public name points to all nodes. With a load balancer, use its IP address instead.", nodes, lookup)
+}
+
+type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// addressRecords returns a comment and the records that point a name to all nodes with an HTTPS port.
+func addressRecords(ctx context.Context, domain, comment string, nodes []cluster.Node, lookup lookupFunc) (out []federationapi.Record) {
 	add := func(line string) {
 		if !slices.Contains(out, federationapi.Record{Record: line}) {
 			out = append(out, federationapi.Record{Record: line})
@@ -35,7 +51,7 @@ func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, loo
 		if err != nil || host == domain {
 			continue
 		}
-		add("; File upload URLs use the name " + domain + ". If it already points to another server, set files.address instead.")
+		add("; " + comment)
 		addresses, _ := lookup(ctx, "ip", host) // a failure is reported below
 		if len(addresses) == 0 {
 			add("; " + host + " does not resolve here. Add its IP address as: " + domain + ". 3600 IN A <address>")

@@ -7,13 +7,13 @@ import (
 
 // common lists the settings that a typical site uses. It is one list so that its length stays in view: about 30.
 var common = strings.Fields(`
-	tls.trusted_cas
-	ldap.kind ldap.servers ldap.bind_dn ldap.base ldap.filter ldap.users_interval ldap.groups
+	cluster.public_name tls.trusted_cas
+	ldap.kind ldap.servers ldap.bind_dn ldap.base ldap.filter ldap.users_interval ldap.groups rooms.for_groups
 	cucm.servers cucm.user cucm.certificate sip.trunks jabber.enabled
 	backup.daily backup.destination backup.folder backup.files backup.retention
 	notify.mail_server notify.mail_to notify.syslog
 	archive.max_age compliance.enabled compliance.retention
-	files.address files.max_size files.expiry
+	files.max_size files.expiry
 	rooms.create presence.auto_approve federation.policy federation.partners`)
 
 // Common returns the names of the common settings, in the order in which a new site sets them. All others are advanced:

@@ -41,6 +41,11 @@ func (l *Live) Reload() {
 			values[d.Name] = d.read(l.r, l.node)
 		}
 	}
+	for _, u := range publicURLs {
+		if d := registry[u.name]; d != nil {
+			values[d.Name] = d.read(l.r, l.node)
+		}
+	}
 	l.values.Store(&values)
 }
 

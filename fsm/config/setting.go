@@ -135,6 +135,9 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 	if value, ok := implied(r, name); ok {
 		return value, "cluster", true
 	}
+	if value, ok := publicURL(r, name); ok {
+		return value, "default", true
+	}
 	return d.Default, "default", true
 }
 

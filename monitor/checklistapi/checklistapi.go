@@ -25,7 +25,7 @@ type List struct {
 
 // Choice names an item.
 type Choice struct {
-	Item string `json:"item" label:"Checklist item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,backups,employees" help:"Name of the checklist item."`
+	Item string `json:"item" label:"Checklist item" arg:"" enum:"voters,uploads,certificates,alarms,compliance,retention,backups,employees,accounts,contacts,login" help:"Name of the checklist item."`
 }
 
 // Done is the result of a change.

@@ -27,6 +27,7 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"files.address", "https://" + first.Addresses.HTTPS},
 		{"notify.syslog", "udp://" + c.syslogAddress()},
 		{"compliance.enabled", "true"},
+		{"archive.max_age", "0s"},
 		{"presence.auto_approve", "true"}, // the choices for employees without a mail server
 		{"presence.end_times", "true"},
 		{"presence.meeting_alone", "true"},

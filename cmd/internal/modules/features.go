@@ -53,6 +53,7 @@ import (
 	"muster/feature/messaging/rooms"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/feature/operations/acme"
+	"muster/feature/operations/activity"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
 	backupstate "muster/feature/operations/backups/state"
@@ -160,6 +161,7 @@ func Features(release string) []router.Feature {
 	webhooks := bots.New(messages, groups, ldap)
 	rosters.UseImportPeers(relayed)
 	conversations := inbox.New(groups)
+	active := activity.New()
 	index := aliases.New(relayed)
 	all := []router.Feature{
 		walls.New(peers),                // before the features that read the walls in Setup
@@ -218,7 +220,8 @@ func Features(release string) []router.Feature {
 		acme.New(),
 		notifier,
 		backup,
-		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts}),
+		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts, Census: active.Census}),
+		active,
 		integrations.New(),
 		jobs.New(),
 		clock.New(),

@@ -51,6 +51,7 @@ var (
 	_ directory.AccountReader = people{}
 	_ directory.UserReader    = people{}
 	_ directory.Connections   = people{}
+	_ directory.Explorer      = people{}
 	_ scheme.Directory        = people{}
 	_ search.Directory        = people{}
 	_ vcard.Directory         = people{}
@@ -74,14 +75,38 @@ func (n *Node) openDirectory() {
 	n.people = people{n, policy, ldap.New(o)}
 }
 
+// unsaved returns a client with the unsaved values of the context, and with connections of its own.
+func (p people) unsaved(ctx context.Context) *ldap.Directory {
+	return ldap.New(ldap.Options{Live: p.n.live.With(draft.Settings(ctx)), Logger: p.n.logger,
+		Secret: func() (string, error) { return draft.Secret(ctx, directory.SecretName, vault{p.n}.Open) }})
+}
+
 // Examine implements directory.Client.
 func (p people) Examine(ctx context.Context, who jid.JID, password string) []operation.Step {
 	d := p.Directory
 	if draft.In(ctx) {
-		d = ldap.New(ldap.Options{Live: p.n.live.With(draft.Settings(ctx)), Logger: p.n.logger,
-			Secret: func() (string, error) { return draft.Secret(ctx, directory.SecretName, vault{p.n}.Open) }})
+		d = p.unsaved(ctx)
 	}
 	return append([]operation.Step{}, d.Examine(ctx, who, password)...)
+}
+
+// Recognize implements directory.Explorer.
+func (p people) Recognize(ctx context.Context) (person.Directory, error) {
+	return p.unsaved(ctx).Recognize(ctx)
+}
+
+// TryUsers implements directory.Explorer.
+func (p people) TryUsers(ctx context.Context, domains []string) ([]person.Entry, error) {
+	d := p.unsaved(ctx)
+	defer d.Reconnect()
+	return d.ReadUsers(ctx, domains)
+}
+
+// TryGroups implements directory.Explorer.
+func (p people) TryGroups(ctx context.Context, domains []string) ([]person.Group, error) {
+	d := p.unsaved(ctx)
+	defer d.Reconnect()
+	return d.ReadGroups(ctx, domains, true, func(int, int) {})
 }
 
 // Check implements sasl.Elsewhere. Who has no account gets one, if the settings allow it.

@@ -8,6 +8,7 @@ import (
 
 	"muster/auth/history"
 	"muster/edges/http/adminapi"
+	"muster/feature/operations/activity"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -70,4 +71,18 @@ func (n *Node) askAboutLogins(ctx context.Context, q adminapi.LoginQuery) admina
 	slices.SortStableFunc(out.Refusals, latest)
 	slices.SortStableFunc(out.Locks, func(a, b adminapi.Lock) int { return b.Last.Compare(a.Last) })
 	return out
+}
+
+// activityHost is the node as activity.Host.
+type activityHost struct{ n *Node }
+
+// LoginHistory implements activity.Host.
+func (h activityHost) LoginHistory() *history.Book { return h.n.logins }
+
+// census returns the activity of all users.
+func (n *Node) census(ctx context.Context) activity.Census {
+	if f := part[*activity.Feature](n); f != nil {
+		return f.Census(ctx)
+	}
+	return activity.Census{}
 }

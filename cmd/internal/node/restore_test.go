@@ -232,8 +232,8 @@ var restoredSecrets = map[string]string{
 	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", "notify.snmp.tested": "", pki.SecretFakeSalt: "",
 }
 
-// transientSecrets are operations whose secret input is not stored as a cluster secret.
-var transientSecrets = strings.Fields("backup.check backup.write calendar.test cisco.import cisco.import-check cisco.import-file directory.test peer.add room.configure room.create room.migrate room.migrate-check user.import user.import-check")
+// transientSecrets are operations whose secret input is not stored as a cluster secret, or only through another operation.
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test cisco.import cisco.import-check cisco.import-file directory.connect directory.test peer.add room.configure room.create room.migrate room.migrate-check user.import user.import-check")
 
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.

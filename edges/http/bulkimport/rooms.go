@@ -48,7 +48,7 @@ func roomParser(*Options) parser {
 		if earlier := first[key]; earlier != nil {
 			later := *earlier
 			later.Owners, later.Members = earlier.Owners+" "+r.Owners, r.Members
-			if earlier.Owners != "" {
+			if earlier.Owners != "" || strings.Contains(strings.ToLower(earlier.Members), "group:") {
 				return &later, false, nil
 			}
 			earlier.Owners, earlier.Members = r.Owners, earlier.Members+" "+r.Members

@@ -79,6 +79,7 @@ var helpPages = map[string]string{
 	"integrations/postgresql":     "postgresql.md",
 	"integrations/journal":        "journaling.md",
 	"integrations/missed-email":   "missed-email.md",
+	"integrations/public-name":    "first-steps.md#1-create-the-cluster",
 	"integrations/employees":      "rollout.md#choices-for-employees",
 	"integrations/siem":           "siem.md",
 	"integrations/acme":           "acme.md",

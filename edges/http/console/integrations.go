@@ -35,11 +35,11 @@ var integrations = []integration{
 		sections: []section{
 			{"connection", []string{"ldap.kind", "ldap.servers", "ldap.authorities", "ldap.bind_dn", "secret.ldap"}},
 			{"users", []string{"ldap.base", "ldap.extra_bases", "ldap.filter", "ldap.users_interval", "ldap.make_accounts"}},
-			{"groups", []string{"ldap.groups_base", "ldap.groups", "ldap.policy_groups"}},
+			{"groups", []string{"ldap.groups_base", "ldap.groups", "rooms.for_groups", "ldap.policy_groups"}},
 		},
 		system: "ldap",
 		status: "directory.groups", test: "directory.test", testInput: "user",
-		tasks: []string{"directory.test", "directory.preview", "directory.sync-users", "directory.users", "directory.sync", "directory.poll", "directory.suspended", "directory.accept"},
+		tasks: []string{"directory.connect", "directory.rule", "directory.test", "directory.preview", "directory.sync-users", "directory.users", "directory.sync", "directory.poll", "directory.suspended", "directory.accept"},
 		forms: []string{"features/directory", "do/directory."},
 	},
 	{
@@ -256,6 +256,11 @@ var integrations = []integration{
 			{"webpush", []string{"push.web", "push.web_hosts", "push.web_contact", "push.web_authorities"}}},
 		status: "push.status", test: "federation.test", testInput: "domain",
 		forms: []string{"features/push", "do/push."},
+	},
+	{
+		name: "public-name", switches: []string{"cluster.public_name"},
+		sections: []section{{"connection", []string{"cluster.public_name"}}},
+		tasks:    []string{"federation.dns"},
 	},
 	{
 		name: "employees", builtIn: true, switches: []string{"presence.auto_approve", "presence.end_times", "presence.meeting_alone"},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/admin/activityapi"
 	"muster/internal/operation"
 	"muster/monitor"
 )
@@ -26,6 +27,7 @@ type overviewPage struct {
 	Systems  []system
 	Users    int
 	Sessions int
+	Activity *activityapi.Activity
 }
 
 // system is a line about something that the cluster needs or is connected with.
@@ -59,6 +61,7 @@ func overview(q *request) error {
 	page.Charts, page.Systems = charts(q.c.watch.since(chartSpan), now), q.systems(p)
 	pending, line := q.pendingItems()
 	page.Pending, page.Systems = pending, append(page.Systems, line)
+	page.Activity = q.activity()
 	hideUnknownLag(page.Charts, p)
 	return q.page("overview", page)
 }

@@ -151,7 +151,7 @@ func (s *service) loginOnBehalf(r *http.Request, key, name string, force bool) (
 	}
 	session, err := s.pws.LoginUser(r.Context(), app.Session, u, force)
 	if err == nil {
-		s.Auth.RecordLogin(visit(r, u.String(), applicationPrefix+app.Application, "on-behalf"))
+		s.Auth.RecordLogin(visit(r, u.String(), applicationPrefix+app.Application, history.OnBehalf))
 	}
 	return session, err
 }

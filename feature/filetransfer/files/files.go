@@ -50,7 +50,7 @@ var (
 	maxSize = config.Int("files.max_size", 1024, 1, 1<<40, config.Cluster,
 		"Maximum size of one uploaded file, in MiB.").Size(config.MiB)
 	address = config.String("files.address", "", checkAddress, config.Cluster,
-		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the node's host name or the IM domain (see files.node_urls), with the port of https.listen.")
+		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the node's host name or the IM domain (see files.node_urls), with the port of https.listen. The default follows cluster.public_name.")
 )
 
 func checkAddress(text string) error {

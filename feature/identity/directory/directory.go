@@ -19,6 +19,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/directoryapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
@@ -56,6 +57,7 @@ type Feature struct {
 	userGroups *groups.Feature
 	dependents Dependents
 	client     Client
+	explorer   Explorer
 	reading    reading
 	accounts   AccountReader
 	polling    polling
@@ -102,6 +104,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.client, f.accounts = router.Part[Client](reg.Env()), router.Part[AccountReader](reg.Env())
 	f.users, f.router = router.Part[UserReader](reg.Env()), reg.Router()
+	f.explorer = router.Part[Explorer](reg.Env())
 	f.connections = router.Part[Connections](reg.Env())
 	f.mesh.Handle(methodAccounts, f.serveAccounts)
 	reg.OnCallNode(callUserSync, f.answerUserSync)
@@ -126,6 +129,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](bindPassword, f.secretOwner),
+		directoryapi.OpConnect.Handle(f.connect),
+		directoryapi.OpRule.Handle(f.rule),
 		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
 		operation.New("directory.groups", operation.HelpDesk, "List the synchronized LDAP groups and their synchronization status.", f.groups),
 		operation.New("directory.sync", operation.Administrator, "Synchronize LDAP groups now. For users, run muster ldap sync-users.", f.sync, operation.Changes),
@@ -153,7 +158,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 		return nil, err
 	}
 	if f.client == nil {
-		return nil, fault.New(fault.Unavailable, "directory.test", "", "LDAP is not available on this node")
+		return nil, errNoLDAP
 	}
 	out := &operation.TestReport{Steps: f.client.Examine(ctx, who, q.Password)}
 	works := map[string]bool{}

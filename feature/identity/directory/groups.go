@@ -53,6 +53,8 @@ type Progress struct {
 	Last    time.Time `json:"last,omitzero"`     // when all was as the directory has it
 	Problem string    `json:"problem,omitempty"`
 	Since   time.Time `json:"since,omitzero"` // of the problem
+
+	Requested bool `json:"requested,omitempty"` // an administrator's request has not begun yet
 }
 
 // The states of a reading.
@@ -90,6 +92,7 @@ func (r *reading) wish(agreed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.now, r.agreed = true, r.agreed || agreed
+	r.Requested = true
 	r.wake.Send()
 }
 
@@ -177,7 +180,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	began := f.router.State().Index()
 	var reported []person.Group
 	if on {
-		f.reading.set(func(p *Progress) { p.State, p.People, p.Groups = reads, 0, 0 })
+		f.reading.set(func(p *Progress) { p.State, p.People, p.Groups, p.Requested = reads, 0, 0, f.reading.now })
 		var err error
 		reported, err = f.client.ReadGroups(ctx, config.Domains(f.router.State()), f.reused.Swap(false) || anew, func(people, groups int) {
 			f.reading.set(func(p *Progress) { p.People, p.Groups = people, groups })

@@ -21,7 +21,8 @@ const askTime = 3 * time.Second
 type Groups struct {
 	operation.Sentence
 	Problem string    `json:"problem,omitempty"`
-	Node    string    `json:"node,omitempty"` // that reads them
+	Node    string    `json:"node,omitempty"`    // that reads them
+	Running bool      `json:"running,omitempty"` // a synchronization is requested or in progress
 	Groups  []InLists `json:"groups"`
 }
 
@@ -44,6 +45,7 @@ func (f *Feature) groups(ctx context.Context, _ *operation.None) (*Groups, error
 		return out, nil
 	}
 	out.Problem, out.Node = p.Problem, p.Node
+	out.Running = p.Requested || p.State == reads || p.State == writes
 	switch {
 	case p.State == reads:
 		out.Text = fmt.Sprintf("Reading LDAP: %s and %s so far.", plural.Count(p.Groups, "group", "groups"), plural.Count(p.People, "user", "users"))

@@ -14,7 +14,7 @@ import (
 
 var (
 	setURLs = config.String("sso.urls", "", checkBaseURLs, config.Cluster,
-		"Further base URLs at which browsers reach the cluster, such as a load balancer's: https://chat.example.com. Each gets a SAML ACS URL. Empty: only the nodes' HTTPS addresses.").List(config.Spaces)
+		"Further base URLs at which browsers reach the cluster, such as a load balancer's: https://chat.example.com. Each gets a SAML ACS URL. Empty: only the nodes' HTTPS addresses. The default follows cluster.public_name.").List(config.Spaces)
 	setEntityID = config.String("sso.entity_id", "", nil, config.Cluster,
 		"SAML entity ID of the cluster, which assertions must have as their audience. Empty: a generated URN.")
 	setUserAttribute = config.String("sso.user_attribute", "uid", nil, config.Cluster,

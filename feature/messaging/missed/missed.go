@@ -34,7 +34,7 @@ var (
 	setRate = config.Int("chat.email_rate", 30, 1, 6000, config.Cluster,
 		"Maximum number of emails about missed messages per minute, for the whole cluster. The default is the limit of an Exchange Online mailbox.")
 	setAddress = config.String("chat.address", "", checkAddress, config.Cluster,
-		"URL at which users open the web chat, for the links in emails, such as https://chat.example.com. Empty: the host of web.address, or else a node.")
+		"URL at which users open the web chat, for the links in emails, such as https://chat.example.com. Empty: the host of web.address, or else a node. The default follows cluster.public_name.")
 )
 
 var (

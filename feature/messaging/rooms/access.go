@@ -44,6 +44,7 @@ type access struct {
 	role        role              // noRole: not an occupant
 	password    string            // supplied with the request
 	locked      bool              // another user is still creating the room
+	closed      bool              // the user group that the room belongs to is gone
 	walled      bool              // an ethical wall separates the user from an owner or occupant
 	invited     bool              // a federated user with a stored invitation
 	outsider    bool              // a federated user, and the room is not opened to federation
@@ -73,6 +74,8 @@ func (a access) decide(do right) *stanza.Error {
 			return stanza.NewError(stanza.ItemNotFound, "the room is locked until its owner configures it")
 		case a.affiliation == state.Outcast:
 			return stanza.NewError(stanza.Forbidden, "you are banned from this room")
+		case a.closed && !admin:
+			return stanza.NewError(stanza.RegistrationRequired, "this room is closed, because its user group no longer has a room")
 		case a.walled:
 			return stanza.NewError(stanza.Forbidden, router.WallText)
 		case cfg.MembersOnly && !member:
@@ -121,7 +124,7 @@ func (a access) admitted() bool {
 func (r *room) access(c *router.Ctx, who jid.JID) access {
 	bare := who.Bare()
 	a := access{config: r.config, affiliation: r.person(c, who).Affiliation, personal: r.personal(c, who),
-		locked: r.locked && bare != r.founder}
+		locked: r.locked && bare != r.founder, closed: r.closed}
 	a.walled = r.walled(c, who, a.personal)
 	if s := r.seats[who]; s != nil {
 		a.role = s.who.role

@@ -318,7 +318,8 @@ func (r *room) reconfigured(c *router.Ctx) {
 	takenOver := r.locked && r.personal(c, r.founder) != state.Owner
 	r.locked = r.locked && !takenOver
 	for _, o := range slices.Clone(r.occupants) {
-		if takenOver || o.seats[0].isRemote() && r.lostInvitation(c, o) {
+		uninvited := o.seats[0].isRemote() && r.lostInvitation(c, o)
+		if takenOver || r.closed || uninvited {
 			r.review(c, o, "")
 		}
 	}

@@ -53,7 +53,7 @@ func (r *room) exceedsThreshold(c *router.Ctx, joining int) bool {
 	if r.large {
 		threshold -= threshold / 10
 	}
-	return threshold > 0 && max(size, min(size+len(r.pacer.newcomers), r.capacity())) > threshold
+	return threshold > 0 && max(size, min(size+len(r.pacer.newcomers), r.capacityFor(r.config.MembersOnly))) > threshold
 }
 
 // resize applies the threshold. joining is the number of occupants about to be added.

@@ -23,9 +23,11 @@ const (
 const textMemberByGroup = "this user is a member through a user group: remove the user from that group, or ban the user"
 
 var (
-	textGroupAdded     = phrase.New("room.group-added", "The members of %s are members of the room.")
-	textGroupAddedOpen = phrase.New("room.group-added-open", "The members of %s are members of the room. It is not members-only, so other users can join and read it too.")
-	textGroupRemoved   = phrase.New("room.group-removed", "The group %s is removed from the room.")
+	textGroupAdded      = phrase.New("room.group-added", "The members of %s are members of the room.")
+	textGroupAddedOpen  = phrase.New("room.group-added-open", "The members of %s are members of the room. It is not members-only, so other users can join and read it too.")
+	textGroupAddedTight = phrase.New("room.group-added-tight", "The members of %s are members of the room, but its own limit of %d occupants is too low for them. Remove it with muster room configure --max-occupants 0.")
+	textOwningGroup     = phrase.New("room.owning-group", "the room belongs to this group; to close the room, remove the group from rooms.for_groups")
+	textGroupRemoved    = phrase.New("room.group-removed", "The group %s is removed from the room.")
 )
 
 func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
@@ -40,23 +42,33 @@ func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
 	return room, nil
 }
 
+// memberGroup finds a group whose members may be made members of a room.
+func (f *Feature) memberGroup(name string) (groups.Group, error) {
+	g, err := groups.One(name, groups.Named(f.r.State(), name))
+	if err == nil && g.IsWallGroup() {
+		err = fault.New(fault.NotAllowed, "room.add-group", g.Name, "an ethical wall group cannot grant rights, because compliance officers can change its members; create a group with muster usergroup add")
+	}
+	return g, err
+}
+
 func (f *Feature) opAddGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
 	room, err := f.roomForGroups("room.add-group", q.Room)
 	if err != nil {
 		return nil, err
 	}
-	g, err := groups.One(q.Group, groups.Named(f.r.State(), q.Group))
+	g, err := f.memberGroup(q.Group)
 	if err != nil {
 		return nil, err
-	}
-	if g.IsWallGroup() {
-		return nil, fault.New(fault.NotAllowed, "room.add-group", g.Name, "an ethical wall group cannot grant rights, because compliance officers can change its members; create a group with muster usergroup add")
 	}
 	text := textGroupAddedOpen
 	if room.Config.MembersOnly {
 		text = textGroupAdded
 	}
-	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: text.Text(g.Name)}}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, AddGroup: g.ID}))
+	said := text.Text(g.Name)
+	if own := int(room.Config.MaxOccupants); own > 0 && own < g.Members && own < int(f.r.Live().Int(maxOccupants)) {
+		said = textGroupAddedTight.Text(g.Name, own)
+	}
+	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: said}}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, AddGroup: g.ID}))
 }
 
 func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
@@ -74,6 +86,9 @@ func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*ro
 	g, err := groups.One(q.Group, found)
 	if err != nil {
 		return nil, err
+	}
+	if g.ID == room.OwningGroup.GetId() {
+		return nil, fault.New(fault.NotAllowed, "room.remove-group", g.Name, textOwningGroup.Text())
 	}
 	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: textGroupRemoved.Text(g.Name)}}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room.JID, RemoveGroup: g.ID}))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	usernames "muster/auth/names"
@@ -12,6 +14,7 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 )
 
 // Rooms come in from tables: muster room import reads them and sends rows. A room
@@ -65,11 +68,15 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 		name = row.Name
 	}
 	have, exists := state.Get(f.r.State(), room)
+	members, groupIDs, err := f.importedGroups(room, row)
+	if err != nil {
+		return err
+	}
 	var people []state.Person
 	for _, list := range []struct {
 		text string
 		is   state.Affiliation
-	}{{row.Owners, state.Owner}, {row.Members, state.Member}} {
+	}{{row.Owners, state.Owner}, {members, state.Member}} {
 		for _, who := range splitList(list.text) {
 			j, err := f.importedUser(who, domain)
 			if err != nil {
@@ -82,9 +89,9 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 	}
 	change := state.Change{Room: room, People: people, Limit: int(f.r.Live().Int(maxPersistent))}
 	switch {
-	case exists && len(people) == 0:
+	case exists && len(people)+len(groupIDs) == 0:
 		return refuse(fault.Conflict, "the room exists already")
-	case !exists && (len(people) == 0 || people[0].Affiliation != state.Owner):
+	case !exists && len(groupIDs) == 0 && (len(people) == 0 || people[0].Affiliation != state.Owner):
 		return refuse(fault.BadRequest, "the room needs an owner")
 	case !exists && state.Persistent(f.r.State()) >= change.Limit || exists && have.Affiliations+len(people) > state.MaxAffiliations:
 		return refuse(fault.TooLarge, "the limit of persistent rooms, or of affiliations in this room, is reached")
@@ -96,10 +103,44 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 	if check {
 		return nil
 	}
-	if change.Create {
-		return f.create(ctx, change)
+
+	var further []*log.Entry
+	for _, id := range groupIDs {
+		further = append(further, state.SetEntry(state.Change{Room: room, AddGroup: id}))
 	}
-	return f.r.Propose(ctx, state.SetEntry(change))
+	if !change.Create {
+		return f.r.Propose(ctx, append(further, state.SetEntry(change))...)
+	}
+	if err := f.create(ctx, change); err != nil || further == nil {
+		return err
+	}
+	return f.r.Propose(ctx, further...)
+}
+
+// groupItem matches a user group in a cell. Its name may contain spaces, so it ends only at another separator.
+var groupItem = regexp.MustCompile(`(?i)(?:^|[\s,;|])group:([^,;|\r\n\t]*)`)
+
+// importedGroups returns a row's members other than groups, and the IDs of the groups that the room still lacks.
+func (f *Feature) importedGroups(room jid.JID, row *roomsapi.RoomRow) (users string, ids []string, err error) {
+	if groupItem.MatchString(row.Owners) {
+		return "", nil, fault.New(fault.BadRequest, "room.import", row.Room, "a user group cannot be an owner; list it as a member, and the room needs no owner")
+	}
+
+	have := state.GroupsOf(f.r.State(), room)
+	for _, item := range groupItem.FindAllStringSubmatch(row.Members, -1) {
+		g, err := f.memberGroup(item[1])
+		if err != nil {
+			return "", nil, err
+		}
+		if !slices.Contains(have, g.ID) && !slices.Contains(ids, g.ID) {
+			ids = append(ids, g.ID)
+		}
+	}
+
+	if len(have)+len(ids) > state.MaxGroups {
+		return "", nil, fault.New(fault.TooLarge, "room.import", row.Room, fmt.Sprintf("a room is limited to %d groups", state.MaxGroups))
+	}
+	return groupItem.ReplaceAllString(row.Members, " "), ids, nil
 }
 
 // roomNamed makes an address of what stands in a table: "Sales Team" is sales-team at the first name of the domain.

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"math"
 	"strconv"
 	"time"
 
@@ -91,7 +92,7 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 		return stanza.NewError(stanza.Conflict, "this nickname is in use by another user")
 	case badNick(nick):
 		return stanza.NewError(stanza.NotAcceptable, "a nickname must have visible characters and at most "+strconv.Itoa(maxNick)+" bytes")
-	case have == nil && len(r.occupants) >= r.capacity() && who.affiliation < state.Admin:
+	case have == nil && who.affiliation < state.Admin && len(r.occupants) >= r.capacityFor(who.affiliation == state.Member):
 		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
 	}
 	return nil
@@ -102,6 +103,15 @@ func (r *room) capacity() int {
 	most := int(r.f.r.Live().Int(maxOccupants))
 	if n := int(r.config.MaxOccupants); n > 0 && n < most {
 		return n
+	}
+	return most
+}
+
+// capacityFor is capacity for members, whom only the room's own lower limit turns away, or for others.
+func (r *room) capacityFor(members bool) int {
+	most := r.capacity()
+	if members && most == int(r.f.r.Live().Int(maxOccupants)) {
+		return math.MaxInt
 	}
 	return most
 }

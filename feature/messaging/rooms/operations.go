@@ -106,6 +106,7 @@ func (f *Feature) opShow(_ context.Context, q *roomsapi.RoomName) (*roomsapi.Roo
 	}
 	out := &roomsapi.RoomDetails{Room: q.Room, Options: shownOptions(r.Config), Subject: r.Subject.Text, Password: r.Config.Password != "",
 		Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []roomsapi.RoomPerson{}}
+	out.BelongsTo, out.Closed = r.OwningGroup.GetName(), r.OwningGroup.GetClosed()
 	out.Groups = groups.Names(f.r.State(), state.GroupsOf(f.r.State(), room))
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, roomsapi.RoomPerson{JID: p.JID, Affiliation: p.Affiliation.String(), Nickname: p.Nick})

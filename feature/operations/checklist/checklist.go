@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/operations/activity"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -36,6 +37,9 @@ type Sources struct {
 
 	// UploadHosts returns the host names in new upload URLs, and whether files.address sets them.
 	UploadHosts func() (hosts []string, configured bool)
+
+	// Census returns who has logged in.
+	Census func(ctx context.Context) activity.Census
 }
 
 // Host is what the checklist needs of its node.

@@ -13,8 +13,8 @@ var (
 	textUndecided  = phrase.New("checklist.employees.undecided", "These settings are off until you decide, because each discloses something: %s. Read their descriptions, and set each to true or false, or dismiss this item to leave them off.")
 )
 
-// employeeChoices are a site's policy. Each description says who learns what.
-var employeeChoices = []struct{ setting, needs string }{
+// EmployeeChoices are a site's policy. Each setting's description says who learns what. Needs is a setting that must have a value.
+var EmployeeChoices = []struct{ Setting, Needs string }{
 	{"presence.auto_approve", ""},
 	{"presence.end_times", ""},
 	{"presence.meeting_alone", ""},
@@ -24,12 +24,11 @@ var employeeChoices = []struct{ setting, needs string }{
 
 func (f facts) employees(context.Context) (string, error) {
 	var undecided []string
-	for _, choice := range employeeChoices {
-		_, source, _ := config.Effective(f.state, choice.setting, 0)
-		needed, _, _ := config.Effective(f.state, choice.needs, 0)
-		possible := choice.needs == "" || needed != ""
-		if possible && source == "default" {
-			undecided = append(undecided, choice.setting)
+	for _, choice := range EmployeeChoices {
+		needed, _, _ := config.Effective(f.state, choice.Needs, 0)
+		possible := choice.Needs == "" || needed != ""
+		if possible && f.undecided(choice.Setting) {
+			undecided = append(undecided, choice.Setting)
 		}
 	}
 

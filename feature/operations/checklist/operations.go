@@ -16,7 +16,7 @@ import (
 
 // The setting accepts unknown names, so that a later release can add items without changing its validation.
 var setDismissed = config.String("checklist.dismissed", "", func(string) error { return nil }, config.Cluster,
-	"Items of the installation checklist that do not apply to this cluster: voters (three voting nodes), uploads (DNS and certificate for upload URLs), certificates (valid server certificates), alarms (a tested alarm destination), compliance (recording is on), backups (scheduled, verified and off the data disk; muster check then accepts their absence too) or employees (presence and notifications are decided). Empty: all apply.").List(config.Spaces)
+	"Items of the installation checklist that do not apply to this cluster, as muster checklist names them. Dismissing backups also makes muster check accept their absence. Empty: all apply.").List(config.Spaces)
 
 const maxAttempts = 10 // of a dismissal that races with others
 

@@ -23,22 +23,24 @@ const minVoters = 3 // with fewer, the loss of any voter ends the quorum
 
 var (
 	titleVoters       = phrase.New("checklist.voters", "Add a third node or a witness")
-	titleUploads      = phrase.New("checklist.uploads", "Set the address for file uploads")
+	titleUploads      = phrase.New("checklist.uploads", "Set the public name for the web chat and file uploads")
 	titleCertificates = phrase.New("checklist.certificates", "Install a certificate from your CA")
 	titleAlarms       = phrase.New("checklist.alarms", "Set and test an alarm destination")
 	titleCompliance   = phrase.New("checklist.compliance", "Decide on compliance recording")
+	titleRetention    = phrase.New("checklist.retention", "Decide how long messages are retained")
 	titleBackups      = phrase.New("checklist.backups", "Schedule and verify backups")
 
 	textVoters     = phrase.New("checklist.voters.few", "Automatic failover requires three voting nodes, and the cluster has %d. Run muster node token here, then muster setup on the new host.")
 	textTemporary  = phrase.New("checklist.certificates.temporary", "%s uses the temporary certificate from setup, which clients do not trust. Run muster certs request, then muster certs install.")
 	textLacking    = phrase.New("checklist.certificates.lacking", "The certificate of %s lacks %s, so browsers and servers that connect to these names reject it. Run muster certs request, then muster certs install, or dismiss this item if nothing connects to them.")
 	textSilent     = phrase.New("checklist.certificates.silent", "node %s did not report its certificates; check the node with muster status")
-	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or dismiss this item if you need no such record.")
-	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the DNS record, or set files.address.")
-	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set files.address to a URL that reaches the nodes, or dismiss this item if the name is their load balancer.")
-	textWrongPort  = phrase.New("checklist.uploads.wrong-port", "Upload URLs use port %s, which is not the HTTPS port of the nodes at %s. Correct files.address, or dismiss this item if a proxy forwards that port.")
+	textNoRecord   = phrase.New("checklist.compliance.off", "Messages are not recorded for compliance. Set compliance.enabled to true before users log in, or to false if you need no such record.")
+	textForever    = phrase.New("checklist.retention.undecided", "Messages and uploaded files are retained forever until you decide. Set archive.max_age to a period such as 2y, or to 0 to retain them.")
+	textUnresolved = phrase.New("checklist.uploads.unresolved", "Upload URLs use the name %s, which is not in DNS, so file transfers fail. Add the records from muster domain list --dns, or correct cluster.public_name.")
+	textElsewhere  = phrase.New("checklist.uploads.elsewhere", "Upload URLs use the name %s, which does not point to a node. Set cluster.public_name to a name that reaches the nodes, or dismiss this item if the name is their load balancer.")
+	textWrongPort  = phrase.New("checklist.uploads.wrong-port", "Upload URLs use port %s, which is not the HTTPS port of the nodes at %s. Correct cluster.public_name or files.address, or dismiss this item if a proxy forwards that port.")
 	textUncovered  = phrase.New("checklist.uploads.uncovered", "Upload URLs use the name %s, which the certificate of %s lacks, so clients reject them. Install a certificate with that name.")
-	textOneNode    = phrase.New("checklist.uploads.one-node", "Each file link names a single node, and fails while that node is down. Set files.address to a URL whose host name points to all nodes.")
+	textOneNode    = phrase.New("checklist.uploads.one-node", "Each file link names a single node, and fails while that node is down. Set cluster.public_name to a name that points to all nodes.")
 	textNoHTTPS    = phrase.New("checklist.uploads.no-https", "No node has an HTTPS port, so file transfers fail. Set https.listen in musterd.yaml.")
 )
 
@@ -52,12 +54,16 @@ type step struct {
 func (f facts) steps() []step {
 	return []step{
 		{"voters", titleVoters.Text(), "nodes", f.voters},
-		{"uploads", titleUploads.Text(), "integrations/files", f.uploads},
+		{"uploads", titleUploads.Text(), "integrations/public-name", f.uploads},
 		{"certificates", titleCertificates.Text(), "certificates", f.completeCertificates},
 		{"alarms", titleAlarms.Text(), "integrations/alarms", f.Alarms},
 		{"compliance", titleCompliance.Text(), "settings?search=compliance", f.compliance},
+		{"retention", titleRetention.Text(), "settings?search=archive.max_age", f.retention},
 		{"backups", titleBackups.Text(), "backups", f.Backups},
 		{"employees", titleEmployees.Text(), "integrations/employees", f.employees},
+		{"accounts", titleAccounts.Text(), "do/directory.connect", f.accounts},
+		{"contacts", titleContacts.Text(), "do/directory.rule", f.contacts},
+		{"login", titleLogin.Text(), "logins", f.login},
 	}
 }
 
@@ -69,10 +75,23 @@ func (f facts) voters(context.Context) (string, error) {
 }
 
 func (f facts) compliance(context.Context) (string, error) {
-	if !compliance.Enabled.Get(f.state, 0) {
+	if f.undecided(compliance.Enabled.Name()) {
 		return textNoRecord.Text(), nil
 	}
 	return "", nil
+}
+
+func (f facts) retention(context.Context) (string, error) {
+	if f.undecided("archive.max_age") {
+		return textForever.Text(), nil
+	}
+	return "", nil
+}
+
+// undecided reports whether no administrator has set a setting, not even to its default.
+func (f facts) undecided(setting string) bool {
+	_, source, _ := config.Effective(f.state, setting, 0)
+	return source == "default"
 }
 
 func (f facts) serving() []cluster.Node { return cluster.Serving(cluster.Nodes(f.state)) }

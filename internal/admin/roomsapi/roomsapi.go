@@ -106,8 +106,10 @@ type RoomDetails struct {
 	Subject      string       `json:"subject"`
 	Password     bool         `json:"password"`
 	Federated    bool         `json:"federated"`
-	Invited      []string     `json:"invited,omitempty"` // federated users
-	Groups       []string     `json:"groups,omitempty"`  // user groups whose members are members
+	Invited      []string     `json:"invited,omitempty"`    // federated users
+	Groups       []string     `json:"groups,omitempty"`     // user groups whose members are members
+	BelongsTo    string       `json:"belongs_to,omitempty"` // the user group of rooms.for_groups
+	Closed       bool         `json:"closed,omitempty"`     // that group is gone
 	Created      time.Time    `json:"created"`
 	Affiliations []RoomPerson `json:"affiliations"`
 }

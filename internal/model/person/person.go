@@ -99,3 +99,9 @@ type Entry struct {
 
 // AccessStep is the step of the LDAP connection test that reports unreadable attributes. It does not fail the test.
 const AccessStep = "read access"
+
+// Directory is what an LDAP server says about itself.
+type Directory struct {
+	ActiveDirectory bool
+	Base            string // "" if it names none, or several
+}

@@ -30,7 +30,7 @@ const (
 )
 
 // hostSettings list host names or URLs at which others reach the cluster over TLS.
-var hostSettings = []string{"files.address", "web.address", "web.bosh_address", "sso.urls", "sip.host_names", "sipfederation.fqdn"}
+var hostSettings = []string{"chat.address", "files.address", "web.address", "web.bosh_address", "sso.urls", "sip.host_names", "sipfederation.fqdn"}
 
 var (
 	dnsName     = regexp.MustCompile(`^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
@@ -53,9 +53,9 @@ func (o *Operator) certificateNames() []string {
 // CertificateNamesOf returns the names that a certificate needs if only these nodes serve it.
 func (o *Operator) CertificateNamesOf(nodes ...cluster.Node) []string {
 	domains := config.Domains(o.p.State)
-	var others []string
+	others := strings.Fields(config.PublicHost(o.p.State))
 	if o.p.ServedDomains != nil {
-		others = o.p.ServedDomains()
+		others = append(others, o.p.ServedDomains()...)
 	}
 	for _, n := range nodes {
 		if n.Witness {

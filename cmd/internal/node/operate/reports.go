@@ -12,8 +12,8 @@ import (
 
 	"muster/edges/http/adminapi"
 	roster "muster/feature/contacts/roster/state"
-	bots "muster/feature/identity/bots/state"
 	roles "muster/feature/identity/roles/state"
+	"muster/feature/operations/activity"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -31,7 +31,7 @@ var Kinds = []report.Kind{
 	{Name: "settings", Help: "All settings with their values, defaults and sources.", Role: operation.Reader},
 	{Name: "usage", Help: "Clients, messages, memory and free disk space per node.", Role: operation.Reader},
 	{Name: "limits", Help: "Users who have reached 80 % or more of a limit.", Role: operation.HelpDesk},
-	{Name: "users", Help: "All users with their rights, role and home node.", Role: operation.HelpDesk},
+	{Name: "users", Help: "All users with their rights, role, home node and last login.", Role: operation.HelpDesk},
 	{Name: "sessions", Help: "Online users with their nodes and presence.", Role: operation.HelpDesk},
 	{Name: "files", Help: "File transfers with their senders, recipients and downloads.", Role: operation.Auditor},
 }
@@ -188,7 +188,12 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 }
 
 func (o *Operator) usersReport(ctx context.Context, t *table) error {
-	t.head(1, "user", "name", "e-mail", "may_log_in", "presence", "role", "home", "served_by_instead", "created")
+	t.head(1, "user", "name", "e-mail", "may_log_in", "presence", "role", "home", "served_by_instead", "created", "last_login")
+	t.Moving = []string{"last_login"}
+	var census activity.Census
+	if o.p.Census != nil {
+		census = o.p.Census(ctx)
+	}
 	nodes := o.names()
 	user.Scan(o.p.State, "", "", func(u user.User) bool {
 		a, _ := cluster.AssignmentOf(o.p.State, u.Name)
@@ -199,10 +204,21 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 		if u.Admin {
 			role = string(operation.Administrator)
 		}
-		t.row(u.Name, u.DisplayName, u.Email, u.Active() && bots.BotID(o.p.State, u.Name) == 0, u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly))
+		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(o.p.State, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), lastLogin(census, u.Name))
 		return ctx.Err() == nil
 	})
 	return ctx.Err()
+}
+
+// lastLogin is empty for a user who has not logged in, and "unknown" if the user may have at a node that did not answer.
+func lastLogin(census activity.Census, name string) string {
+	if at := census.Users[name].Login; at != 0 {
+		return time.Unix(at, 0).UTC().Format(time.RFC3339)
+	}
+	if len(census.Missing) > 0 {
+		return "unknown"
+	}
+	return ""
 }
 
 // filesReport asks the operation that the command line has for it.

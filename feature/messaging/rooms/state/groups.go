@@ -30,9 +30,13 @@ func setGroups(tx *fsm.Tx, body *roomspb.Set) {
 		removeGroup(tx, body.Room, body.RemoveGroup)
 	}
 	if body.AddGroup != "" {
-		tx.Put(MemberGroups, fsm.Key(body.Room, body.AddGroup), nil)
-		tx.Put(byGroup, fsm.Key(body.AddGroup, body.Room), nil)
+		addGroup(tx, body.Room, body.AddGroup)
 	}
+}
+
+func addGroup(tx *fsm.Tx, room, id string) {
+	tx.Put(MemberGroups, fsm.Key(room, id), nil)
+	tx.Put(byGroup, fsm.Key(id, room), nil)
 }
 
 func removeGroup(tx *fsm.Tx, room, id string) {
@@ -55,11 +59,17 @@ func GroupsOf(r fsm.Reader, room jid.JID) []string {
 // WithGroup returns the JIDs of the rooms that have a group.
 func WithGroup(r fsm.Reader, id string) []string { return secondParts(r, byGroup, id) }
 
-// EachGroup calls fn for each group of each room.
+// EachGroup calls fn for each group of each room. It omits a local group's own room, which does not prevent the group's deletion.
 func EachGroup(r fsm.Reader, fn func(id, room string)) {
 	for _, key := range fsm.Keys(r, byGroup, nil) {
 		parts := fsm.SplitKey(key)
-		fn(parts[0], parts[1])
+		id, name := parts[0], parts[1]
+		if (groups.Group{ID: id}).Source() == groups.Local {
+			if room, _ := Get(r, jid.MustParse(name)); room.OwningGroup.GetId() == id {
+				continue
+			}
+		}
+		fn(id, name)
 	}
 }
 

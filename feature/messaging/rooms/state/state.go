@@ -3,7 +3,8 @@
 // Callers: the rooms feature proposes and reads. An unconfigured room needs no row, and exists as long as it has
 // occupants.
 //
-// Invariants: a room never loses its last owner unless that account is deleted; counters equal the number of rows; a
+// Invariants: a room never loses its last owner unless that account is deleted or the room belongs to a group;
+// counters equal the number of rows; a
 // destroyed room leaves no data, and a deleted user no affiliation.
 package state
 
@@ -152,6 +153,8 @@ type Change struct {
 
 	// From log.GroupChatTitles on: occupant IDs to add to Room.Awaited, and to remove from it.
 	Await, Unawait []string
+
+	OwningGroup *OwningGroup // from log.GroupRooms on
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
@@ -159,7 +162,8 @@ type Change struct {
 func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
 		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup,
-		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit), Await: c.Await, Unawait: c.Unawait}
+		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit), Await: c.Await, Unawait: c.Unawait,
+		OwningGroup: c.OwningGroup}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -249,6 +253,11 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		}
 		setAwaited(&row, body)
 	}
+	if tx.Version() >= log.GroupRooms {
+		if err := setOwningGroup(tx, &row, body); err != nil {
+			return err
+		}
+	}
 	had := row.Owners
 	for _, a := range body.Affiliations {
 		owners := row.Owners
@@ -262,7 +271,7 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 	if row.Affiliations > MaxGroupChatMembers && IsGroupChat(tx, jid.MustParse(body.Room)) {
 		return refuse(fault.TooLarge, "a group chat is limited to 100 members; give it a name to add more")
 	}
-	if had > 0 && row.Owners == 0 {
+	if had > 0 && row.Owners == 0 && row.OwningGroup == nil {
 		return refuse(fault.Conflict, "a room needs an owner; name another one first")
 	}
 	row.Revision = tx.Index()

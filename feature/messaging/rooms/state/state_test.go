@@ -176,3 +176,16 @@ func TestAwaitedRequiresClusterVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestOwningGroupRequiresClusterVersion(t *testing.T) {
+	for version, want := range map[log.ClusterVersion]string{log.GroupRooms - 1: "", log.GroupRooms: "Ward 1"} {
+		r := rigAt(t, version)
+		ward := &state.OwningGroup{Id: "id-1", Name: "Ward 1"}
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{Persistent: true}, Create: true, OwningGroup: ward}))
+
+		room, _ := state.Get(r.M, lobby)
+		if room.Config.Name != want || room.OwningGroup.GetName() != want || (len(state.GroupsOf(r.M, lobby)) == 1) != (want != "") {
+			t.Errorf("cluster version %d stores %+v", version, room)
+		}
+	}
+}

@@ -26,6 +26,8 @@ type Room struct {
 	Disclosed    time.Time // when it last became non-anonymous; zero: it never did
 	Pins         []string  // archive IDs of the pinned messages, oldest pin first
 	Awaited      []string  // occupant IDs of a group chat's members who were invited and have not joined since
+
+	OwningGroup *OwningGroup // nil for an ordinary room
 }
 
 // Get returns a room; false if the log has nothing of it.
@@ -40,7 +42,7 @@ func Get(r fsm.Reader, room jid.JID) (Room, bool) {
 func decode(room jid.JID, row *roomspb.RoomRow) Room {
 	out := Room{JID: room, Config: row.Config, Avatar: row.Avatar, Created: time.Unix(0, row.Created).UTC(),
 		Owners: int(row.Owners), Affiliations: int(row.Affiliations), Revision: row.Revision, Federated: row.Federated, Invited: row.Invited, Kicks: row.Kicks, Pins: row.Pins,
-		Awaited: row.Awaited}
+		Awaited: row.Awaited, OwningGroup: row.OwningGroup}
 	if row.Disclosed != 0 {
 		out.Disclosed = time.Unix(0, row.Disclosed).UTC()
 	}

@@ -456,8 +456,10 @@ type Set struct {
 	GroupChatCreator string `protobuf:"bytes,16,opt,name=group_chat_creator,json=groupChatCreator,proto3" json:"group_chat_creator,omitempty"` // bare JID; a new room is created as that user's group chat
 	GroupChatLimit   uint32 `protobuf:"varint,17,opt,name=group_chat_limit,json=groupChatLimit,proto3" json:"group_chat_limit,omitempty"`      // how many group chats that user may have created
 	// From cluster version 8: changes of RoomRow.awaited.
-	Await         []string `protobuf:"bytes,18,rep,name=await,proto3" json:"await,omitempty"`
-	Unawait       []string `protobuf:"bytes,19,rep,name=unawait,proto3" json:"unawait,omitempty"`
+	Await   []string `protobuf:"bytes,18,rep,name=await,proto3" json:"await,omitempty"`
+	Unawait []string `protobuf:"bytes,19,rep,name=unawait,proto3" json:"unawait,omitempty"`
+	// From cluster version 10. Absent: unchanged.
+	OwningGroup   *OwningGroup `protobuf:"bytes,20,opt,name=owning_group,json=owningGroup,proto3" json:"owning_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -625,6 +627,82 @@ func (x *Set) GetUnawait() []string {
 	return nil
 }
 
+func (x *Set) GetOwningGroup() *OwningGroup {
+	if x != nil {
+		return x.OwningGroup
+	}
+	return nil
+}
+
+// OwningGroup is the user group that a room belongs to.
+type OwningGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Created       uint64                 `protobuf:"varint,2,opt,name=created,proto3" json:"created,omitempty"` // log index, if another group can get the ID
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`        // a change renames the room
+	Closed        bool                   `protobuf:"varint,4,opt,name=closed,proto3" json:"closed,omitempty"`   // the group was deleted, or is no longer to have a room
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwningGroup) Reset() {
+	*x = OwningGroup{}
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwningGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwningGroup) ProtoMessage() {}
+
+func (x *OwningGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwningGroup.ProtoReflect.Descriptor instead.
+func (*OwningGroup) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *OwningGroup) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OwningGroup) GetCreated() uint64 {
+	if x != nil {
+		return x.Created
+	}
+	return 0
+}
+
+func (x *OwningGroup) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OwningGroup) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
 // Kick voids a session's membership as of a version.
 type Kick struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -638,7 +716,7 @@ type Kick struct {
 
 func (x *Kick) Reset() {
 	*x = Kick{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +728,7 @@ func (x *Kick) String() string {
 func (*Kick) ProtoMessage() {}
 
 func (x *Kick) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +741,7 @@ func (x *Kick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kick.ProtoReflect.Descriptor instead.
 func (*Kick) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Kick) GetSession() uint64 {
@@ -703,7 +781,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +793,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +806,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Destroy) GetRoom() string {
@@ -753,13 +831,14 @@ type RoomRow struct {
 	Disclosed     int64                  `protobuf:"varint,11,opt,name=disclosed,proto3" json:"disclosed,omitempty"` // when the room last became non-anonymous, in nanoseconds; 0: it never did
 	Pins          []string               `protobuf:"bytes,12,rep,name=pins,proto3" json:"pins,omitempty"`            // archive IDs, oldest pin first
 	Awaited       []string               `protobuf:"bytes,13,rep,name=awaited,proto3" json:"awaited,omitempty"`      // occupant IDs of a group chat's members who were invited and have not joined since
+	OwningGroup   *OwningGroup           `protobuf:"bytes,14,opt,name=owning_group,json=owningGroup,proto3" json:"owning_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RoomRow) Reset() {
 	*x = RoomRow{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +850,7 @@ func (x *RoomRow) String() string {
 func (*RoomRow) ProtoMessage() {}
 
 func (x *RoomRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +863,7 @@ func (x *RoomRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomRow.ProtoReflect.Descriptor instead.
 func (*RoomRow) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RoomRow) GetConfig() *Config {
@@ -878,6 +957,13 @@ func (x *RoomRow) GetAwaited() []string {
 	return nil
 }
 
+func (x *RoomRow) GetOwningGroup() *OwningGroup {
+	if x != nil {
+		return x.OwningGroup
+	}
+	return nil
+}
+
 type CountRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
@@ -887,7 +973,7 @@ type CountRow struct {
 
 func (x *CountRow) Reset() {
 	*x = CountRow{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +985,7 @@ func (x *CountRow) String() string {
 func (*CountRow) ProtoMessage() {}
 
 func (x *CountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +998,7 @@ func (x *CountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRow.ProtoReflect.Descriptor instead.
 func (*CountRow) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{8}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CountRow) GetCount() uint32 {
@@ -970,7 +1056,7 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa0\x05\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xe6\x05\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -991,17 +1077,23 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x12group_chat_creator\x18\x10 \x01(\tR\x10groupChatCreator\x12(\n" +
 	"\x10group_chat_limit\x18\x11 \x01(\rR\x0egroupChatLimit\x12\x14\n" +
 	"\x05await\x18\x12 \x03(\tR\x05await\x12\x18\n" +
-	"\aunawait\x18\x13 \x03(\tR\aunawaitB\t\n" +
+	"\aunawait\x18\x13 \x03(\tR\aunawait\x12D\n" +
+	"\fowning_group\x18\x14 \x01(\v2!.muster.feature.rooms.OwningGroupR\vowningGroupB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
-	"_federated\"b\n" +
+	"_federated\"c\n" +
+	"\vOwningGroup\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\acreated\x18\x02 \x01(\x04R\acreated\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06closed\x18\x04 \x01(\bR\x06closed\"b\n" +
 	"\x04Kick\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06claims\x18\x02 \x01(\x04R\x06claims\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\x04R\x05input\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\"\x1d\n" +
 	"\aDestroy\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\xb8\x03\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xfe\x03\n" +
 	"\aRoomRow\x124\n" +
 	"\x06config\x18\x01 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
 	"\asubject\x18\x02 \x01(\v2\x1d.muster.feature.rooms.SubjectR\asubject\x12\x16\n" +
@@ -1016,7 +1108,8 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	" \x03(\v2\x1a.muster.feature.rooms.KickR\x05kicks\x12\x1c\n" +
 	"\tdisclosed\x18\v \x01(\x03R\tdisclosed\x12\x12\n" +
 	"\x04pins\x18\f \x03(\tR\x04pins\x12\x18\n" +
-	"\aawaited\x18\r \x03(\tR\aawaited\" \n" +
+	"\aawaited\x18\r \x03(\tR\aawaited\x12D\n" +
+	"\fowning_group\x18\x0e \x01(\v2!.muster.feature.rooms.OwningGroupR\vowningGroup\" \n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05countB.Z,muster/feature/messaging/rooms/state/roomspbb\x06proto3"
 
@@ -1032,32 +1125,35 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP() []byte
 	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescData
 }
 
-var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_goTypes = []any{
 	(*Config)(nil),      // 0: muster.feature.rooms.Config
 	(*Hat)(nil),         // 1: muster.feature.rooms.Hat
 	(*Subject)(nil),     // 2: muster.feature.rooms.Subject
 	(*Affiliation)(nil), // 3: muster.feature.rooms.Affiliation
 	(*Set)(nil),         // 4: muster.feature.rooms.Set
-	(*Kick)(nil),        // 5: muster.feature.rooms.Kick
-	(*Destroy)(nil),     // 6: muster.feature.rooms.Destroy
-	(*RoomRow)(nil),     // 7: muster.feature.rooms.RoomRow
-	(*CountRow)(nil),    // 8: muster.feature.rooms.CountRow
+	(*OwningGroup)(nil), // 5: muster.feature.rooms.OwningGroup
+	(*Kick)(nil),        // 6: muster.feature.rooms.Kick
+	(*Destroy)(nil),     // 7: muster.feature.rooms.Destroy
+	(*RoomRow)(nil),     // 8: muster.feature.rooms.RoomRow
+	(*CountRow)(nil),    // 9: muster.feature.rooms.CountRow
 }
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_depIdxs = []int32{
-	1, // 0: muster.feature.rooms.Config.hats:type_name -> muster.feature.rooms.Hat
-	0, // 1: muster.feature.rooms.Set.config:type_name -> muster.feature.rooms.Config
-	2, // 2: muster.feature.rooms.Set.subject:type_name -> muster.feature.rooms.Subject
-	3, // 3: muster.feature.rooms.Set.affiliations:type_name -> muster.feature.rooms.Affiliation
-	5, // 4: muster.feature.rooms.Set.kicks:type_name -> muster.feature.rooms.Kick
-	0, // 5: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
-	2, // 6: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
-	5, // 7: muster.feature.rooms.RoomRow.kicks:type_name -> muster.feature.rooms.Kick
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: muster.feature.rooms.Config.hats:type_name -> muster.feature.rooms.Hat
+	0,  // 1: muster.feature.rooms.Set.config:type_name -> muster.feature.rooms.Config
+	2,  // 2: muster.feature.rooms.Set.subject:type_name -> muster.feature.rooms.Subject
+	3,  // 3: muster.feature.rooms.Set.affiliations:type_name -> muster.feature.rooms.Affiliation
+	6,  // 4: muster.feature.rooms.Set.kicks:type_name -> muster.feature.rooms.Kick
+	5,  // 5: muster.feature.rooms.Set.owning_group:type_name -> muster.feature.rooms.OwningGroup
+	0,  // 6: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
+	2,  // 7: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
+	6,  // 8: muster.feature.rooms.RoomRow.kicks:type_name -> muster.feature.rooms.Kick
+	5,  // 9: muster.feature.rooms.RoomRow.owning_group:type_name -> muster.feature.rooms.OwningGroup
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_feature_messaging_rooms_state_roomspb_rooms_proto_init() }
@@ -1072,7 +1168,7 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc), len(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,125 @@
+package activity
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/auth/history"
+	bots "muster/feature/identity/bots/state"
+	groups "muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/admin/activityapi"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+)
+
+const (
+	shownDays = 14
+	weekDays  = 7
+)
+
+var (
+	textSummary = phrase.New("activity.summary", "%d of %d users have logged in. The users report (muster report make users) has each user's last login.")
+	textMissing = phrase.New("activity.missing", "The logins at %s are missing, because there was no answer; check the nodes with muster status.")
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{activityapi.OpActivity.Handle(f.activity)}
+}
+
+// MayLogIn reports whether an account is enabled and not a bot's.
+func MayLogIn(r fsm.Reader, u user.User) bool { return u.Active() && bots.BotID(r, u.Name) == 0 }
+
+// Warning names the nodes that did not answer; "" if all did.
+func (c Census) Warning() string {
+	if len(c.Missing) == 0 {
+		return ""
+	}
+	return textMissing.Text(strings.Join(c.Missing, ", "))
+}
+
+func (f *Feature) activity(ctx context.Context, in *activityapi.Query) (*activityapi.Activity, error) {
+	r := f.r.State()
+	listed, err := listedGroups(r, in.Group)
+	if err != nil {
+		return nil, err
+	}
+
+	census, now := f.Census(ctx), time.Now().UTC()
+	users := map[string]history.Activity{}
+	user.Scan(r, "", "", func(u user.User) bool {
+		if MayLogIn(r, u) && (in.Group == "" || groups.Grants(r, listed[0].ID, u.Name)) {
+			users[u.Name] = census.Users[u.Name]
+		}
+		return true
+	})
+
+	out := &activityapi.Activity{Warning: census.Warning(), Days: countDays(users, now), Groups: []activityapi.Group{}}
+	for _, g := range listed {
+		if line := countGroup(r, g, users, now); line.Members > 0 {
+			out.Groups = append(out.Groups, line)
+		}
+	}
+	slices.SortStableFunc(out.Groups, func(a, b activityapi.Group) int { return cmp.Or(b.NoLogin-a.NoLogin, cmp.Compare(a.Group, b.Group)) })
+
+	loggedIn := 0
+	for _, a := range users { // order: counted
+		if a != (history.Activity{}) {
+			loggedIn++
+		}
+	}
+	out.Text = textSummary.Text(loggedIn, len(users))
+	return out, nil
+}
+
+// listedGroups returns the named group, or all. It leaves out the confidential wall groups.
+func listedGroups(r fsm.Reader, name string) ([]groups.Group, error) {
+	if name == "" {
+		return slices.DeleteFunc(groups.All(r), groups.Group.IsWallGroup), nil
+	}
+
+	g, err := groups.One(name, slices.DeleteFunc(groups.Named(r, name), groups.Group.IsWallGroup))
+	return []groups.Group{g}, err
+}
+
+func countDays(users map[string]history.Activity, now time.Time) (days []activityapi.Day) {
+	for before := shownDays - 1; before >= 0; before-- {
+		at := now.AddDate(0, 0, -before)
+		day := activityapi.Day{Day: at.Format(time.DateOnly)}
+		for _, a := range users { // order: counted
+			if a.On(at) {
+				day.Active++
+			}
+		}
+		days = append(days, day)
+	}
+	return days
+}
+
+func countGroup(r fsm.Reader, g groups.Group, users map[string]history.Activity, now time.Time) activityapi.Group {
+	line := activityapi.Group{Group: g.Name}
+	groups.EachMember(r, g.ID, "", func(m groups.Member) bool {
+		a, counted := users[m.JID]
+		if !counted || m.Restricted {
+			return true
+		}
+
+		line.Members++
+		if a.On(now) {
+			line.ActiveToday++
+		}
+		if a.Since(now.AddDate(0, 0, 1-weekDays)) {
+			line.ActiveWeek++
+		}
+		if a == (history.Activity{}) {
+			line.NoLogin++
+		}
+		return true
+	})
+	return line
+}
