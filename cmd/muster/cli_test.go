@@ -280,7 +280,7 @@ func testNodes(t *testing.T) {
 	if !strings.HasPrefix(out, "muster-join-") {
 		t.Errorf("the token is %q", out)
 	}
-	contains(t, errs, "muster setup and enter the cluster address 10.0.0.1:7400")
+	contains(t, errs, "muster setup and enter join, the cluster address 10.0.0.1:7400")
 	contains(t, s.must("publisher", "move", "node2"), "node2 is the publisher")
 	if info, _ := cluster.Get(s.w.Rig.M); info.Publisher != 2 {
 		t.Errorf("the publisher is %d", info.Publisher)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -36,11 +37,14 @@ type configFlags struct {
 	JSON  bool   `help:"Print JSON."`
 
 	AcceptNewHolders bool `help:"Apply the file's roles and memberships even to a JID whose former user was renamed or deleted, although it may now belong to a different person."`
+
+	text string // replaces the file's content
 }
 
 // request reads the file and resolves its references.
 func (c configFlags) request() (configfile.Request, error) {
 	text, err := readTextFile(c.File)
+	text = cmp.Or(c.text, text)
 	request := configfile.Request{YAML: text, Prune: c.Prune, AcceptNewHolders: c.AcceptNewHolders, Secrets: map[string]string{}, Files: map[string]string{}}
 	if err != nil {
 		return request, fault.New(fault.BadRequest, "config", c.File, "cannot read the cluster configuration: "+err.Error())

@@ -90,7 +90,7 @@ func (c *nodeTokenCmd) Run(a *app) error {
 		return printJSON(a.out, t)
 	}
 	fmt.Fprintf(a.out, "%s\n", t.Token)
-	fmt.Fprintf(a.errs, "valid once, until %s; on the new node, run muster setup and enter the cluster address %s and this token\n", clock(t.Expires), t.Address)
+	fmt.Fprintf(a.errs, "valid once, until %s; on the new node, run muster setup and enter join, the cluster address %s and this token\n", clock(t.Expires), t.Address)
 	return nil
 }
 

@@ -17,12 +17,15 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/replication"
 	"muster/replication/pki"
 )
 
 // defaultConfig is the configuration file of the packaged service.
 const defaultConfig = "/etc/muster/musterd.yaml"
+
+const usualAdministrator = "admin"
 
 type setupCmd struct {
 	placement
@@ -31,8 +34,8 @@ type setupCmd struct {
 
 func (setupCmd) alone() {}
 
-// Run writes musterd.yaml, creates or joins a cluster, starts the server and creates the first administrator.
-// It skips the steps that an earlier run completed.
+// Run writes musterd.yaml, creates or joins a cluster, starts the server, creates the first administrator and
+// configures the cluster. It skips the steps that an earlier run completed.
 func (c setupCmd) Run(a *app) (err error) {
 	q := &questions{a: a, in: bufio.NewReader(a.in)}
 	if c.File != "" {
@@ -43,6 +46,12 @@ func (c setupCmd) Run(a *app) (err error) {
 	q.placement = placement{Site: cmp.Or(c.Site, q.file.Site), Witness: c.Witness || q.file.Witness}
 	if a.config, err = filepath.Abs(cmp.Or(a.config, defaultConfig)); err != nil {
 		return fault.Wrap(err, fault.BadRequest, "setup", "")
+	}
+	q.joining = q.file.Join != ""
+	if existing, err := bootstrap.Load(a.config); err != nil || !pki.Exists(existing.Data) {
+		if err := q.askMode(); err != nil {
+			return err
+		}
 	}
 	if _, err = os.Stat(a.config); !errors.Is(err, fs.ErrNotExist) {
 		err = q.completeConfig()
@@ -86,9 +95,6 @@ func (q *questions) writeConfig() error {
 	}
 	if !service.canAccess(folder) {
 		return service.noAccess(folder)
-	}
-	if !q.unattended() {
-		q.say("This sets up a Muster node. Press Enter to accept the default in brackets.\n")
 	}
 	host, name, err := q.askNames(conf.Name)
 	if err != nil {
@@ -184,12 +190,8 @@ func (q *questions) createOrJoin(conf bootstrap.Config, certificate *tls.Certifi
 	if err := q.file.validate(); err != nil {
 		return err
 	}
-	address, err := q.ask(question{key: "join", answer: q.file.Join, text: "Cluster address of a running node to join (host:port; empty: create a new cluster)", check: isJoinAddress})
-	if err != nil {
-		return err
-	}
-	if address != "" {
-		return q.join(conf, address)
+	if q.joining {
+		return q.retry(func() error { return q.join(conf) })
 	}
 	host, _, _ := net.SplitHostPort(conf.ClusterAdvertise)
 	if err := q.askDomain(host); err != nil {
@@ -207,7 +209,11 @@ func (q *questions) createOrJoin(conf bootstrap.Config, certificate *tls.Certifi
 	return nil
 }
 
-func (q *questions) join(conf bootstrap.Config, address string) error {
+func (q *questions) join(conf bootstrap.Config) error {
+	address, err := q.ask(question{key: "join", answer: q.file.Join, text: "Cluster address of a running node, such as im1.example.com:7400", check: isJoinAddress})
+	if err != nil {
+		return err
+	}
 	text, err := q.file.secret("token", q.file.Token)
 	if err == nil {
 		text, err = q.ask(question{key: "token", answer: text, text: "Join token (run muster node token on that node)", check: isJoinToken})
@@ -235,24 +241,24 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 	if err != nil {
 		return err
 	}
-	if len(page.Users) == 0 && q.file.Join == "" {
+	if len(page.Users) == 0 && !q.joining {
 		if err := q.shareCertificate(conf.Cert, certificate); err != nil {
 			return err
 		}
 		if err := q.createAdministrator(); err != nil {
 			return err
 		}
-		if err := q.setFilesAddress(); err != nil {
-			return err
-		}
+	}
+	if err := q.offerTURN(conf.Name); err != nil {
+		return err
+	}
+	if err := q.configure(conf); err != nil {
+		return err
 	}
 	if q.file.Configuration != "" {
 		if err := (&configApplyCmd{configFlags: configFlags{File: q.file.Configuration}}).Run(a); err != nil {
 			return err
 		}
-	}
-	if err := q.offerTURN(conf.Name); err != nil {
-		return err
 	}
 	if err := q.reportCertificate(); err != nil {
 		return err
@@ -264,14 +270,44 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 	if https := conf.Listeners()["https"]; https != "" {
 		q.say("\nhttps://%s/ is the web console. muster status shows the cluster status.", https)
 	}
-	if !q.member(conf).Witness {
-		q.say("Next, run muster checklist: it shows what the installation still lacks, such as backups.")
+	if q.member(conf).Witness {
+		return nil
 	}
-	return nil
+	q.say("")
+	return (&checklistListCmd{}).Run(a)
+}
+
+// configure runs the steps that concern the whole cluster.
+func (q *questions) configure(conf bootstrap.Config) error {
+	s := &site{questions: q, conf: conf, previous: map[string]string{}}
+	if q.member(conf).Witness {
+		return nil
+	}
+	if err := s.load(); err != nil {
+		return err
+	}
+	if q.joining {
+		s.warn(s.joinBackups())
+	}
+	if q.unattended() || q.joining {
+		return s.applyFile()
+	}
+
+	status, err := call(q.a, adminapi.OpClusterStatus, operation.None{})
+	if err != nil {
+		return err
+	}
+	if len(status.Domains) > 0 {
+		q.domain = status.Domains[0]
+	}
+	if err := s.converse(); err != nil {
+		return err
+	}
+	return s.save()
 }
 
 func (q *questions) createAdministrator() error {
-	name, err := q.ask(question{key: "administrator", answer: q.file.Administrator, text: "\nName of the first administrator", usual: "admin", check: isUserName})
+	name, err := q.ask(question{key: "administrator", answer: q.file.Administrator, text: "\nName of the first administrator", usual: usualAdministrator, check: isUserName})
 	if err != nil {
 		return err
 	}
@@ -279,6 +315,7 @@ func (q *questions) createAdministrator() error {
 	if err != nil {
 		return err
 	}
+	q.administrator = name
 	a := *q.a
 	a.in = strings.NewReader(password)
 	return (&userCreateCmd{User: name, Admin: true, secretFlags: secretFlags{Stdin: q.unattended()}}).Run(&a)

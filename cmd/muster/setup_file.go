@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"go.yaml.in/yaml/v3"
+
 	"muster/auth"
 	"muster/cmd/internal/configfile"
 	"muster/internal/fault"
@@ -27,11 +29,12 @@ type setupFile struct {
 	Administrator string               `yaml:"administrator"`
 	Password      configfile.Reference `yaml:"password"`
 	Configuration string               `yaml:"configuration"`
-	FilesAddress  string               `yaml:"files_address"`
 	TURN          bool                 `yaml:"turn"`
 	TURNAddress   string               `yaml:"turn_external_address"`
 
 	path string // "" in an interactive setup
+	text string
+	keys []*yaml.Node // the top-level ones
 }
 
 func readSetupFile(path string) (f setupFile, err error) {
@@ -41,8 +44,15 @@ func readSetupFile(path string) (f setupFile, err error) {
 		return f, f.invalid(err)
 	}
 	root, err := configfile.Document(text)
-	if err == nil {
-		err = configfile.Decode(root, &f)
+	if err != nil {
+		return f, f.invalid(err)
+	}
+
+	keys, answers := withoutSections(root)
+	err = configfile.Decode(answers, &f)
+	f.text, f.keys = text, keys
+	if len(answers.Content) < len(root.Content) && root.Style == yaml.FlowStyle {
+		err = errors.New("write each top-level key on a line of its own, without braces around the file")
 	}
 	for _, file := range []*string{&f.Certificate, &f.Key, &f.Chain, &f.Configuration} {
 		*file = relativeTo(path, *file)
@@ -75,7 +85,7 @@ func (f setupFile) validate() error {
 	password, passwordErr := f.secret("password", f.Password)
 	err := cmp.Or(tokenErr, passwordErr, checkKey("domain", f.Domain, isDomain), checkKey("join", f.Join, isJoinAddress),
 		checkKey("token", token, isJoinToken), checkKey("administrator", f.Administrator, isUserName),
-		checkKey("files_address", f.FilesAddress, isFilesAddress), checkKey("turn_external_address", f.TURNAddress, isTURNAddress))
+		checkKey("turn_external_address", f.TURNAddress, isTURNAddress))
 	weak := auth.DefaultPolicy.Check(password)
 	switch {
 	case err != nil:
@@ -87,8 +97,6 @@ func (f setupFile) validate() error {
 		err = errors.New("password: " + fault.Public(weak))
 	case f.Join == "" && f.Witness:
 		err = errors.New("witness requires join")
-	case f.Join != "" && f.FilesAddress != "":
-		err = errors.New("files_address applies to a new cluster; remove it, and use muster settings set files.address")
 	case f.Certificate == "" && f.Key+f.Chain != "":
 		err = errors.New("key and chain require certificate")
 	case f.TURN && f.Witness:
@@ -97,6 +105,9 @@ func (f setupFile) validate() error {
 		err = errors.New("turn_external_address requires turn: true")
 	case f.Configuration != "":
 		_, err = configFlags{File: f.Configuration}.request()
+	}
+	if text := f.sections(configfile.IsSection); err == nil && text != "" {
+		_, err = configFlags{File: f.path, text: text}.request()
 	}
 	return f.invalid(err)
 }

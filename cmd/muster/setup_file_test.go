@@ -61,9 +61,9 @@ func testSetupUnattended(t *testing.T) {
 	first.useCertificate(append(cert, ca.PEM()...), key, err)
 	first.write("password", testSecret)
 	first.write("cluster.yaml", "settings: {ha.fallback_rate: 700}")
-	contains(t, setup(first, "domain: x.test\npassword: {file: password}\nconfiguration: cluster.yaml\nfiles_address: https://files.x.test\nturn: true\nturn_external_address: 127.0.0.9"),
+	contains(t, setup(first, "domain: x.test\npassword: {file: password}\nconfiguration: cluster.yaml\nturn: true\nturn_external_address: 127.0.0.9\nsettings: {cluster.public_name: chat.x.test}\nuser_groups: {Desk: [admin]}"),
 		"lacks conference.x.test, pubsub.x.test", "admin@x.test created\n", "Applied 1 change.")
-	contains(t, first.must("config", "export"), "files.address: https://files.x.test", "turn.enabled@first: true", "turn.external_addresses@first: 127.0.0.9")
+	contains(t, first.must("config", "export"), "cluster.public_name: chat.x.test", "Desk:", "turn.enabled@first: true", "turn.external_addresses@first: 127.0.0.9")
 
 	conf, err := bootstrap.Load(first.config)
 	if err != nil {
@@ -99,7 +99,7 @@ func TestSetupValidatesBeforeWriting(t *testing.T) {
 		"password: hunter2":                       "must be a reference",
 		valid + "jion: im1.x.test:7400":           "unknown key jion",
 		valid + "administrator: a@x.test":         "without the domain",
-		valid + "files_address: files.x.test":     "must be a URL without a path",
+		valid + "secrets: {ldap: {env: UNSET}}":   "UNSET is empty",
 		valid + "turn_external_address: x":        "not a unicast IP address",
 		valid + "certificate: password":           "neither PEM nor DER",
 		valid + "configuration: missing":          "cannot read the cluster configuration",
@@ -123,7 +123,7 @@ func TestSetupRejectsConfigThatCannotTakeCertificate(t *testing.T) {
 
 func TestSetupDecryptsPFX(t *testing.T) {
 	p := emptyHost(t)
-	out, _ := p.setup(nil, "im1", "", "../../internal/security/certs/testdata/sealed.pfx", "", "wrong", "pass wörd")
+	out, _ := p.setup(nil, "create", "im1", "", "../../internal/security/certs/testdata/sealed.pfx", "", "wrong", "pass wörd")
 	contains(t, out, "not a fully qualified name", "does not open it", "Copied the certificate")
 	conf, err := bootstrap.Load(p.config)
 	if err != nil {
@@ -149,5 +149,6 @@ func TestSetupRejectsUnreadableKey(t *testing.T) {
 	if os.Rename(filepath.Join(p.dir, "cert.pem"), filepath.Join(p.dir, "root.pem")) != nil || os.Chown(p.dir, 65534, 65534) != nil {
 		t.Fatal("cannot prepare the files")
 	}
-	p.fails(fault.Forbidden, "root.pem, so musterd would not start", "setup")
+	out, _ := p.setup(nil, "create")
+	contains(t, out, "root.pem, so musterd would not start")
 }

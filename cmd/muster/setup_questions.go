@@ -27,7 +27,12 @@ type questions struct {
 	domain  string   // the IM domain, once it is known
 	warned  []string // names that the certificate was reported to lack
 	newNode bool     // this run created or joined the cluster
+	joining bool     // this run joins one, or its file does
+
+	administrator string // whom this run created
 }
+
+var errInputEnded = badAnswer("the input ended before all questions were answered; run muster setup again to continue")
 
 // question is one value that setup needs.
 type question struct {
@@ -67,6 +72,38 @@ func (q *questions) ask(one question) (string, error) {
 	}
 }
 
+// retry repeats questions until the test of their answers passes, and names the cause of each failure.
+func (q *questions) retry(askAndTest func() error) error {
+	for {
+		err := askAndTest()
+		ended := errors.Is(err, errInputEnded) || errors.Is(err, errLater) || q.a.ctx.Err() != nil
+		if err == nil || ended || q.unattended() {
+			return err
+		}
+		q.say("  %s", describe(err))
+	}
+}
+
+// askMode sets q.joining.
+func (q *questions) askMode() error {
+	if q.unattended() {
+		return nil
+	}
+
+	q.say("This sets up a Muster node. Press Enter to accept a default in brackets.\n")
+	_, err := q.ask(question{text: "Create a new cluster, or join an existing one (create or join)", check: func(text string) error {
+		q.joining = strings.EqualFold(text, "join")
+		switch {
+		case !q.joining && !strings.EqualFold(text, "create"):
+			return badAnswer("enter create on the first host, and join on every further one")
+		case !q.joining && q.Witness:
+			return badAnswer("a witness cannot create a cluster; enter join")
+		}
+		return nil
+	}})
+	return err
+}
+
 func (q *questions) prompt(one question) (string, error) {
 	if one.usual != "" {
 		one.text += " [" + one.usual + "]"
@@ -75,7 +112,7 @@ func (q *questions) prompt(one question) (string, error) {
 	line, err := q.readAnswer(one.secret)
 	if err != nil && (!errors.Is(err, io.EOF) || line == "") {
 		q.say("")
-		return "", badAnswer("the input ended before all questions were answered; run muster setup again to continue")
+		return "", errInputEnded
 	}
 	if one.secret {
 		return strings.TrimRight(line, "\r\n"), nil
@@ -96,8 +133,9 @@ func (q *questions) askDomain(host string) (err error) {
 	usual := ""
 	if _, rest, _ := strings.Cut(host, "."); net.ParseIP(host) == nil && strings.Contains(rest, ".") {
 		usual = rest
-	} else if q.file.Join != "" {
-		usual = "localhost" // it is only for the temporary certificate
+	}
+	if q.joining {
+		q.domain = cmp.Or(q.file.Domain, usual, "localhost") // it is only for the temporary certificate
 	}
 	if q.domain == "" {
 		q.domain, err = q.ask(question{key: "domain", answer: q.file.Domain, text: "IM domain, as in NAME@DOMAIN", usual: usual, check: isDomain})
@@ -123,6 +161,9 @@ func qualifiedHostName(ctx context.Context) string {
 func badAnswer(text string) error { return fault.New(fault.BadRequest, "setup", "", text) }
 
 func isDomain(text string) error {
+	if _, err := pki.ParseToken(text); err == nil {
+		return badAnswer("this is a join token, not a domain; to join a cluster, run muster setup again and enter join")
+	}
 	if d, err := jid.Parse(text); err != nil || !d.IsDomain() {
 		return badAnswer("enter a domain such as example.com")
 	}
@@ -142,7 +183,7 @@ func isNodeName(text string) error {
 }
 
 func isJoinAddress(text string) error {
-	if _, _, err := net.SplitHostPort(text); err != nil && text != "" {
+	if _, _, err := net.SplitHostPort(text); err != nil {
 		return badAnswer("enter an address such as node1.example.com:7400")
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/nodetest"
+	"muster/internal/security/certs"
 )
 
 // shared is a text that is written and read at the same time.
@@ -70,11 +72,11 @@ func TestSetup(t *testing.T) { nodetest.Run(t, testSetup) }
 func testSetup(t *testing.T) {
 	first := newPlace(t, "first")
 	start := func() { first.start() }
-	out, status := first.setup(start, "", "no domain", "x.test", "Office", "start", "boss")
+	out, status := first.setup(start, "", "create", "no domain", "x.test", "Office", "start", "boss")
 	if status != 0 {
 		t.Fatal(out)
 	}
-	contains(t, out, "Using the existing configuration file", "enter a domain", "Created the cluster Office for x.test", "musterd --config "+first.config, "boss@x.test created with password", "_xmpps-client._tcp.x.test. 3600 IN SRV")
+	contains(t, out, "enter create on the first host", "Using the existing configuration file", "enter a domain", "Created the cluster Office for x.test", "musterd --config "+first.config, "boss@x.test created with password", "_xmpps-client._tcp.x.test. 3600 IN SRV")
 	if out, status = first.setup(nil); status != 0 || strings.Contains(out, "created") {
 		t.Errorf("the second time: %s", out)
 	}
@@ -85,7 +87,10 @@ func testSetup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, status = second.setup(func() { second.start() }, "nowhere", conf.ClusterAdvertise, "no token", token, "start")
+	out, _ = second.setup(nil, "create", token)
+	contains(t, out, "this is a join token, not a domain")
+
+	out, status = second.setup(func() { second.start() }, "join", "nowhere", conf.ClusterAdvertise, "no token", token, "start")
 	if status != 0 {
 		t.Fatal(out)
 	}
@@ -95,7 +100,7 @@ func testSetup(t *testing.T) {
 // TestSetupWritesTheFile: with nothing there, a few answers give a bootstrap file and a certificate that a server takes.
 func TestSetupWritesTheFile(t *testing.T) {
 	p := emptyHost(t)
-	out, status := p.setup(nil, "two words", "im1.example.com", "", "/no/such/file", "", "")
+	out, status := p.setup(nil, "create", "two words", "im1.example.com", "", "/no/such/file", "", "")
 	if status == 0 || !strings.Contains(out, "run muster setup again") {
 		t.Errorf("the input ended: %d %s", status, out)
 	}
@@ -110,4 +115,73 @@ func TestSetupWritesTheFile(t *testing.T) {
 		t.Errorf("the key: %v %v", s, err)
 	}
 	contains(t, out, "enter a host name or an IP address", "/no/such/file", "for example.com. Clients will show a warning")
+}
+
+// TestSetupConversation answers the cluster's questions in two runs, and repeats them elsewhere from the saved file.
+func TestSetupConversation(t *testing.T) { nodetest.Run(t, testSetupConversation) }
+
+func testSetupConversation(t *testing.T) {
+	first := newPlace(t, "first")
+	first.useCertificate(certs.NewTemporary(time.Now(), []string{"x.test"}))
+	converse := func(answers ...string) string {
+		t.Helper()
+		out, status := first.setup(func() { first.start() }, answers...)
+		if status != 0 {
+			t.Fatal(out)
+		}
+		return out
+	}
+
+	out := converse("create", "x.test", "", "start", "boss",
+		"https://chat.x.test", "chat.x.test:8443",
+		"dc1", "later", // the directory
+		"smtp+plain://127.0.0.1:1", "admins@x.test", "", "later",
+		filepath.Join(first.dir, "unmounted"), "later",
+		"2 eons", "2y")
+	contains(t, out, "must be a DNS name", "must be addresses", "refused", "mount the backup storage", "must be a duration", "The input has ended")
+	if export := first.must("config", "export"); strings.Contains(export, "notify.mail") {
+		t.Errorf("a mail server that failed its test was saved:\n%s", export)
+	}
+
+	out = converse("", "", "", "no", "yes", "no", "no", "no")
+	if strings.Contains(out, "== Public name") || strings.Contains(out, "== Retention") {
+		t.Errorf("an answered question was asked again:\n%s", out)
+	}
+	contains(t, out, "see any user's presence", "compliance (done)", "retention (done)", "employees (done)", "accounts (open)")
+
+	export := first.must("config", "export")
+	if out = converse("", "", ""); strings.Contains(out, "Saved the answers") || first.must("config", "export") != export {
+		t.Errorf("a repeated setup changed something:\n%s", out)
+	}
+
+	other := newPlace(t, "first")
+	other.useCertificate(certs.NewTemporary(time.Now(), []string{"x.test"}))
+	t.Setenv("MUSTER_PASSWORD", testSecret)
+	out, status := other.setupWith([]string{"--file", filepath.Join(first.dir, savedName)}, func() { other.start() }, "start")
+	if repeated := other.must("config", "export"); status != 0 || repeated != export {
+		t.Errorf("%s\nThe saved file gives\n%s\ninstead of\n%s", out, repeated, export)
+	}
+}
+
+func TestPublicName(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		s := newAccessRig(t).shell()
+		s.must("settings", "set", "cluster.public_name", "Chat.x.test:443")
+		s.must("settings", "set", "chat.address", "https://talk.x.test")
+		for name, want := range map[string]string{
+			"chat.address":     "https://talk.x.test",
+			"files.address":    "https://chat.x.test",
+			"sso.urls":         "https://chat.x.test",
+			"web.address":      "wss://chat.x.test/xmpp-websocket",
+			"web.bosh_address": "https://chat.x.test/http-bind",
+		} {
+			if got := s.must("settings", "get", name); got != want+"\n" {
+				t.Errorf("%s is %s", name, got)
+			}
+		}
+
+		_, names, _ := s.run("certs", "request", "--key-type", "p256")
+		contains(t, names, "chat.x.test", "talk.x.test")
+		contains(t, s.must("domain", "list", "--dns"), "chat.x.test. 3600 IN A ", "=wss://chat.x.test/xmpp-websocket")
+	})
 }

@@ -39,12 +39,14 @@ func (q *questions) askTURN() (enable bool, external string, err error) {
 		return q.file.TURN, q.file.TURNAddress, nil
 	}
 	answer, err := q.ask(question{text: "\nRun a STUN and TURN server on this node, for calls across NAT and firewalls (yes or no)", usual: "no", check: isYesOrNo})
-	if err != nil || !strings.HasPrefix(strings.ToLower(answer), "y") {
+	if err != nil || !isYes(answer) {
 		return false, "", err
 	}
 	external, err = q.ask(question{text: "Public IP address of this node (empty: it is not behind NAT)", check: isTURNAddress})
 	return true, external, err
 }
+
+func isYes(answer string) bool { return strings.HasPrefix(strings.ToLower(answer), "y") }
 
 func isYesOrNo(text string) error {
 	if !slices.Contains([]string{"y", "yes", "n", "no"}, strings.ToLower(text)) {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 
 	groups "muster/feature/identity/groups/state"
@@ -19,6 +20,11 @@ import (
 
 // sections are the top-level keys of the file, in the order of the export.
 var sections = []anySection{domains, settings, secrets, roles, redundancyGroups, userGroups, rosterGroups, wallGroups, groupRights, walls}
+
+// IsSection reports whether a top-level key belongs to the file.
+func IsSection(key string) bool {
+	return slices.ContainsFunc(sections, func(s anySection) bool { return s.key() == key })
+}
 
 // Cluster is the cluster to configure.
 type Cluster struct {
