@@ -82,12 +82,12 @@ def entry(name: str, kind: str, **attributes: str | list[str]) -> str:
 class Slapd:
     """It says yes to an empty password, as Active Directory does."""
 
-    def __init__(self, folder: Path, entries: Iterable[str]) -> None:
+    def __init__(self, folder: Path, entries: Iterable[str], host: str = "127.0.0.1") -> None:
         install()
-        self.dir, self.port = folder, free_port()
+        self.dir, self.host, self.port = folder, host, free_port()
         self.process: subprocess.Popen[bytes] | None = None
         (self.dir / "db").mkdir()
-        make = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=directory", "-addext", "subjectAltName=IP:127.0.0.1")
+        make = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=directory", "-addext", f"subjectAltName=IP:{host}")
         run(*make, "-days", "2", "-keyout", self.dir / "good.key", "-out", self.dir / "good.pem")
         first = [f"dn: {SUFFIX}\nobjectClass: dcObject\nobjectClass: organization\no: Corp\ndc: corp\n",
                  f"dn: cn=search,{SUFFIX}\nobjectClass: applicationProcess\nobjectClass: simpleSecurityObject\ncn: search\nuserPassword: searching\n"]
@@ -109,9 +109,9 @@ class Slapd:
         self.show("expired")
 
     def start(self) -> None:
-        self.process = subprocess.Popen(["slapd", "-f", self.dir / "slapd.conf", "-h", f"ldap://127.0.0.1:{self.port}", "-d", "0"], stderr=subprocess.DEVNULL)
+        self.process = subprocess.Popen(["slapd", "-f", self.dir / "slapd.conf", "-h", f"ldap://{self.host}:{self.port}", "-d", "0"], stderr=subprocess.DEVNULL)
         for _ in range(600):
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), 1):
+            with contextlib.suppress(OSError), socket.create_connection((self.host, self.port), 1):
                 return
             time.sleep(0.05)
         raise AssertionError("slapd does not start")
@@ -125,4 +125,4 @@ class Slapd:
     def modify(self, name: str, change: str) -> None:
         """Changes an entry: "add: member\\nmember: …"."""
         text = f"dn: {name},{SUFFIX}\nchangetype: modify\n{change}\n"
-        run("ldapmodify", "-x", "-H", f"ldap://127.0.0.1:{self.port}", "-D", f"cn=root,{SUFFIX}", "-w", "root", text=text)
+        run("ldapmodify", "-x", "-H", f"ldap://{self.host}:{self.port}", "-D", f"cn=root,{SUFFIX}", "-w", "root", text=text)

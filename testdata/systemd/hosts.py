@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 DOMAIN = "example.test"
+PUBLIC_NAME = f"chat.{DOMAIN}"
 HANG = 180  # seconds after which anything counts as hung
 ADDRESSES = {f"im{i}": f"192.0.2.{i}" for i in (1, 2, 3)}
 
@@ -19,7 +20,8 @@ def create_network() -> None:
     shell("""mount -t tmpfs tmpfs /run
         ip link add lan type bridge
         ip address add 192.0.2.254/24 dev lan
-        ip link set lan up""")
+        ip link set lan up
+        ip link set lo up""")
 
 
 def own_cgroups() -> list[Path]:
@@ -31,8 +33,9 @@ def own_cgroups() -> list[Path]:
 
 
 class Host:
-    def __init__(self, name: str, image: Path, work: Path) -> None:
+    def __init__(self, name: str, image: Path, work: Path, backups: Path | None = None) -> None:
         self.name, self.work, self.root = name, work, work / name
+        self.binds = f"--bind-ro '{work}:/mnt'" + (f" --bind '{backups}:/srv/backups'" if backups else "")
         self.console = work / f"{name}.log"
         self.cgroups = [parent / f"muster-{os.getpid()}-{name}" for parent in own_cgroups()]
         self.nspawn: subprocess.Popen[bytes] | None = None
@@ -64,7 +67,7 @@ class Host:
         script = "".join(f"mkdir '{group}'; echo $$ >'{group}/cgroup.procs'; " for group in self.cgroups)
         script += f"""exec systemd-nspawn --quiet --boot --directory '{self.root}' --register=no --keep-unit \
             --link-journal=no --resolv-conf=off --console=passive --network-namespace-path /run/netns/{self.name} \
-            --bind-ro '{self.work}:/mnt'"""
+            {self.binds}"""
         with self.console.open("w") as log:
             return subprocess.Popen(["sh", "-ec", script], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 

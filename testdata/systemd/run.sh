@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Tests the deb package on three systemd-nspawn containers: `make systemd-test`. Needs root.
+# ONLY=new_site or ONLY=service runs one of its two scripts.
 # With --install, only installs the tools and Debian's root file system (from MIRROR), which is kept in .cache/systemd.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -8,7 +9,8 @@ fail() { echo "FAIL systemd: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "containers need root"
 # shellcheck source=/dev/null
 . testdata/packages.sh
-packages systemd-container debootstrap iproute2
+packages systemd-container debootstrap iproute2 slapd samba samba-ad-provision samba-dsdb-modules samba-vfs-modules
+testdata/browser/run.sh --install-browser
 testdata/interop/run.sh --install-slixmpp
 
 cache=$PWD/.cache/systemd
@@ -38,10 +40,17 @@ package() (
 	ARCH=$(dpkg --print-architecture) VERSION=$(cat VERSION) REVISION=1 \
 		"$cache/nfpm" package --config packaging/nfpm.yaml --target "$work/$1.deb"
 )
-released=$(awk '/^\| [0-9]+ \|/ { commit = $4 } END { print commit }' docs/releases.md)
-git archive "$released" | package released "$(testdata/release/build.sh "$released")" >/dev/null
 git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - |
 	package new "$(realpath "${BIN:-bin}")" >/dev/null
 
-export PYTHONPATH=testdata/interop PYTHONDONTWRITEBYTECODE=1
-unshare --net --mount .cache/interop/bin/python testdata/systemd/service.py "$image" "$work"
+export PYTHONPATH=testdata/interop PYTHONDONTWRITEBYTECODE=1 BROWSER_MODULES=$PWD/.cache/browser
+for script in ${ONLY:-new_site service}; do
+	if [ "$script" = service ]; then
+		released=$(awk '/^\| [0-9]+ \|/ { commit = $4 } END { print commit }' docs/releases.md)
+		git archive "$released" | package released "$(testdata/release/build.sh "$released")" >/dev/null
+	fi
+
+	mkdir "$work/$script"
+	ln "$work"/*.deb "$work/$script"
+	unshare --net --mount .cache/interop/bin/python "testdata/systemd/$script.py" "$image" "$work/$script"
+done

@@ -119,7 +119,7 @@ class Site:
     async def checklist(self) -> None:
         """a node that is down does not make the installation unfinished"""
         host, other = self.hosts[:2]
-        await host.run("for item in uploads alarms compliance backups; do muster checklist dismiss $item; done")
+        await host.run("for item in uploads alarms compliance retention backups employees contacts; do muster checklist dismiss $item; done")
         await host.shows("muster checklist", "The installation is finished")
 
         await other.run("systemctl stop muster")
