@@ -72,7 +72,7 @@ func (s *site) giveBackupFolder(folder string) error {
 
 func (s *site) testBackups() error {
 	var done backupsapi.Done
-	err := s.operate("backup.test", &done)
+	err := s.operate("backup.test", struct{}{}, &done)
 	if err == nil {
 		s.say("%s", done.Text)
 	}
@@ -93,7 +93,7 @@ func (s *site) askBackupPassphrase() error {
 		return badAnswer("the passphrases differ")
 	}
 
-	if err := s.store(map[string]string{}, map[string]string{"backup_passphrase": passphrase}); err != nil {
+	if err := s.operate("backup.passphrase", backupsapi.Written{Passphrase: passphrase}, new(backupsapi.Done)); err != nil {
 		return err
 	}
 	s.say("Backups are scheduled. muster checklist shows when the first one is verified.")

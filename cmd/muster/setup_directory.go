@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -104,7 +105,7 @@ func (s *site) awaitUsers() error {
 	var status directory.UserStatus
 	err := s.await(func() (bool, error) {
 		status = directory.UserStatus{}
-		err := s.operate("directory.users", &status)
+		err := s.operate("directory.users", struct{}{}, &status)
 		return status.Running, err
 	})
 	if err != nil {
@@ -119,14 +120,14 @@ func (s *site) awaitUsers() error {
 }
 
 func (s *site) awaitGroups() error {
-	if err := s.operate("directory.sync", new(directory.Done)); err != nil {
+	if err := s.operate("directory.sync", struct{}{}, new(directory.Done)); err != nil {
 		return err
 	}
 
 	var status directory.Groups
 	err := s.await(func() (bool, error) {
 		status = directory.Groups{}
-		err := s.operate("directory.groups", &status)
+		err := s.operate("directory.groups", struct{}{}, &status)
 		return status.Running, err
 	})
 	if err != nil {
@@ -209,6 +210,9 @@ func (s *site) previewRule(effects directoryapi.RuleEffects) error {
 
 	if hidden > 0 {
 		s.say("… and %d more; muster ldap rule --preview lists all.", hidden)
+	}
+	if slices.ContainsFunc(effects.Groups, func(g directoryapi.RuleEffect) bool { return g.Contacts == directoryapi.TooLarge }) {
+		s.say("Warning: a group that is too large for contacts raises the alarm directory-groups. Give it only a room.")
 	}
 	s.say("%s", effects.Text)
 	return nil

@@ -50,7 +50,7 @@ func (s *site) askMailLogin(settings, secrets map[string]string) error {
 
 func (s *site) testAlarm() error {
 	var result operation.TestReport
-	if err := s.operate("alarm.test", &result); err != nil {
+	if err := s.operate("alarm.test", struct{}{}, &result); err != nil {
 		return err
 	}
 

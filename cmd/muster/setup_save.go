@@ -101,7 +101,7 @@ func (s *site) savedNode(old string) (string, error) {
 		}
 	}
 
-	return text + "\n# The cluster and its first administrator. A node that joins needs only the keys join and token instead of the rest.\n" +
+	return text + "\n# The cluster and its first administrator. To join it instead, replace the rest with the keys join and token.\n" +
 		yamlLine("", "domain", s.domain) + yamlLine("", "cluster_name", status.Cluster) +
 		yamlLine("", "administrator", cmp.Or(s.administrator, earlier.Administrator, usualAdministrator)) +
 		"password: {env: MUSTER_PASSWORD}\n", nil

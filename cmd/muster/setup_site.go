@@ -182,8 +182,8 @@ func (s *site) try(settings, secrets map[string]string, test func() error) error
 }
 
 // operate runs an operation that only its feature declares.
-func (s *site) operate(name string, out any) error {
-	return s.a.node.Call(s.a.ctx, http.MethodPost, "/operations/"+name, operation.None{}, out)
+func (s *site) operate(name string, in, out any) error {
+	return s.a.node.Call(s.a.ctx, http.MethodPost, "/operations/"+name, in, out)
 }
 
 func (s *site) askPublicName() error {

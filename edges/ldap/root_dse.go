@@ -10,6 +10,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/model/person"
+	"muster/internal/outside"
 )
 
 const capabilityActiveDirectory = "1.2.840.113556.1.4.800" // LDAP_CAP_ACTIVE_DIRECTORY_OID, which Samba has too
@@ -38,9 +39,13 @@ func (d *Directory) readRootDSE(ctx context.Context, p *plan) (*ldap.Entry, erro
 	}
 	defer func() { go l.Close() }()
 
-	if err := d.bind(p, l); err != nil {
+	err = d.bind(p, l)
+	if outside.ClassOf(err) == outside.Rejected {
+		return nil, errors.New("the LDAP server rejected the search account " + p.account + " or its password; check both")
+	} else if err != nil {
 		return nil, err
 	}
+
 	root, err := readEntry(l, "", anyEntry, []string{"supportedCapabilities", "defaultNamingContext", "namingContexts"})
 	if answered(classify(err)) { // a server may hide its root DSE
 		return cmp.Or(root, new(ldap.Entry)), nil

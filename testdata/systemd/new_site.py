@@ -53,7 +53,7 @@ class NewSite:
             "/srv/backups", PASSPHRASE, PASSPHRASE,
             "2y", "no", "yes", "yes", "no", "no", "yes")
 
-        for text in ("rejected ldap.bind_dn or its password", f"{EMPLOYEES} users under {SUFFIX}", f"Rooms: {WARDS + 1}.", "Saved the answers"):
+        for text in ("rejected the search account", f"{EMPLOYEES} users under {SUFFIX}", f"Rooms: {WARDS + 1}.", "Saved the answers"):
             assert text in output, f"no {text!r} in {output}"
         assert self.mailbox.emails, "no test alarm has arrived"
         await self.first.run(f"! grep -e searching -e '{PASSPHRASE}' /etc/muster/setup.yaml")

@@ -27,7 +27,7 @@ var navigation = []navSection{
 		{"nav.settings", "settings", "settings.list", nil},
 	}},
 	{"users", "people", []navEntry{
-		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
+		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role.", "do/user.activity"}},
 		{"import.title", "import", "user.create", nil},
 		{"importrosters.title", "rosters/import", "roster.import", nil},
 		{"feature.usergroup", "features/usergroup", "usergroup.list", []string{"do/usergroup."}},

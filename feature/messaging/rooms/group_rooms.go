@@ -3,6 +3,7 @@ package rooms
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -51,6 +52,10 @@ func wantedGroups(r fsm.Reader) (all []*state.OwningGroup) {
 // followGroups creates, renames, closes and reopens the rooms of groups. A room that is refused does not hold up the others.
 func (f *Feature) followGroups(ctx context.Context) (bool, error) {
 	wanted := wantedGroups(f.r.State())
+	if len(wanted) == 0 && !state.AnyGroup(f.r.State()) { // spares most sites the scan of all rooms
+		return false, nil
+	}
+
 	roomless := map[groupIdentity]*state.OwningGroup{}
 	for _, g := range wanted {
 		roomless[groupIdentity{g.Id, g.Created}] = g
@@ -66,7 +71,8 @@ func (f *Feature) followGroups(ctx context.Context) (bool, error) {
 		identity := groupIdentity{have.Id, have.Created}
 		want := cmp.Or(roomless[identity], &state.OwningGroup{Id: have.Id, Created: have.Created, Name: have.Name, Closed: true})
 		delete(roomless, identity)
-		if want.Name != have.Name || want.Closed != have.Closed {
+		unlinked := !want.Closed && !slices.Contains(state.GroupsOf(f.r.State(), room.JID), want.Id) // by a restore
+		if want.Name != have.Name || want.Closed != have.Closed || unlinked {
 			changes = append(changes, state.Change{Room: room.JID, OwningGroup: want})
 		}
 		return true
@@ -85,7 +91,7 @@ func (f *Feature) followGroups(ctx context.Context) (bool, error) {
 }
 
 func (f *Feature) createGroupRoom(ctx context.Context, g *state.OwningGroup) error {
-	room, err := f.freeRoomJID(g.Name)
+	room, err := f.freeRoomJID(g)
 	if err != nil {
 		return err
 	}
@@ -119,7 +125,9 @@ func (f *Feature) writeGroupRoom(ctx context.Context, change state.Change) error
 }
 
 // freeRoomJID derives an unused room JID from a group's name: "Ward 1" is ward-1, or else ward-1-2.
-func (f *Feature) freeRoomJID(name string) (jid.JID, error) {
+// It returns the group's own room if another node has just created that, so that the creation fails.
+func (f *Feature) freeRoomJID(g *state.OwningGroup) (jid.JID, error) {
+	name := g.Name
 	domains := f.r.IMDomains()
 	if len(domains) == 0 {
 		return jid.JID{}, fault.New(fault.NotAcceptable, "room.create", name, "the cluster has no IM domain for the rooms of user groups; add one with muster domain add")
@@ -134,7 +142,9 @@ func (f *Feature) freeRoomJID(name string) (jid.JID, error) {
 
 	for n, local := 2, stem; ; n, local = n+1, stem+"-"+strconv.Itoa(n) {
 		room, _, err := f.roomNamed(local, domains[0])
-		if _, taken := state.Get(f.r.State(), room); err != nil || !taken {
+		have, taken := state.Get(f.r.State(), room)
+		own := have.OwningGroup.GetId() == g.Id && have.OwningGroup.GetCreated() == g.Created
+		if err != nil || !taken || own {
 			return room, err
 		}
 	}

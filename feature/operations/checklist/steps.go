@@ -63,7 +63,7 @@ func (f facts) steps() []step {
 		{"employees", titleEmployees.Text(), "integrations/employees", f.employees},
 		{"accounts", titleAccounts.Text(), "do/directory.connect", f.accounts},
 		{"contacts", titleContacts.Text(), "do/directory.rule", f.contacts},
-		{"login", titleLogin.Text(), "logins", f.login},
+		{"login", titleLogin.Text(), "do/user.activity", f.login},
 	}
 }
 

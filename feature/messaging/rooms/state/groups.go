@@ -59,6 +59,15 @@ func GroupsOf(r fsm.Reader, room jid.JID) []string {
 // WithGroup returns the JIDs of the rooms that have a group.
 func WithGroup(r fsm.Reader, id string) []string { return secondParts(r, byGroup, id) }
 
+// AnyGroup reports whether any room has a group.
+func AnyGroup(r fsm.Reader) (found bool) {
+	r.Scan(byGroup, nil, nil, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
 // EachGroup calls fn for each group of each room. It omits a local group's own room, which does not prevent the group's deletion.
 func EachGroup(r fsm.Reader, fn func(id, room string)) {
 	for _, key := range fsm.Keys(r, byGroup, nil) {
