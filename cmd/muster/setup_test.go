@@ -138,7 +138,7 @@ func testSetupConversation(t *testing.T) {
 		"smtp+plain://127.0.0.1:1", "admins@x.test", "", "later",
 		filepath.Join(first.dir, "unmounted"), "later",
 		"2 eons", "2y")
-	contains(t, out, "must be a DNS name", "must be addresses", "refused", "mount the backup storage", "must be a duration", "The input has ended")
+	contains(t, out, "must be a DNS name", "must be LDAP URLs", "refused", "mount the backup storage", "must be a duration", "The input has ended")
 	if export := first.must("config", "export"); strings.Contains(export, "notify.mail") {
 		t.Errorf("a mail server that failed its test was saved:\n%s", export)
 	}
