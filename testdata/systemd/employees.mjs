@@ -33,7 +33,7 @@ try {
   await say(first, `ward-1@conference.${domain}`, "handover at three");
   await shows(second, "handover at three");
 
-  await shows(second, "Employee 1\n");
+  await shows(second, "1 contact is available");
   await say(second, `${users[0]}@${domain}`, "on my way");
   await shows(first, "on my way");
   assert.deepEqual(problems, []);
