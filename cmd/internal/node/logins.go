@@ -79,9 +79,14 @@ type activityHost struct{ n *Node }
 // LoginHistory implements activity.Host.
 func (h activityHost) LoginHistory() *history.Book { return h.n.logins }
 
+// censusTaker is the feature that collects the login histories of all nodes.
+type censusTaker interface {
+	Census(ctx context.Context) activity.Census
+}
+
 // census returns the activity of all users.
 func (n *Node) census(ctx context.Context) activity.Census {
-	if f := part[*activity.Feature](n); f != nil {
+	if f := part[censusTaker](n); f != nil {
 		return f.Census(ctx)
 	}
 	return activity.Census{}
