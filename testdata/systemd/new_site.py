@@ -109,12 +109,11 @@ class NewSite:
         """Leaves only the first host, with the package and without a cluster."""
         for host in self.hosts[1:]:
             host.power_off()
-        await self.first.run("""cp /etc/muster/setup.yaml /root; systemctl stop muster
-            find /etc/muster /var/lib/muster /srv/backups -mindepth 1 -delete""")
+        await self.first.run("systemctl stop muster; find /etc/muster /var/lib/muster /srv/backups -mindepth 1 -delete")
 
     async def unattended(self) -> None:
         """the saved file repeats the installation in one run, with a right for an LDAP group"""
-        before = await self.first.run("muster config export")
+        before = await self.first.run("cp /etc/muster/setup.yaml /root; muster config export")
         await self.reset()
         await self.first.run(f"""echo 'group_rights: {{Ward 2: {{create_rooms: true}}}}' >>/root/setup.yaml
             MUSTER_PASSWORD=correct-horse-battery MUSTER_LDAP=searching MUSTER_BACKUP_PASSPHRASE='{PASSPHRASE}' muster setup --file /root/setup.yaml""")
