@@ -3,9 +3,9 @@ package presence
 import (
 	"time"
 
+	"muster/feature/presence/choices"
 	"muster/feature/presence/endtime"
 	"muster/router"
-	"muster/router/stanza"
 )
 
 // The web chat adds <expires at='…'/> to a status with an expiry. The server clears that status, because the session
@@ -39,19 +39,9 @@ func scheduleExpiry(c *router.Ctx) {
 		r.Active(client, func(c *router.Ctx) {
 			if at := c.SessionByResource(client.Resource); at != nil {
 				if current, _ := expiryOf(at); current.Equal(end) {
-					c.Publish(at, withoutStatus(at.Presence))
+					c.Publish(at, withStatus(at.Presence, choices.Status{Show: choices.Automatic}))
 				}
 			}
 		})
 	}))
-}
-
-func withoutStatus(p *stanza.Packet) *stanza.Packet {
-	p = p.Without(func(ch *stanza.Child) bool {
-		return endtime.IsTiming(ch) || ch.Space == stanza.NSClient && (ch.Local == "show" || ch.Local == "status")
-	})
-	if p.Has("urn:xmpp:idle:1", "idle") {
-		return p.With(stanza.NewBuilder("").TextElement("show", "", "away").Bytes())
-	}
-	return p
 }

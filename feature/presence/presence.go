@@ -19,6 +19,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
 	"muster/feature/presence/absence"
+	"muster/feature/presence/choices"
 	"muster/feature/records/capture"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -45,6 +46,7 @@ type Feature struct {
 	complete  []Completer
 	reg       *router.Registry
 	absences  *absence.Feature
+	choices   choices.Store
 	temporary TemporarySubscriptions
 	audience  *audience
 	concealed concealments
@@ -81,5 +83,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.OnWalls(f.wallsChanged)
 	reg.Watch(user.Table, f.userChanged)
+	f.choices.Watch(reg, f.choiceChanged)
 	return nil
 }

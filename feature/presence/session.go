@@ -36,6 +36,10 @@ func (f *Feature) broadcast(c *router.Ctx, p *stanza.Packet, priority int8) {
 		f.leave(c, p)
 		return
 	}
+	if !c.Session.Available() {
+		p = f.withChoice(c, p) // the page has not read the account's status yet
+	}
+
 	wait := h.Take(time.Now(), c.Router().Live().Int(MaxUpdates))
 	if wait == 0 {
 		h.hold(c, nil)

@@ -30,6 +30,7 @@ func (f *Feature) dispatch(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 			}
 		}
 		if p.To.IsZero() {
+			f.endChosenDND(c, p)
 			f.broadcast(c, p, priority)
 		} else {
 			f.direct(c, p)

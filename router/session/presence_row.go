@@ -83,11 +83,17 @@ func (s *Session) SetUnreachable(since time.Time) {
 	}
 }
 
-// asUnreachable returns a presence as away and idle (XEP-0319). Do not disturb and extended away stay.
+// NSDisconnected is the namespace of the element that marks the Do not disturb of an unreachable session.
+const NSDisconnected = "urn:muster:presence:0"
+
+// asUnreachable returns a presence as away and idle (XEP-0319). Do not disturb and extended away stay; the
+// former is marked, so that it yields to the user's connected clients.
 func asUnreachable(p *stanza.Packet, since time.Time) *stanza.Packet {
 	if show, ok := p.Child(stanza.NSClient, "show"); !ok || p.Element(show).Text() == "chat" {
 		p = p.Without(func(c *stanza.Child) bool { return c.Space == stanza.NSClient && c.Local == "show" })
 		p = p.With(stanza.NewBuilder("").TextElement("show", "", "away").Bytes())
+	} else if p.Element(show).Text() == "dnd" {
+		p = p.With(stanza.NewBuilder("").Leaf("disconnected", NSDisconnected).Bytes())
 	}
 
 	if p.Has(stanza.NSIdle, "idle") {

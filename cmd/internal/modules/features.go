@@ -136,6 +136,7 @@ func Features(release string) []router.Feature {
 	nodes.UseComponents(federated)
 	rules, availability := blocking.New(), presence.New(pictures, endtime.Completer{})
 	availability.UseAbsences(absences)
+	availability.UseChoices(chosen)
 	availability.UseRecorder(records.Recorder())
 	presences.UseDelivery(availability)
 	queue.OnSent(availability.Sent)

@@ -1,7 +1,7 @@
 // Package choices reads what a user has chosen about status, absence and alerts. Each is an item of one private PEP node
 // (XEP-0223), so it is in the control log, and follows a restore, a rename, an export and a move.
 //
-// Callers: packages absence and interruption. The web chat publishes the items, and the absence operations publish one.
+// Callers: packages presence, absence and interruption. The web chat publishes the items, and the absence operations publish one.
 //
 // Invariant: any client of the user can write the items, so a malformed one counts as no choice.
 package choices
@@ -89,13 +89,31 @@ func messageIn(payload *stanza.Element, published time.Time) Message {
 // Status is the status that the user has set in the web chat.
 type Status struct {
 	Message
+	Show         string // Automatic, Available, away or dnd; empty: the user has chosen none
 	DoNotDisturb bool
 }
+
+// The values of Status.Show that are no XMPP show values.
+const (
+	Automatic = "auto"
+	Available = "free"
+)
 
 // StatusOf returns a user's status, even if it has expired.
 func (s Store) StatusOf(r fsm.Reader, user jid.JID) Status {
 	payload, published := s.read(r, user, statusItem)
-	return Status{messageIn(payload, published), payload.Attr("show") == "dnd"}
+	status := Status{Message: messageIn(payload, published)}
+	switch show := payload.Attr("show"); show {
+	case Automatic, Available, "away", "dnd":
+		status.Show = show
+		status.DoNotDisturb = show == "dnd"
+	}
+	return status
+}
+
+// ClearStatusEntry returns a user to the automatic status, without a message.
+func (s Store) ClearStatusEntry(r fsm.Reader, user jid.JID) *log.Entry {
+	return s.items.PublishEntry(r, user, statusItem, stanza.NewBuilder("").Leaf("status", Namespace, "show", Automatic).Bytes())
 }
 
 // Absence is a leave. Without a text, there is none.

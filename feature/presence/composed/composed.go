@@ -39,6 +39,7 @@ import (
 	"muster/internal/sip/pidf"
 	"muster/router"
 	"muster/router/presencestore"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -92,7 +93,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.namer = router.Part[ClientNamer](reg.Env())
 	reg.OnRow(func(c presencestore.Change) {
-		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) || f.absences.Declared(c.User).Declared {
+		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) || f.absences.Declared(c.User).Declared || f.concernsDisconnected(c.User) {
 			f.look(c.User)
 		}
 	})
@@ -118,6 +119,18 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Users who have only XMPP clients and no SIP subscriptions are skipped unless wanted, which must not block, reports true.
 func (f *Feature) Watch(fn func(user jid.JID), wanted func(user jid.JID) bool) {
 	f.watchers, f.wanted = append(f.watchers, fn), append(f.wanted, wanted)
+}
+
+// concernsDisconnected reports whether a disconnected client's Do not disturb may have to be overruled, or no longer.
+func (f *Feature) concernsDisconnected(u jid.JID) bool {
+	store := f.router.PresenceStore()
+	heads := store.Heads(u)
+	if slices.ContainsFunc(heads, func(row presencestore.Row) bool { return row.Resource == Resource }) {
+		return true
+	}
+
+	marked := func(row presencestore.Row) bool { return bytes.Contains(row.Presence, []byte("<disconnected ")) }
+	return len(heads) > 1 && slices.ContainsFunc(store.Rows(u), marked)
 }
 
 func (f *Feature) isWanted(u jid.JID) bool {
@@ -274,6 +287,7 @@ func clientInput(row presencestore.Row) Input {
 	switch text("show") {
 	case "dnd":
 		in.State = DoNotDisturb
+		in.Disconnected = p.Has(session.NSDisconnected, "disconnected")
 	case "away", "xa":
 		in.State, in.Idle = Away, p.Has(nsIdle, "idle")
 	}
@@ -393,7 +407,8 @@ func (f *Feature) stanza(u jid.JID) []byte {
 	if now.By == nil || now.By.Kind == Phone && now.State == Available || !f.has(u) {
 		return nil
 	}
-	if now.By.Kind == Client && (now.State == Available || len(f.PhoneNodes(u)) == 0) { // else contacts would see the phone's "available"
+	outvoted := now.State != DoNotDisturb && slices.ContainsFunc(inputs, func(in Input) bool { return in.Disconnected })
+	if now.By.Kind == Client && !outvoted && (now.State == Available || len(f.PhoneNodes(u)) == 0) { // else contacts would see the phone's "available"
 		return nil
 	}
 	if now.By.Kind == Endpoint && now.Note == "" && now.Until.IsZero() && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Client && !in.Idle && in.State == now.State }) {
