@@ -17,6 +17,7 @@ func (s *Service) knows(account, peer string) bool {
 // History is what the server remembers of logins; *history.Book is one.
 type History interface {
 	Entered(v history.Visit)
+	Disconnected(user, device string, last time.Time)
 	Refused(v history.Visit, exists bool)
 	Knows(user, address string, now time.Time) bool
 	Forget(user string)
@@ -37,6 +38,13 @@ func (s *Service) RecordLogin(v history.Visit) {
 	s.emit(v)
 	if s.o.History != nil {
 		s.o.History.Entered(v)
+	}
+}
+
+// RecordDisconnection adds the last activity of a user's device to the history.
+func (s *Service) RecordDisconnection(user, device string, last time.Time) {
+	if s.o.History != nil {
+		s.o.History.Disconnected(user, device, last)
 	}
 }
 

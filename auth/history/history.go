@@ -3,7 +3,7 @@
 //
 // Callers: package auth writes the history; the administrative interfaces read it from all nodes. Invariants: its size
 // is bounded per user and in total; only existing users have their own record; it survives a restart but is not
-// replicated, and only queries and lockout depend on it.
+// replicated, and only queries, lockout and the list of a user's logins depend on it.
 package history
 
 import (
@@ -36,13 +36,16 @@ type Visit struct {
 	Mechanism string    `json:"mechanism,omitempty"` // of SASL
 	Reason    string    `json:"reason,omitempty"`    // of a refusal
 	Count     int       `json:"count,omitempty"`
+
+	Device *Device `json:"-"` // of a client that can log in again without a password; nil: none
 }
 
 // Record is what is remembered of a user, the latest first.
 type Record struct {
-	Logins   []Visit `json:"logins,omitempty"`
-	Refusals []Visit `json:"refusals,omitempty"`
-	Account  string  `json:"account,omitempty"` // see Book.Account; empty in the records of earlier releases
+	Logins   []Visit  `json:"logins,omitempty"`
+	Refusals []Visit  `json:"refusals,omitempty"`
+	Devices  []Device `json:"devices,omitempty"`
+	Account  string   `json:"account,omitempty"` // see Book.Account; empty in the records of earlier releases
 
 	Activity Activity `json:"activity,omitzero"`
 }
@@ -70,6 +73,9 @@ func (b *Book) Entered(v Visit) {
 	b.change(v.User, func(r *Record) {
 		r.Activity = r.activity() // before the list drops a login
 		r.Logins = add(r.Logins, v, maxLogins)
+		if v.Device != nil {
+			r.Devices = addDevice(r.Devices, v)
+		}
 	})
 }
 
@@ -152,6 +158,7 @@ func sum(s string) (n uint32) {
 func add(list []Visit, v Visit, most int) []Visit {
 	v = clip(v)
 	v.User = "" // the record's
+	v.Device = nil
 	out := append(make([]Visit, 0, most), v)
 	for _, have := range list {
 		same := have

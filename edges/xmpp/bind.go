@@ -94,7 +94,7 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 	inner := stanza.NewBuilder("").Open("bind", stanza.NSBind).TextElement("jid", "", bound.JID().String()).Bytes()
 	result := p.Result(inner)
 	result.From, result.To = jid.JID{}, jid.JID{}
-	st.live(s)
+	st.live(s, bound.JID().Resource)
 	s.attach(st, bound, beginning{first: result.AppendTo(nil)})
 }
 
@@ -118,8 +118,8 @@ func (st *stream) confirmLogin() bool {
 }
 
 // live makes s the stream's session.
-func (st *stream) live(s *session) {
-	st.noteLogin(s)
+func (st *stream) live(s *session, resource string) {
+	st.noteLogin(s, resource)
 	if st.neg != nil {
 		st.chat = chatDeviceOf(st.neg.client)
 	}

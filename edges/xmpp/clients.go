@@ -69,6 +69,19 @@ func (s *Server) Clients(account jid.JID) []Client {
 	return out
 }
 
+// LogOut ends the session of a full JID if it is on this node, and tells its client why.
+func (s *Server) LogOut(client jid.JID, reason string) {
+	for _, one := range s.sessionsOf(client.Bare()) {
+		one.mu.Lock()
+		full := one.full
+		one.mu.Unlock()
+
+		if full == client {
+			one.terminate(reason)
+		}
+	}
+}
+
 // ClientNames returns the names that the accounts' clients on this node gave at login, by full JID.
 func (s *Server) ClientNames(accounts map[jid.JID]bool) map[string]string {
 	names := map[string]string{}

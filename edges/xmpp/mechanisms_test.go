@@ -34,9 +34,10 @@ func (o organisation) Check(ctx context.Context, who jid.JID, password string) e
 // familiar knows that bob has logged in from everywhere.
 type familiar struct{}
 
-func (familiar) Entered(history.Visit)       {}
-func (familiar) Refused(history.Visit, bool) {}
-func (familiar) Forget(string)               {}
+func (familiar) Entered(history.Visit)                  {}
+func (familiar) Refused(history.Visit, bool)            {}
+func (familiar) Forget(string)                          {}
+func (familiar) Disconnected(string, string, time.Time) {}
 func (familiar) Knows(user, _ string, _ time.Time) bool {
 	return user == "bob@"+testDomain
 }

@@ -12,6 +12,7 @@ import (
 	"muster/auth/names"
 	"muster/auth/sasl"
 	"muster/fsm/config"
+	"muster/fsm/token"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -34,6 +35,9 @@ type negotiation struct {
 	tries     int            // logins that failed
 	rounds    int            // messages of the attempt under way
 	binds     int            // bind requests that failed
+
+	agent    token.Agent // of the client that has logged in; zero: it gave none
+	tokenDay uint32      // of its newest FAST token; 0: none
 
 	confirm     func(context.Context) error // see sasl.Account.Confirm
 	unconfirmed bool                        // confirm failed, and has recorded that in the login history

@@ -337,7 +337,7 @@ func TestOverflowBeforeTheBindIsAnswered(t *testing.T) {
 	}
 	bound := &fakeSession{r: f.router, full: jid.MustParse("alice@example.com/desk"), sink: s, ended: make(chan struct{})}
 	result, _ := stanza.ParsePacket([]byte(`<iq type='result' id='b'/>`))
-	st.live(s)
+	st.live(s, "")
 	s.attach(st, bound, beginning{first: result.AppendTo(nil)})
 	c.expect(`<iq [^>]*id="b"/>.*<stream:error><policy-violation `)
 	bound.wait(t)

@@ -102,6 +102,7 @@ func (st *stream) authenticated(step sasl.Step) {
 		st.loginFailed(sasl.Step{Failure: sasl.TemporaryAuthFailure, Text: "the token cannot be invalidated now: try again in a moment"})
 		return
 	}
+	st.noteToken(q.agent, step, given != nil)
 	st.enter(account)
 	st.dec.SetOptions(st.limits())
 	st.phase = phaseBind
@@ -208,7 +209,7 @@ func (st *stream) bindAtLogin(q *loginRequest, w welcome) bool {
 	}
 	start.first = append(w.bytes(bound.JID(), append(told, "</bound>"...)), st.sessionFeatures(features)...)
 	start.first = append(start.first, "</stream:features>"...)
-	st.live(s)
+	st.live(s, bound.JID().Resource)
 	s.attach(st, bound, start)
 	return true
 }

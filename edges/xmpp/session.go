@@ -306,6 +306,8 @@ func (s *session) farewell(st *stream, b []byte) {
 
 // lost is called when a stream's connection is closed: the session waits for resumption or ends.
 func (s *session) lost(st *stream) {
+	defer st.noteDisconnection(s.user)
+
 	s.mu.Lock()
 	if s.st != st {
 		s.mu.Unlock()

@@ -42,21 +42,24 @@ const (
 
 // stream is one connection of a client.
 type stream struct {
-	run       *run
-	wire      *wire
-	conn      net.Conn      // the wire, or TLS over it
-	web       *web          // WebSocket over that; nil: none
-	bosh      *bosh.Conn    // below the wire: the client's requests are the connection; nil: they are not
-	bound     *bosh.Request // that is being handled
-	dec       *xmltok.Decoder
-	neg       *negotiation // until a session is bound
-	throttle  *throttle    // nil: free of rate limits
-	sess      atomic.Pointer[session]
-	addr      netip.Addr  // of the client, for limits
-	domain    string      // of the first stream header: it cannot change
-	lang      string      // of the last stream header: stanzas without a language have this one
-	user      jid.JID     // bare, after login
-	grant     *grant      // the credential of the login
+	run      *run
+	wire     *wire
+	conn     net.Conn      // the wire, or TLS over it
+	web      *web          // WebSocket over that; nil: none
+	bosh     *bosh.Conn    // below the wire: the client's requests are the connection; nil: they are not
+	bound    *bosh.Request // that is being handled
+	dec      *xmltok.Decoder
+	neg      *negotiation // until a session is bound
+	throttle *throttle    // nil: free of rate limits
+	sess     atomic.Pointer[session]
+	addr     netip.Addr // of the client, for limits
+	domain   string     // of the first stream header: it cannot change
+	lang     string     // of the last stream header: stanzas without a language have this one
+	user     jid.JID    // bare, after login
+	grant    *grant     // the credential of the login
+
+	installation atomic.Pointer[string] // ID of the client in the login history; nil: it is no device there
+
 	expiry    *time.Timer // ends the stream when its login expires; nil: it does not
 	began     time.Time
 	index     int   // in the set of streams

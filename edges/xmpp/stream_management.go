@@ -473,7 +473,7 @@ func (s *session) takeOver(st *stream, h uint32, say func(*session, []byte) []by
 	s.sm.owed = nil
 	old = cmp.Or(s.st, s.detached)
 	s.st, s.detached = st, nil
-	st.live(s)
+	st.live(s, s.full.Resource)
 	s.quiet = false // XEP-0352 section 5.1: a resumed session begins active
 	s.releaseHeld()
 	s.welcome(st, say)

@@ -3,6 +3,7 @@ package modules
 import (
 	"muster/auth/names"
 	"muster/feature/clients/bookmarks"
+	"muster/feature/clients/devices"
 	"muster/feature/clients/disco"
 	"muster/feature/clients/entitytime"
 	"muster/feature/clients/jabber"
@@ -208,6 +209,7 @@ func Features(release string) []router.Feature {
 		entitytime.New(),
 		softwareversion.New(release),
 		register.New(),
+		devices.New(),
 		history,
 		conversations,
 		missed.New(notifier.UserMail(), conversations, interruptions, chosen),

@@ -286,6 +286,8 @@ func (n *Node) start() (err error) {
 	n.group.Handle(drainRPC, n.serveDrain)
 	n.group.Handle(askLogins, n.serveLogins)
 	n.group.Handle(askClientNames, n.serveClientNames)
+	n.group.Handle(askDevices, n.serveDevices)
+	n.group.Handle(askLogOut, n.serveLogOut)
 	n.group.Handle(askTrace, n.serveTrace)
 	n.group.Handle(askFigures, n.serveFigures)
 	n.group.Handle(askHardening, n.serveHardening)

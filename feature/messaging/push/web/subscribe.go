@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"crypto/ecdh"
-	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"strconv"
@@ -13,9 +12,7 @@ import (
 
 	"muster/feature/messaging/push/state"
 	"muster/fsm"
-	"muster/fsm/config"
 	"muster/fsm/token"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"
@@ -94,7 +91,8 @@ func (s *Sender) parse(c *router.Ctx, el *stanza.Element) (*state.Browser, *stan
 	b.Withdrawals = el.Attr("withdrawals") == "true"
 	if b.SsoSession = el.Attr("sso-session"); b.SsoSession == "" {
 		// The cutoff is the day of the last token that was used. Only the client knows whether it holds a newer one.
-		b.Credentials, b.TokenDay = loginOf(c.State(), c.User(), agent)
+		b.Credentials = token.Credentials(c.State(), c.User().String())
+		b.TokenDay = token.ValidityOf(c.State(), c.User().String(), agent).Before
 		if age, err := strconv.ParseUint(el.Attr("token-age"), 10, 32); err == nil {
 			b.TokenDay = max(b.TokenDay, token.DayOf(time.Now().Add(-time.Duration(age)*time.Second)))
 		}
@@ -105,14 +103,6 @@ func (s *Sender) parse(c *router.Ctx, el *stanza.Element) (*state.Browser, *stan
 	return b, nil
 }
 
-// loginOf returns a digest that changes when all of a user's login tokens end, and the day before which one client's have.
-func loginOf(r fsm.Reader, u jid.JID, agent token.Agent) (digest []byte, cutoff uint32) {
-	account, _ := user.Get(r, u.String())
-	validity := token.ValidityOf(r, u.String(), agent)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %x", validity.Generation, account.Epochs.Login, account.PasswordKey()))
-	return sum[:], validity.Before
-}
-
 // loggedIn reports whether the browser's single sign-on session or login token (XEP-0484) is neither revoked nor expired.
 func (s *Sender) loggedIn(r fsm.Reader, u jid.JID, b *state.Browser) bool {
 	if b.SsoSession != "" || s.sso.RequiredForChat() {
@@ -120,8 +110,5 @@ func (s *Sender) loggedIn(r fsm.Reader, u jid.JID, b *state.Browser) bool {
 	}
 	var agent token.Agent
 	copy(agent[:], b.Agent)
-	digest, cutoff := loginOf(r, u, agent)
-	setting, _, _ := config.Effective(r, "c2s.token_lifetime", 0)
-	lifetime, _ := time.ParseDuration(setting) // validated when it was set
-	return bytes.Equal(digest, b.Credentials) && cutoff <= b.TokenDay && lifetime > 0 && time.Since(token.EndOf(b.TokenDay)) < lifetime
+	return token.Issued{Agent: agent, Day: b.TokenDay, Credentials: b.Credentials}.Valid(r, u.String(), time.Now())
 }
