@@ -35,8 +35,20 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 			return
 		}
 		outbox.Flush(c, res)
+		if typ == rosterstate.Unsubscribed {
+			withdrawRequest(c, bare.To)
+		}
 	}, f.entry(c, bare, typ))
 	return nil
+}
+
+// withdrawRequest removes a denied request from the user's other web chats. RFC 6121 has no roster push for that.
+func withdrawRequest(c *router.Ctx, contact jid.JID) {
+	for _, at := range c.Sessions() {
+		if at != c.Session && at.Available() && isWebChat(at.Presence) {
+			c.DeliverUnfiltered(at, stanza.WithInner(stanza.KindPresence, stanza.TypeUnsubscribe, "", contact, at.JID, nil))
+		}
+	}
 }
 
 func (f *Feature) entry(c *router.Ctx, bare *stanza.Packet, typ rosterstate.Type) *log.Entry {

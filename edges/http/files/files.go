@@ -260,7 +260,7 @@ func (s *service) get(w http.ResponseWriter, r *http.Request, id string) {
 	head.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": blob.CleanName(file.Name)}))
 	head.Set("Content-Security-Policy", "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox") // the browser's own page around a picture has a style
 	head.Set("Cross-Origin-Resource-Policy", "cross-origin")
-	head.Set("Cache-Control", "private, max-age=86400, immutable")
+	head.Set("Cache-Control", "no-store") // neither a deletion nor a logout may leave a copy in the browser
 	head.Set("Referrer-Policy", "no-referrer")
 	head.Set("ETag", `"`+hex.EncodeToString(file.Digest[:16])+`"`)
 	if wanted := r.Header.Get("Range"); file.Stream != nil && (wanted == "" || wanted == "bytes=0-") {

@@ -29,6 +29,9 @@ const (
 	fieldText = "{" + nsText + "}fulltext"
 )
 
+// fieldOrigin selects a message by the ID that its sender gave it, which is all that a reply in a chat names (XEP-0461).
+const fieldOrigin = "{urn:muster:chat}origin-id"
+
 // maxWords is how long a search may be, in bytes.
 const maxWords = 1000
 
@@ -123,6 +126,11 @@ func (req *request) setField(name string, list []string, owner jid.JID) *stanza.
 		req.IDs = list
 	case fieldText:
 		return req.setText(value)
+	case fieldOrigin:
+		req.must(func(p *stanza.Packet) bool {
+			origin, ok := p.Child(stanza.NSStanzaID, "origin-id")
+			return p.ID == value || ok && p.Element(origin).Attr("id") == value
+		})
 	case "include-groupchat": // rooms keep their own archives: there is nothing to include
 		switch value {
 		case "", "0", "1", "true", "false":

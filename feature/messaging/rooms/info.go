@@ -213,6 +213,9 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	field(b, "text-single", "muc#roominfo_lang", "Language", cfg.Lang)
 	field(b, "boolean", "muc#roomconfig_changesubject", "Participants may change the subject", boolean(cfg.OpenSubject))
 	field(b, "boolean", "muc#roominfo_subjectmod", "Participants may change the subject", boolean(cfg.OpenSubject))
+	if cfg.MembersOnly {
+		field(b, "boolean", prefix+"allowinvites", "Members may invite users", boolean(cfg.OpenInvites))
+	}
 	field(b, "text-single", "muc#maxhistoryfetch", "Number of history messages sent on joining", strconv.Itoa(r.historySize()))
 	if cfg.Pubsub != "" {
 		field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room", cfg.Pubsub)

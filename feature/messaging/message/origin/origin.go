@@ -3,6 +3,7 @@
 package origin
 
 import (
+	"regexp"
 	"slices"
 
 	"muster/feature/messaging/message/state"
@@ -25,11 +26,20 @@ var renewed = map[string]bool{
 	"jabber:x:encrypted":             true, // XEP-0027
 }
 
+// laterTab matches the start of the resource of a web chat's second or later tab. The tabs of a login are one client,
+// because each sends what a closed one has left.
+var laterTab = regexp.MustCompile(`^chat-\d+/`)
+
 // Of returns by what a message is known; without an ID it has no origin-id. author is the resource from which the
 // stored message will come: the client's own, or its nickname in a MUC room.
 func Of(c *router.Ctx, p *stanza.Packet, author string) state.Origin {
 	o := Named(p, p.From.Resource)
 	if o.ID == "" {
+		return o
+	}
+
+	if tab := laterTab.FindStringIndex(o.Client); tab != nil {
+		o.Client = "chat/" + o.Client[tab[1]:]
 		return o
 	}
 
