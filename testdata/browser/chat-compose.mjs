@@ -173,7 +173,7 @@ try {
     assert.equal(sent.getChildren("mention").length, 1);
     await post("@all lunch?");
     await post("Thanks @mia", xml("reply", { xmlns: "urn:xmpp:reply:0", id: "not-loaded" }));
-    await shows("blockquote", "Reply to an earlier message");
+    await shows("blockquote", "Reply to a message that is no longer available");
     await activate("room-settings");
     await inspect("room-settings", "Who can use @all");
     await page.select("#room-mentionAll", "participants");

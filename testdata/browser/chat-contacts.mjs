@@ -168,9 +168,6 @@ try {
     await inspect("status");
     await submit();
     await until("Ben sees the status", () => presence?.getChildText("show") === "away" && presence.getChild("expires"));
-    const key = `muster-chat.${ann.jid}.settings`;
-    await until("it is stored", () => page.evaluate((k) => !JSON.parse(localStorage[k]).unsaved, key));
-    await page.evaluate((k) => localStorage.removeItem(k), key);
     await page.reload();
     await shows(".me", "Lunch");
   });

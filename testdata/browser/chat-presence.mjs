@@ -128,7 +128,7 @@ try {
     await inspect(his, "paused");
     await his.click("[data-do=notify-anyway]");
     await alerts("after the kill", "Needs your attention");
-    await sees(".recipient", /Ann was notified/);
+    await sees(".recipient", /Request sent/);
 
     await setQuietHours(false);
     await alerts("after the kill", "Needs your attention", "2 unread messages");

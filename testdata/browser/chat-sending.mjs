@@ -68,10 +68,11 @@ try {
     await tab.keyboard.press("Enter");
     await tab.waitForSelector("[data-do=retry]");
     await tab.close();
-    await wait(async () => !(await navigator.locks.query()).held.some(({ name }) => name.endsWith(".1")));
-    await page.reload();
+    await wait(() => Object.keys(localStorage).some((key) => key.endsWith(".refused.0")));
     await shows("From the second tab");
     await click("[data-do=drop]");
+    await wait(() => document.querySelector("#text").value === "From the second tab");
+    await page.locator("#text").fill("");
     await wait(() => !Object.keys(localStorage).some((key) => key.includes(".refused.")));
     await block("unblock");
   });

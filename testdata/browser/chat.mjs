@@ -222,6 +222,7 @@ try {
     await reads("From the yard");
     await press("[data-do=settings]");
     await press("[data-do=password]");
+    await page.locator("#current-password").fill(alice.password);
     await page.locator("#new-password").fill(alice.password); // the same text, for those who come later: what the old one opened ends nevertheless
     await page.type("#same-password", alice.password);
     await page.keyboard.press("Enter");

@@ -159,6 +159,7 @@ packages slapd
 node "$HERE/integrations.mjs"
 node "$HERE/chat-compose.mjs"
 node "$HERE/chat-sending.mjs"
+node "$HERE/chat-actions.mjs"
 node "$HERE/chat-finding.mjs"
 node "$HERE/chat-reading.mjs"
 node "$HERE/chat-webhooks.mjs"

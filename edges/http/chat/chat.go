@@ -8,15 +8,19 @@ package chat
 import (
 	"bytes"
 	"html/template"
+	"math"
 	nethttp "net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/edges"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/network/netlist"
 	"muster/router"
 )
 
@@ -28,7 +32,16 @@ var (
 		"Login banner shown below the web chat login form. Its first line is the heading. Empty: no banner.")
 	setPreview = config.Bool("chat.notify_text", false, config.Cluster,
 		"Include the message text in web chat browser notifications, where bystanders may see it, and in emails about missed messages. Off: show only the sender.")
+	setShared = config.String("chat.shared_networks", "", checkNetworks, config.Cluster,
+		"IP addresses or CIDR networks of shared computers, on which the web chat does not offer to stay logged in. Empty: none.").List(config.Commas)
+	setIdle = config.Duration("chat.idle_timeout", 0, 0, 7*24*time.Hour, config.Cluster,
+		"Time without input after which the web chat logs its user out, with a warning before. Applies on chat.shared_networks, or everywhere if that is empty. 0: never.")
 )
+
+func checkNetworks(text string) error {
+	_, err := netlist.Parse(text)
+	return err
+}
 
 // Options are what a chat works with.
 type Options struct {
@@ -40,10 +53,13 @@ type Options struct {
 }
 
 // Chat serves the page and its files.
-type Chat struct{ o Options }
+type Chat struct {
+	o      Options
+	shared netlist.Matcher
+}
 
 // New returns a chat.
-func New(o Options) *Chat { return &Chat{o} }
+func New(o Options) *Chat { return &Chat{o: o} }
 
 // Routes returns all that the chat answers.
 func (c *Chat) Routes() []edges.Route {
@@ -72,9 +88,13 @@ type page struct {
 	SSOOnly bool
 	Heading string
 	Notice  []string
+
+	Shared      bool // the browser is on chat.shared_networks
+	IdleSeconds int  // after which it logs out; 0: never
+	AutoApprove bool // users see each other's presence without a subscription
 }
 
-func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
+func (c *Chat) page(w nethttp.ResponseWriter, r *nethttp.Request) {
 	nodes := c.nodes()
 	socket, _, _ := config.Effective(c.o.State, "web.address", 0)
 	p := page{Files: Root + version, Release: c.o.Release, Domains: strings.Join(config.Domains(c.o.State), " "),
@@ -83,6 +103,8 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 		p.Peers = strings.Join(c.o.PeerDomains(), " ")
 	}
 	p.Email, p.WebPush = c.isOn("chat.email"), c.isOn("push.web")
+	p.AutoApprove = c.isOn("presence.auto_approve")
+	p.Shared, p.IdleSeconds = c.sharedComputer(r)
 	p.SSOOnly = c.o.SSOOnly != nil && c.o.SSOOnly()
 	p.Store = strings.Join(c.fileHosts(), " ")
 	if text := strings.TrimSpace(setNotice.Get(c.o.State, 0)); text != "" {
@@ -100,6 +122,18 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, _ = w.Write(out.Bytes()) // the browser went away: nobody is left to tell
+}
+
+// sharedComputer returns whether a request comes from a shared computer, and the idle timeout that applies to it.
+func (c *Chat) sharedComputer(r *nethttp.Request) (shared bool, idleSeconds int) {
+	networks := setShared.Get(c.o.State, 0)
+	client, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid one is in no network
+	shared = c.shared.Contains(networks, client.Addr())
+
+	if shared || networks == "" {
+		idleSeconds = int(math.Ceil(setIdle.Get(c.o.State, 0).Seconds()))
+	}
+	return shared, idleSeconds
 }
 
 // isOn reads a switch that a feature declares.

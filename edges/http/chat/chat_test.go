@@ -72,6 +72,23 @@ func TestPage(t *testing.T) {
 	}
 }
 
+// TestSharedComputers: the test's requests come from 192.0.2.1.
+func TestSharedComputers(t *testing.T) {
+	r := rig(t)
+	r.Must(config.SetEntry("chat.idle_timeout", "15m", 0))
+	for _, c := range []struct {
+		networks     string
+		shared, idle bool
+	}{{"", false, true}, {"10.0.0.0/8, 192.0.2.0/24", true, true}, {"10.0.0.0/8", false, false}} {
+		r.Must(config.SetEntry("chat.shared_networks", c.networks, 0))
+		text := body(t, serve(t, r, "/chat/", nil))
+		shared, idle := strings.Contains(text, " data-shared"), strings.Contains(text, ` data-idle-timeout="900"`)
+		if shared != c.shared || idle != c.idle {
+			t.Errorf("networks %q: shared %v, idle timeout %v", c.networks, shared, idle)
+		}
+	}
+}
+
 // TestPolicyOfOddAddresses: what an administrator wrote cannot widen the policy.
 func TestPolicyOfOddAddresses(t *testing.T) {
 	r := rig(t)

@@ -166,6 +166,21 @@ test('a pause holds the alerts, and then one counts what is still unread', async
   assert.deepEqual(registration.displayed, []);
 });
 
+test('a page that is opened during a pause sums up at its end', async (t) => {
+  const { server, registration, after } = await page(t, {}, (earlier) => {
+    earlier.session.pause = {};
+    earlier.epoch = 0; // before the login, so it raises no alert of its own
+    earlier.post({ author: 'ben', text: 'one' }, false);
+  });
+  await after(() => server.disconnect());
+  await after(() => {});
+  assert.deepEqual(registration.raised, []);
+
+  await after(() => Object.assign(server.session, { pause: undefined }) && server.connect());
+  await after(() => {});
+  assert.deepEqual(registration.raised, ['1 unread message']);
+});
+
 test('there is no summary of messages that were read during the pause', async (t) => {
   const { server, registration, post, after } = await page(t);
   server.session.pause = {};

@@ -73,16 +73,17 @@ test('an idle tab is away only if no other client is in use', (t) => {
   assert.match(s.sent.at(-1), /^<presence><c /);
 });
 
-test('a status chosen offline is stored later, reaches another browser and expires', async (t) => {
+test('a status applies once the account has it, reaches another browser and expires', async (t) => {
   t.mock.timers.enable({ apis: ['Date'] });
-  const s = session(), other = session();
-  s.stream.online = false;
-  await s.status.choose({ show: 'dnd', line: 'a < b', until: endOf('30') });
-  s.stream.online = true;
-  s.status.take(parse(`<item><status xmlns='${ns.chat}' show='away'/></item>`));
-  await s.status.sync();
+  const s = session(), other = session(), { publish } = s, choice = { show: 'dnd', line: 'a < b', until: endOf('30') };
+  s.publish = () => Promise.reject(new Error('offline'));
+  await assert.rejects(s.status.choose(choice), /offline/);
+  assert.equal(s.status.mood, 'free');
+
+  s.publish = publish;
+  await s.status.choose(choice);
   other.status.take(parse(`<item>${s.stored}</item>`));
-  assert.deepEqual([other.status.mood, other.status.choice.line, s.settings.unsaved], ['dnd', 'a < b', false]);
+  assert.deepEqual([s.status.mood, other.status.mood, other.status.choice.line], ['dnd', 'dnd', 'a < b']);
   t.mock.timers.tick(30 * 60_000);
   assert.deepEqual([other.status.choice.show, other.status.choice.line], ['auto', '']);
   for (const day of [21, 27]) assert.equal(endOf('week', new Date(2026, 11, day, 15)), new Date(2026, 11, 28).getTime());

@@ -77,13 +77,28 @@ test('only an unnamed group chat with the same members is reused', async () => {
   assert.equal(new Set(created).size, 3);
 });
 
-test('a refused invitation is reported, and leaves the title', () => {
+test('a refused invitation is reported, and leaves the title', async () => {
   const s = inRoom(group, { [me]: 'owner', [ben]: 'member' }), reports = [];
   s.on.rejected = (text) => reports.push(text);
-  s.rooms.invite(group, carla);
-  const id = s.stream.sent.at(-1).match(/id='([^']+)'/)[1];
-  s.rooms.reconfigured(parse(`<message xmlns='${ns.client}' type='error' id='${id}' from='${group}'><error type='cancel'><service-unavailable xmlns='${ns.stanzas}'/></error></message>`));
+  s.stream.deliver = () => Promise.reject(Object.assign(new Error('forbidden'), { text: 'banned' }));
+  await assert.rejects(s.rooms.invite(group, [carla]), /Carla Diaz could not be invited: banned/);
+  assert.equal(s.name(group), 'Ben Okafor');
+
+  s.stream.deliver = async () => 'late';
+  await s.rooms.invite(group, [carla]);
+  s.rooms.reconfigured(parse(`<message xmlns='${ns.client}' type='error' id='late' from='${group}'><error type='cancel'><service-unavailable xmlns='${ns.stanzas}'/></error></message>`));
   assert.deepEqual([reports, s.name(group)], [['Carla Diaz could not be invited.'], 'Ben Okafor']);
+});
+
+test("a re-created room has none of the deleted one's messages", () => {
+  const s = inRoom(desk);
+  s.talks.take(parse(`<message xmlns='${ns.client}' type='groupchat' from='${desk}/Ben'><body>old</body><stanza-id xmlns='${ns.sid}' by='${desk}' id='1'/></message>`));
+  s.rooms.presence(ownExit('<destroy/>'));
+  assert.equal(s.talks.get(desk).messages.length, 1);
+
+  s.rooms.enter(desk);
+  clearTimeout(s.rooms.at(desk).timeout);
+  assert.deepEqual(s.talks.get(desk).messages, []);
 });
 
 test('the last owner hands a group chat over before giving up the membership', async () => {

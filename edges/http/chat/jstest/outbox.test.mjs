@@ -113,3 +113,12 @@ test('only a retraction is sent to a room that has removed the user', async () =
   talks.outbox.flush();
   assert.deepEqual(sent.map((text) => text.includes("id='earlier'")), [true]);
 });
+
+test('the text of a refused correction returns to the draft', async () => {
+  const server = new Server(), target = server.post({ author: 'me', text: 'at ten' });
+  server.bounce = () => 'cancel';
+  await server.settle(passTime);
+  server.say({ kind: 'correction', text: 'at eleven', target });
+  await server.settle(passTime);
+  assert.deepEqual([server.talk.messages[0].text, server.talk.draft, server.rejected.length], ['at ten', 'at eleven', 1]);
+});

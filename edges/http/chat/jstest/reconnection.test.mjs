@@ -89,7 +89,7 @@ for (const [name, nodes, want] of [
 
 test("musterbench's model has the page's timeouts", () => {
   const { connection } = JSON.parse(readFileSync(new URL('../../../../cmd/musterbench/webchat/page.json', import.meta.url), 'utf8'));
-  assert.deepEqual(connection, { shuffles: true, headStart, connectTime, loginTime: connectTime, hiddenDelay, pauses, queuedTime, busyPauses, maxPatience });
+  assert.deepEqual(connection, { headStart, connectTime, loginTime: connectTime, hiddenDelay, pauses, queuedTime, busyPauses, maxPatience });
 });
 
 test('a login fails when no node answers', async (t) => {

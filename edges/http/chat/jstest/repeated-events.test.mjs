@@ -29,6 +29,7 @@ async function setUp(t) {
   for (const part of [Alerts, Attention, Stream]) t.mock.method(part.prototype, 'start', () => {});
   const s = await Session.enter(me, { password: 'secret' }, [], { changed() {} });
   s.stream.state = 'online';
+  globalThis.WebSocket ??= { OPEN: 1 };
 
   const sent = [], entry = { jid: ben, room: false, counts: { id: '9', unread: 3 }, invitations: [] };
   s.stream.send = (stanza) => sent.push(String(stanza));

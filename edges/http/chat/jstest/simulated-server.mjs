@@ -39,7 +39,7 @@ export class Server {
     this.session = {
       me, place: 0, store: new Map(), settings: {}, changed: nothing, watching: () => true, name: (jid) => jid,
       people: { roster: new Map(), lookup: { request: nothing } },
-      uploads: { refused: new Set() },
+      uploads: { all: new Set(), refused: new Set() },
       on: { composed: nothing, rejected: (text) => this.rejected.push(text) },
       rooms: {
         inCluster: () => false,

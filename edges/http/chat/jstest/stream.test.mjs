@@ -39,3 +39,35 @@ for (const [text, want] of [
     assert.deepEqual(events, want);
   });
 }
+
+/** A stream that is logged in, on a virtual clock. */
+async function online(t) {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'], now: 1e12 });
+  const stream = new Stream({ local: 'me', domain: 'example.test', password: 'secret', token: () => '' }, ['wss://example.test'], { online() {} });
+  await stream.start();
+  return stream;
+}
+
+for (const [name, write] of [['message', (stream) => stream.send('<message/>', 'id')], ['request', (stream) => stream.set('').catch(() => {})]]) {
+  test(`an unanswered ${name} is reported within five seconds, until the server answers`, async (t) => {
+    const stream = await online(t);
+    write(stream);
+    for (let ms = 0; ms < 4500; ms += 500) t.mock.timers.tick(500);
+    assert(stream.stalled);
+    await assert.rejects(stream.deliver(() => [], 'example.test'), /Not connected/);
+
+    stream.socket.receive("<a xmlns='urn:xmpp:sm:3' h='0'/>");
+    await settle();
+    assert(!stream.stalled);
+  });
+}
+
+test('a stanza without a result fails if it is refused before the ping that follows it is answered', async (t) => {
+  const stream = await online(t);
+  let sent;
+  const delivery = stream.deliver((id) => [`<message id='${sent = id}'/>`], 'room@conference.example.test');
+
+  const [ping] = stream.requests.keys();
+  stream.socket.receive(`<message type='error' id='${sent}'><error><forbidden xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>`, `<iq type='result' id='${ping}'/>`);
+  await assert.rejects(delivery, { condition: 'forbidden' });
+});

@@ -6,7 +6,7 @@ import { h, render as renderInto } from 'preact';
 
 import { continueList, inCodeBlock, toStyling, toggleCodeBlock, toggleLines, toggleSpan } from '../static/formatting.js';
 import { pastedText } from '../static/paste.js';
-import { isPlainlyStyled, parseStyling } from '../static/styling.js';
+import { isPlainlyStyled, parseStyling, withoutDirectives } from '../static/styling.js';
 import { StyledText } from '../static/views/styled-text.tsx';
 
 /** @type {(text: string) => HTMLElement} */
@@ -129,4 +129,9 @@ test('directives stay visible where they may belong to a command', () => {
   const hidden = (text) => parseStyling(text)[0].lines[0].flatMap((span, n, all) => (span.directive ? isPlainlyStyled(span, all[n + 1]) : []));
   for (const text of ['a *bold* word', '*Really?* Yes.', '_(sic)_, no', '*重要*です', '`*.tmp`', '~*both*~']) assert.deepEqual(hidden(text), [true], text);
   for (const text of ['SELECT *, count(*) FROM t', 'rm *.tmp backup*', 'cp *.jpg /mnt/*/', '_id and _rev_', 'grep *foo*bar']) assert.deepEqual(hidden(text), [false], text);
+});
+
+test('a comparison is no quotation, and a preview hides the directives that a message hides', () => {
+  assert.deepEqual(['>5 items left', '> 5 items', '>said'].map((text) => parseStyling(text)[0].type), ['paragraph', 'quote', 'quote']);
+  assert.equal(withoutDirectives('*Plan* for _today_\nrm *.tmp a*'), 'Plan for today\nrm *.tmp a*');
 });

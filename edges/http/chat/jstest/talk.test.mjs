@@ -148,7 +148,16 @@ test('"Delete for everyone" asks first', async () => {
   await press('x'); // clears the selection
   await act('wrong window', 'retract');
   await click('#sheet [data-do=retract-now]');
-  assert.deepEqual([sent()[1].at(-1), texts('.say'), $('#sheet').open], ['retract', ['You deleted this message.'], false]);
+  assert.deepEqual([sent()[1].at(-1), texts('.say'), $('#sheet').open], ['retract', ['wrong window'], false]);
+
+  s.stream.online = false;
+  s.changed();
+  await rendered();
+  assert.match(texts('.far').join(), /pending/i);
+
+  for (const { attempt } of s.talks.waiting.map((item, n) => Object.assign(item, { attempt: `a${n}` }))) s.talks.acked(attempt);
+  await rendered();
+  assert.deepEqual([texts('.say'), texts('.far')], [['You deleted this message.'], []]);
 });
 
 test('a refused message shows its reason as text, and can be removed', async () => {
@@ -161,7 +170,7 @@ test('a refused message shows its reason as text, and can be removed', async () 
   await rendered();
   assert.deepEqual([texts('.far .state'), s.store.get('refused.0').length], [['Not sent: <b>blocked'], 1]);
   await click('[data-do=drop]');
-  assert.deepEqual([texts('.say:not(.blank)'), s.store.get('refused.0')], [[], undefined]);
+  assert.deepEqual([texts('.say:not(.blank)'), s.store.get('refused.0'), $('#text').value], [[], undefined, 'pump 3 stays off']);
 });
 
 test('the mention picker tells namesakes apart, and mentions only the chosen one', async () => {

@@ -14,7 +14,6 @@ import type { Pauses } from './pauses.ts';
 import type { People } from './people.js';
 import type { Preferences } from './preferences.ts';
 import type { Rooms } from './rooms.js';
-import type { Store } from './store.js';
 import type { Stream } from './stream.js';
 import { summary } from './summary.ts';
 import { tr, trn } from './texts.ts';
@@ -31,12 +30,10 @@ interface Session {
   push: { sync(): unknown };
   rooms: Rooms;
   settings: { sound: boolean, notify: string, alertBannerDismissed?: boolean };
-  shared: Store;
   status: { alertChoices: unknown };
   stream: Stream;
   talks: Conversations;
   name(jid: string): string;
-  set(settings: object): void;
   watching(): boolean;
 }
 
@@ -89,13 +86,12 @@ export class Alerts {
 
   constructor(session: unknown) {
     this.#session = session as Session;
-    this.#held = new HeldAlerts(this.#session.pauses, (jids) => this.#sumUp(jids));
+    this.#held = new HeldAlerts(() => this.#pause(), (jids) => this.#sumUp(jids));
   }
 
   start(): void {
     const options = { signal: this.#stopped.signal }, follow = () => this.#permissionChanged();
     this.#started = Date.now();
-    void setQuiet(!this.#session.settings.sound);
     navigator.serviceWorker?.addEventListener('message', ({ data }) => open(data.open), options);
     window.addEventListener('focus', () => { this.#sweep = true; follow(); this.changed(); }, options);
     navigator.permissions?.query({ name: 'notifications' }).then((status) => status.addEventListener('change', follow, options), () => {});
@@ -140,7 +136,7 @@ export class Alerts {
 
   /** Displays an alert, unless the user has turned them off. A call has its own ringtone. */
   show(alert: Alert): void {
-    if ((this.#session.shared.get('settings') ?? this.#session.settings).notify === 'never') return; // another tab may have changed it
+    if (this.#session.settings.notify === 'never') return;
     this.#raise(alert).catch(() => {}); // a browser that cannot display it has still played the sound
   }
 
@@ -157,6 +153,17 @@ export class Alerts {
   attention(jid: string): void {
     const s = this.#session;
     if (notificationLevel(s, jid) !== 'never' && !s.attention.reads(jid)) this.show({ kind: 'chat', jid, title: s.name(jid), body: tr`Needs your attention` });
+  }
+
+  /** A pause does not end while the server cannot be asked. */
+  async #pause() { return this.#session.stream.online ? this.#session.pauses.own() : { granted: [] }; }
+
+  /** A page that is opened during a pause sums up what is unread, like one that was open all the time. */
+  async #holdUnread() {
+    const { talks, rooms, pauses } = this.#session;
+    const jids = [...[...talks.all.values()].filter((talk) => talk.unread).map((talk) => talk.jid), ...rooms.invitations.keys()];
+    const pause = jids.length > 0 && await pauses.own();
+    if (pause && !this.#stopped.signal.aborted) for (const jid of jids) this.#held.add(jid, pause);
   }
 
   #sumUp(jids: string[]) {
@@ -213,10 +220,7 @@ export class Alerts {
   }
 
   /** Applies the setting for the sound, which Web Push shares. */
-  setSound(on: boolean): Promise<void> {
-    this.#session.set({ sound: on });
-    return setQuiet(!on);
-  }
+  soundChanged(): void { void setQuiet(!this.#session.settings.sound); }
 
   #update() {
     const { talks, rooms, attention } = this.#session;
@@ -224,6 +228,7 @@ export class Alerts {
     this.#held.follow(this.#pauseBasis());
     if (!talks.ready || this.#catchingUp) return;
     for (const talk of talks.all.values()) if (talk.unread || this.#known.has(talk.jid)) this.#review(talk);
+    if (this.#first) void this.#holdUnread();
     this.#first = false;
     if (this.#sweep && talks.sync.loaded || rooms.invitations.size < this.#invitations) {
       this.#sweep = false;

@@ -35,14 +35,14 @@ export class Archive {
 
   /**
    * Returns messages, oldest first, and whether there are no further ones. room: whose archive, else one's own;
-   * person: what was exchanged with them; text: only what has these words; ids: only these archive IDs; before or after: an id, '' for the end;
+   * person: what was exchanged with them; text: only what has these words; ids: only these archive IDs; origin: only this ID of the sender; before or after: an id, '' for the end;
    * start and end: inclusive times.
-   * @param {{room?: string, person?: string, text?: string, ids?: string[], before?: string, after?: string, start?: number, end?: number, max?: number}} query
+   * @param {{room?: string, person?: string, text?: string, ids?: string[], origin?: string, before?: string, after?: string, start?: number, end?: number, max?: number}} query
    */
-  async page({ room, person, text, ids, before, after, start, end, max = 50 }) {
+  async page({ room, person, text, ids, origin, before, after, start, end, max = 50 }) {
     const query = this.session.stream.id();
     this.pages.set(query, { owner: room ?? this.session.me, results: [] });
-    const fields = [person && ['with', person], text && [fulltext, text], ids && ['ids', ...ids],
+    const fields = [person && ['with', person], text && [fulltext, text], ids && ['ids', ...ids], origin && [`{${ns.chat}}origin-id`, origin],
       start && ['start', new Date(start).toISOString()], end && ['end', new Date(end).toISOString()]].filter(Boolean);
     try {
       const answer = await this.session.stream.set(xml`<query xmlns='${ns.mam}' queryid='${query}'>${

@@ -35,14 +35,16 @@ export class Composition {
   /** Takes the text of the message field. */
   type(text: string): void {
     const { s: { talks }, talk, edit } = this;
-    if (edit.value) edit.value = { ...edit.value, text }; else this.#setDraft(text);
+    if (edit.value) {
+      edit.value = { ...edit.value, text };
+      talks.unfinished.hold({ id: this.#editID, to: talk.jid, room: talk.room, text });
+    } else this.#setDraft(text);
     talks.writing(talk, !!text.trim());
     clearTimeout(this.#typingTimer);
     this.#typingTimer = setTimeout(() => talks.writing(talk, false), typingPause);
   }
 
-  /** Returns the text of a message that was not sent to the draft. */
-  restore(text: string): void { this.#setDraft([this.talk.draft, text].filter(Boolean).join('\n')); }
+  get #editID() { return `edit ${this.talk.jid}`; }
 
   #setDraft(text: string) {
     this.s.talks.draft(this.talk, text);
@@ -50,17 +52,20 @@ export class Composition {
   }
 
   startReply(message: Message): void {
-    this.edit.value = undefined;
+    this.cancel();
     this.reply.value = message;
   }
 
   startEdit(message: Message): void {
-    this.reply.value = undefined;
+    this.cancel();
     this.edit.value = { message, text: (message.text ?? '').replace(/\r\n?/g, '\n') }; // as a textarea returns it
   }
 
   /** Ends a reply or an edit. */
-  cancel(): void { this.reply.value = this.edit.value = undefined; }
+  cancel(): void {
+    this.reply.value = this.edit.value = undefined;
+    this.s.talks.unfinished.release(this.#editID);
+  }
 
   attach(files: Iterable<File>): void {
     const max = this.s.services.upload?.max ?? 0;
@@ -88,9 +93,14 @@ export class Composition {
     }
     this.#markAnswered(reply);
     const files = this.attachments.value.filter((a) => !a.tooLarge);
-    files.forEach(({ file }, n) => s.uploads.add(talk, file, n === files.length - 1 ? message : undefined)); // the text follows the last file
+    const fileReply = message ? undefined : outgoing(s, talk, '', { repliesTo: reply }).reply;
+    files.forEach(({ file }, n) => {
+      const caption = n === files.length - 1 ? message : undefined; // it follows the last file
+      s.uploads.add(talk, file, caption, undefined, n === 0 ? fileReply : undefined);
+    });
     if (message && !files.length) s.talks.say(talk, message);
     this.#setDraft('');
+    s.talks.unfinished.dismiss(talk.jid);
     for (const attachment of this.attachments.value) this.detach(attachment);
   }
 

@@ -8,12 +8,14 @@ import { ReadMarkers } from './read-markers.js';
 import { RenamedChats } from './renamed-chats.js';
 import { tr } from './texts.js';
 import { hasContent } from './timeline.js';
+import { Unfinished } from './unfinished.ts';
 import { child, ns, parse, textOf, xml } from './xml.js';
 
 /** @import { Refused, Stored } from './outbox.js' */
 /** @import { Cursor } from './ranges.js' */
 /** @import { Message } from './timeline.js' */
 
+export const pendingDelay = 1500; // ms after which an unacknowledged stanza is shown as pending
 const typingTimeout = 30_000;
 const retryDelay = 3000; // ms for each consecutive failure of an archive query
 const maxCounted = 5000; // messages that are loaded to count a conversation that the server does not list
@@ -31,6 +33,8 @@ export class Conversations {
   /** @type {WeakMap<Conversation, number>} how many messages each room has sent since the last interruption */
   #replayed = new WeakMap();
   #listing = Promise.resolve();
+  /** @type {Message[]} received before the account's settings */
+  #unreceipted = [];
 
   /** @param {any} session */
   constructor(session) {
@@ -40,6 +44,7 @@ export class Conversations {
     this.sync = new ConversationSync(this);
     /** @type {RenamedChats} */
     this.renames = new RenamedChats(this);
+    this.unfinished = new Unfinished(this);
     this.outbox = new Outbox(session, (item) => this.#sendable(item));
   }
 
@@ -59,13 +64,29 @@ export class Conversations {
   get waiting() { return this.outbox.items; }
 
   /** The number of messages that a logout would discard. */
-  get unsent() { return this.waiting.length + this.outbox.refused.length + this.session.uploads.refused.size; }
+  get unsent() { return this.waiting.length + this.outbox.refused.length + this.session.uploads.all.size + this.session.uploads.refused.size; }
 
   /**
    * Whether a conversation has a message or a file that was not sent.
    * @param {string} jid
    */
-  refused(jid) { return this.outbox.refused.some(({ to }) => to === jid) || [...this.session.uploads.refused].some((m) => m.talk.jid === jid); }
+  refused(jid) {
+    return [...this.outbox.refused, ...this.unfinished.lost].some(({ to }) => to === jid) || [...this.session.uploads.refused].some((m) => m.talk.jid === jid);
+  }
+
+  /**
+   * Whether something that the user has done has waited for long enough to say so.
+   * @param {number} since
+   */
+  overdue(since) { return !this.session.stream.online || Date.now() - since >= pendingDelay; }
+
+  /**
+   * Whether a conversation has a message, an update or a file that is overdue.
+   * @param {string} jid
+   */
+  pending(jid) {
+    return this.waiting.some(({ to, since }) => to === jid && this.overdue(since)) || [...this.session.uploads.all].some((m) => m.talk.jid === jid);
+  }
 
   /**
    * @param {string} jid
@@ -87,7 +108,7 @@ export class Conversations {
 
   /** Returns the conversations to list, latest first. */
   recent() {
-    const listed = [...this.all.values()].filter((t) => t.room || t.since || t.unread || t.messages.length || t.summary?.preview);
+    const listed = [...this.all.values()].filter((t) => t.room || t.since || t.unread || t.messages.length || t.summary?.preview || this.pending(t.jid) || this.refused(t.jid));
     return listed.map((talk) => ({ talk, time: talk.time })).sort((a, b) => b.time - a.time).map(({ talk }) => talk);
   }
 
@@ -145,8 +166,19 @@ export class Conversations {
     if (changes || (m.mine && (m.displayed || m.call))) this.sync.outdated(talk);
     if (!isNew || m.mine) return;
     talk.typing.delete(talk.author(m));
-    if (m.wantsReceipt && !m.notice && !group && !carbon && m.id && session.settings.receipts) {
-      session.stream.send(xml`<message type='chat' to='${m.from}'><received xmlns='${ns.receipts}' id='${m.id}'/><store xmlns='${ns.hints}'/></message>`);
+    if (m.wantsReceipt && !m.notice && !group && !carbon && m.id) {
+      this.#unreceipted.push(m);
+      this.sendReceipts();
+    }
+  }
+
+  /** Sends the delivery receipts that are due, once it is known whether the user allows them. */
+  sendReceipts() {
+    const { settings: { receipts }, stream } = this.session;
+    if (receipts === undefined) return;
+
+    for (const { from, id } of this.#unreceipted.splice(0)) {
+      if (receipts) stream.send(xml`<message type='chat' to='${from}'><received xmlns='${ns.receipts}' id='${id}'/><store xmlns='${ns.hints}'/></message>`);
     }
   }
 
@@ -416,6 +448,7 @@ export class Conversations {
     if (new Blob([stanza]).size > this.session.stream.limit) this.#fail(talk, m, tr`the message is too long. Send it in parts.`);
     else this.outbox.add({ id, to: talk.jid, text: stanza });
     this.outbox.flush();
+    setTimeout(() => { if (m.state === 'waiting') this.session.changed(); }, pendingDelay + 50);
     return m;
   }
 
@@ -516,7 +549,8 @@ export class Conversations {
   }
 
   /**
-   * A failed message stays visible and stored. A failed update is undone, so that the page shows what the others see.
+   * A failed message stays visible and stored. A failed update is undone, so that the page shows what the others see,
+   * and a correction's text returns to the draft.
    * @param {Conversation} talk
    * @param {Message} m
    * @param {string} problem
@@ -529,6 +563,7 @@ export class Conversations {
     if (displayed) talk.timeline.setState(m, 'failed');
     else if (m.sent) {
       talk.timeline.remove(m);
+      if (m.replaces && m.text) this.restoreDraft(talk.jid, m.text);
       if (!m.call) this.session.on.rejected(tr`Not sent: ${problem}`);
     }
   }
@@ -563,6 +598,25 @@ export class Conversations {
     this.renames.drafted(talk);
     this.session.store.set(`draft.${this.session.place}.${talk.jid}`, text || undefined);
   }
+
+  /**
+   * Appends a text that was not sent to a conversation's draft.
+   * @param {string} jid
+   * @param {string} text
+   */
+  restoreDraft(jid, text) {
+    const { store, place } = this.session, key = `draft.${place}.${jid}`, talk = this.all.get(jid);
+    const draft = [talk ? talk.draft : store.get(key), text].filter(Boolean).join('\n');
+    if (talk) this.draft(talk, draft);
+    else store.set(key, draft);
+    this.session.changed();
+  }
+
+  /**
+   * Loads the outcome of an incoming call that is a conversation's preview, which the list lacks.
+   * @param {Conversation} talk
+   */
+  loadCallOutcome(talk) { if (!talk.history.current) this.#load(talk, true); }
 
   /**
    * Sends a chat state (XEP-0085).

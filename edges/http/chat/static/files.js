@@ -58,11 +58,12 @@ export class Uploads {
     this.last = Promise.resolve(); // they go one by one, in order
   }
 
-  /** Sends a file, and then what is said about it: {text, reply}. Both stand in the conversation at once. */
-  add(talk, file, about, forwarded) {
-    const m = { id: crypto.randomUUID(), from: this.session.me, mine: true, time: Date.now(), state: 'sending', talk, blob: file, about, forwarded, text: about?.text, file: { name: file.name, kind: file.type || 'application/octet-stream', size: file.size, sent: 0 } };
+  /** Sends a file, and then what is said about it: {text, reply}. Both stand in the conversation at once. reply is the file's own. */
+  add(talk, file, about, forwarded, reply) {
+    const m = { id: crypto.randomUUID(), from: this.session.me, mine: true, time: Date.now(), state: 'sending', talk, blob: file, about, forwarded, reply, text: about?.text, file: { name: file.name, kind: file.type || 'application/octet-stream', size: file.size, sent: 0 } };
     if (visible.test(file.type)) m.file.preview = URL.createObjectURL(file);
     m.measured = this.#measure(m);
+    this.session.talks.unfinished.hold({ id: m.id, to: talk.jid, room: talk.room, file: file.name, text: forwarded ? undefined : about?.text });
     this.session.talks.show(talk, m);
     this.send(m);
   }
@@ -91,7 +92,7 @@ export class Uploads {
         if (!this.all.delete(m)) break; // it was stopped
         const { sent, preview, ...file } = m.file;
         this.#forget(m);
-        this.session.talks.say(m.talk, { file: { ...file, url, thumbnail }, forwarded: m.forwarded });
+        this.session.talks.say(m.talk, { file: { ...file, url, thumbnail }, forwarded: m.forwarded, reply: m.reply });
         if (m.about) this.session.talks.say(m.talk, m.about);
       } catch (error) {
         if (error.passing || ['offline', 'timeout'].includes(error.condition)) { await new Promise((r) => { setTimeout(r, retryTime); }); continue; }
@@ -160,6 +161,7 @@ export class Uploads {
 
   #forget(m) {
     if (m.file.preview) URL.revokeObjectURL(m.file.preview);
+    this.session.talks.unfinished.release(m.id);
     this.session.talks.drop(m.talk, m);
   }
 }

@@ -3,6 +3,7 @@
 import { otherMembers } from './group-chat-title.ts';
 import type { Session } from './model.d.ts';
 import { isExternal } from './names.js';
+import { requireConnection } from './stream.js';
 import { ns, xml } from './xml.js';
 
 /** Returns the JID of the group chat with exactly these other members, and creates it if there is none. */
@@ -13,16 +14,17 @@ export async function groupChatWith(s: Session, members: string[]): Promise<stri
     return others.length === members.length && members.every((member) => others.includes(member));
   });
   if (existing) return existing;
+
+  requireConnection(s.stream);
   const id = [...crypto.getRandomValues(new Uint8Array(12))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   const jid = `group-chat-${id}@${s.services.rooms}`;
   try {
     await rooms.enter(jid, { make: { closed: true, listed: false }, tracked: true });
   } catch (error) {
-    rooms.leave(jid, true);
+    rooms.leave(jid);
     throw error;
   }
-  for (const member of members) rooms.invite(jid, member);
-  await rooms.save(jid);
+  await Promise.all([rooms.invite(jid, members), rooms.save(jid)]);
   return jid;
 }
 
@@ -32,7 +34,7 @@ export async function leaveGroupChat(s: Session, jid: string): Promise<void> {
   const others = [...members.keys()].filter((member) => member !== s.me);
   const lastOwner = members.get(s.me) === 'owner' && !others.some((member) => members.get(member) === 'owner');
   const successor = others.find((member) => !isExternal(member));
-  s.rooms.leave(jid);
+  await s.rooms.quit(jid);
   if (!members.has(s.me) || (lastOwner && !successor)) return; // a room needs an owner
   if (lastOwner) await s.stream.set(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='owner' jid='${successor}'/></query>`, jid);
   await s.stream.set(xml`<query xmlns='${ns.register}'><remove/></query>`, jid);

@@ -1,19 +1,19 @@
 // The conversations whose alerts a pause has held back. When it ends, one alert sums them up.
 
-import type { Pause, Pauses } from './pauses.ts';
+import type { Pause } from './pauses.ts';
 
 const recheckEvery = 60_000; // ms, while the end of the pause is not known or far away
 const afterEnd = 1000; // ms, and the least time between two questions
 
 export class HeldAlerts {
-  readonly #pauses: Pauses;
+  readonly #ask: () => Promise<Pause | undefined>;
   readonly #release: (jids: string[]) => void;
   readonly #jids = new Set<string>();
   #timer?: ReturnType<typeof setTimeout>;
   #basis = '';
 
-  constructor(pauses: Pauses, release: (jids: string[]) => void) {
-    this.#pauses = pauses;
+  constructor(ask: () => Promise<Pause | undefined>, release: (jids: string[]) => void) {
+    this.#ask = ask;
     this.#release = release;
   }
 
@@ -44,7 +44,7 @@ export class HeldAlerts {
   }
 
   async #check() {
-    const pause = await this.#pauses.own();
+    const pause = await this.#ask();
     if (!this.#jids.size) return;
     if (pause) {
       this.#await(pause);

@@ -7,9 +7,14 @@ import type { Conversation, Session } from './model.d.ts';
 
 export interface Reaction { emoji: string, names: string[], own: boolean }
 
-const pendingDelay = 1500; // ms after which an unacknowledged message is shown as pending
+export const isPending = (s: Session, m: Message): boolean => m.state === 'waiting' && s.talks.overdue(m.time);
 
-export const isPending = (s: Session, m: Message): boolean => m.state === 'waiting' && (!s.stream.online || Date.now() - m.time > pendingDelay);
+/** Names the update of a message that is pending. */
+export function pendingUpdateText(s: Session, { update }: Message): string | undefined {
+  if (!update || !isPending(s, update)) return undefined;
+  if (update.retracts) return tr`Deletion pending, will be sent automatically`;
+  return update.reacts ? tr`Reaction pending, will be sent automatically` : tr`Edit pending, will be sent automatically`;
+}
 
 /** Only the error's text distinguishes this from an overloaded server. */
 export const storageIsFull = (s: Session, jid: string): boolean => (

@@ -6,6 +6,7 @@ import { isExternalRoom } from './names.js';
 import { outdatedFilter } from './search-filter.js';
 import type { Message } from './timeline.js';
 import type { Session } from './model.d.ts';
+import { withoutDirectives } from './styling.js';
 import { child, ns } from './xml.js';
 
 export const pageSize = 50;
@@ -182,6 +183,6 @@ export class MessageSearch {
     const from = cursor.room ? child(child(result.el, 'x', ns.mucUser), 'item')?.getAttribute('jid') : !jid.includes('/') && m.from;
     const sender: string | undefined = m.mine ? me : from ? bare(from) : undefined;
     if (!this.#matches(m, text) || (this.criteria.sender && sender !== this.criteria.sender)) return undefined;
-    return { key: `${jid} ${result.sid}`, jid, sid: result.sid, time: result.time, text, sender, message: m };
+    return { key: `${jid} ${result.sid}`, jid, sid: result.sid, time: result.time, text: m.unstyled ? text : withoutDirectives(text), sender, message: m };
   }
 }

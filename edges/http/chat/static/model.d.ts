@@ -19,7 +19,8 @@ export interface Session extends Omit<InferredSession, 'open' | 'services'> {
   place: number;
   /** When the session first came online. */
   since?: number;
-  stream: Stream & { nodes: string[] };
+  /** It lacks send(), whose failure a caller could ignore. */
+  stream: Omit<Stream, 'send'> & { nodes: string[], requests: Map<string, unknown> };
   /** The open conversation. Only router.ts changes it. */
   open: Conversation | null;
   /** Whether the open conversation's newest message is out of view. */

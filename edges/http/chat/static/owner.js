@@ -30,6 +30,10 @@ export function readPermissions(query) {
 /** Whether the user has the permission 'mentionAll' or 'pin'. */
 export const permitted = (room, permission) => ({ moderator: ['moderators', 'participants'], participant: ['participants'] }[role(room)] ?? []).includes(room.permissions?.[permission]);
 
+export const maySetTopic = (room) => role(room) === 'moderator' || (role(room) === 'participant' && !!room.openSubject);
+
+export const mayInvite = (room) => mayManage(room) || (!!room.here && !!room.features && (!room.closed || room.openInvites));
+
 export const mayModerate = (room) => role(room) === 'moderator' && !!room.features?.has(ns.moderate);
 
 /** Removes a message for everyone (XEP-0425). */
@@ -72,5 +76,5 @@ export async function remove(s, room, jid) {
 
 export async function destroy(s, jid) {
   await s.stream.set(xml`<query xmlns='${ns.mucOwner}'><destroy/></query>`, jid);
-  s.rooms.leave(jid);
+  await s.rooms.quit(jid);
 }

@@ -69,10 +69,14 @@ export class Pauses {
     };
   }
 
-  notifyAnyway(jid: string): void {
-    const { stream } = this.#session, id: string = stream.id();
-    const sent = stream.send(xml`<message type='headline' id='${id}' to='${jid}'><attention xmlns='${attentionNamespace}'/></message>`);
-    this.requests.set(jid, { id, rejected: !sent });
+  async notifyAnyway(jid: string): Promise<void> {
+    const request = (id: string) => [xml`<message type='headline' id='${id}' to='${jid}'><attention xmlns='${attentionNamespace}'/></message>`];
+    const outcome = await this.#session.stream.deliver(request, jid).then((id) => ({ id }), (error) => {
+      if (!error.element) throw error;
+      return { id: '', rejected: true };
+    });
+
+    this.requests.set(jid, outcome);
     this.#session.changed();
   }
 

@@ -1,6 +1,7 @@
 // People: who is in the contact list, how they can be reached, what their card says.
 
 import { readReport } from './absence.ts';
+import { Awaited } from './awaited.ts';
 import { endTime } from './format.ts';
 import { bare, local, resource } from './message.js';
 import { NameLookup } from './name-lookup.js';
@@ -35,8 +36,7 @@ export class People {
     this.photos = new Map(); // address → hash of the picture that somebody has now; '' for none
     this.names = new Map(); // address → name of one who is no contact; '' while it is looked up, or if nobody says
     this.asking = new Map(); // who wants to see me → what they say
-    this.awaited = new Set(); // of whom one wants to hear when they are free
-    this.freed = new Set(); // and who is by now
+    this.awaited = new Awaited(session);
     this.lookup = new NameLookup(session);
     this.temporary = new TemporaryPresence(session);
     this.outsiders = new Map(); // room and occupant ID or nickname → real JID of an external occupant; '' if the room hides it
@@ -45,19 +45,8 @@ export class People {
 
   changed() {
     this.grouped = undefined;
-    for (const jid of this.awaited) {
-      if (this.state(jid)?.look !== 'free') continue;
-      this.awaited.delete(jid);
-      this.freed.add(jid);
-      this.session.on.free(jid);
-    }
+    this.awaited.check();
     this.session.changed();
-  }
-
-  /** Asks, or stops asking, to be told when a user is available. */
-  toggleAwaited(jid) {
-    if (!this.awaited.delete(jid)) this.awaited.add(jid);
-    this.changed();
   }
 
   /** The roster's entries without the users who only watch this one. */
@@ -119,8 +108,10 @@ export class People {
     const from = el.getAttribute('from') ?? this.session.stream.jid;
     const jid = bare(from);
     const type = el.getAttribute('type');
-    if (type === 'subscribe') this.asking.set(jid, textOf(el, 'status'));
-    else if (type === 'unsubscribe' || type === 'unsubscribed' || type === 'subscribed') this.asking.delete(jid);
+    if (type === 'subscribe') {
+      this.asking.set(jid, textOf(el, 'status'));
+      this.lookup.request(jid);
+    } else if (type === 'unsubscribe' || type === 'unsubscribed' || type === 'subscribed') this.asking.delete(jid);
     if (type === 'unavailable' && !resource(from)) this.notices.set(jid, readReport(el));
     if (type === 'unavailable') this.devices.get(jid)?.delete(resource(from));
     else if (!type) {
@@ -249,21 +240,19 @@ export class People {
   }
 
   /** Asks somebody, and allows them the same: they need not ask back (RFC 6121 section 3.4). */
-  add(jid) {
-    this.session.stream.send(xml`<presence type='subscribe' to='${jid}'/>`);
-    this.session.stream.send(xml`<presence type='subscribed' to='${jid}'/>`);
-  }
-  accept(jid) {
-    if (['to', 'both'].includes(this.roster.get(jid)?.subscription)) this.session.stream.send(xml`<presence type='subscribed' to='${jid}'/>`);
-    else this.add(jid);
+  add(jid) { return this.#changeSubscription(jid, ['subscribe', 'subscribed']); }
+  accept(jid) { return this.subscribed(jid) ? this.#changeSubscription(jid, ['subscribed']) : this.add(jid); }
+  /** Denies a request, or ends the user's subscription. */
+  decline(jid) { return this.#changeSubscription(jid, ['unsubscribed']); }
+
+  async #changeSubscription(jid, types) {
+    const { stream, domain } = this.session;
+    await stream.deliver((id) => types.map((type) => xml`<presence type='${type}' id='${id}' to='${jid}'/>`), domain);
+
     this.asking.delete(jid);
     this.changed();
   }
-  decline(jid) {
-    this.session.stream.send(xml`<presence type='unsubscribed' to='${jid}'/>`);
-    this.asking.delete(jid);
-    this.changed();
-  }
+
   remove(jid) { return this.session.stream.set(xml`<query xmlns='${ns.roster}'><item jid='${jid}' subscription='remove'/></query>`); }
 }
 

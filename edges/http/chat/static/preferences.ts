@@ -1,5 +1,5 @@
-// What the user has set for single conversations: marked as unread, closed, or muted. Each has an item in a private PEP
-// node (XEP-0223), so all browsers agree, and the server reads the muting for push notifications.
+// What the user has set for single conversations: marked as unread, closed, muted, or awaited. Each has an item in a
+// private PEP node (XEP-0223), so all browsers agree, and the server reads the muting for push notifications.
 
 import type { Conversation } from './conversation.js';
 import { readLevel } from './notification-level.js';
@@ -13,11 +13,13 @@ const retryDelay = 5000;
 interface Session {
   open: Conversation | null;
   stream: Stream;
+  people: { awaited: { update(): void } };
   changed(): void;
   publish(node: string, id: string, content: unknown): Promise<unknown>;
 }
 
-interface Preference { unread?: boolean, closedAt?: number, muted?: boolean }
+/** awaited: when the user asked to be notified once the other is available. freed: that has happened. */
+interface Preference { unread?: boolean, closedAt?: number, muted?: boolean, awaited?: number, freed?: boolean }
 
 function parse(item: Element): Preference {
   const el = child(item, 'conversation', ns.chat);
@@ -25,11 +27,18 @@ function parse(item: Element): Preference {
     unread: el?.getAttribute('unread') === 'true',
     closedAt: Date.parse(el?.getAttribute('closed-at') ?? '') || undefined,
     muted: readLevel(el) === 'never',
+    awaited: Date.parse(el?.getAttribute('awaited') ?? '') || undefined,
+    freed: el?.getAttribute('freed') === 'true',
   };
 }
 
-function serialize({ unread, closedAt, muted }: Preference) {
-  const attributes = [unread && xml` unread='true'`, closedAt && xml` closed-at='${new Date(closedAt).toISOString()}'`];
+function serialize({ unread, closedAt, muted, awaited, freed }: Preference) {
+  const attributes = [
+    unread && xml` unread='true'`,
+    closedAt && xml` closed-at='${new Date(closedAt).toISOString()}'`,
+    awaited && xml` awaited='${new Date(awaited).toISOString()}'`,
+    freed && xml` freed='true'`,
+  ];
   return xml`<conversation xmlns='${ns.chat}'${attributes}>${muted && xml`<notify xmlns='${notifyNamespace}'><never/></notify>`}</conversation>`;
 }
 
@@ -53,6 +62,12 @@ export class Preferences {
     return closedAt !== undefined && (talk.latest?.time ?? 0) <= closedAt;
   }
 
+  /** The users of whose availability the user wants to be notified, or has been. */
+  awaited(): { jid: string, since: number, freed: boolean }[] {
+    return [...this.#all].flatMap(([jid, { awaited, freed }]) => (awaited ? { jid, since: awaited, freed: !!freed } : []));
+  }
+
+  setAwaited(jid: string, awaited: number | undefined, freed = false): Promise<void> { return this.#change(jid, { awaited, freed }); }
   mute(jid: string, muted: boolean): Promise<void> { return this.#change(jid, { muted }); }
   markUnread(jid: string, unread: boolean): Promise<void> { return this.#change(jid, { unread }); }
   close(talk: Conversation): Promise<void> { return this.#change(talk.jid, { unread: false, closedAt: Math.max(Date.now(), talk.latest?.time ?? 0) }); }
@@ -80,6 +95,7 @@ export class Preferences {
       const jid = item.getAttribute('id') ?? '';
       if (item.localName === 'retract') this.#all.delete(jid); else this.#all.set(jid, parse(item));
     }
+    this.#session.people.awaited.update();
     this.#session.changed();
   }
 
@@ -112,6 +128,7 @@ export class Preferences {
       });
       this.#all.delete(jid);
     }
+    this.#session.people.awaited.update();
     this.#session.changed();
   }
 }

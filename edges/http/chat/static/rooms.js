@@ -12,7 +12,7 @@ import { isTemporary, keepTrying } from './retry.ts';
 import { RoomAccounts } from './room-accounts.ts';
 import { statusFor } from './room-status.ts';
 import { child, children, form, ns, textOf, xml } from './xml.js';
-import { refusal } from './stream.js';
+import { refusal, requireConnection } from './stream.js';
 import { tr } from './texts.js';
 
 const search = 'urn:xmpp:channel-search:0:search';
@@ -79,7 +79,7 @@ export class Rooms {
       const auto = ['true', '1'].includes(conference.getAttribute('autojoin'));
       const added = !!child(child(conference, 'extensions'), 'added', ns.chat); // by the server, for a new member
       if (added && !auto) continue; // a password is required; the user may be in the room already
-      if (known && !(added && known.problem)) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name, password: textOf(conference, 'password') || known.password }); if (!auto && known.here) this.leave(jid, true); continue; }
+      if (known && !(added && known.problem)) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name, password: textOf(conference, 'password') || known.password }); if (!auto && known.here) this.leave(jid); continue; }
       if (!auto) continue;
       const joined = child(child(conference, 'extensions'), 'joined', ns.chat);
       this.enter(jid, {
@@ -99,7 +99,7 @@ export class Rooms {
     const exit = () => {
       if (this.all.get(jid) !== room || room.saved || room.problem) return;
       if (talks.refused(jid)) this.#leaveButList(room);
-      else this.leave(jid, true);
+      else this.leave(jid);
     };
 
     // The room's node can be behind the user's, and gives no reason once the user has left. A group chat does not
@@ -123,6 +123,7 @@ export class Rooms {
    * @param {{name?: string, nick?: string, password?: string, saved?: boolean, make?: object, persistent?: boolean, tracked?: boolean, added?: boolean}} [options]
    */
   enter(jid, { name, nick, password, saved = false, make, persistent, tracked, added } = {}) {
+    if (this.all.get(jid)?.deleted) this.#forgetDeleted(jid);
     let room = this.all.get(jid);
     if (!room) this.all.set(jid, room = { jid, people: new Map(), topic: '' });
     Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, persistent: persistent ?? room.persistent, make, problem: undefined, deleted: false, unjoined: false });
@@ -132,6 +133,15 @@ export class Rooms {
     talk.added ||= added;
     talk.since ??= Date.now() * (saved ? 0 : 1);
     return new Promise((resolve, reject) => { Object.assign(room, { resolve, reject }); this.#knock(room); });
+  }
+
+  /** A new room with a deleted one's JID has nothing of it. */
+  #forgetDeleted(jid) {
+    const talk = this.session.talks.get(jid, true);
+    this.all.delete(jid);
+    this.session.store.set('deleted-room', undefined);
+    talk.unload();
+    Object.assign(talk, { summary: undefined, seen: '', tracked: false, added: false });
   }
 
   /** Lists a room that the user is not in, so that a refused message in it can be read and removed. */
@@ -274,6 +284,8 @@ export class Rooms {
     room.features = new Set(children(info, 'feature').map((f) => f.getAttribute('var')));
     if (room.list) room.list.count = Number(infoField(info, 'muc#roominfo_occupants')) || room.list.count;
     room.permissions = readPermissions(info);
+    const denies = (option) => ['0', 'false'].includes(infoField(info, `muc#roomconfig_${option}`)); // a room that does not say may allow it
+    Object.assign(room, { openSubject: !denies('changesubject'), openInvites: !denies('allowinvites') });
     this.#refreshPins(room);
     const has = (name) => room.features.has(name);
     room.accounts?.describe(has('muc_nonanonymous') && this.inCluster(room.jid), infoField(info, '{urn:muster:rooms}disclosed'));
@@ -288,9 +300,8 @@ export class Rooms {
     const invited = el.getAttribute('type') === 'error' && this.sentInvitations.get(el.getAttribute('id'));
     if (!room || child(el, 'body')) return false;
     if (invited) {
-      const { text } = refusal(el), name = this.session.name(invited);
       room.asked?.delete(invited);
-      this.session.on.rejected(text ? tr`${name} could not be invited: ${text}` : tr`${name} could not be invited.`);
+      this.session.on.rejected(this.#notInvited(invited, refusal(el)));
     } else if (item?.hasAttribute('affiliation')) {
       const user = bare(item.getAttribute('jid'));
       if (this.isGroupChat(room.jid)) room.asked?.delete(user);
@@ -315,7 +326,11 @@ export class Rooms {
     room.here = false;
     const reason = textOf(child(x, 'item'), 'reason');
     const why = child(x, 'destroy') ? tr`This room was deleted.` : codes.includes('301') ? tr`You are banned from this room.` : codes.includes('307') ? tr`You were removed from this room.` : codes.includes('321') || codes.includes('322') ? tr`You were removed from this invite-only room.` : '';
-    if (child(x, 'destroy')) { room.deleted = true; this.#unsave(room); }
+    if (child(x, 'destroy')) {
+      room.deleted = true;
+      this.session.store.set('deleted-room', room.jid); // the URL may still name it after a reload
+      if (room.saved) this.#unsave(room).catch(() => {}); // the next login tries to join, and learns it again
+    }
     if (why) {
       room.problem = reason ? `${why} ${reason}` : why;
       room.people.clear();
@@ -327,7 +342,10 @@ export class Rooms {
     const room = this.all.get(jid);
     if (room) { room.topic = m.subject; room.topicBy = resource(m.from); this.session.changed(); }
   }
-  setTopic(jid, text) { this.session.stream.send(xml`<message type='groupchat' to='${jid}'><subject>${text}</subject></message>`); }
+
+  async setTopic(jid, text) {
+    await this.session.stream.deliver((id) => [xml`<message type='groupchat' id='${id}' to='${jid}'><subject>${text}</subject></message>`], jid);
+  }
 
   /** Bookmarks a room for all devices. The extension says that its unread messages are tracked, and whether it is persistent. */
   async save(jid, notificationLevel, pinned) {
@@ -347,31 +365,58 @@ export class Rooms {
   pinned(jid) { return !!child(this.extensions.get(jid), 'pinned', pinning); }
   pin(jid, pinned) { return this.save(jid, undefined, pinned); }
 
-  #unsave(room) {
-    if (!room.saved) return;
+  async #unsave(room) {
+    const { saved } = room;
     room.saved = false;
-    this.session.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><retract node='${ns.bookmarks}' notify='true'><item id='${room.jid}'/></retract></pubsub>`).catch(() => {});
+    try {
+      await this.session.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><retract node='${ns.bookmarks}' notify='true'><item id='${room.jid}'/></retract></pubsub>`);
+    } catch (error) {
+      if (error.condition === 'item-not-found') return;
+      room.saved = saved;
+      throw error;
+    }
   }
 
-  leave(jid, elsewhere = false) {
+  /** Leaves a room on all devices. */
+  async quit(jid) {
+    const room = this.all.get(jid);
+    if (room) await this.#unsave(room);
+    this.leave(jid);
+  }
+
+  /** Leaves a room in this session. */
+  leave(jid) {
     const room = this.all.get(jid);
     if (!room) return;
     room.leaving = true;
     this.session.stream.send(xml`<presence type='unavailable' to='${jid}/${room.nick}'/>`);
-    if (!elsewhere) this.#unsave(room);
     this.all.delete(jid);
     this.session.talks.all.delete(jid);
     if (this.session.open?.jid === jid) this.session.on.closed();
     this.session.changed();
   }
 
-  invite(jid, person, reason) {
-    const room = this.all.get(jid);
-    room.asked = new Set([...room.asked ?? [], person]);
+  /** Invites users. One refusal does not stop the others. */
+  async invite(jid, users) {
+    requireConnection(this.session.stream);
+    const outcomes = await Promise.allSettled(users.map((user) => this.#inviteOne(jid, user)));
+
+    const failures = outcomes.flatMap(({ reason }, n) => (reason ? this.#notInvited(users[n], reason) : []));
+    if (failures.length) throw new Error(failures.join(' '));
+  }
+
+  async #inviteOne(jid, user) {
+    const invitation = (id) => [xml`<message to='${jid}' id='${id}'><x xmlns='${ns.mucUser}'><invite to='${user}'/></x></message>`];
+    this.sentInvitations.set(await this.session.stream.deliver(invitation, jid), user);
+
+    const room = this.all.get(jid), added = this.isGroupChat(jid) && room?.members?.has(user);
+    if (room && !added) room.asked = new Set([...room.asked ?? [], user]);
     this.session.changed();
-    const id = crypto.randomUUID();
-    this.sentInvitations.set(id, person);
-    this.session.stream.send(xml`<message to='${jid}' id='${id}'><x xmlns='${ns.mucUser}'><invite to='${person}'>${reason && xml`<reason>${reason}</reason>`}</invite></x></message>`);
+  }
+
+  #notInvited(user, { text }) {
+    const name = this.session.name(user);
+    return text ? tr`${name} could not be invited: ${text}` : tr`${name} could not be invited.`;
   }
 
   /** Offers the invitation in a live message. Returns true if the message is the room's, and so belongs to no conversation. */

@@ -1,5 +1,6 @@
 // Somebody who is logged in: their stream, and all that comes over it.
 
+import { AccountSettings, unloadedSettings } from './account-settings.ts';
 import { Alerts } from './alerts.ts';
 import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
@@ -25,7 +26,9 @@ import { keepTrying } from './retry.ts';
 import { Rooms } from './rooms.js';
 import { Store, kept, leave, place } from './store.js';
 import { Stream } from './stream.js';
+import { Takeover } from './takeover.ts';
 import { toBase64 } from './scram.js';
+import { tr } from './texts.ts';
 import { child, children, ns, textOf, xml } from './xml.js';
 
 const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.correct, ns.reactions, ns.reply, ns.retract, ns.invite, ns.ping, 'urn:xmpp:styling:0',
@@ -35,12 +38,15 @@ const identity = `client/web//${clientName}`;
 const unprobedServices = ['Publish-subscribe', 'User directory', 'File transfer proxy']; // as the server names them; none hosts rooms or uploads
 
 export class Session {
-  /** on: changed(), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */
+  /** on: changed(), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid, id), closed() when the open room is left, renamed(moves), ended(reason). */
   constructor(jid, { stay, sso, agent, token, place: n }, nodes, on) {
     Object.assign(this, { on, stay, sso, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, log: {} });
     this.store = new Store(jid, stay);
     this.shared = new Store(jid, stay || !!sso); // by the tabs of this login
-    this.settings = { receipts: true, typing: true, notify: 'all', sound: true, show: 'auto', line: '', ...this.shared.get('settings') };
+    /** @type {Record<string, any>} this browser's, and those of AccountSettings */
+    this.settings = { ...this.shared.get('settings'), ...unloadedSettings };
+    this.account = new AccountSettings(this);
+    this.takeover = new Takeover(this);
     this.attention = new Attention({ conversation: () => (this.stream?.online ? this.open?.jid : undefined), changed: () => this.#attentionChanged() });
     this.pauses = new Pauses(this);
     this.alerts = new Alerts(this);
@@ -72,7 +78,8 @@ export class Session {
     const tab = sso ? await place(s.userAgent) : s.place;
     s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
       online: (fresh, moved, sameConnection) => s.#online(fresh, moved, sameConnection),
-      offline: () => { s.away = Date.now(); s.changed(); },
+      offline: () => { s.away = s.stream.stalled ?? Date.now(); s.changed(); },
+      stalled: () => s.changed(),
       disconnected: () => { s.talks.interrupt(); s.changed(); },
       canWait: () => document.visibilityState !== 'visible' && !s.calls.active && !s.talks.waiting.length && !s.uploads.all.size,
       retry: (at) => { s.next = at; s.changed(); },
@@ -81,31 +88,15 @@ export class Session {
       stanza: (el) => s.#take(el),
       acked: (id) => s.talks.acked(id),
     });
-    s.#takeUp();
+    s.takeover.start();
     if (password === undefined) { s.away = Date.now(); s.stream.resume(); } else {
-      try { await s.stream.start(); } catch (error) { leave(); throw error; }
+      try { await s.stream.start(); } catch (error) { s.takeover.stop(); leave(); throw error; }
     }
     s.attention.start(jid);
     s.alerts.start();
     document.addEventListener('visibilitychange', s.#visibilityChanged);
     s.ticker = setInterval(() => { s.attention.refresh(); s.status.sync(); }, 15_000);
     return s;
-  }
-
-  /** What waited when this tab or another one was closed. */
-  #takeUp() {
-    const places = new Set(this.store.keys().flatMap((key) => /^(?:waiting|refused)\.(\d+)$/.exec(key)?.[1] ?? []).map(Number));
-    for (const n of places) {
-      const keys = [`waiting.${n}`, `refused.${n}`];
-      const take = () => {
-        const [waiting, refused] = keys.map((key) => this.store.get(key) ?? []);
-        if (n !== this.place) for (const key of keys) this.store.set(key, undefined);
-        this.talks.restore(waiting, refused);
-        this.changed();
-      };
-      if (n === this.place) take();
-      else navigator.locks?.request(`muster-chat.${this.agent}.${n}`, { ifAvailable: true }, (lock) => { if (lock) take(); });
-    }
   }
 
   changed() {
@@ -131,7 +122,7 @@ export class Session {
     const { stream, talks, people, rooms } = this;
     if (moved) this.log.moved = { at: Date.now(), took: Date.now() - (stream.since ?? Date.now()), fresh };
     this.calls.online();
-    if (fresh || !this.push.current) this.push.sync();
+    if (!fresh && this.account.loaded && !this.push.current) this.push.sync(); // a new session first loads the settings
     this.since ??= Date.now();
     this.away = this.next = undefined;
     this.changed();
@@ -147,7 +138,7 @@ export class Session {
     people.lookup.request(this.me); // the default nickname in rooms
     const { sessions } = stream;
     await Promise.all([
-      this.#load(() => this.#items(statusNode).then((items) => this.status.takeItems(items, true))),
+      this.#load(() => this.#items(statusNode).then((items) => this.#takeChoices(items, true))),
       this.#load(() => people.load()),
       this.#load(() => this.blocking.load()),
       this.preferences.load(),
@@ -173,6 +164,20 @@ export class Session {
     this.alerts.catchUp(Promise.resolve());
     talks.outbox.flush();
     this.calls.ringWaiting();
+    this.changed();
+  }
+
+  /** Takes items of the status node, or all of them. */
+  #takeChoices(items, all) {
+    this.status.takeItems(items, all);
+    this.account.take(items.find((item) => item.getAttribute('id') === 'settings'), all);
+  }
+
+  /** Applies the account's settings after a change, or after a login has loaded them. */
+  settingsChanged(before, loaded) {
+    this.talks.sendReceipts();
+    if (loaded || before.sound !== this.settings.sound) this.alerts.soundChanged();
+    if (loaded || before.notify !== this.settings.notify) this.push.sync();
     this.changed();
   }
 
@@ -221,7 +226,10 @@ export class Session {
   }
 
   /** Changes the password (XEP-0077), which ends what the old one opened on other devices. */
-  async setPassword(password) {
+  async setPassword(current, password) {
+    await this.stream.verify(current).catch((error) => {
+      throw error.condition === 'not-authorized' ? new Error(tr`The current password is incorrect.`) : error;
+    });
     await this.stream.set(xml`<query xmlns='${ns.register}'><username>${this.me.split('@')[0]}</username><password>${password}</password></query>`, this.domain);
     this.stream.renew(password);
   }
@@ -285,7 +293,7 @@ export class Session {
     const node = items?.getAttribute('node');
     if (node === ns.displayed) for (const item of children(items, 'item')) this.#markerEvent(item, delayed);
     if (node === preferencesNode) this.preferences.take(children(items));
-    if (node === statusNode) this.status.takeItems(children(items, 'item'));
+    if (node === statusNode) this.#takeChoices(children(items, 'item'), false);
     if (node === ns.bookmarks) this.rooms.bookmarked(children(items));
     this.changed();
   }
@@ -321,6 +329,7 @@ export class Session {
   /** What this page says of its user: free, away or dnd. */
   get mood() { return this.status.mood; }
 
+  /** Changes settings of this browser. */
   set(changes) {
     Object.assign(this.settings, changes);
     this.shared.set('settings', { ...this.shared.get('settings'), ...changes }); // other tabs' changes stay
@@ -335,6 +344,7 @@ export class Session {
   #end() {
     for (const call of this.calls.live) call.close();
     clearInterval(this.ticker);
+    this.takeover.stop();
     this.attention.stop();
     this.alerts.stop();
     document.removeEventListener('visibilitychange', this.#visibilityChanged);
@@ -344,6 +354,8 @@ export class Session {
   async leave() {
     this.calls.leave();
     this.talks.markers.flush();
+    this.store.close();
+    this.shared.close();
     await this.stream.stop();
     this.#end();
     await this.alerts.clear();

@@ -32,6 +32,7 @@ export class Status {
   /** @type {import('./missed-email.ts').EmailChoice | undefined} until it is loaded */
   email;
   #announced = '';
+  #choice = automatic;
   /** @type {import('./absence.ts').Absence | undefined} */
   #absence;
 
@@ -40,8 +41,8 @@ export class Status {
 
   /** @returns {Choice} */
   get choice() {
-    const { show, line, until } = this.session.settings;
-    return until && until <= Date.now() ? automatic : { show, line, until };
+    const { until } = this.#choice;
+    return until && until <= Date.now() ? automatic : this.#choice;
   }
 
   /** @returns {import('./absence.ts').Absence | undefined} */
@@ -111,29 +112,29 @@ export class Status {
     this.session.changed();
   }
 
-  /** @param {Partial<Choice>} changes */
-  choose(changes) {
-    const choice = { ...this.choice, ...changes };
-    this.session.set({ ...(choice.show === 'auto' && !choice.line ? automatic : choice), unsaved: true });
-    return this.sync();
+  /**
+   * A choice does not wait for the connection, because it would then replace a later one from another device.
+   * @param {Choice} wanted
+   */
+  async choose(wanted) {
+    const choice = wanted.show === 'auto' && !wanted.line ? automatic : wanted, { show, line, until } = choice;
+    await this.session.publish(statusNode, 'current', xml`<status xmlns='${ns.chat}' show='${show}'${until && xml` until='${stamp(until)}'`}>${line}</status>`);
+    this.#apply(choice);
   }
 
-  /** Updates the presence, and stores a choice that the server does not have yet. */
-  async sync() {
-    const { session } = this;
+  /** @param {Choice} choice */
+  #apply(choice) {
+    this.#choice = choice;
+    this.update();
+    this.session.changed();
+  }
+
+  /** Updates the presence after a change of attention, or of the time. */
+  sync() {
+    const { stream, domain } = this.session;
     this.update();
     // The server holds back presence for a hidden tab (XEP-0352) until it sends something else.
-    if (this.#idle && this.choice.show === 'auto' && this.mood === 'free') session.stream.get(xml`<ping xmlns='${ns.ping}'/>`, session.domain).catch(() => {});
-    if (!session.settings.unsaved || !session.stream.online) return;
-    const item = this.#item();
-    const refusal = await session.publish(statusNode, 'current', item).then(() => null, (/** @type {unknown} */ error) => error);
-    const final = !refusal || ['cancel', 'modify', 'auth'].includes(refusal.type); // without PEP, the status stays in this browser
-    if (final && String(item) === String(this.#item())) session.set({ unsaved: false });
-  }
-
-  #item() {
-    const { show, line, until } = this.choice;
-    return xml`<status xmlns='${ns.chat}' show='${show}'${until && xml` until='${stamp(until)}'`}>${line}</status>`;
+    if (this.#idle && this.choice.show === 'auto' && this.mood === 'free') stream.get(xml`<ping xmlns='${ns.ping}'/>`, domain).catch(() => {});
   }
 
   /**
@@ -153,10 +154,18 @@ export class Status {
   /** @param {Element | null | undefined} item the stored status, if there is any */
   take(item) {
     const el = child(item, 'status', ns.chat), show = el?.getAttribute('show');
-    if (this.session.settings.unsaved) return;
-    if (['auto', 'free', 'away', 'dnd'].includes(show)) {
-      this.session.set({ show, line: el.textContent, until: Date.parse(el.getAttribute('until')) || undefined });
-      this.update();
-    } else if (!item && (this.choice.show !== 'auto' || this.choice.line)) this.choose({}); // chosen in an earlier release
+    const valid = ['auto', 'free', 'away', 'dnd'].includes(show);
+    this.#apply(valid ? { show, line: el.textContent.trim(), until: Date.parse(el.getAttribute('until')) || undefined } : automatic);
+    if (this.session.settings.show) this.#inherit(!!item).catch(() => {}); // the next login repeats it
+  }
+
+  /**
+   * Moves a status that an earlier release has stored in this browser to the account.
+   * @param {boolean} outdated whether the account has one
+   */
+  async #inherit(outdated) {
+    const { show, line = '', until } = this.session.settings;
+    if (!outdated && (show !== 'auto' || line)) await this.choose({ show, line, until });
+    this.session.set({ show: undefined, line: undefined, until: undefined, unsaved: undefined });
   }
 }

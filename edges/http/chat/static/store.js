@@ -24,7 +24,9 @@ export const loggedOut = ({ key, newValue }) => key === `${prefix}login` && !new
 export class Store {
   constructor(jid, stay) { this.area = stay ? localStorage : sessionStorage; this.jid = jid; }
   get(key) { return read(this.area, `${this.jid}.${key}`); }
-  set(key, value) { write(this.area, `${this.jid}.${key}`, value); }
+  set(key, value) { if (!this.closed) write(this.area, `${this.jid}.${key}`, value); }
+  /** Ignores later writes, which would outlast a logout. */
+  close() { this.closed = true; }
   keys() { return Object.keys(this.area).filter((k) => k.startsWith(`${prefix}${this.jid}.`)).map((k) => k.slice(prefix.length + this.jid.length + 1)); }
 }
 
@@ -35,7 +37,7 @@ export const forget = () => {
 /** Deletes the drafts and unsent messages of other users, except those of a user who stays logged in. */
 export function forgetOthers(jid) {
   const owners = [jid, kept.get()?.jid].map((owner) => `${prefix}${owner}.`);
-  const isForeignText = (key) => key.startsWith(prefix) && /\.(draft|waiting|refused)\./.test(key) && !owners.some((owner) => key.startsWith(owner));
+  const isForeignText = (key) => key.startsWith(prefix) && /\.(draft|waiting|refused|unfinished)\./.test(key) && !owners.some((owner) => key.startsWith(owner));
   for (const area of [localStorage, sessionStorage]) for (const key of Object.keys(area).filter(isForeignText)) area.removeItem(key);
 }
 
@@ -46,11 +48,14 @@ export const theme = { get: () => read(localStorage, 'theme'), set: (name) => wr
 
 export const language = { get: () => read(localStorage, 'language'), set: (name) => write(localStorage, 'language', name) };
 
+/** The name of the Web Lock that a tab holds for its place. */
+export const placeLock = (agent, n) => `${prefix}${agent}.${n}`;
+
 /** A name for this tab among those that are open with the same log-in, held while it is open: each needs a place of its own. */
 export async function place(agent, former) {
   if (!navigator.locks) return 0;
   const take = (n, options) => new Promise((resolve, reject) => {
-    navigator.locks.request(`${prefix}${agent}.${n}`, options, (lock) => {
+    navigator.locks.request(placeLock(agent, n), options, (lock) => {
       resolve(!!lock);
       return lock && new Promise((done) => { release.push(done); });
     }).catch(reject);

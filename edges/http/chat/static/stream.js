@@ -11,6 +11,8 @@ const delayFactor = 4; // times the delay of its recent answers, if that is long
 export const maxPatience = 60_000;
 export const pauses = [0, 500, 1000, 2000, 4000, 8000]; // between rounds over all nodes
 export const hiddenDelay = 10_000; // at most, before a hidden tab reconnects
+const askDelay = 1500; // ms after an unanswered write at which the node is asked whether it is there
+const stallDelay = 2500; // ms after that at which the user is told
 const answerTime = 30_000; // for a request
 const partingTime = 2000; // for a node to make a token void
 
@@ -22,6 +24,13 @@ export class Refused extends Error {
   }
 }
 
+const notConnected = () => new Refused('offline', tr`Not connected to the server.`);
+
+/** Refuses an action that cannot wait for the connection. */
+export function requireConnection(stream) {
+  if (!stream.online || stream.stalled) throw notConnected();
+}
+
 /** What an error stanza says. */
 export function refusal(el) {
   const error = child(el, 'error');
@@ -31,9 +40,15 @@ export function refusal(el) {
 
 /**
  * who: {local, domain, password?, bearer?, token?, agent, tag}. on: functions that are told
- * of online(fresh, moved, sameConnection), offline(), disconnected(), retry(at), ended(reason), token(text), stanza(el), acked(id). on.canWait() says whether other clients may reconnect first.
+ * of online(fresh, moved, sameConnection), offline(), disconnected(), retry(at), ended(reason), token(text), stanza(el), acked(id), stalled(). on.canWait() says whether other clients may reconnect first.
  */
 export class Stream {
+  /** @type {number | undefined} since when the node has left a write unanswered, once that has lasted some seconds */
+  stalled;
+  #stallTimer;
+  /** By the ID of a stanza that deliver() waits for: its refusal, if one has arrived. */
+  #deliveries = new Map();
+
   constructor(who, nodes, on) {
     Object.assign(this, { who, nodes, on, at: 0, round: 0, state: 'idle', unacked: [], requests: new Map(), handled: 0, acked: 0, previous: '', jid: '' });
     this.serial = Math.random().toString(36).slice(2, 8);
@@ -86,6 +101,20 @@ export class Stream {
     this.socket?.close();
   }
 
+  /** Checks the user's password with a login on another connection. It rejects a wrong one. */
+  async verify(password) {
+    requireConnection(this);
+    const check = new Stream({ ...this.who, password, bearer: undefined, token: () => undefined }, [this.node], {});
+    check.parting = true;
+    try {
+      await check.#attempt(this.node);
+    } catch (error) {
+      throw error instanceof Refused ? error : notConnected();
+    } finally {
+      check.#end();
+    }
+  }
+
   /** Tries at once: the network is back, or somebody looks. */
   hurry() {
     if (this.online) this.#ask();
@@ -102,19 +131,49 @@ export class Stream {
     this.#lost(this.socket);
   }
 
-  /** Sends a stanza. on.acked(id) is called when the server has it. */
+  /**
+   * Sends a stanza. on.acked(id) is called when the server has it. Without an ID, it is only for what a new session
+   * repeats or does not need, such as presence. The user's actions use the outbox, request() or deliver().
+   */
   send(stanza, id) {
     if (!this.online) return false;
     this.unacked.push({ text: String(stanza), id });
     this.#write(stanza);
-    if (id) this.#ask();
+    if (id) {
+      this.#ask();
+      this.#expectAnswer();
+    }
     return true;
+  }
+
+  /**
+   * Sends messages or presence that cannot wait, and rejects unless they were accepted. Such stanzas have no result,
+   * so a ping follows them on the same path, and a refusal precedes its answer.
+   * @param {(id: string) => unknown[]} stanzas
+   * @param {string} to who decides on them
+   * @returns {Promise<string>} their ID, which a later refusal has
+   */
+  async deliver(stanzas, to) {
+    requireConnection(this);
+    const id = crypto.randomUUID();
+    this.#deliveries.set(id, undefined);
+    try {
+      for (const stanza of stanzas(id)) this.send(stanza);
+      await this.get(xml`<ping xmlns='${ns.ping}'/>`, to).catch((error) => { if (!error.element) throw error; }); // an error is an answer too
+
+      const refused = this.#deliveries.get(id);
+      if (refused) throw refused;
+      return id;
+    } finally {
+      this.#deliveries.delete(id);
+    }
   }
 
   /** Sends a request and returns the answer. */
   request(type, body, to, time = answerTime, id = this.id()) {
     return new Promise((resolve, reject) => {
-      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(new Refused('offline', tr`Not connected to the server.`));
+      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(notConnected());
+      this.#expectAnswer();
       const timer = setTimeout(() => { this.requests.delete(id); reject(new Refused('timeout', tr`The server did not respond.`)); }, time);
       this.requests.set(id, { resolve, reject, timer, to });
     });
@@ -129,6 +188,27 @@ export class Stream {
   #ask() {
     this.#write(xml`<r xmlns='${ns.sm}'/>`);
     this.asked ??= Date.now();
+  }
+
+  /** Tells the user of a silent connection long before it is given up. */
+  #expectAnswer() {
+    const written = Date.now();
+    this.#stallTimer ??= setTimeout(() => {
+      if (this.online && !this.asked) this.#ask();
+      this.#stallTimer = setTimeout(() => {
+        this.stalled = written;
+        this.on.stalled?.();
+      }, stallDelay);
+    }, askDelay);
+  }
+
+  #endStall() {
+    clearTimeout(this.#stallTimer);
+    this.#stallTimer = undefined;
+    if (!this.stalled) return;
+
+    this.stalled = undefined;
+    this.on.stalled?.();
   }
 
   #watch() {
@@ -179,6 +259,7 @@ export class Stream {
   #end() {
     this.state = 'ended';
     clearInterval(this.ticker);
+    clearTimeout(this.#stallTimer);
     clearTimeout(this.timer);
     this.dialer.close();
     this.#closeSilent();
@@ -287,7 +368,7 @@ export class Stream {
       <user-agent id='${agent}'><software>Muster chat</software><device>${device()}</device></user-agent>
       ${!this.parting && this.previous && xml`<resume xmlns='${ns.sm}' previd='${this.previous}' h='${this.handled}'/>`}
       ${!this.parting && xml`<bind xmlns='${ns.bind}'><tag>${tag}</tag><enable xmlns='${ns.carbons}'/><enable xmlns='${ns.sm}' resume='true'/></bind>`}
-      ${mechanism === tokenMechanism ? xml`<fast xmlns='${ns.fast}'${this.parting && xml` invalidate='true'`}/>` : !bearer && tokens.includes(tokenMechanism) && xml`<request-token xmlns='${ns.fast}' mechanism='${tokenMechanism}'/>`}</authenticate>`));
+      ${mechanism === tokenMechanism ? xml`<fast xmlns='${ns.fast}'${this.parting && xml` invalidate='true'`}/>` : !bearer && !this.parting && tokens.includes(tokenMechanism) && xml`<request-token xmlns='${ns.fast}' mechanism='${tokenMechanism}'/>`}</authenticate>`));
     const outcome = async (el) => {
       if (el.localName === 'challenge') {
         socket.send(String(xml`<response xmlns='${ns.sasl2}'>${toBase64(await exchange.answer(fromBase64(el.textContent)))}</response>`));
@@ -325,7 +406,10 @@ export class Stream {
       const again = this.unacked;
       this.#stand(false);
       for (const { text } of again) this.#write(text);
-      if (again.length) this.#ask();
+      if (again.length) {
+        this.#ask();
+        this.#expectAnswer();
+      }
       return null;
     }
     const failed = child(el, 'failed', ns.sm);
@@ -347,6 +431,7 @@ export class Stream {
 
   #stand(fresh, sameConnection = false) {
     Object.assign(this, { state: 'online', heard: Date.now(), asked: undefined, round: 0 });
+    this.#endStall();
     const moved = this.last && this.last !== this.node;
     this.last = this.node;
     queueMicrotask(() => this.on.online(fresh, moved, sameConnection));
@@ -363,6 +448,8 @@ export class Stream {
     if (socket === this.silent) this.#silenceEnded(el);
     if (socket !== this.socket || this.state === 'ended') return;
     this.heard = Date.now();
+    this.#endStall();
+    if (this.asked && el.localName !== 'a') this.#expectAnswer();
     if (el.namespaceURI === ns.sm) {
       if (el.localName === 'r') this.#write(xml`<a xmlns='${ns.sm}' h='${this.handled}'/>`);
       if (el.localName === 'a') { this.#answered(); this.#acknowledge(el.getAttribute('h')); }
@@ -378,6 +465,10 @@ export class Stream {
       this.requests.delete(el.getAttribute('id'));
       clearTimeout(r.timer);
       if (el.getAttribute('type') === 'result') r.resolve(el); else r.reject(refusal(el));
+      return;
+    }
+    if (el.getAttribute('type') === 'error' && this.#deliveries.has(el.getAttribute('id'))) {
+      this.#deliveries.set(el.getAttribute('id'), refusal(el));
       return;
     }
     try { this.on.stanza(el); } catch (error) { console.error(error); } // one stanza's trouble is no other's

@@ -12,6 +12,7 @@ export const fence = '```';
 export const listItem = /^([ \t]*)([-*•]|\d{1,4}[.)])[ \t]/;
 
 const directives = '*_~`';
+const quotation = /^>(?![\d=])/; // ">5" is a comparison
 const maxDepth = 4; // levels of quotes or spans; deeper ones stay text
 // The server's writer puts a URL in angle brackets if its end would be ambiguous. Both are tested with internal/format/styling/testdata/links.json.
 const delimitedLink = /(?<=<)https?:\/\/[^\s<>"\p{Cf}]+(?=>)/u;
@@ -32,9 +33,9 @@ export const parseStyling = (text, depth = 0) => {
       const caption = line.slice(fence.length), code = lines.slice(i + 1, end).join('\n');
       blocks.push(code ? { type: 'code', caption, text: code } : { type: 'code', caption: '', text: caption || fence });
       i = end;
-    } else if (line.startsWith('>') && depth < maxDepth) {
+    } else if (quotation.test(line) && depth < maxDepth) {
       const quoted = [];
-      for (; lines[i]?.startsWith('>'); i++) quoted.push(lines[i].replace(/^>\s?/, ''));
+      for (; quotation.test(lines[i] ?? ''); i++) quoted.push(lines[i].replace(/^>\s?/, ''));
       i--;
       blocks.push({ type: 'quote', blocks: parseStyling(quoted.join('\n'), depth + 1) });
     } else if (item) {
@@ -117,4 +118,20 @@ const sourceOf = (span) => (typeof span === 'string' ? span : 'directive' in spa
 export const isPlainlyStyled = ({ directive, spans }, next = '') => {
   const inner = spans.map(sourceOf).join('');
   return directive === '`' || !(/^[.,;:/\\=)\]}]|[([{/\\=]$/.test(inner) || inner.includes(directive) || /^[\w/(]/.test(sourceOf(next)));
+};
+
+/** @type {(spans: Span[]) => string} */
+const displayedText = (spans) => spans.map((span, at) => {
+  const hidden = typeof span !== 'string' && 'directive' in span && isPlainlyStyled(span, spans[at + 1]);
+  return hidden ? displayedText(span.spans) : sourceOf(span);
+}).join('');
+
+/** @type {(text: string) => string} A text without the directives that a message hides. */
+export const withoutDirectives = (text) => {
+  let inCode = false;
+  return text.split('\n').map((line) => {
+    const fenced = line.startsWith(fence);
+    if (fenced) inCode = !inCode;
+    return inCode || fenced || !/[*_~`]/.test(line) ? line : displayedText(parseSpans(line, 0));
+  }).join('\n');
 };

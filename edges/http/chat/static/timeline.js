@@ -41,6 +41,7 @@ import { Ranges } from './ranges.js';
  * @property {boolean} [markable]
  * @property {boolean} [unstyled]
  * @property {boolean} [edited]
+ * @property {Message} [update] the user's latest correction, retraction or reaction that the server has not acknowledged
  * @property {boolean} [gone] it was retracted
  * @property {{by: string, reason: string}} [moderation]
  * @property {Map<string, string[]>} [reactions] by author; the user is 'me'
@@ -417,7 +418,9 @@ export class Timeline {
     Object.assign(m, (correction ?? entry).content, correction && { edited: true });
     const receipt = updates.find((e) => e.author === 'peer' && e.m.displayed) ?? updates.find((e) => e.author === 'peer' && e.m.received);
     if (receipt && m.mine && !unsent(m)) Object.assign(m, { state: receipt.m.displayed ? 'read' : 'delivered', when: receipt.time });
-    const removals = [entry, ...updates].map((e) => e.content).filter((c) => c.gone || c.retracts);
+    const waiting = updates.filter((e) => e.m.state === 'waiting' && !e.m.call);
+    if (waiting.length) m.update = waiting.at(-1)?.m;
+    const removals = [entry, ...updates].filter((e) => !waiting.includes(e)).map((e) => e.content).filter((c) => c.gone || c.retracts);
     m.file = removals.length ? undefined : entry.file;
     if (removals.length) {
       Object.assign(m, { gone: true, text: '', el: undefined, notice: undefined, mentions: false, moderation: removals.find((c) => c.moderation)?.moderation });

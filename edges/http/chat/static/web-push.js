@@ -73,13 +73,13 @@ export class WebPush {
 
   /** @returns {Promise<string | undefined>} the note; undefined if the server did not answer */
   async #register() {
-    const { stream, store, shared, settings, stay, sso, token, userAgent: agent } = this.session;
+    const { stream, store, settings, stay, sso, token, userAgent: agent } = this.session;
     if (globalThis.Notification?.permission !== 'granted') return '';
     if (stay || sso) {
       await this.#takeOver();
       if (pushLogin.get() !== this.#login) return '';
     }
-    const wanted = (shared.get('settings') ?? settings).notify !== 'never'; // another tab may have changed it
+    const wanted = settings.notify !== 'never';
     if (!wanted) await this.end();
     const answer = await stream.get(xml`<push xmlns='${ns.chat}'/>`).catch((/** @type {unknown} */ error) => (unsupported(error) ? null : undefined));
     if (answer === undefined) return undefined;

@@ -2,10 +2,11 @@
 
 import { useState } from 'preact/hooks';
 import { localDate, type Absence } from '../absence.ts';
-import { isExternal } from '../names.js';
+import { isAlias, isExternal } from '../names.js';
 import { tr } from '../texts.ts';
 import { action, closeDialog, Dialog, Field, Form } from './dialog.tsx';
 import { useSession } from './session.ts';
+import { useUserResults } from './user-results.tsx';
 
 const oneDay = 86_400_000;
 
@@ -13,8 +14,13 @@ export function AbsenceDialog() {
   const s = useSession();
   const [absence] = useState<Absence | undefined>(s.status.absence);
   const lastDate = absence?.until ? localDate(absence.until) : '';
-  const known: string[] = [...s.people.roster.keys(), ...[...s.talks.all.values()].filter((talk) => !talk.room).map((talk) => talk.jid), absence?.deputy ?? ''];
-  const deputies = [...new Set(known)].filter((jid) => jid.includes('@') && !jid.includes('/') && jid !== s.me && !isExternal(jid))
+  const [words, setWords] = useState('');
+  const [deputy, setDeputy] = useState(absence?.deputy ?? '');
+  const { users } = useUserResults(words.trim());
+
+  // The chat with a deleted user stays, but has neither a roster item nor a name.
+  const existing = users.filter(({ jid, title }) => title !== undefined || s.people.roster.has(jid) || s.people.knownName(jid)).map(({ jid }) => jid);
+  const deputies = [...new Set([...existing, deputy])].filter((jid) => /^[^/]+@[^/]+$/.test(jid) && !isExternal(jid) && !isAlias(jid))
     .map((jid) => ({ jid, name: s.name(jid) as string })).sort((a, b) => a.name.localeCompare(b.name));
 
   function save(data: FormData) {
@@ -34,9 +40,10 @@ export function AbsenceDialog() {
           min={[lastDate, localDate(Date.now() + oneDay)].filter(Boolean).sort()[0]} />
         <div class="field">
           <label for="absence-deputy">{tr`Deputy (optional)`}</label>
-          <select id="absence-deputy" name="deputy">
+          <input id="deputy-search" type="search" autocomplete="off" placeholder={tr`Find a colleague`} aria-label={tr`Find a colleague`} onInput={(e) => setWords(e.currentTarget.value)} />
+          <select id="absence-deputy" name="deputy" value={deputy} onChange={(e) => setDeputy(e.currentTarget.value)}>
             <option value="">{tr`No deputy`}</option>
-            {deputies.map(({ jid, name }) => <option value={jid} selected={jid === absence?.deputy}>{name}</option>)}
+            {deputies.map(({ jid, name }) => <option key={jid} value={jid}>{name}</option>)}
           </select>
         </div>
       </Form>

@@ -9,7 +9,7 @@ import { useSession } from './session.ts';
 export function AlertSettings() {
   const s = useSession(), { alerts, settings } = s, permission = alerts.permission.value;
   const [result, setResult] = useState('');
-  useEffect(() => { void s.push.sync(); }, [s, settings.notify, tongue()]);
+  useEffect(() => { if (s.account.loaded) void s.push.sync(); }, [s, tongue()]);
   const test = () => alerts.test().then(
     () => setResult(tr`The test notification was sent. If you do not see it, check your system’s notification settings and its Do not disturb mode.`),
     (error) => setResult(tr`The browser refused the notification: ${errorText(error)}`));
@@ -21,13 +21,13 @@ export function AlertSettings() {
         {permission === 'default' && <div><button type="button" class="button" data-do="allow" onClick={action(() => alerts.requestPermission())}>{tr`Turn on notifications`}</button></div>}
         <label class="field">
           <span>{tr`Notify me`}</span>
-          <select id="notify-all" value={settings.notify} onChange={(event) => s.set({ notify: event.currentTarget.value })}>
+          <select id="notify-all" value={settings.notify} disabled={!s.account.loaded} onChange={action((event) => s.account.change({ notify: event.currentTarget.value }))}>
             <option value="all">{tr`For direct messages, group chats and mentions`}</option>
             <option value="never">{tr`Never`}</option>
           </select>
         </label>
         <label class="check">
-          <input type="checkbox" name="sound" checked={settings.sound} onChange={(event) => void alerts.setSound(event.currentTarget.checked)} />
+          <input type="checkbox" name="sound" checked={settings.sound} disabled={!s.account.loaded} onChange={action((event) => s.account.change({ sound: event.currentTarget.checked }))} />
           <span>{tr`Play a sound`}</span>
         </label>
         {permission === 'granted' && <div><button type="button" class="button" data-do="test-alert" onClick={action(test)}>{tr`Send a test notification`}</button></div>}
@@ -40,10 +40,10 @@ export function AlertSettings() {
 }
 
 function MissedEmail() {
-  const { status } = useSession();
+  const s = useSession(), { status } = s;
   useEffect(() => status.shareLanguage(), [status, tongue()]);
   const choices = [['15', tr`After 15 minutes`], ['60', tr`After 1 hour`], ['240', tr`After 4 hours`], ['never', tr`Never`]];
-  const choose = (select: HTMLSelectElement) => status.setEmail(select.value);
+  const choose = (select: HTMLSelectElement) => status.setEmail(select.value).finally(() => s.changed()); // a failure restores the stored value
   return (
     <label class="field">
       <span>{tr`Email me about messages that I have missed`}</span>

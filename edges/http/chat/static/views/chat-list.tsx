@@ -1,6 +1,6 @@
 // The sidebar's tab Chats: favorites and recent conversations.
 
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isUnread, keepOrder } from '../chat-order.ts';
 import { briefly, iso } from '../format.ts';
 import { shortName } from '../names.js';
@@ -17,6 +17,7 @@ import { useSession } from './session.ts';
 import type { Conversation, Session } from '../model.d.ts';
 import { VisibleList, type Position, type Ranges } from './visible-rows.tsx';
 
+const callOutcomeAge = 7 * 86_400_000; // ms; each outcome of a call in view costs an archive query
 const freezeTime = 2000; // ms after the pointer's last movement in which no row moves away from it
 
 /** Keeps the order of a list while the pointer moves over the sidebar. */
@@ -51,6 +52,7 @@ function lastMessage(s: Session, talk: Conversation): string | undefined {
 function Preview({ jid, talk }: { jid: string, talk?: Conversation }) {
   const s = useSession(), room = s.rooms.at(jid);
   if (s.talks.refused(jid)) return <span class="last clip refused"><Icon name="bad" />{tr`Not sent`}</span>;
+  if (talk && s.talks.pending(jid)) return <span class="last clip queued"><em><Icon name="away" />{tr`Pending:`} </em>{lastMessage(s, talk)}</span>;
   if (s.rooms.unreachable(jid)) {
     const warning = tr`Room unreachable. Messages may be missing. Retrying.`;
     return <span class="last clip" title={warning}><em>{warning}</em></span>;
@@ -74,6 +76,9 @@ function Row({ jid, position, expanded, onMenu }: { jid: string, position: Posit
   const s = useSession(), talk = s.talks.all.get(jid) as Conversation | undefined;
   const name = s.name(jid), state = talk?.room ? undefined : s.people.state(jid), time = talk?.latest?.time;
   const unread = isUnread(s, jid), muted = isMuted(s, jid);
+
+  const preview = talk?.summary?.preview, recentCall = !!preview?.call && !preview.mine && Date.now() - preview.time < callOutcomeAge;
+  useEffect(() => { if (talk && recentCall) s.talks.loadCallOutcome(talk); }, [preview?.sid, recentCall]);
 
   function openMenu(opener: HTMLElement, point?: MouseEvent) {
     const { left, bottom } = opener.getBoundingClientRect();

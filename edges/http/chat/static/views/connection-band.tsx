@@ -12,9 +12,11 @@ const stalledDelay = 60_000; // ms for which the server has not accepted a messa
 
 function notice(s: Session) {
   const now = Date.now(), { waiting, sync } = s.talks;
-  const queued = waiting.length > 0 && trn(waiting.length, '{} message is waiting to be sent.', '{} messages are waiting to be sent.');
+  const count = waiting.length + s.uploads.all.size;
+  const queued = count > 0 && trn(count, '{} message is waiting to be sent.', '{} messages are waiting to be sent.');
   if (s.rooms.unreachable(s.open?.jid)) return <><Icon name="wait" /><span>{tr`Room unreachable. Messages may be missing. Retrying.`}</span></>;
   if (!s.away) {
+    if (s.stream.stalled) return <><Icon name="wait" /><span><b>{tr`The server is not responding.`}</b> {queued}</span></>;
     if (waiting.some(({ to, since }) => now - since > stalledDelay && !storageIsFull(s, to))) {
       return <><Icon name="wait" /><span><b>{tr`The server is temporarily not accepting messages.`}</b> {queued}</span></>;
     }

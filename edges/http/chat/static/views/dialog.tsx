@@ -2,8 +2,11 @@
 
 import { render, type ComponentChildren, type FormHTMLAttributes, type InputHTMLAttributes, type VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { Refused } from '../stream.js';
 import { tr } from '../texts.ts';
 import { Boundary } from './boundary.tsx';
+import { Strokes } from './icon.tsx';
+import { showIfSlow } from './progress.tsx';
 import { currentSession } from './session.ts';
 
 const element = () => document.querySelector('#sheet') as HTMLDialogElement;
@@ -34,8 +37,9 @@ export function closeDialog(): void {
   clearDialog();
 }
 
-/** Lets a click on the backdrop close any dialog, and closes all of them at logout. */
+/** Lets a click on the backdrop close any dialog, and closes all of them at logout. Shows the refusal of a request whose caller has ignored it. */
 export function startDialogs(): void {
+  window.addEventListener('unhandledrejection', ({ reason }) => { if (reason instanceof Refused && currentSession.peek()) showProblem(reason.message); });
   document.addEventListener('close', () => { if (!element().open) clearDialog(); }, true);
   document.addEventListener('click', ({ target, clientX: x, clientY: y }) => {
     if (!(target instanceof HTMLDialogElement)) return;
@@ -67,10 +71,11 @@ export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Runs an action, and shows its failure in a dialog. */
+/** Runs an action. Shows that it is pending, and its failure in a dialog. */
 export async function attempt(run: () => unknown, title?: string): Promise<void> {
   try {
-    await run();
+    const work = run();
+    if (work instanceof Promise) await showIfSlow(work);
   } catch (error) {
     const text = errorText(error);
     if (currentSession.peek()) showProblem(text, title);
@@ -133,7 +138,7 @@ export function Form({ submit, buttons, onSubmit, children, ...rest }: FormProps
     <form {...rest} aria-busy={busy} onSubmit={action((event) => run(event.currentTarget))}>
       {children}
       <p class="notice bad" role="alert" hidden={!problem}>{problem}</p>
-      <div class="actions">{buttons}<CloseButton label={tr`Cancel`} /><button class="button main">{submit}</button></div>
+      <div class="actions">{buttons}<CloseButton label={tr`Cancel`} /><button class="button main">{busy && <Strokes />}{submit}</button></div>
     </form>
   );
 }

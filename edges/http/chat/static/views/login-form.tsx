@@ -38,7 +38,7 @@ function LoginForm({ problem, redirected }: { problem?: string, redirected?: boo
       {methods.password && <>
         <Field id="name" name="name" label={tr`Username`} defaultValue={lastName.value} autocomplete="username" autocapitalize="none" spellcheck={false} required />
         <Field id="pass" name="password" label={tr`Password`} type="password" autocomplete="current-password" required />
-        <label class="check"><input type="checkbox" name="stay" /><span>{tr`Stay logged in on this device`}</span></label>
+        {methods.stay && <label class="check"><input type="checkbox" name="stay" /><span>{tr`Stay logged in on this device`}</span></label>}
       </>}
       <p class="notice bad" id="refused" role="alert" hidden={!problem}>{problem}</p>
       {methods.password && <button class={methods.sso ? 'button' : 'button main'} disabled={busy}>{tr`Log in`}</button>}

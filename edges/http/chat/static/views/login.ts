@@ -3,6 +3,7 @@
 import { signal } from '@preact/signals';
 import { shuffled } from '../dialer.ts';
 import { leaveHandover, takeHandover } from '../handover.ts';
+import { noteActivity } from '../idle-timeout.ts';
 import { alertEvents } from './notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
@@ -12,6 +13,7 @@ import { talkEvents } from './talk-actions.ts';
 import { tr } from '../texts.ts';
 import { unsubscribe } from '../web-push.js';
 import { showProblem } from './dialog.tsx';
+import { actionPending } from './progress.tsx';
 import { replaceConversation, route } from './router.ts';
 import { currentSession, storeChanged } from './session.ts';
 import type { Session } from '../model.d.ts';
@@ -22,13 +24,15 @@ interface Credentials { stay: boolean, password?: string, bearer?: string, sso?:
 
 const { dataset } = document.documentElement;
 export const domains = (dataset.domains ?? '').split(' ').filter(Boolean);
-export const methods = { sso: 'sso' in dataset, password: 'passwordLogin' in dataset };
+export const methods = { sso: 'sso' in dataset, password: 'passwordLogin' in dataset, stay: !('shared' in dataset) };
 
 /** What the login form shows; null while it is hidden. redirected: another cluster sent the user here. */
 export const loginPrompt = signal<{ problem?: string, redirected?: boolean } | null>(null);
 
 /** The name in the login form. It stays when a session expires. */
 export const lastName = signal('');
+
+const endedByUser = 'the login was ended from another device';
 
 let singleSignOn = false;
 let reloading = false;
@@ -49,9 +53,20 @@ export function jidOf(name: string): string {
   return `${escaped}@${known ? domain.toLowerCase() : domains[0]}`;
 }
 
+/** The server's reasons are English. */
+function endedText(reason = ''): string {
+  const known = new Map([
+    ['the password was changed', tr`You were logged out because your password was changed.`],
+    [endedByUser, tr`You were logged out from another of your devices.`],
+    ['the session was ended by an administrator', tr`You were logged out by an administrator.`],
+    ['the account was disabled', tr`This account is disabled. Contact your administrator.`],
+  ]);
+  return known.get(reason) ?? (reason ? tr`You were logged out: ${reason}.` : tr`You were logged out.`);
+}
+
 function explain({ condition, text, message, withToken, ended }: Refusal): string | undefined {
   if (withToken || condition === 'credentials-expired') return tr`Your session on this device has expired. Please log in again.`;
-  if (ended) return text ? tr`You were logged out: ${text.replace(/^ended by/, 'by')}.` : tr`You were logged out.`;
+  if (ended) return endedText(text);
   if (condition === 'not-authorized') return tr`Incorrect username or password.`;
   if (condition === 'account-disabled') return tr`This account is disabled. Contact your administrator.`;
   return text || message;
@@ -69,6 +84,10 @@ function ended(reason: Refusal) {
   currentSession.value?.alerts.clear().catch(() => {});
   const revoked = reason.condition === 'not-authorized' || reason.condition === 'credentials-expired';
   if (revoked && currentSession.value?.stay !== false) kept.set(undefined);
+  if (reason.text === endedByUser) { // the device may be lost
+    currentSession.value?.store.close();
+    forget();
+  }
   refused(reason);
 }
 
@@ -77,6 +96,7 @@ async function begin(jid: string, { stay, password, bearer, sso, login, formerPl
   const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login, formerPlace }, socketURLs(), events) as unknown as Session;
   singleSignOn = !!bearer;
   forgetOthers(jid);
+  if (!login) noteActivity(jid);
   if (stay) keepPage();
   loginPrompt.value = null;
   currentSession.value = s;
@@ -102,7 +122,8 @@ async function resumeSingleSignOn(formerPlace?: number) {
   await unsubscribe().catch(() => {}); // the cookie ended with the browser, which another user may have opened
 }
 
-export async function logOut(): Promise<void> {
+/** reason is shown in the login form. */
+export async function logOut(reason?: string): Promise<void> {
   const s = currentSession.value;
   if (!s) return;
   currentSession.value = null;
@@ -112,11 +133,11 @@ export async function logOut(): Promise<void> {
   history.replaceState(null, '', location.pathname);
   applyTheme();
   lastName.value = '';
-  loginPrompt.value = {};
+  loginPrompt.value = { problem: reason };
   if (singleSignOn) await ssoLogOut().catch(() => { loginPrompt.value = { problem: tr`The single sign-on session could not be ended. Close the browser to log out.` }; });
 }
 
-const wouldLoseData = (s: Session) => s.calls.live.some((call) => call.since) || s.uploads.all.size || (!s.stay && s.talks.unsent);
+const wouldLoseData = (s: Session) => s.calls.live.some((call) => call.since) || s.uploads.all.size || actionPending() || (!s.stay && s.talks.unsent);
 
 /** Reloads the page without the browser's question. Drafts and unsent messages are stored. */
 export function reloadPage(): void {
@@ -135,13 +156,14 @@ function unload() {
 
 export function startLogin(): void {
   window.addEventListener('storage', (e) => { if (loggedOut(e) && currentSession.value?.stay) logOut(); }); // in another tab
-  window.addEventListener('online', () => currentSession.value?.stream.hurry());
+  for (const type of ['online', 'offline']) window.addEventListener(type, () => currentSession.value?.stream.hurry());
   window.addEventListener('pagehide', unload);
   window.addEventListener('pageshow', (e) => { if (e.persisted) takeHandover(); });
   window.addEventListener('beforeunload', (e) => { if (currentSession.value && !reloading && wouldLoseData(currentSession.value)) e.preventDefault(); });
 
   restoreLink();
   const former = takeHandover(), formerPlace = former?.place;
+  if (!methods.stay) kept.set(undefined);
   const login = methods.password && kept.get();
   const redirected = new URLSearchParams(location.hash.slice(1)).get('login');
   if (redirected) {

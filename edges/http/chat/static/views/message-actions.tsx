@@ -116,37 +116,37 @@ function confirmModeration(target: Target) {
 }
 
 export function actionsOf({ s, talk, m }: Target): MessageAction[] {
-  if (m.gone || m.call || m.state === 'failed' || m.state === 'sending' || isAlias(talk.jid)) return [];
+  if (m.gone || m.update?.retracts || m.call || m.state === 'failed' || m.state === 'sending' || isAlias(talk.jid)) return [];
   const room = m.sid ? s.rooms.at(talk.jid) : undefined;
-  const shareable = !m.notice && m.state !== 'waiting';
+  const shareable = !m.notice && m.state !== 'waiting', writable = !s.rooms.at(talk.jid)?.problem;
   const all: [offered: unknown, MessageAction][] = [
-    [true, { name: 'reply', label: tr`Reply`, icon: 'reply', key: 'r', run: (target) => compose(target, 'startReply') }],
-    [true, { name: 'react', label: tr`React`, icon: 'smile', key: 'e', run: () => { selection.value = { key: m.key, reacting: true }; } }],
+    [writable, { name: 'reply', label: tr`Reply`, icon: 'reply', key: 'r', run: (target) => compose(target, 'startReply') }],
+    [writable, { name: 'react', label: tr`React`, icon: 'smile', key: 'e', run: () => { selection.value = { key: m.key, reacting: true }; } }],
     [reactionsOf(s, talk, m).length, { name: 'reactors', label: tr`Who reacted`, icon: 'people', run: showReactions }],
     [room?.pins && permitted(room, 'pin'), { name: 'pin', label: isPinned(s, talk, m) ? tr`Unpin` : tr`Pin`, icon: 'pin', key: 'p', run: togglePin }],
     [shareable, { name: 'forward', label: tr`Forward message`, icon: 'forward', run: pickRecipient }],
     [shareable, { name: 'save', label: tr`Save message`, icon: 'bookmark', run: saveMessage }],
     [shareable, { name: 'message-link', label: tr`Link to this message`, icon: 'link', run: showLink }],
-    [m.mine && !m.file && !m.notice && !m.forwarded, { name: 'edit', label: tr`Edit`, icon: 'pen', run: (target) => compose(target, 'startEdit') }],
+    [writable && m.mine && !m.file && !m.notice && !m.forwarded, { name: 'edit', label: tr`Edit`, icon: 'pen', run: (target) => compose(target, 'startEdit') }],
     [m.mine, { name: 'retract', label: tr`Delete for everyone`, icon: 'undo', run: confirmRetraction }],
     [!m.mine && room && mayModerate(room), { name: 'moderate', label: tr`Remove message`, icon: 'undo', run: confirmModeration }],
   ];
   return all.filter(([offered]) => offered).map(([, offer]) => offer);
 }
 
-/** The message of a file that is not uploaded yet. `about` is the text that follows the file. */
-type Upload = Message & { blob?: File, about?: { text: string } };
+/** The message of a file that is not uploaded yet. */
+type Upload = Message & { blob?: File };
 
 export function resend({ s, talk, m }: Target): void {
   if ((m as Upload).blob) s.uploads.send(m); else s.talks.retry(talk, m, { ...outgoing(s, talk, m.text ?? '', { original: m }), forwarded: m.forwarded });
   s.changed();
 }
 
-/** Removes a message that was not sent. The text that was to follow a file returns to the draft. */
+/** Removes a message that was not sent. Its text returns to the draft. */
 export function discard({ s, talk, m }: Target): void {
-  const { blob, about } = m as Upload;
+  const { blob, text } = m as Upload;
   if (blob) s.uploads.stop(m); else s.talks.drop(talk, m);
-  if (!about || m.forwarded) return;
-  compositionOf(s, talk).restore(about.text);
+  if (!text || m.forwarded) return;
+  s.talks.restoreDraft(talk.jid, text);
   fieldOf(s, talk).focus();
 }

@@ -6,7 +6,8 @@ import { isMissed } from '../call-log.js';
 import { near } from '../files.js';
 import { clock, exactly, iso } from '../format.ts';
 import { mentionPattern, ownIdentity } from '../mentions.js';
-import { authorName, isPending, isPinned, pendingText, reactionsOf, type Reaction } from '../message-facts.ts';
+import { authorName, isPending, isPinned, pendingText, pendingUpdateText, reactionsOf, type Reaction } from '../message-facts.ts';
+import { originalOf } from '../quotes.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
@@ -27,15 +28,16 @@ const onlyEmoji = /^(?:\p{Extended_Pictographic}(?:\p{Emoji_Modifier}|\uFE0F|\u2
 
 /** Everything that a message displays, as plain data. `latest`: it is the user's latest message, which shows its delivery state. */
 function describe(target: Target, latest: boolean) {
-  const { s, talk, m } = target, quoted = m.reply && talk.find(m.reply.id), selected = selection.value?.key === m.key ? selection.value : undefined;
+  const { s, talk, m } = target, quoted = m.reply && !m.gone ? originalOf(s, talk, m) : undefined, selected = selection.value?.key === m.key ? selection.value : undefined;
   const file: SharedFile | undefined = m.file && { ...m.file, near: m.file.url && near(m.file.url, s), nearThumbnail: m.file.thumbnail && near(m.file.thumbnail.url, s) };
+  const waits = !m.call && (isPending(s, m) || (m.state === 'sending' && (!s.stream.online || !!s.stream.stalled)));
   return {
     key: m.key, text: m.text, unstyled: m.unstyled, time: m.time, file,
     notice: noticeOf(target),
     call: m.call && !m.gone && { video: m.call.media.includes('video'), missed: isMissed(m) },
     mentions: m.mentions ? mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned) : undefined,
     quote: quoted && { key: quoted.key, author: authorName(s, talk, quoted), text: summary(quoted) },
-    unloadedQuote: !quoted && !m.gone ? m.reply?.id : undefined,
+    reply: !!m.reply && !m.gone,
     forwardedFrom: m.gone ? undefined : m.forwarded?.name,
     edited: !!m.edited && !m.gone,
     pinned: isPinned(s, talk, m),
@@ -45,8 +47,8 @@ function describe(target: Target, latest: boolean) {
     reacting: !!selected?.reacting,
     sending: m.state === 'sending',
     problem: m.state === 'failed' ? m.problem ?? '' : undefined,
-    delivery: latest && !m.call ? (isPending(s, m) ? 'pending' : m.state) : undefined,
-    pending: latest && m.state === 'waiting' && pendingText(s, talk.jid),
+    delivery: latest && !m.call && !m.update ? m.state : undefined,
+    pending: (latest && waits ? pendingText(s, talk.jid) : undefined) ?? pendingUpdateText(s, m),
     readAt: m.when,
   };
 }
@@ -60,11 +62,15 @@ function noticeOf({ s, talk, m }: Target): string | undefined {
   return m.notice && !m.call ? m.text : undefined;
 }
 
-function Quote({ target: { s, talk }, view: { quote, unloadedQuote } }: Props) {
-  const jump = (id: string) => ({ 'data-do': 'show', 'data-id': id, onClick: action(() => windowOf(s, talk).jump(id)) });
-  if (quote) return <blockquote><cite>{quote.author}</cite><a class="clip" href={link(talk.jid)} {...jump(quote.key)}>{quote.text || tr`Deleted message`}</a></blockquote>;
-  const text = tr`Reply to an earlier message`; // only in rooms is its ID an archive ID
-  return <blockquote>{talk.room ? <button type="button" class="link" {...jump(unloadedQuote ?? '')}>{text}</button> : text}</blockquote>;
+function Quote({ target: { s, talk }, view: { quote } }: Props) {
+  if (!quote) return <blockquote>{quote === null ? tr`Reply to a message that is no longer available` : tr`Reply to an earlier message`}</blockquote>;
+
+  return (
+    <blockquote>
+      <cite>{quote.author}</cite>
+      <a class="clip" href={link(talk.jid)} data-do="show" data-id={quote.key} onClick={action(() => windowOf(s, talk).jump(quote.key))}>{quote.text || tr`Deleted message`}</a>
+    </blockquote>
+  );
 }
 
 function content({ target, view: { notice, call, file, text, unstyled, mentions, sending } }: Props) {
@@ -125,7 +131,7 @@ function deliveryState({ target, view: { call, problem, delivery, pending, readA
       </p>
     );
   }
-  if (delivery === 'pending') return <p class="far"><Icon name="away" />{pending}</p>;
+  if (pending) return <p class="far queued"><Icon name="away" />{pending}</p>;
   if (delivery === 'read') return <p class="far">{tr`Read ${clock(readAt ?? 0)}`}</p>;
   return delivery === 'delivered' && <p class="far">{tr`Delivered`}</p>;
 }
@@ -139,7 +145,7 @@ function Body({ target, view }: Props) {
   return (
     <li class={view.found ? 'msg found-here' : 'msg'} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
       <div class={media === 'image' || media === 'video' ? 'say shot' : onlyEmoji.test(view.text ?? '') ? 'say large' : 'say'}>
-        {(view.quote || view.unloadedQuote !== undefined) && <Quote target={target} view={view} />}
+        {view.reply && <Quote target={target} view={view} />}
         {view.forwardedFrom !== undefined && <p class="forwarded"><Icon name="forward" />{tr`Forwarded from ${view.forwardedFrom}`}</p>}
         {content({ target, view })}
         {actions.length > 0 && <ActionBar target={target} actions={actions} reacting={view.reacting} />}

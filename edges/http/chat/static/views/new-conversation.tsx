@@ -28,7 +28,7 @@ export function addPeople(jid: string): void {
       exclude={[jid]} submit={() => tr`Start group chat`} onSubmit={(jids) => startChat([jid, ...jids])} />);
     return;
   }
-  const invite = (jids: string[]) => { for (const user of jids) s.rooms.invite(jid, user); };
+  const invite = (jids: string[]) => s.rooms.invite(jid, jids);
   openFinder(s.rooms.isGroupChat(jid)
     ? <UserPicker label={tr`Search for people to add`} note={tr`The people you add can read the earlier messages of this group chat.`}
         exclude={otherMembers(s, jid)} submit={() => tr`Add people`} onSubmit={invite} />

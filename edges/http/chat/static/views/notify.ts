@@ -13,9 +13,9 @@ export const alertEvents = {
     if (isGroupChatJID(invitation.room) && !isExternal(invitation.by)) return; // the page joins, and the unread messages alert
     s?.alerts.interrupt({ kind: 'invitation', jid: invitation.room, id: invitation.sid, title: s.people.inviterName(invitation), body: tr`Invites you to a room` });
   },
-  free(jid: string): void {
+  free(jid: string, id: string): void {
     const s = currentSession.peek();
-    s?.alerts.show({ kind: 'other', jid, title: s.name(jid), body: tr`Available` });
+    s?.alerts.show({ kind: 'other', jid, id, title: s.name(jid), body: tr`Available` });
   },
   announced({ id, text, subject }: { id: string, text: string, subject: string }): void {
     currentSession.peek()?.alerts.show({ kind: 'other', id, title: tr`Announcement`, body: withText() ? text || subject : tr`Open the chat to read it.` });

@@ -2,6 +2,7 @@
 
 import { useRef } from 'preact/hooks';
 import { findMentions, roomMembers, type Member } from '../mentions.js';
+import { mayInvite } from '../owner.js';
 import { tr } from '../texts.ts';
 import { action } from './dialog.tsx';
 import type { Conversation, Session } from '../model.d.ts';
@@ -37,7 +38,9 @@ export function OutsiderNotice({ s, talk, text }: { s: Session, talk: Conversati
         return room.asked?.has(jid) ? <p key={jid}>{tr`${name} is invited.`}</p> : (
           <p key={jid}>
             <span>{absent}</span>
-            <button type="button" class="link" data-do="invite-mentioned" data-jid={jid} onClick={action(() => s.rooms.invite(talk.jid, jid))}>{tr`Invite`}</button>
+            {mayInvite(room) && (
+              <button type="button" class="link" data-do="invite-mentioned" data-jid={jid} onClick={action(() => s.rooms.invite(talk.jid, [jid]))}>{tr`Invite`}</button>
+            )}
           </p>
         );
       })}

@@ -8,7 +8,7 @@ import { link } from './router.ts';
 import type { Presence, Session } from '../model.d.ts';
 
 /** The user's own presence, as others see it. */
-export const ownPresence = (s: Session): Presence => s.people.composed() ?? states[s.mood as keyof typeof states];
+export const ownPresence = (s: Session): Presence => s.people.state(s.me) ?? states[s.mood as keyof typeof states];
 
 /** A line with a user's name and presence. For Available and Offline, the icon is enough. */
 export function PersonLink({ jid, name, state, note }: { jid: string, name: string, state?: Presence, note?: string }) {
@@ -29,9 +29,9 @@ export function confirmBlock(s: Session, jid: string): void {
     text: tr`They can no longer send you direct messages or see your presence. You still see their messages in rooms.`,
     label: tr`Block`,
     name: 'block-now',
-    run: () => {
-      if (s.people.asking.has(jid)) s.people.decline(jid);
-      return s.blocking.set(jid, true);
+    run: async () => {
+      if (s.people.asking.has(jid)) await s.people.decline(jid);
+      await s.blocking.set(jid, true);
     },
   });
 }

@@ -54,7 +54,7 @@ function PinsDialog({ talk }: { talk: Conversation }) {
 
 export function PinsButton({ s, talk }: Props) {
   const room = s.rooms.at(talk.jid);
-  if (!room?.pins) return null;
+  if (!room?.pins || room.problem) return null;
   const count = pinnedIDs(s, talk).length, label = tr`Pinned messages`;
   const open = async () => {
     if (s.stream.online) await loadPins(s, room);

@@ -24,16 +24,17 @@ function Answer({ name, jid, main, run, children }: { name: string, jid: string,
 
 export function Requests() {
   const s = useSession(), { people, rooms } = s;
-  if (!people.freed.size && !people.asking.size && !rooms.invitations.size) return null;
-  const dismiss = (jid: string) => { people.freed.delete(jid); people.changed(); };
+  const { freed } = people.awaited;
+  if (!freed.length && !people.asking.size && !rooms.invitations.size) return null;
+  const dismiss = (jid: string) => people.awaited.dismiss(jid);
   return (
     <ul class="asking" aria-label={tr`Requests`}>
-      {[...people.freed].map((jid) => (
+      {freed.map((jid) => (
         <li key={jid} data-key={`free ${jid}`}>
           <Sentence names={[people.name(jid)]} template={(name) => tr`${name} is now available.`} />
           <div class="row">
-            <Answer name="seize" jid={jid} main run={() => { dismiss(jid); openConversation(jid); }}>{tr`Send message`}</Answer>
-            {s.calls.hasRoomFor(jid) && s.calls.canCall(jid) && <Answer name="call-free" jid={jid} run={() => { dismiss(jid); return placeCall(s, jid, false); }}>{tr`Voice call`}</Answer>}
+            <Answer name="seize" jid={jid} main run={() => { openConversation(jid); return dismiss(jid); }}>{tr`Send message`}</Answer>
+            {s.calls.hasRoomFor(jid) && s.calls.canCall(jid) && <Answer name="call-free" jid={jid} run={() => Promise.all([dismiss(jid), placeCall(s, jid, false)])}>{tr`Voice call`}</Answer>}
             <Answer name="forgo" jid={jid} run={() => dismiss(jid)}>{tr`Close`}</Answer>
           </div>
         </li>

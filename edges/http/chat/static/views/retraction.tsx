@@ -3,6 +3,7 @@
 import { useRef, useState } from 'preact/hooks';
 import { downloadEnds } from '../file-deletion.ts';
 import { fileName } from '../file-labels.ts';
+import { near } from '../files.js';
 import { referenceID } from '../message-facts.ts';
 import type { Conversation, Session } from '../model.d.ts';
 import { tr } from '../texts.ts';
@@ -18,11 +19,12 @@ export function RetractionDialog({ s, talk, m }: { s: Session, talk: Conversatio
     if (busy) return;
 
     setBusy(true);
-    s.talks.say(talk, { retracts: referenceID(talk, m) });
-    const ended = !file || await downloadEnds(s, file.url);
+    const retraction = s.talks.say(talk, { retracts: referenceID(talk, m) });
+    const pending = () => retraction.state === 'waiting' && !!near(file.url, s); // the message says so, and the download ends later
+    const ended = !file || (!s.stream.online && pending()) || await downloadEnds(s, file.url);
 
     if (buttons.current) closeDialog();
-    if (!ended) throw new Error(tr`The file may still be downloadable, for example because another message shares it. An administrator of its server can delete it.`);
+    if (!ended && !pending()) throw new Error(tr`The file may still be downloadable, for example because another message shares it. An administrator of its server can delete it.`);
   }
 
   return (

@@ -2,7 +2,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import { compareNames } from '../names.js';
 import { notificationLevel } from '../notification-level.js';
 import type { Occupant, OccupantList } from '../occupant-list.js';
-import { isOwner, mayManage } from '../owner.js';
+import { isOwner, mayInvite, mayManage, maySetTopic } from '../owner.js';
 import { stateOf, states } from '../people.js';
 import { tr } from '../texts.ts';
 import { CardButton, ChatButtons, Files } from './card-parts.tsx';
@@ -51,7 +51,7 @@ function Occupants({ jid }: { jid: string }) {
       </>}
       <VisibleList class="roster" name="occupants" items={occupants} ranges={ranges} row={row} />
       {list?.next && <CardButton name="occupants" data-key="more" data-after={list.next} run={() => list.load(list.next)}>{tr`Show more`}</CardButton>}
-      <CardButton name="invite" icon="plus" run={() => addPeople(jid)}>{tr`Add people`}</CardButton>
+      {mayInvite(room) && <CardButton name="invite" icon="plus" run={() => addPeople(jid)}>{tr`Add people`}</CardButton>}
     </section>
   );
 }
@@ -109,7 +109,7 @@ export function RoomCard({ talk }: { talk: Conversation }) {
       <h3>{room.topic || s.name(jid)}</h3>
       {room.topic && author && <p>{tr`Set by ${author}.`}</p>}
       {room.closed && <p>{groupChat ? tr`Group chat` : tr`Invite-only room`}</p>}
-      <CardButton name="topic" icon="pen" run={() => editTopic(jid)}>{room.topic ? tr`Change topic` : tr`Set topic`}</CardButton>
+      {maySetTopic(room) && <CardButton name="topic" icon="pen" run={() => editTopic(jid)}>{room.topic ? tr`Change topic` : tr`Set topic`}</CardButton>}
     </section>
     <Occupants jid={jid} />
     {!room.list && <AbsentMembers jid={jid} />}

@@ -9,7 +9,9 @@ import { action, CloseButton, confirmAction, Dialog, Field, Form, openDialog } f
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
 import { logOut } from './login.ts';
+import { LoginsDialog } from './logins-dialog.tsx';
 import { PhoneDialog } from './phone-dialog.tsx';
+import { showDone } from './progress.tsx';
 import { useSession } from './session.ts';
 import type { Session } from '../model.d.ts';
 
@@ -17,7 +19,10 @@ import type { Session } from '../model.d.ts';
 async function crop(file: File): Promise<Blob> {
   const image = await createImageBitmap(file).catch(() => { throw new Error(tr`This file is not a supported image. Use JPEG, PNG, GIF or WebP.`); });
   const side = Math.min(image.width, image.height), canvas = new OffscreenCanvas(portraitSide, portraitSide);
-  canvas.getContext('2d')?.drawImage(image, (image.width - side) / 2, (image.height - side) / 2, side, side, 0, 0, portraitSide, portraitSide);
+  const context = canvas.getContext('2d') as OffscreenCanvasRenderingContext2D;
+  context.fillStyle = 'white'; // JPEG has no transparency
+  context.fillRect(0, 0, portraitSide, portraitSide);
+  context.drawImage(image, (image.width - side) / 2, (image.height - side) / 2, side, side, 0, 0, portraitSide, portraitSide);
   return canvas.convertToBlob({ type: 'image/jpeg', quality: 0.85 });
 }
 
@@ -50,11 +55,12 @@ function Profile() {
   );
 }
 
-function Switch({ setting, label, about }: { setting: string, label: string, about: string }) {
+function Switch({ setting, label, about }: { setting: 'receipts' | 'typing', label: string, about: string }) {
   const s = useSession();
   return (
     <label class="check">
-      <input type="checkbox" name={setting} data-key={setting} checked={s.settings[setting]} onChange={(e) => s.set({ [setting]: e.currentTarget.checked })} />
+      <input type="checkbox" name={setting} data-key={setting} checked={!!s.settings[setting]} disabled={!s.account.loaded}
+        onChange={action((e) => s.account.change({ [setting]: e.currentTarget.checked }))} />
       <span>{label}<small class="note-line">{about}</small></span>
     </label>
   );
@@ -109,9 +115,10 @@ function BlockedUsers() {
 function PasswordDialog() {
   const s = useSession();
 
-  function save(data: FormData) {
+  async function save(data: FormData) {
     if (data.get('password') !== data.get('again')) throw new Error(tr`The passwords do not match.`);
-    return s.setPassword(data.get('password'));
+    await s.setPassword(data.get('current'), data.get('password'));
+    showDone(tr`Password changed`);
   }
 
   return (
@@ -119,7 +126,8 @@ function PasswordDialog() {
       <Form data-do="set-password" submit={tr`Change password`} onSubmit={save}>
         <p class="mute">{tr`Your other devices will need the new password to log in.`}</p>
         <input type="text" name="username" value={s.me} autocomplete="username" hidden />{/* for password managers */}
-        <Field id="new-password" name="password" label={tr`New password`} type="password" autocomplete="new-password" required autofocus />
+        <Field id="current-password" name="current" label={tr`Current password`} type="password" autocomplete="current-password" required autofocus />
+        <Field id="new-password" name="password" label={tr`New password`} type="password" autocomplete="new-password" required />
         <Field id="same-password" name="again" label={tr`Confirm new password`} type="password" autocomplete="new-password" required />
       </Form>
     </Dialog>
@@ -135,10 +143,10 @@ function PasswordButton() {
 }
 
 function confirmLogOut(s: Session) {
-  const unsent = s.talks.unsent;
+  const unsent = s.talks.unsent + s.takeover.unsentElsewhere;
   if (!unsent) return logOut();
   const text = trn(unsent, '{} message has not been sent. Logging out discards it.', '{} messages have not been sent. Logging out discards them.');
-  return confirmAction({ title: tr`Unsent messages`, text, cancel: tr`Stay logged in`, label: tr`Log out anyway`, name: 'log-out-now', run: logOut });
+  return confirmAction({ title: tr`Unsent messages`, text, cancel: tr`Stay logged in`, label: tr`Log out anyway`, name: 'log-out-now', run: () => logOut() });
 }
 
 export function SettingsDialog() {
@@ -156,6 +164,7 @@ export function SettingsDialog() {
       <section><Language /></section>
       <section><button class="button" data-do="on-phone" onClick={() => openDialog(<PhoneDialog />)}>{tr`Use on your phone`}</button></section>
       <section><h3>{tr`Connection`}</h3><Connection /></section>
+      <section><button class="button" data-do="logins" onClick={() => openDialog(<LoginsDialog />)}>{tr`Your logins`}</button></section>
       <BlockedUsers />
       <PasswordButton />
       <div class="actions">

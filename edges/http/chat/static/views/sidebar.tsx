@@ -23,6 +23,7 @@ import { useSession } from './session.ts';
 import { SettingsDialog } from './settings-dialog.tsx';
 import { StatusDialog } from './status-dialog.tsx';
 import { toggleTheme } from './theme.ts';
+import { pauseText, usePause } from './use-pause.ts';
 import { useVisibleRanges } from './visible-rows.tsx';
 
 type Tab = 'chats' | 'contacts';
@@ -55,7 +56,7 @@ function Lists() {
   useLayoutEffect(() => { (document.querySelector('.list-body') as HTMLElement).scrollTop = 0; }, [tab]);
   useLayoutEffect(() => {
     const displayed = [...document.querySelectorAll<HTMLElement>('.talks [aria-posinset]')].map((li) => li.dataset.key ?? '');
-    s.people.temporary.watch('list', [...s.open ? [s.open.jid] : [], ...s.people.awaited, ...displayed]);
+    s.people.temporary.watch('list', [...s.open ? [s.open.jid] : [], ...s.people.awaited.waiting, ...displayed]);
   });
 
   return <>
@@ -74,11 +75,17 @@ function Lists() {
 
 function OwnStatus() {
   const s = useSession(), name = s.name(s.me), state = s.stream.online ? ownPresence(s) : undefined;
+  const { quiet, silentInCalls, silentInMeetings } = s.status.alertChoices, mayPause = quiet.length > 0 || silentInCalls || silentInMeetings;
+  const pause = usePause(s, s.me, state && mayPause ? JSON.stringify([s.status.alertChoices, state.line]) : undefined);
   return (
     <footer class="me">
       <button data-do="presence" aria-haspopup="dialog" onClick={() => openDialog(<StatusDialog />)}>
         <Face jid={s.me} name={name} state={state} picture={s.people.picture(s.me)} />
-        <span><b class="clip">{name}</b><small class="clip">{state ? s.status.choice.line || state.word : tr`Not connected`}</small></span>
+        <span>
+          <b class="clip">{name}</b>
+          <small class="clip">{state ? state.line ?? state.word : tr`Not connected`}</small>
+          {pause && <small class="paused">{pauseText(pause)}</small>}
+        </span>
       </button>
       <Tool icon="theme" label={tr`Switch light or dark theme`} data-do="theme" onClick={toggleTheme} />
       <Tool icon="sliders" label={tr`Settings`} data-do="settings" onClick={() => openDialog(<SettingsDialog />)} />

@@ -1,5 +1,6 @@
 // The dialog for the user's presence, status message and their expiry.
 
+import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { exactly } from '../format.ts';
 import { endOf } from '../status.js';
@@ -9,11 +10,17 @@ import { Dialog, Field, Form, openDialog } from './dialog.tsx';
 import { Icon } from './icon.tsx';
 import { ownPresence } from './person.tsx';
 import { QuietHoursDialog } from './quiet-hours-dialog.tsx';
-import { useSession } from './session.ts';
+import { currentSession, useSession } from './session.ts';
 
-export function StatusDialog() {
+interface Typed { show: string, line: string, period: string }
+
+const read = (data: FormData): Typed => ({ show: String(data.get('show')), line: String(data.get('line')).trim(), period: String(data.get('period')) });
+
+/** typed is what the user had entered before another dialog was opened. */
+export function StatusDialog({ typed }: { typed?: Typed }) {
   const s = useSession();
-  const [{ show, line, until }] = useState(s.status.choice);
+  const [stored] = useState(s.status.choice);
+  const { until } = stored, unchanged = { show: stored.show, line: stored.line, period: until ? 'keep' : '' }, { show, line, period } = typed ?? unchanged;
   const choices = [
     ['auto', <Icon name="auto" />, tr`Automatic`, tr`Away after 10 minutes, unless you use another device`],
     ['free', <Icon name="online" class="mark free" />, tr`Available`, tr`Even when you are inactive`],
@@ -26,16 +33,25 @@ export function StatusDialog() {
   ];
 
   function save(data: FormData) {
-    const period = String(data.get('period'));
-    void s.status.choose({ show: String(data.get('show')), line: String(data.get('line')).trim(), until: period === 'keep' ? until : endOf(period) });
+    const { period: chosen, ...choice } = read(data);
+    return s.status.choose({ ...choice, until: chosen === 'keep' ? until : endOf(chosen) });
+  }
+
+  /** Returns here afterwards if something is not saved. */
+  function visit(dialog: VNode) {
+    const sheet = document.querySelector('#sheet') as HTMLElement, entered = read(new FormData(sheet.querySelector('form') ?? undefined));
+    openDialog(dialog);
+
+    const unsaved = JSON.stringify(entered) !== JSON.stringify(unchanged);
+    if (unsaved) sheet.addEventListener('close', () => { if (currentSession.peek() === s) openDialog(<StatusDialog typed={entered} />); }, { once: true });
   }
 
   return (
     <Dialog title={tr`Your presence: ${ownPresence(s).word}`}>
       {s.people.composed() && !ownPresence(s).absent && <p class="sub">{tr`This status comes from your phone, your calendar or a manual setting. It overrides your choice here.`}</p>}
       <div class="row">
-        <button type="button" class="button small" data-do="absence" onClick={() => openDialog(<AbsenceDialog />)}>{s.status.absence ? tr`Change or end absence` : tr`Set absence`}</button>
-        <button type="button" class="button small" data-do="quiet-hours" onClick={() => openDialog(<QuietHoursDialog />)}>{tr`Quiet hours`}</button>
+        <button type="button" class="button small" data-do="absence" onClick={() => visit(<AbsenceDialog />)}>{s.status.absence ? tr`Change or end absence` : tr`Set absence`}</button>
+        <button type="button" class="button small" data-do="quiet-hours" onClick={() => visit(<QuietHoursDialog />)}>{tr`Quiet hours`}</button>
       </div>
       <Form data-do="save-status" submit={tr`Save status`} onSubmit={save}>
         <div class="menu" role="radiogroup" aria-label={tr`Presence`}>
@@ -47,7 +63,7 @@ export function StatusDialog() {
         <p class="note">{tr`Your contacts also see your status message while you are offline.`}</p>
         <div class="field">
           <label for="period">{tr`Clear status`}</label>
-          <select id="period" name="period">{periods.map(([value, label]) => <option value={value}>{label}</option>)}</select>
+          <select id="period" name="period" ref={(select) => { if (select && !('set' in select.dataset)) select.value = select.dataset.set = period; }}>{periods.map(([value, label]) => <option value={value}>{label}</option>)}</select>
         </div>
       </Form>
     </Dialog>

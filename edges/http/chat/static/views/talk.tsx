@@ -48,23 +48,34 @@ function barrier({ s, talk }: Props) {
   const button = (name: string, label: string, run: () => unknown) => (
     <button type="button" key={name} class="button small" data-do={name} data-jid={jid} onClick={action(run)}>{label}</button>);
   if (isPhone(jid)) return <span>{tr`A phone number cannot receive messages.`}</span>;
-  if (isAlias(jid)) {
-    const discard = () => { s.talks.draft(talk, ''); windowOf(s, talk).focus(); s.changed(); };
-    return <>
-      <span>{tr`This user was deleted and cannot receive messages or calls.`}</span>
-      {!!draft && <><span class="draft" tabIndex={0}><em>{tr`Draft:`}</em> {draft}</span>{button('discard-draft', tr`Discard draft`, discard)}</>}
-    </>;
-  }
+  const discard = () => { s.talks.draft(talk, ''); windowOf(s, talk).focus(); s.changed(); };
+  const unsendable = !!draft && <><span class="draft" tabIndex={0}><em>{tr`Draft:`}</em> {draft}</span>{button('discard-draft', tr`Discard draft`, discard)}</>;
+  if (isAlias(jid)) return <><span>{tr`This user was deleted and cannot receive messages or calls.`}</span>{unsendable}</>;
   const room = talk.room ? s.rooms.at(jid) : undefined;
   if (room?.problem) {
     return <>
       <span>{room.problem}</span>
+      {unsendable}
       {!room.deleted && button('join', tr`Join again`, () => joinRoom(jid))}
-      {!s.talks.refused(jid) && button('leave-now', tr`Remove from list`, () => s.rooms.leave(jid))}
+      {!s.talks.refused(jid) && button('leave-now', tr`Remove from list`, () => s.rooms.quit(jid))}
     </>;
   }
   const entry = s.blocking.entry(jid);
   return entry ? <><span>{tr`You blocked ${s.name(entry)}.`}</span>{button('unblock', tr`Unblock`, () => s.blocking.set(entry, false))}</> : null;
+}
+
+/** Says what a closed or reloaded page could not send. */
+function UnfinishedNotice({ s, talk }: Props) {
+  const lost = s.talks.unfinished.lost.filter(({ to }) => to === talk.jid);
+  return lost.length > 0 && (
+    <p class="unfinished" role="status">
+      <span>
+        {lost.map(({ file }) => `${file ? tr`The file ${file} was not sent. Attach it again.` : tr`Your edit was not sent.`} `)}
+        {!!talk.draft && tr`Your text is in the draft.`}
+      </span>
+      <button type="button" class="button small" data-do="dismiss-unfinished" onClick={action(() => s.talks.unfinished.dismiss(talk.jid))}>{tr`Dismiss`}</button>
+    </p>
+  );
 }
 
 export function Talk() {
@@ -76,6 +87,7 @@ export function Talk() {
     <header hidden={!talk}>{talk && <Boundary subject={talk}><TalkHeader s={s} talk={talk} /></Boundary>}</header>
     <div class="bands">
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
+      {talk && <UnfinishedNotice s={s} talk={talk} />}
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>
     {talk ? <Boundary key={`messages ${talk.jid}`}><MessageList s={s} talk={talk} /></Boundary> : <div class="stream" hidden><ol class="words" /></div>}

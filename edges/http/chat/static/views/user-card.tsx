@@ -1,4 +1,4 @@
-import { isAlias } from '../names.js';
+import { isAlias, isExternal } from '../names.js';
 import { spoke } from './notify.ts';
 import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
@@ -18,8 +18,8 @@ function Availability({ jid, state }: { jid: string, state: Presence }) {
   const { people } = useSession(), awaited = people.awaited.has(jid);
 
   function toggle() {
-    people.toggleAwaited(jid);
     spoke();
+    return people.awaited.toggle(jid);
   }
 
   return (
@@ -56,20 +56,23 @@ function ContactDetails({ jid, card: { phones = [], mails = [] } }: { jid: strin
 
 function RosterButtons({ jid }: { jid: string }) {
   const s = useSession(), entry = s.people.roster.get(jid), blocked = s.blocking.entry(jid);
-  const addable = !entry || s.people.onlyWatches(jid) || (entry.subscription === 'none' && !entry.ask);
+  const contact = entry && !s.people.onlyWatches(jid), addable = !contact || (entry.subscription === 'none' && !entry.ask);
+  const approved = 'autoApprove' in document.documentElement.dataset && !isExternal(jid); // presence.auto_approve
   const remove = () => confirmAction({
     title: tr`Remove ${s.name(jid)} from your contacts?`,
-    text: tr`You will no longer see each other’s presence. The message history is kept.`,
+    text: approved ? tr`They can still see your presence. Only Block hides it. The message history is kept.`
+      : tr`You will no longer see each other’s presence. The message history is kept.`,
     label: tr`Remove from contacts`,
     name: 'unfriend-now',
     run: () => s.people.remove(jid),
   });
   return <>
-    {addable && <CardButton name="add" icon="plus" data-jid={jid} run={() => s.people.add(jid)}>{entry && !s.people.onlyWatches(jid) ? tr`Request presence` : tr`Add to contacts`}</CardButton>}
-    {entry ? <>
+    {addable && <CardButton name="add" icon="plus" data-jid={jid} run={() => s.people.add(jid)}>{contact ? tr`Request presence` : tr`Add to contacts`}</CardButton>}
+    {entry && !contact && !approved && <CardButton name="stop-sharing" data-jid={jid} run={() => s.people.decline(jid)}>{tr`Stop sharing my presence`}</CardButton>}
+    {contact ? <>
       <CardButton name="edit-contact" icon="pen" data-jid={jid} run={() => openDialog(<ContactDialog jid={jid} />)}>{tr`Edit name and groups`}</CardButton>
       <CardButton name="unfriend" data-jid={jid} run={remove}>{tr`Remove from contacts`}</CardButton>
-    </> : <p class="note">{tr`Once ${s.name(jid)} accepts, you see each other’s presence.`}</p>}
+    </> : !approved && <p class="note">{tr`Once ${s.name(jid)} accepts, you see each other’s presence.`}</p>}
     {s.blocking.supported && (blocked
       ? <CardButton name="unblock" data-jid={blocked} run={() => s.blocking.set(blocked, false)}>{tr`Unblock`}</CardButton>
       : <CardButton name="block" icon="dnd" data-jid={jid} run={() => confirmBlock(s, jid)}>{tr`Block`}</CardButton>)}
