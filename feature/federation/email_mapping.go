@@ -80,7 +80,7 @@ func (m *mails) put(u *user.User) {
 			delete(m.holders, old)
 		}
 	}
-	mail, err := jid.Parse(strings.TrimSpace(u.Email))
+	mail, err := jid.Parse(strings.TrimSpace(u.LoginEmail()))
 	if err != nil || mail.Local == "" || !mail.IsBare() || !within(m.domains, mail.Domain) {
 		return
 	}
@@ -94,7 +94,7 @@ func (m *mails) put(u *user.User) {
 // userChanged follows the table of users.
 func (f *Feature) userChanged(ch fsm.Change) {
 	name, before, after, ok := user.DecodeChange(ch)
-	if !ok || before != nil && after != nil && before.Email == after.Email {
+	if !ok || before != nil && after != nil && before.LoginEmail() == after.LoginEmail() {
 		return
 	}
 	f.mails.mu.Lock()

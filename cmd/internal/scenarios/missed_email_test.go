@@ -240,6 +240,12 @@ func TestMissedEmail(t *testing.T) {
 				w.t.Error(e.text)
 			}
 		},
+		"not to an address that the help desk has set": func(w *mailWorld) {
+			w.bob.write("one")
+			address := "desk@elsewhere.test"
+			w.must(user.UpdateEntry(aliceJID, user.Update{Email: &address, EmailOrigin: user.EmailUnverified}))
+			w.wantEmail(time.Hour)
+		},
 		"not for a disabled user": func(w *mailWorld) {
 			w.bob.write("one")
 			w.step("disable alice")

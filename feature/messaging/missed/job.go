@@ -166,13 +166,14 @@ func (s *sweep) isPresent(u jid.JID) bool {
 	return slices.ContainsFunc(s.r.PresenceStore().Rows(u), alert.Present)
 }
 
-// addressOf returns the account's email address if it is a plain ASCII one, and otherwise "".
+// addressOf returns the account's email address if it is verified and plain ASCII, and otherwise "".
 func addressOf(account user.User) string {
-	parsed, err := mail.ParseAddress(account.Email)
-	if err != nil || parsed.Address != account.Email || strings.ContainsFunc(account.Email, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
+	address := account.LoginEmail()
+	parsed, err := mail.ParseAddress(address)
+	if err != nil || parsed.Address != address || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return ""
 	}
-	return account.Email
+	return address
 }
 
 // isDue makes the checks that need no conversation list. If it returns false, it has set the time of the next visit.

@@ -4,7 +4,7 @@
 // newest message that was mailed is stored, in the user's PEP data, so no queue can be lost.
 //
 // Invariants: an email is recorded before the next one is sent, so a failure repeats at most one; nothing from before
-// the setting was turned on is mailed; users' text stays text; only the account's email address is used.
+// the setting was turned on is mailed; users' text stays text; only the account's verified email address is used.
 //
 // Scenario tests are in cmd/internal/scenarios/missed_email_test.go.
 package missed

@@ -143,8 +143,8 @@ func (f *Feature) mailboxWith(live *config.Live, u user.User) string {
 	switch {
 	case p.Mailbox != "":
 		return p.Mailbox
-	case pattern == "" && u.Email != "":
-		return u.Email
+	case pattern == "" && u.LoginEmail() != "":
+		return u.LoginEmail()
 	}
 	return mailboxOf(cmp.Or(pattern, "{user}@{domain}"), who)
 }
