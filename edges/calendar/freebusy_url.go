@@ -147,8 +147,8 @@ func publishedStatus(parameters string) freebusy.Status {
 			return freebusy.Free
 		case kind == "BUSY-TENTATIVE":
 			return freebusy.Tentative
-		case kind == "BUSY-UNAVAILABLE":
-			return freebusy.Away
+		case kind == "BUSY-UNAVAILABLE": // also the time outside working hours (RFC 7953 section 5)
+			return freebusy.Unknown
 		}
 	}
 	return freebusy.Busy // also what is not known (section 3.2.9)

@@ -76,6 +76,9 @@ func TestKinds(t *testing.T) {
 				t.Fatalf("%v, %v", got, err)
 			}
 			want := []freebusy.Span{{Start: at(9), End: at(10), Status: freebusy.Busy}, {Start: at(11), End: at(12.5), Status: freebusy.Tentative}, {Start: at(13), End: at(80), Status: freebusy.Away}}
+			if kind == "icalendar" { // it cannot be told from the time outside working hours
+				want[2].Status = freebusy.Unknown
+			}
 			if got[0].Err != freebusy.ErrNobody || !slices.Equal(got[1].Spans, want) || got[1].Err != nil || len(got[2].Spans) != 0 || got[2].Err != nil {
 				t.Errorf("got %+v", got)
 			}

@@ -456,7 +456,7 @@ func (w *watch) take(q *request, r result) {
 		p.due, p.problem, p.checked, p.batch = now.Add(next), a.Err, now, 0
 		switch {
 		case a.Err == nil:
-			p.read, p.spans = now, freebusy.Timeline(a.Spans, counts)
+			p.read, p.spans = now, freebusy.Timeline(cutSeries(a.Spans, windowEnd(now)), counts)
 			p.shown = w.f.presence.Meeting(p.user) // it may have been lost
 		case lasting(a.Err):
 			p.read, p.spans = now, nil

@@ -2,6 +2,7 @@ package calendar
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,10 +96,29 @@ func (w *watch) want(p *person, now time.Time, spread, keep, gap time.Duration) 
 
 // statedEnd returns the end of a span, or zero if the server may have cut it off at the end of the requested days.
 func (p *person) statedEnd(s freebusy.Span) time.Time {
-	if s.End.Equal(p.read.UTC().Truncate(24 * time.Hour).Add(window)) {
+	if s.End.Equal(windowEnd(p.read)) {
 		return time.Time{}
 	}
 	return s.End
+}
+
+// windowEnd returns the end of the days that are requested at a time.
+func windowEnd(read time.Time) time.Time { return read.UTC().Truncate(24 * time.Hour).Add(window) }
+
+// cutSeries ends at the edge each entry that crosses it and continues an earlier one, as in a daily series. The server
+// has not returned the next entry, so the end of the whole is unknown.
+func cutSeries(entries []freebusy.Span, edge time.Time) []freebusy.Span {
+	cut := slices.Clone(entries)
+	for i, s := range entries {
+		precedes := func(other freebusy.Span) bool {
+			adjoins := other.Start.Before(s.Start) && s.Start.Sub(other.End) <= meetingGap
+			return adjoins && other.Status == s.Status
+		}
+		if s.End.After(edge) && slices.ContainsFunc(entries, precedes) {
+			cut[i].End = edge
+		}
+	}
+	return cut
 }
 
 func earlier(a, b time.Time) time.Time {
