@@ -139,6 +139,13 @@ func TestAbsence(t *testing.T) {
 			w.steps(setLeave+" deputy=carol", "delete carol", "wait 5s", "users carol", "online bob/phone 1")
 			w.client("bob/phone").wantNotice("On leave")
 		},
+		"a deputy is not named across a wall": func(w *world, bob *client) {
+			w.step(setLeave + " deputy=carol")
+			bob.wantNotice("On leave (deputy: carol@example.com)")
+			w.separateFromBob("carol@example.com")
+			w.step("wait 2s")
+			bob.wantNotice("On leave")
+		},
 		"a renamed deputy is followed": func(w *world, _ *client) {
 			w.step(setLeave + " deputy=carol")
 			w.step("wait 1s")

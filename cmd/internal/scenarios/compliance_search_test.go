@@ -95,12 +95,14 @@ func TestParticipantSearchOutlivesTheJoinRecord(t *testing.T) {
 }
 
 // separate puts a wall between alice on one side, and bob and the federated partner on the other.
-func (w *world) separate() {
+func (w *world) separate() { w.separateFromBob(aliceJID) }
+
+func (w *world) separateFromBob(user string) {
 	for _, call := range []struct {
 		op string
 		in map[string]any
 	}{
-		{"wall.add-members", map[string]any{"group": "a", "users": []string{"alice@example.com"}}},
+		{"wall.add-members", map[string]any{"group": "a", "users": []string{user}}},
 		{"wall.add-members", map[string]any{"group": "b", "users": []string{"bob@example.com", "pat@partner.example"}}},
 		{"wall.set", map[string]any{"name": "deal", "side_a": []string{"group:a"}, "side_b": []string{"group:b"}}},
 	} {

@@ -2,8 +2,8 @@
 // set, else the calendar's out-of-office period, else the web chat's status message. Packages presence and composed
 // deliver it, and decide who may see it.
 //
-// Invariants: an absence ends without a log entry; a deputy's JID is not shown once it has another holder; nothing
-// replies automatically.
+// Invariants: an absence ends without a log entry; a deputy's JID is not shown once it has another holder, or across
+// an ethical wall; nothing replies automatically.
 //
 // Scenario tests are in cmd/internal/scenarios/absence_test.go.
 package absence
@@ -123,6 +123,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 			f.reread(u)
 		}
 	})
+	reg.OnWalls(func(router.Walls) { f.router.Background(f.wallsChanged) })
 	reg.OnStop(func(context.Context) { f.forgetAll(true) })
 	return nil
 }
@@ -152,7 +153,29 @@ func (f *Feature) Declared(u jid.JID) Notice {
 	if s == nil || s.absence.Text == "" || !s.absence.Lasts(time.Now()) {
 		return Notice{}
 	}
-	return Notice{Text: s.absence.Text, Until: s.absence.Until, Deputy: f.deputy(s.absence), Declared: true}
+
+	notice := Notice{Text: s.absence.Text, Until: s.absence.Until, Deputy: f.deputy(s.absence), Declared: true}
+	if f.mayCrossWall(u, notice.Deputy) {
+		notice.Deputy = ""
+	}
+	return notice
+}
+
+// mayCrossWall reports whether a user can have watchers whom an ethical wall separates from the deputy. All watchers get
+// the same presence, so it then names the deputy to none.
+func (f *Feature) mayCrossWall(u jid.JID, deputy string) bool {
+	walls := f.router.Walls()
+	other, err := jid.Parse(deputy)
+	return err == nil && walls != nil && walls.Covers(other) && walls.Sides(other) != walls.Sides(u)
+}
+
+// wallsChanged repeats the notices that have a deputy.
+func (f *Feature) wallsChanged() {
+	for _, u := range f.Absent() {
+		if s := f.load(u); s != nil && !s.absence.Deputy.IsZero() {
+			f.Changed(u)
+		}
+	}
 }
 
 // deputy returns the present JID of the user who was named; "" if that user is deleted.

@@ -46,6 +46,18 @@ type Change struct {
 	Deputy  string `json:"deputy" label:"Deputy" help:"JID of the user whom contacts should ask instead."`
 }
 
+// AuditSubject implements operation.Described. It omits the message, which can be about health and would outlast the user's purge.
+func (c *Change) AuditSubject() string {
+	subject := c.User
+	if c.Until != "" {
+		subject += " until=" + c.Until
+	}
+	if c.Deputy != "" {
+		subject += " deputy=" + c.Deputy
+	}
+	return subject
+}
+
 // Shown is a user's absence.
 type Shown struct {
 	User    string `json:"user"`

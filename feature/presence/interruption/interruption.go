@@ -8,6 +8,7 @@
 package interruption
 
 import (
+	"slices"
 	"time"
 
 	"muster/feature/contacts/blocking/reach"
@@ -126,12 +127,20 @@ func (f *Feature) factsOf(u jid.JID) facts {
 func (f *Feature) factsFor(u, sender jid.JID) facts {
 	switch {
 	case !f.router.IsMeshUser(sender.Bare()):
-	case reach.MaySee(f.router, u, sender):
+	case sender.Bare() == u:
 		return f.factsOf(u)
+	case reach.MaySee(f.router, u, sender):
+		return f.factsOf(u).shown()
 	case reach.MaySeeOffline(f.router, u, sender):
 		return facts{status: f.choices.StatusOf(f.router.State(), u), alerts: f.choices.AlertsOf(f.router.State(), u)}
 	}
 	return facts{}
+}
+
+// shown leaves out the calls and meetings that the composed presence does not show.
+func (of facts) shown() facts {
+	of.inputs = slices.DeleteFunc(slices.Clone(of.inputs), func(in composed.Input) bool { return in.State != of.presence.State })
+	return of
 }
 
 func notPaused(iq *stanza.Packet) *stanza.Packet {
