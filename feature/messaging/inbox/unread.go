@@ -49,7 +49,7 @@ func (u Unread) BrowserLevel(r fsm.Reader, user jid.JID) wanted.Level {
 		return level
 	}
 	stored, _ := rooms.Get(r, room)
-	return wanted.RoomDefault(stored.Config.GetMembersOnly(), stored.Config.GetAnonymous())
+	return wanted.RoomDefault(stored.Config.GetMembersOnly(), stored.Config.GetAnonymous(), rooms.HasManyMembers(r, room))
 }
 
 // LastActivity returns the number of the newest message in a user's archive, bookmarked rooms and rooms of membership.

@@ -219,7 +219,7 @@ func (f *Feature) levelOf(u jid.JID, conversation inbox.Unread, client wanted.Cl
 	case conversation.Room:
 		room, _ := jid.Parse(conversation.JID) // the list has valid JIDs
 		stored, _ := rooms.Get(f.r.State(), room)
-		return f.roomLevel(u, room, stored.Config.GetMembersOnly())
+		return f.roomLevel(u, room, stored.Config.GetMembersOnly(), f.followed.hasManyMembers(f.r.State(), room))
 	case wanted.Chat(f.r.State(), u, conversation.JID, client):
 		return wanted.Always
 	}

@@ -29,7 +29,7 @@ import (
 // delivered; and those that are gone, if their user belongs to the room, which hear of it where the log's changes come by.
 
 var forRooms = config.Enum("push.rooms", "groups", []string{"none", "mentions", "groups", "all"}, config.Cluster,
-	"Group chat messages that trigger a push notification. mentions: those that mention the user. groups: also all messages in members-only rooms. all: every message. A user's own level for a room replaces groups and all, and can only restrict mentions.")
+	"Group chat messages that trigger a push notification. mentions: those that mention the user. groups: also all messages in members-only rooms with up to 100 members. all: every message. A user's own level for a room replaces groups and all, and can only restrict mentions.")
 
 // followed remembers who is to be looked at for a message to somebody, or to a room: without it each message would cost a look at
 // the services of its reader, or at all members.
@@ -39,12 +39,33 @@ type followed struct {
 	mu  sync.Mutex
 	as  uint64 // of changes
 	who map[jid.JID]web.Members
+
+	sizes sync.Map // room → roomSize
+}
+
+type roomSize struct {
+	as   uint64 // of changes
+	many bool
 }
 
 // maxFollowed bounds what is remembered.
 const maxFollowed = 50_000
 
-func (f *followed) changed(fsm.Change) { f.changes.Add(1) }
+func (f *followed) changed(fsm.Change) {
+	f.changes.Add(1)
+	f.sizes.Clear()
+}
+
+func (f *followed) hasManyMembers(r fsm.Reader, room jid.JID) bool {
+	now := f.changes.Load()
+	if known, ok := f.sizes.Load(room); ok && known.(roomSize).as == now {
+		return known.(roomSize).many
+	}
+
+	many := rooms.HasManyMembers(r, room)
+	f.sizes.Store(room, roomSize{now, many})
+	return many
+}
 
 // member is a user with an affiliation in a room.
 type member struct {
@@ -57,6 +78,7 @@ type roomMessage struct {
 	Author       string // real bare JID
 	MembersOnly  bool
 	NonAnonymous bool
+	ManyMembers  bool
 	GroupChat    bool   // the room has no name
 	Password     bool   // the room requires one
 	ID           string // in the room's archive
@@ -72,7 +94,7 @@ type roomMessage struct {
 func (f *Feature) describe(m *message.Message, p *stanza.Packet) roomMessage {
 	stored, _ := rooms.Get(f.r.State(), p.From.Bare())
 	return roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
-		GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: f.mentionsIn(p)}
+		ManyMembers: f.followed.hasManyMembers(f.r.State(), p.From.Bare()), GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: f.mentionsIn(p)}
 }
 
 func (f *Feature) mentionsIn(p *stanza.Packet) *mention.Message {
@@ -86,7 +108,7 @@ func (m roomMessage) alert(who jid.JID, p *stanza.Packet) alert.Alert {
 
 // forBrowsers returns the message in the form p.
 func (m roomMessage) forBrowsers(p *stanza.Packet, members web.Members) web.RoomMessage {
-	return web.RoomMessage{Alert: m.alert(jid.JID{}, p), Author: m.Author, Members: members, GroupChat: m.GroupChat, Default: wanted.RoomDefault(m.MembersOnly, !m.NonAnonymous)}
+	return web.RoomMessage{Alert: m.alert(jid.JID{}, p), Author: m.Author, Members: members, GroupChat: m.GroupChat, Default: wanted.RoomDefault(m.MembersOnly, !m.NonAnonymous, m.ManyMembers)}
 }
 
 // forAbsent returns the message as absent members may see it: they may not know the room's password.
@@ -232,6 +254,7 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	if f.r.Resolve(room).Class == router.ServiceJID {
 		config, _ := rooms.Get(c.State(), room)
 		posted.MembersOnly, posted.number = config.Config.GetMembersOnly(), message.NumberOf(posted.ID)
+		posted.ManyMembers = f.followed.hasManyMembers(c.State(), room)
 	}
 	for _, at := range to {
 		if nick := joinedAs(at, p.From); stored || nick != "" && nick != p.From.Resource {
@@ -297,7 +320,7 @@ func readable(p *stanza.Packet) bool {
 
 // concerns reports whether a message of a room is to wake a user. Nobody but its readers knows whom an encrypted one mentions.
 func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
-	level := f.roomLevel(who.jid, m.p.From.Bare(), m.MembersOnly)
+	level := f.roomLevel(who.jid, m.p.From.Bare(), m.MembersOnly, m.ManyMembers)
 	if level != wanted.OnMention {
 		return level.Includes(false)
 	}
@@ -307,7 +330,7 @@ func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
 }
 
 // roomLevel returns which messages of a room wake a user's apps.
-func (f *Feature) roomLevel(u, room jid.JID, membersOnly bool) wanted.Level {
+func (f *Feature) roomLevel(u, room jid.JID, membersOnly, manyMembers bool) wanted.Level {
 	policy := f.r.Live().String(forRooms)
 	if policy == "none" {
 		return wanted.Never
@@ -315,8 +338,10 @@ func (f *Feature) roomLevel(u, room jid.JID, membersOnly bool) wanted.Level {
 
 	level := wanted.Room(f.r.State(), u, room, wanted.Phone)
 	switch {
-	case level == "" && (policy == "all" || policy == "groups" && membersOnly):
+	case level == "" && policy == "all":
 		return wanted.Always
+	case level == "" && policy == "groups":
+		return wanted.RoomDefault(membersOnly, false, manyMembers)
 	case level == "", level == wanted.Always && policy == "mentions":
 		return wanted.OnMention
 	}

@@ -188,6 +188,9 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if r.large {
 		features = append(features, stanza.NSRSM)
 	}
+	if cfg.MembersOnly && who.may(toRead) && state.HasManyMembers(c.State(), r.jid) {
+		features = append(features, featureManyMembers)
+	}
 	features = append(features, nsPins)
 	for _, f := range features {
 		b.Leaf("feature", "", "var", f)
@@ -197,6 +200,9 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	}
 	c.Reply(iq.Result(b.Bytes()))
 }
+
+// featureManyMembers tells a client to alert only on mentions, unless its user has chosen otherwise.
+const featureManyMembers = "urn:muster:rooms#many-members"
 
 // infoForm adds the extended room information that a user may see.
 func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {

@@ -1,6 +1,6 @@
 // Package wanted decides which messages a user wants to be notified of (XEP-0492).
 //
-// Callers: push notifications. The web chat has the same rule, and both are tested against testdata/examples.json.
+// Callers: push notifications and email. The web chat has the same rule, and both are tested against testdata/examples.json.
 // A room's level is stored in its bookmark, and a chat's in the web chat's private PEP node.
 package wanted
 
@@ -38,8 +38,8 @@ const (
 func (l Level) Includes(mentioned bool) bool { return l == Always || l == OnMention && mentioned }
 
 // RoomDefault returns the level of a room for which none is stored.
-func RoomDefault(membersOnly, anonymous bool) Level {
-	if membersOnly && !anonymous {
+func RoomDefault(membersOnly, anonymous, manyMembers bool) Level {
+	if membersOnly && !anonymous && !manyMembers {
 		return Always
 	}
 	return OnMention

@@ -32,7 +32,8 @@ func TestExamples(t *testing.T) {
 			}
 			mentioned, wanted := false, Read(stored, Web) != Never
 			if e.Conversation != "chat" {
-				fallback := RoomDefault(strings.Contains(e.Conversation, "members-only"), strings.Contains(e.Conversation, "anonymous"))
+				is := func(kind string) bool { return strings.Contains(e.Conversation, kind) }
+				fallback := RoomDefault(is("members-only"), is("anonymous"), is("all-staff"))
 				mentioned = ann.In(mention.Parse(p, nil))
 				wanted = cmp.Or(Read(stored, Web), fallback).Includes(mentioned)
 			}

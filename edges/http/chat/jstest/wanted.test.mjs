@@ -18,6 +18,7 @@ for (const { name, conversation, stored = '', message, mentioned, wanted } of ex
     if (chat) s.preferences.take([parse(`<item id='${ben}'><conversation xmlns='${ns.chat}'>${stored}</conversation></item>`)]);
     else {
       const features = [conversation.includes('members-only') ? 'muc_membersonly' : 'muc_open', conversation.includes('anonymous') ? 'muc_semianonymous' : 'muc_nonanonymous'];
+      if (conversation.includes('all-staff')) features.push('urn:muster:rooms#many-members');
       s.rooms.all.set(room, { jid: room, nick: 'Ann Lee', features: new Set(features), people: new Map() });
       s.rooms.extensions.set(room, parse(`<extensions xmlns='${ns.bookmarks}'>${stored}</extensions>`));
     }

@@ -42,8 +42,11 @@ export const writeExtensions = (extensions, level) => {
   return others.map(serialize);
 };
 
-/** @type {(features?: Set<string>) => Level} A private group notifies of every message, as in feature/messaging/wanted. */
-export const roomDefault = (features) => (features?.has('muc_membersonly') && features.has('muc_nonanonymous') ? 'all' : 'mention');
+/** @type {(features?: Set<string>) => Level} A small private group notifies of every message, as in feature/messaging/wanted. */
+export const roomDefault = (features) => {
+  const isPrivate = features?.has('muc_membersonly') && features.has('muc_nonanonymous');
+  return isPrivate && !features?.has('urn:muster:rooms#many-members') ? 'all' : 'mention';
+};
 
 /** @type {(session: any, jid: string) => Level} The level of a room or a chat. Releases up to 1.5 stored a room's level in the browser. */
 export const notificationLevel = (session, jid) => {

@@ -106,3 +106,14 @@ func Everybody(r fsm.Reader, room jid.JID, limit int) []Person {
 	}
 	return all
 }
+
+// HasManyMembers reports whether a room has more members than a group chat may have, including those of its user groups.
+func HasManyMembers(r fsm.Reader, room jid.JID) bool {
+	members := 0
+	for _, p := range Everybody(r, room, MaxGroupChatMembers+1) {
+		if p.Affiliation >= Member {
+			members++
+		}
+	}
+	return members > MaxGroupChatMembers
+}
