@@ -212,7 +212,7 @@ func Features(release string) []router.Feature {
 		devices.New(),
 		history,
 		conversations,
-		missed.New(notifier.UserMail(), conversations, interruptions, chosen),
+		missed.New(notifier.UserMail(), conversations, interruptions, chosen, nodes),
 		membership.New(groups, marks, peers, relayed),
 		webhooks,
 		announcements.New(),

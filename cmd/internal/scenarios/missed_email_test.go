@@ -18,8 +18,10 @@ import (
 	"time"
 
 	"muster/feature/messaging/missed"
+	"muster/feature/presence/caps"
 	"muster/fsm/user"
 	"muster/internal/outside"
+	"muster/router/stanza"
 )
 
 // sentEmail is an email as its reader sees it.
@@ -114,6 +116,24 @@ func (w *mailWorld) briefly(action func()) {
 	w.step("close alice/desk")
 }
 
+func (w *mailWorld) openDesk() {
+	w.step("online alice/desk 3")
+	w.desk = w.client("alice/desk")
+}
+
+// announceMarkers makes the desk a client with read markers.
+func (w *mailWorld) announceMarkers() {
+	w.desk.take()
+	w.desk.send("<presence><c xmlns='" + stanza.NSCaps + "' hash='sha-1' node='urn:example' ver='" + caps.Hash(nil, []string{stanza.NSMarkers}, nil) + "'/></presence>")
+	w.settle()
+	for _, p := range w.desk.take() {
+		if p.IsRequest() {
+			w.desk.send("<iq type='result' id='" + p.ID + "' to='" + domain + "'><query xmlns='" + stanza.NSDiscoInfo + "'><feature var='" + stanza.NSMarkers + "'/></query></iq>")
+		}
+	}
+	w.settle()
+}
+
 func (w *mailWorld) mailAlarms() (names string) {
 	for _, n := range w.nodes {
 		for _, f := range n.features {
@@ -151,7 +171,7 @@ func TestMissedEmail(t *testing.T) {
 			w.bob.write("one")
 			w.wantEmail(14 * time.Minute)
 			w.bob.write("two")
-			e := w.wantEmail(3*time.Minute, "Bob Ray (2)", "> one\r\n> two", "<https://chat.corp.test/chat/#bob%40example.com>")
+			e := w.wantEmail(3*time.Minute, "Bob Ray (2)", "> one\r\n> two", "<https://chat.corp.test/chat/#message?own=")
 			if e.to != "alice@corp.test" || e.subject != "Unread in Muster chat: Bob Ray" || e.Get("Auto-Submitted") != "auto-generated" || strings.Contains(e.text, "backlog") {
 				w.t.Errorf("the email is %+v", e)
 			}
@@ -170,13 +190,44 @@ func TestMissedEmail(t *testing.T) {
 			}
 		},
 		"not while she is present": func(w *mailWorld) {
-			w.step("online alice/desk 3")
-			w.desk = w.client("alice/desk")
+			w.openDesk()
+			w.announceMarkers()
 			w.bob.write("one")
 			w.wantEmail(time.Hour)
 			w.leaveDesk()
 			w.wantEmail(13 * time.Minute)
 			w.wantEmail(4*time.Minute, "one")
+		},
+		"not what a present client without markers has": func(w *mailWorld) {
+			w.openDesk()
+			w.bob.write("one")
+			w.desk.confirm()
+			w.bob.write("not confirmed")
+			w.step("wait 1s")
+			w.leaveDesk()
+			w.wantEmail(due, "Bob Ray (1)", "not confirmed")
+		},
+		"no room before her first login": func(w *mailWorld) {
+			w.createRoom("membersonly", "1", "whois", "anyone")
+			w.post("welcome", "")
+			w.wantEmail(time.Hour)
+
+			w.openDesk()
+			w.step("close alice/desk")
+			w.post("lunch?", "")
+			w.wantEmail(due, "lunch?", "#message?id=", "&room=")
+		},
+		"only the mentions of a room with many members": func(w *mailWorld) {
+			w.openDesk()
+			w.step("close alice/desk")
+			w.createRoom("membersonly", "1", "whois", "anyone")
+			for i := range 99 {
+				w.bob.request(holdRoom, "set", fmt.Sprintf("<query xmlns='http://jabber.org/protocol/muc#admin'><item jid='staff%d@example.com' affiliation='member'/></query>", i))
+			}
+			w.post("lunch?", "")
+			w.wantEmail(time.Hour)
+			w.post("@alice please look", "")
+			w.wantEmail(due, "(1)", "please look")
 		},
 		"not what is read, retracted or muted": func(w *mailWorld) {
 			w.bob.write("read")
@@ -197,6 +248,8 @@ func TestMissedEmail(t *testing.T) {
 			w.wantEmail(time.Hour)
 		},
 		"only the mentions of a room, and a missed call": func(w *mailWorld) {
+			w.openDesk()
+			w.step("close alice/desk")
 			w.createRoom("roomname", "Ward")
 			w.briefly(func() {
 				w.publishAtDesk("urn:xmpp:bookmarks:1", holdRoom, "<conference xmlns='urn:xmpp:bookmarks:1' autojoin='true'/>")

@@ -212,7 +212,7 @@ func (s *scan) count(ctx context.Context) {
 			u.entry.mentions++
 		}
 		if s.withItems {
-			u.entry.items = append(u.entry.items, Item{u.message.Time, u.packet, mentioned})
+			u.entry.items = append(u.entry.items, Item{u.message.ID(s.owner), u.message.Time, u.packet, mentioned})
 		}
 	}
 	for _, e := range s.entries {

@@ -30,6 +30,7 @@ type Unread struct {
 
 // Item is an unread message, as last corrected.
 type Item struct {
+	ID      string // in the archive of the room or the user
 	Time    time.Time
 	Packet  *stanza.Packet
 	Mention bool

@@ -19,7 +19,6 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/pause"
 	"muster/router"
-	"muster/router/stanza"
 )
 
 const (
@@ -276,8 +275,7 @@ func (s *sweep) record(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	item := stanza.NewBuilder("").Leaf(sentItem, choices.Namespace, "through", v.last.through.UTC().Format(time.RFC3339Nano)).Bytes()
-	if _, err := s.r.Proposer().Propose(ctx, sentNode.PublishEntry(s.r.State(), s.unrecorded, sentItem, item)); err != nil {
+	if _, err := s.r.Proposer().Propose(ctx, sentNode.PublishEntry(s.r.State(), s.unrecorded, sentItem, throughItem(sentItem, v.last.through))); err != nil {
 		return err
 	}
 
@@ -287,13 +285,7 @@ func (s *sweep) record(ctx context.Context) error {
 
 func (s *sweep) lastSent(u jid.JID) sent {
 	xml, published := sentNode.Item(s.r.State(), u, sentItem)
-	if published.IsZero() {
-		return sent{}
-	}
-
-	item, _ := stanza.ParseElement(xml)                              // the user can write it too
-	through, _ := time.Parse(time.RFC3339Nano, item.Attr("through")) // a malformed time is none
-	return sent{published, through}
+	return sent{published, throughOf(xml)}
 }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

@@ -66,9 +66,21 @@ type section struct {
 	Lines      []string
 }
 
+// fragment returns the part of the web chat's URL that opens the first listed message, or else the conversation.
+func (c conversation) fragment() string {
+	switch first := c.Messages[0]; {
+	case first.ID == "" || first.Call:
+		return "#" + strings.ReplaceAll(url.QueryEscape(c.JID), "+", "%20")
+	case c.Room:
+		return "#message?" + url.Values{"room": {c.JID}, "id": {first.ID}}.Encode()
+	default:
+		return "#message?" + url.Values{"own": {first.ID}}.Encode()
+	}
+}
+
 func (e letter) sections(t texts) (all []section) {
 	for _, c := range e.conversations[:min(len(e.conversations), maxConversations)] {
-		s := section{Title: fmt.Sprintf("%s (%d)", t.name(c), c.Count), URL: e.chat + "#" + strings.ReplaceAll(url.QueryEscape(c.JID), "+", "%20")}
+		s := section{Title: fmt.Sprintf("%s (%d)", t.name(c), c.Count), URL: e.chat + c.fragment()}
 		for _, m := range c.Messages {
 			if line := t.line(m); len(s.Lines) == 0 || line != s.Lines[len(s.Lines)-1] {
 				s.Lines = append(s.Lines, line)

@@ -1,7 +1,7 @@
 // Package missed sends email about the chats, mentions and calls that a user has not read while present on no device.
 //
-// One node's job visits all users in turn, and derives each email from the user's conversation list. Only the time of the
-// newest message that was mailed is stored, in the user's PEP data, so no queue can be lost.
+// One node's job visits all users in turn, and derives each email from the user's conversation list. Only the times of the
+// newest messages that were mailed or seen are stored, in the user's PEP data, so no queue can be lost.
 //
 // Invariants: an email is recorded before the next one is sent, so a failure repeats at most one; nothing from before
 // the setting was turned on is mailed; users' text stays text; only the account's verified email address is used.
@@ -82,6 +82,7 @@ type Feature struct {
 	inbox   *inbox.Feature
 	rule    *interruption.Feature
 	choices choices.Store
+	clients Capabilities
 
 	late           atomic.Bool
 	refusal        atomic.Pointer[string] // the last one, once refusalsForAlarm have followed each other
@@ -96,8 +97,8 @@ var (
 )
 
 // New returns the feature.
-func New(server MailServer, conversations *inbox.Feature, rule *interruption.Feature, store choices.Store) *Feature {
-	return &Feature{server: server, inbox: conversations, rule: rule, choices: store}
+func New(server MailServer, conversations *inbox.Feature, rule *interruption.Feature, store choices.Store, clients Capabilities) *Feature {
+	return &Feature{server: server, inbox: conversations, rule: rule, choices: store, clients: clients}
 }
 
 // Name implements router.Feature.
@@ -119,6 +120,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		}
 		return f.server.Config()
 	}})
+	reg.FilterOut(f.presenceSent)
+	reg.OnUnbind(f.noteSeen)
 	reg.OnCall(callUnread, f.answerUnread)
 	reg.Schedule(f.job())
 	return nil

@@ -32,13 +32,14 @@ const (
 type conversation struct {
 	JID            string
 	Name           string
-	External       bool
+	Room, External bool
 	Count          int
 	Oldest, Newest time.Time
 	Messages       []missedMessage
 }
 
 type missedMessage struct {
+	ID       string // in the archive
 	Nickname string // in a room
 	Text     string // "": not shown
 	Call     bool
@@ -73,6 +74,9 @@ func (f *Feature) answerUnread(c *router.Ctx, request []byte, reply func([]byte,
 
 		var all []conversation
 		for _, unread := range listed {
+			if unread.Room && !f.hasLoggedIn(c.User()) {
+				continue
+			}
 			if missed := f.describe(c.User(), unread, since); missed.Count > 0 {
 				all = append(all, missed)
 			}
@@ -81,15 +85,23 @@ func (f *Feature) answerUnread(c *router.Ctx, request []byte, reply func([]byte,
 	})
 }
 
+// hasLoggedIn reports whether a user has ever been online. A user group can make a user a member of rooms before that.
+func (f *Feature) hasLoggedIn(u jid.JID) bool {
+	_, _, before := f.r.PresenceStore().LastSeen(u)
+	return before || f.r.PresenceStore().Online(u)
+}
+
 // describe applies the user's notification levels, blocks and walls to a conversation's unread messages.
 func (f *Feature) describe(u jid.JID, unread inbox.Unread, since time.Time) conversation {
 	with, _ := jid.Parse(unread.JID) // the list has valid JIDs
-	out := conversation{JID: unread.JID, Name: oneLine(f.nameOf(with, unread.Room), maxName), External: !unread.Room && f.r.IsRemote(with) && !f.r.IsPeer(with)}
+	out := conversation{JID: unread.JID, Room: unread.Room, Name: oneLine(f.nameOf(with, unread.Room), maxName), External: !unread.Room && f.r.IsRemote(with) && !f.r.IsPeer(with)}
 	level, withText := unread.BrowserLevel(f.r.State(), u), setting(f.r.State(), "chat.notify_text") == "true"
+	wasSeen := f.wasSeen(u, unread)
 
 	for _, m := range unread.Items {
 		call := jingle.ProposesCall(m.Packet)
-		if !m.Time.After(since) || !call && !level.Includes(m.Mention) || !f.r.FilterPersisted(u, m.Packet).Passes() {
+		wanted := call || level.Includes(m.Mention) && !wasSeen(m)
+		if !m.Time.After(since) || !wanted || !f.r.FilterPersisted(u, m.Packet).Passes() {
 			continue
 		}
 
@@ -97,7 +109,7 @@ func (f *Feature) describe(u jid.JID, unread inbox.Unread, since time.Time) conv
 			out.Oldest = m.Time
 		}
 		out.Newest = m.Time
-		listed := missedMessage{Call: call, Mention: m.Mention}
+		listed := missedMessage{ID: m.ID, Call: call, Mention: m.Mention}
 		if unread.Room {
 			listed.Nickname = oneLine(m.Packet.From.Resource, maxName)
 		}

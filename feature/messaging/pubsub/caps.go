@@ -20,6 +20,7 @@ import (
 type capabilities struct {
 	mu      sync.Mutex
 	known   map[string][]string
+	markers map[string]bool      // the known hashes of clients that announce read markers
 	waiting map[string][]jid.JID // by hash that somebody was asked for: the others who have it
 }
 
@@ -69,6 +70,7 @@ func (cs *capabilities) settle(ver string, nodes []string, ok bool) []jid.JID {
 				break
 			}
 			delete(cs.known, old)
+			delete(cs.markers, old)
 		}
 		if cs.known == nil {
 			cs.known = map[string][]string{}
@@ -192,12 +194,37 @@ func (f *Feature) answered(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 		proven bool
 	)
 	if payload, ok := p.Payload(); ok && p.Type == stanza.TypeResult {
-		nodes, proven = read(p.Element(payload), i.caps)
+		nodes, proven = f.caps.read(p.Element(payload), i.caps)
 	}
 	others := f.caps.settle(i.caps.ver, nodes, proven)
 	f.learned(c, c.Session, i, nodes)
 	f.lookAgain(others)
 	return nil
+}
+
+// AnnouncesMarkers reports whether a local client's presence is known to announce read markers (XEP-0333, XEP-0490).
+func (f *Feature) AnnouncesMarkers(presence *stanza.Packet) bool {
+	f.caps.mu.Lock()
+	defer f.caps.mu.Unlock()
+	return f.caps.markers[capsOf(presence).ver]
+}
+
+// read is the function read, and remembers whether a proven hash announces read markers.
+func (cs *capabilities) read(info *stanza.Element, c caps) (nodes []string, proven bool) {
+	nodes, proven = read(info, c)
+	isMarkers := func(el *stanza.Element) bool { return el.Attr("var") == stanza.NSMarkers }
+	markers := slices.Contains(nodes, stanza.NSDisplayed) || slices.ContainsFunc(info.Elements(), isMarkers)
+	if !proven || !markers {
+		return nodes, proven
+	}
+
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.markers == nil {
+		cs.markers = map[string]bool{}
+	}
+	cs.markers[c.ver] = true
+	return nodes, proven
 }
 
 // read returns the nodes that a client wants to be told of, and whether the

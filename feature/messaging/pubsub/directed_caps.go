@@ -62,7 +62,7 @@ func (f *Feature) directedAnswered(c *router.Ctx, p *stanza.Packet) *stanza.Erro
 		d.query = ""
 		if payload, ok := p.Payload(); ok && p.Type == stanza.TypeResult {
 			var proven bool
-			if d.nodes, proven = read(p.Element(payload), d.caps); proven {
+			if d.nodes, proven = f.caps.read(p.Element(payload), d.caps); proven {
 				f.lookAgain(f.caps.settle(d.caps.ver, d.nodes, true))
 			}
 		}

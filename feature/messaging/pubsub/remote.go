@@ -113,7 +113,7 @@ func (a *remoteClients) makeRoom(c *router.Ctx) {
 func (f *Feature) explained(c *router.Ctx, client *foreigner, p *stanza.Packet) {
 	client.question, client.nodes = "", []string{}
 	if payload, ok := p.Payload(); ok && p.Type == stanza.TypeResult {
-		nodes, proven := read(p.Element(payload), client.caps)
+		nodes, proven := f.caps.read(p.Element(payload), client.caps)
 		client.nodes = append(client.nodes, nodes...)
 		if proven {
 			f.lookAgain(f.caps.settle(client.caps.ver, client.nodes, true))

@@ -74,8 +74,9 @@ export async function linkTo(s: Session, talk: Conversation, m: Message): Promis
 /** Returns what the fragment of a link refers to; undefined if it is malformed or belongs to the chat of others. */
 export async function readLink(s: Session, fragment: string): Promise<Reference | undefined> {
   const fields = new URLSearchParams(fragment.slice(linkPrefix.length));
-  const room = fields.get('room'), id = fields.get('id') ?? '', time = fields.get('time') ?? '';
+  const room = fields.get('room'), id = fields.get('id') ?? '', time = fields.get('time') ?? '', own = fields.get('own');
 
+  if (own) return { sid: own }; // in an email, which only this user gets
   if (room) return id && /^[^\s@/]+@[^\s@/]+$/.test(room) ? { room, sid: id } : undefined;
   if (!/^\d{12,13}$/.test(time)) return undefined;
 

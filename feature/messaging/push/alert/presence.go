@@ -23,7 +23,12 @@ func Owns(s state.Service, resource string) bool {
 // Present reports whether a presence row is that of a client which is neither away nor idle (XEP-0319).
 func Present(row presencestore.Row) bool {
 	p, err := stanza.ParsePacket(row.Presence)
-	if row.Session == 0 || err != nil || p.Has(stanza.NSIdle, "idle") {
+	return row.Session != 0 && err == nil && ShowsPresent(p)
+}
+
+// ShowsPresent is Present for a client's presence stanza.
+func ShowsPresent(p *stanza.Packet) bool {
+	if p.Type != "" || p.Has(stanza.NSIdle, "idle") {
 		return false
 	}
 	show, ok := p.Child(stanza.NSClient, "show")
