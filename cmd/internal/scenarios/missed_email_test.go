@@ -40,7 +40,9 @@ type mailWorld struct {
 	failure func(to string) error
 }
 
-func (*mailWorld) Config() outside.Config  { return outside.Config{Servers: []string{"mail.test"}} }
+func (*mailWorld) Config() outside.Config {
+	return outside.Config{Servers: []string{"smtp.office365.com:587"}}
+}
 func (*mailWorld) Sender() (string, error) { return "chat@corp.test", nil }
 
 func (w *mailWorld) Send(_ context.Context, to string, raw []byte) error {
@@ -358,7 +360,7 @@ func TestMissedEmailSurvivesFailover(t *testing.T) {
 func TestMissedEmailKeepsItsRate(t *testing.T) {
 	withMail(t, func(w *mailWorld) {
 		const users = 40
-		w.step("set chat.email_rate 10")
+		w.step("set chat.email_rate 10") // more than the daily limit of this mail server allows
 		for i := range users {
 			name := fmt.Sprintf("user%02d", i)
 			w.addUser(name, false)
@@ -381,7 +383,7 @@ func TestMissedEmailKeepsItsRate(t *testing.T) {
 		sent := w.emailsAfter(time.Hour)
 		var recipients []string
 		for i, e := range sent {
-			if recipients = append(recipients, e.to); i > 0 && e.at.Sub(sent[i-1].at) < 6*time.Second {
+			if recipients = append(recipients, e.to); i > 0 && e.at.Sub(sent[i-1].at) < 10*time.Second {
 				t.Errorf("email %d followed after %v", i, e.at.Sub(sent[i-1].at))
 			}
 		}

@@ -57,7 +57,7 @@ func (f *Feature) connect(ctx context.Context, live *config.Live, password strin
 	}
 	c := &connection{conn: raw, to: to, stop: context.AfterFunc(ctx, func() { _ = raw.Close() })}
 	_ = raw.SetDeadline(deadline)
-	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), User: user, Password: password, Refusals: []string{"5", "45"}, Step: step}
+	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), User: user, Password: password, Step: step}
 	if url := live.String(setTokenURL); url != "" {
 		login, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
@@ -104,7 +104,7 @@ func (c *connection) send(m message) error {
 		err = c.Data(m.content)
 	}
 	if outside.ClassOf(err) == outside.Refused {
-		if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code < 500 {
+		if reply, ok := errors.AsType[*textproto.Error](err); ok && email.Deferred(err) {
 			return &refusal{reason: textDeferred.Text(m.id, oneLine(reply)), deferred: true}
 		}
 		return &refusal{reason: textRefused.Text(m.id, oneLine(errors.Unwrap(err)))}

@@ -15,6 +15,7 @@ import (
 	"muster/feature/presence/choices"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/format/email"
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/process/pause"
@@ -24,10 +25,14 @@ import (
 const (
 	roundPause       = time.Minute
 	usersPerStep     = 500
-	emailInterval    = time.Hour // between two emails to one user, and until a refused one is tried again
+	emailInterval    = time.Hour       // between two emails to one user, and until a refused one is tried again
+	deferralPause    = 5 * time.Minute // until the second attempt after a 4xx reply; the usual delay of greylisting
 	maxAge           = 7 * 24 * time.Hour
 	maxLag           = time.Hour
 	refusalsForAlarm = 10
+
+	// exchangeOnlineRate is 8,640 emails a day. That leaves the alarms 1,360 of their mailbox's 10,000 recipients.
+	exchangeOnlineRate = 6
 
 	sentNode = pubsub.PrivateNode(choices.Namespace + ":email")
 	sentItem = "sent"
@@ -57,6 +62,8 @@ type visit struct {
 	next    time.Time // before which no email can be due
 	settled uint64    // the user's activity when nothing was missed
 	last    sent
+
+	deferred bool // the mail server has deferred an email since the last one that it accepted
 }
 
 // sent is a user's last email.
@@ -239,7 +246,7 @@ func (s *sweep) send(ctx context.Context, u jid.JID, v *visit, all []conversatio
 	s.noteLag(v)
 	through := slices.MaxFunc(all, func(a, b conversation) int { return a.Newest.Compare(b.Newest) }).Newest
 	e := letter{from: from, to: addressOf(account), user: u, chat: base, language: s.choices.EmailOf(s.r.State(), u).Language, through: through, conversations: all}
-	s.nextEmail = time.Now().Add(time.Minute / time.Duration(s.r.Live().Int(setRate)))
+	s.nextEmail = time.Now().Add(time.Minute / time.Duration(s.rate()))
 	err = s.system.Do(ctx, func(ctx context.Context, _ string) error { return s.server.Send(ctx, e.to, e.compose()) })
 
 	switch outside.ClassOf(err) {
@@ -247,14 +254,28 @@ func (s *sweep) send(ctx context.Context, u jid.JID, v *visit, all []conversatio
 		s.sent.Add(1)
 		s.refusals = 0
 		s.refusal.Store(nil)
+		v.deferred = false
 		v.last, v.next, s.unrecorded = sent{time.Now(), through}, time.Now().Add(emailInterval), u
 		return s.record(ctx)
 	case outside.Refused:
+		if email.Deferred(err) && !v.deferred {
+			v.deferred, v.next = true, time.Now().Add(deferralPause)
+			return nil
+		}
 		s.noteRefusal(u, err)
 		v.next = time.Now().Add(emailInterval)
 		return nil
 	}
 	return err
+}
+
+// rate returns the maximum number of emails per minute. It needs no count, so it also holds across failovers.
+func (f *Feature) rate() int64 {
+	rate := f.r.Live().Int(setRate)
+	if slices.ContainsFunc(f.server.Config().Servers, email.IsExchangeOnline) {
+		return min(rate, exchangeOnlineRate)
+	}
+	return rate
 }
 
 func (s *sweep) noteRefusal(u jid.JID, err error) {

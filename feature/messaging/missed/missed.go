@@ -32,7 +32,7 @@ var (
 	setEnabled = config.Bool("chat.email", false, config.Cluster,
 		"Email users about chats, mentions and calls that stay unread for 15 minutes while they are present on no device. It uses notify.mail_server. The mail system learns who wrote to whom and in which room, and also the text if chat.notify_text is on.")
 	setRate = config.Int("chat.email_rate", 30, 1, 6000, config.Cluster,
-		"Maximum number of emails about missed messages per minute, for the whole cluster. The default is the limit of an Exchange Online mailbox.")
+		"Maximum number of emails about missed messages per minute, for the whole cluster. Through an Exchange Online mailbox, at most 6 are sent, which keeps part of its daily limit for alarms.")
 	setAddress = config.String("chat.address", "", checkAddress, config.Cluster,
 		"URL at which users open the web chat, for the links in emails, such as https://chat.example.com. Empty: the host of web.address, or else a node. The default follows cluster.public_name.")
 )

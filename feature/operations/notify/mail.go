@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type mailer struct {
 
 	tokens *email.Tokens
 	hub    *outside.Hub
+
+	postponed *postponed // nil: a deferred recipient is skipped
 }
 
 func (f *Feature) mailer(live *config.Live, secret string) mailer {
@@ -60,7 +63,7 @@ func (s mailer) open(ctx context.Context, t *trail) (*email.Session, net.Conn, e
 		return nil, nil, err
 	}
 
-	o := email.Options{Host: s.server.host, From: s.from, User: s.user, Password: s.password, Refusals: []string{"552", "554", "550 5.6"},
+	o := email.Options{Host: s.server.host, From: s.from, User: s.user, Password: s.password,
 		Step: func(what string, err error) error {
 			if errors.Is(err, email.ErrNoStartTLS) {
 				err = fmt.Errorf("%w; smtp+plain:// sends without encryption", err)
@@ -90,15 +93,43 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 	}
 	defer conn.Close()
 
-	skipped, err := session.Envelope(s.to...)
+	message := s.text(all)
+	refused, err := session.Envelope(s.to...)
 	if err == nil {
-		err = session.Data(s.text(all))
+		err = session.Data(message)
+	}
+	if email.Deferred(err) { // no recipient has it, so it stays queued
+		return outside.Temporary.Mark(err)
 	}
 	if err != nil {
 		return err
 	}
 	session.Quit()
+
+	var skipped error
+	for _, r := range refused {
+		if !email.Deferred(r.Err) || !s.postponed.add(r.To, message) {
+			skipped = cmp.Or(skipped, r.Err)
+		}
+	}
 	return skipped
+}
+
+// sendTo sends one email on a connection of its own. The error has the class Refused if it concerns only that email.
+func (s mailer) sendTo(ctx context.Context, to string, message []byte) error {
+	session, conn, err := s.open(ctx, &trail{channel: mail, secrets: []string{s.password}, policy: s.hub.TLS()})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	if err = session.EnvelopeTo(to); err == nil {
+		err = session.Data(message)
+	}
+	if err == nil {
+		session.Quit()
+	}
+	return err
 }
 
 // text is the mail: its id is that of the last message, so that one that comes twice is seen as such.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/internal/outside"
@@ -54,9 +55,10 @@ func TestMailClasses(t *testing.T) {
 		{"wrong password", "wrong", nil, outside.Rejected, false},
 		{"authentication is down", "right", map[string]string{"AUTH": "454 4.7.0 later"}, outside.Temporary, false},
 		{"greylisted", "right", map[string]string{"RCPT": "450 4.7.1 later"}, outside.Temporary, false},
+		{"one greylisted recipient", "right", map[string]string{"RCPT TO:<a@": "450 4.7.1 later"}, outside.OK, true},
 		{"relaying denied", "right", map[string]string{"RCPT": "550 5.7.1 no"}, outside.Temporary, false},
 		{"one unknown recipient", "right", map[string]string{"RCPT TO:<a@": "550 5.1.1 unknown"}, outside.Refused, true},
-		{"one full mailbox", "right", map[string]string{"RCPT TO:<a@": "452 4.2.2 full"}, outside.Refused, true},
+		{"one full mailbox", "right", map[string]string{"RCPT TO:<a@": "452 4.2.2 full"}, outside.OK, true},
 	} {
 		ln, to := listen(t, "smtp", nil)
 		box := &mailbox{extensions: []string{"STARTTLS", "AUTH PLAIN"}, password: "right", secure: secure, replies: tt.replies}
@@ -68,8 +70,12 @@ func TestMailClasses(t *testing.T) {
 			}
 		}()
 		m := mailer{mailAccount: mailAccount{server: to, user: "u", password: tt.password, trusts: authority}, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
+		m.postponed = &postponed{}
 		err := m.send(t.Context(), &trail{channel: mail}, []Message{example})
 		ln.Close()
+		if waits := len(*m.postponed) == 1; waits != (tt.class == outside.OK) {
+			t.Errorf("%s: %d emails are postponed", tt.name, len(*m.postponed))
+		}
 		if <-ended; outside.ClassOf(err) != tt.class || (box.mail.Len() > 0) != tt.delivered {
 			t.Errorf("%s: %v is %v; %d bytes were delivered", tt.name, err, outside.ClassOf(err), box.mail.Len())
 		}
@@ -94,4 +100,29 @@ func TestOutcome(t *testing.T) {
 			t.Errorf("attempt %d: done %v, failing %v, refused %v", i, done, err, l.refusal())
 		}
 	}
+}
+
+func TestPostponedMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p postponed
+		p.add("slow@example.com", nil)
+		p.add("never@example.com", nil)
+
+		attempts, givenUp := map[string]int{}, 0
+		for end := time.Now().Add(2 * time.Hour); time.Now().Before(end); time.Sleep(time.Second) {
+			err := p.retry(func(to string, _ []byte) error {
+				attempts[to]++
+				if to == "slow@example.com" && attempts[to] == 2 {
+					return nil
+				}
+				return errors.New("later")
+			})
+			if err != nil {
+				givenUp++
+			}
+		}
+		if attempts["slow@example.com"] != 2 || attempts["never@example.com"] != postponedTries || givenUp != 1 {
+			t.Errorf("the attempts are %v, and %d emails were given up", attempts, givenUp)
+		}
+	})
 }

@@ -33,6 +33,8 @@ type line struct {
 	next time.Time // of the next mail
 	told uint64    // number of the last event that this node told
 
+	postponed postponed
+
 	mu      sync.Mutex
 	beside  []Message // to be told beside the log's events
 	err     error     // of the last attempt
@@ -122,8 +124,13 @@ func (f *Feature) tell(ctx context.Context, l *line) error {
 		return err
 	}
 	if to != l.to { // what failed before may work now
-		l.to, l.next = to, time.Time{}
+		l.to, l.next, l.postponed = to, time.Time{}, nil
 		l.idle(true)
+	}
+	if m, ok := s.(mailer); ok {
+		f.retryPostponed(ctx, l, m)
+		m.postponed = &l.postponed
+		s = m
 	}
 	all, done := f.waiting(ctx, l, s != nil)
 	if s == nil || len(all) == 0 {

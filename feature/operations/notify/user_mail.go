@@ -49,18 +49,5 @@ func (u UserMail) Send(ctx context.Context, to string, message []byte) error {
 	if err != nil {
 		return err
 	}
-
-	session, conn, err := m.open(ctx, &trail{channel: mail, secrets: []string{m.password}, policy: u.f.hub.TLS()})
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-
-	if err = session.EnvelopeTo(to); err == nil {
-		err = session.Data(message)
-	}
-	if err == nil {
-		session.Quit()
-	}
-	return err
+	return m.sendTo(ctx, to, message)
 }

@@ -17,9 +17,8 @@ import (
 )
 
 const (
-	exchangeScope = "https://outlook.office365.com/.default"
-	tokenTimeout  = 10 * time.Second
-	tokenMargin   = 5 * time.Minute // before its expiry, from which a token is not used
+	tokenTimeout = 10 * time.Second
+	tokenMargin  = 5 * time.Minute // before its expiry, from which a token is not used
 )
 
 // Application is an OAuth client that may send as a mailbox. It uses the client credentials grant (RFC 6749 section 4.4).
@@ -67,7 +66,7 @@ func (l *Login) accessToken() (_ string, cached bool, _ error) {
 	client := &http.Client{Transport: l.transport, Timeout: tokenTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	defer client.CloseIdleConnections()
 	grant := clientcredentials.Config{TokenURL: l.app.TokenURL, ClientID: l.app.ClientID, ClientSecret: l.app.Secret,
-		Scopes: []string{exchangeScope}, AuthStyle: oauth2.AuthStyleInParams}
+		Scopes: []string{exchangeScope(l.app.TokenURL)}, AuthStyle: oauth2.AuthStyleInParams}
 	token, err := grant.Token(context.WithValue(l.ctx, oauth2.HTTPClient, client))
 	if err != nil {
 		return "", false, classifyTokenError(err)

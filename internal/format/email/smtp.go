@@ -26,7 +26,6 @@ type Options struct {
 	Policy         *tlspolicy.Policy // for StartTLS
 	User, Password string            // no User: no authentication
 	OAuth          *Login            // not nil: User logs in with XOAUTH2 instead of the password
-	Refusals       []string          // beginnings of the replies to a message that concern only that message, such as "552"
 
 	// Step is told each step's result, and returns the error for the caller.
 	Step func(what string, err error) error
@@ -86,27 +85,30 @@ func (s *Session) MaxSize() int {
 	return max(n, 0)
 }
 
-// Envelope begins a message. skipped is the refusal of the first of the recipients who will not get it.
-// If all are refused, as by a relay restriction, that is a Temporary failure.
-func (s *Session) Envelope(to ...string) (skipped, err error) {
+// Refusal is the server's reply to a recipient who will not get a message. Err has the class Refused.
+type Refusal struct {
+	To  string
+	Err error
+}
+
+// Envelope begins a message. If all recipients are refused, as by a relay restriction, that is a Temporary failure.
+func (s *Session) Envelope(to ...string) (refused []Refusal, err error) {
 	if err := s.sendFrom(); err != nil {
 		return nil, err
 	}
-	accepted := false
+
 	for _, address := range to {
 		switch err := s.sendTo(address); {
-		case err == nil:
-			accepted = true
-		case outside.ClassOf(err) != outside.Refused:
+		case outside.ClassOf(err) == outside.Refused:
+			refused = append(refused, Refusal{address, err})
+		case err != nil:
 			return nil, err
-		case skipped == nil:
-			skipped = err
 		}
 	}
-	if !accepted {
-		return nil, outside.Temporary.Mark(skipped)
+	if len(refused) > 0 && len(refused) == len(to) {
+		return nil, outside.Temporary.Mark(refused[0].Err)
 	}
-	return skipped, nil
+	return refused, nil
 }
 
 // EnvelopeTo begins a message to one recipient, whose refusal has the class Refused.
@@ -122,34 +124,24 @@ func (s *Session) sendFrom() error {
 }
 
 func (s *Session) sendTo(address string) error {
-	return s.o.Step("send to "+address, markReply(s.c.Rcpt(address), outside.Refused, "5", "450 4.2.2", "452 4.2.2")) // 4.2.2: mailbox full
+	return s.itemStep("send to "+address, s.c.Rcpt(address))
 }
 
 // Data sends the message that Envelope began. The session stays usable after success and after the class Refused.
 func (s *Session) Data(message []byte) error {
+	const what = "send the message"
 	w, err := s.c.Data()
 	if err == nil {
-		if _, err = w.Write(message); err == nil {
-			err = markReply(w.Close(), outside.Refused, s.o.Refusals...)
-		}
+		_, err = w.Write(message)
 	}
-	return s.o.Step("send the message", explainBasicAuth(err))
+	if err != nil {
+		return s.o.Step(what, explainBasicAuth(err))
+	}
+	return s.itemStep(what, w.Close())
 }
 
 // Quit ends the session. What the server has accepted stays accepted, so a failure does not matter.
 func (s *Session) Quit() { _ = s.c.Quit() }
-
-// markReply gives err a class if it is an SMTP reply that begins with one of the prefixes.
-func markReply(err error, class outside.Class, prefixes ...string) error {
-	if reply, ok := errors.AsType[*textproto.Error](err); ok {
-		for _, prefix := range prefixes {
-			if strings.HasPrefix(fmt.Sprint(reply.Code, " ", reply.Msg), prefix) {
-				return class.Mark(err)
-			}
-		}
-	}
-	return err
-}
 
 func (s *Session) authenticate() error {
 	_, offered := s.c.Extension("AUTH")

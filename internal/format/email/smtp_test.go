@@ -38,3 +38,36 @@ func TestServerWithoutBasicAuthentication(t *testing.T) {
 		}
 	}
 }
+
+func TestRepliesToOneItem(t *testing.T) {
+	s := &Session{o: Options{Step: func(_ string, err error) error { return err }}}
+	for _, c := range []struct {
+		reply    textproto.Error
+		class    outside.Class
+		deferred bool
+	}{
+		{textproto.Error{Code: 450, Msg: "4.1.2 Domain not found"}, outside.Refused, true},
+		{textproto.Error{Code: 550, Msg: "5.7.1 message content rejected"}, outside.Refused, false},
+		{textproto.Error{Code: 552, Msg: "5.2.2 the recipient's mailbox is full"}, outside.Refused, false},
+		{textproto.Error{Code: 421, Msg: "4.3.2 shutting down"}, outside.Temporary, false},
+		{textproto.Error{Code: 554, Msg: "5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException"}, outside.Temporary, false},
+		{textproto.Error{Code: 554, Msg: "5.2.252 SendAsDenied"}, outside.Temporary, false},
+		{textproto.Error{Code: 550, Msg: "5.7.30 Basic authentication is not supported"}, outside.Rejected, false},
+	} {
+		if err := s.itemStep("send", &c.reply); outside.ClassOf(err) != c.class || Deferred(err) != c.deferred {
+			t.Errorf("%v: the class is %v, and deferred is %t", err, outside.ClassOf(err), Deferred(err))
+		}
+	}
+}
+
+func TestExchangeScope(t *testing.T) {
+	for host, want := range map[string]string{
+		"login.microsoftonline.com": "https://outlook.office365.com/.default",
+		"Login.MicrosoftOnline.us":  "https://outlook.office365.us/.default",
+		"login.chinacloudapi.cn":    "https://partner.outlook.cn/.default",
+	} {
+		if got := exchangeScope("https://" + host + "/tenant/oauth2/v2.0/token"); got != want {
+			t.Errorf("%s: the scope is %s, want %s", host, got, want)
+		}
+	}
+}
