@@ -53,7 +53,7 @@ if [ "${SOFTPHONE:-}" = only ]; then
 	ONLY='chat-softphone softphone'
 fi
 if [ "${1:-}" = --install ]; then
-	packages firefox-esr profanity tmux slapd postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
+	packages firefox-esr libnss3-tools profanity tmux slapd postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -170,6 +170,8 @@ node "$HERE/chat-contacts.mjs"
 node "$HERE/chat-sidebar.mjs"
 node "$HERE/chat-languages.mjs"
 node "$HERE/chat-alerts.mjs"
+packages libnss3-tools
+node "$HERE/chat-worker.mjs"
 node "$HERE/chat-presence.mjs"
 node "$HERE/chat-screen.mjs"
 packages firefox-esr

@@ -120,16 +120,21 @@ async function display(where: Display, alert: Omit<Alert, keyof Subject>, data: 
 
 /** Alerts the user, unless another tab or Web Push has done so. Without permission, there is only the sound. */
 export const showAlert = (where: Display, alert: Alert): Promise<void> => exclusively(async () => {
-  if (await claim(alert)) await raise(where, alert, true);
+  if (!await claim(alert)) return;
+  if (globalThis.Notification?.permission === 'granted') await raise(where, alert, true);
+  else if (!ledger.quiet) where.chime?.();
 });
 
 async function raise(where: Display, alert: Alert, renotify: boolean) {
   const { kind, jid, id } = alert;
   const silent = !!ledger.quiet || !renotify || !!where.chime?.();
-  if (globalThis.Notification?.permission === 'granted') await display(where, alert, { kind, jid, id }, { renotify, silent });
+  await display(where, alert, { kind, jid, id }, { renotify, silent });
 }
 
-/** Displays a pushed alert. pageOpen: a tab may already have announced a call, which has no ID. */
+/**
+ * Displays a pushed alert. A push implies the permission, which the workers of some phones cannot read.
+ * pageOpen: a tab may already have announced a call, which has no ID.
+ */
 export const showPushed = (where: Display, alert: Alert, pageOpen: boolean): Promise<void> => exclusively(async () => {
   if (await claim(alert)) await raise(where, alert, !!alert.id || !pageOpen);
   else await acknowledge(where, alert, () => true);

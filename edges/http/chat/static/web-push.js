@@ -19,6 +19,13 @@ export async function unsubscribe() {
   await (await registration?.pushManager?.getSubscription())?.unsubscribe();
 }
 
+/** In an iPhone's Home Screen app, only the push manager knows of the permission. */
+async function permitted() {
+  if (globalThis.Notification?.permission === 'granted') return true;
+  const registration = await navigator.serviceWorker?.getRegistration('/chat/');
+  return await registration?.pushManager?.permissionState({ userVisibleOnly: true }) === 'granted';
+}
+
 /** @type {(key: string) => Promise<PushSubscription>} */
 async function subscribe(key) {
   if (!(await keepPage())?.pushManager) throw new Error(tr`This browser does not support Web Push.`);
@@ -74,7 +81,7 @@ export class WebPush {
   /** @returns {Promise<string | undefined>} the note; undefined if the server did not answer */
   async #register() {
     const { stream, store, settings, stay, sso, token, userAgent: agent } = this.session;
-    if (globalThis.Notification?.permission !== 'granted') return '';
+    if (!await permitted()) return '';
     if (stay || sso) {
       await this.#takeOver();
       if (pushLogin.get() !== this.#login) return '';
