@@ -106,7 +106,7 @@ func (w *world) readArchive(report reporter, d *device, owner string, required f
 
 // checkText checks that a message changes if, and only if, its author has changed it.
 func (w *world) checkText(report reporter, d *device, t *token, text string) {
-	if t.changes != nil {
+	if t.changes != nil || t.report {
 		return
 	}
 	changes := filter(w.tokens, func(c *token) bool { return c.changes == t && c.from.is(t.from) })

@@ -35,6 +35,7 @@ func (d *device) checkDelivery(t *token, message *element) {
 	last := s.received[t]
 	s.received[t] = &delivery{at: time.Now(), stanzaID: stanzaID}
 	if last == nil {
+		d.checkEarlierSessions(t)
 		s.sequence = append(s.sequence, t)
 		return
 	}

@@ -60,6 +60,11 @@ func Generate(seed uint64) Script {
 			add(expiryScene)
 		}
 	}
+
+	g.script.Reports = g.IntN(3) == 0
+	if g.script.Reports {
+		g.cast()(reportScene)
+	}
 	return g.script
 }
 

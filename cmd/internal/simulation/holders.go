@@ -68,7 +68,7 @@ func revocable(control fsm.Reader, name string) bool {
 	return user.FormerPeer(control, userJID(name)) != ""
 }
 
-// onlyAddress reports whether a row grants nothing: a withdrawn file, a restricted group member, a roster item without a subscription, or an index of those.
+// onlyAddress reports whether a row grants nothing: a withdrawn file, a restricted group member, a roster item without a subscription, an index of those, or a read position.
 func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 	if t.Name() == "roster.shelved" {
 		t = roster.Rosters // it has the same rows
@@ -79,6 +79,9 @@ func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 	if t == groups.Members || t.Name() == "groups.memberships" {
 		parts := fsm.SplitKey(key)
 		return !groups.Grants(control, parts[0], parts[1]) && !groups.Grants(control, parts[1], parts[0])
+	}
+	if t.Name() == "pubsub.items" {
+		return fsm.SplitKey(key)[1] == positionsNode
 	}
 	if t.Name() == "files.files" {
 		file, _ := files.Get(control, string(key))

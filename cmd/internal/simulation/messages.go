@@ -29,9 +29,14 @@ func (d *device) chatTo(to, address, extra string) *token {
 		return nil
 	}
 	t := d.write("chat", address, extra)
-	t.to = to
-	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && a.partyTo(t) })
+	d.w.address(t, to)
 	return t
+}
+
+// address makes a token a chat message to a name.
+func (w *world) address(t *token, to string) {
+	t.to = to
+	t.crossing = slices.ContainsFunc(w.accounts, func(a *account) bool { return a.moved && a.partyTo(t) })
 }
 
 func (d *device) write(kind, to, extra string) *token {
@@ -57,7 +62,7 @@ func (w *world) retract(args []string) bool {
 // revise changes the latest chat message of any account that had a name. Only its author may succeed.
 func (w *world) revise(name, element string) *token {
 	for _, original := range slices.Backward(w.tokens) {
-		if original.to != "" && original.changes == nil && original.accepted() && original.from.hadName(name) {
+		if original.to != "" && !original.report && original.changes == nil && original.accepted() && original.from.hadName(name) {
 			t := w.online(name, "phone").chat(original.to, fmt.Sprintf(element, original.id()))
 			if t != nil {
 				t.changes = original
@@ -90,7 +95,11 @@ func (d *device) receiveMessage(e *element) {
 	default:
 		d.w.checkAuthor(d.w.violate, d, t, message)
 		t.delivered, t.arrived = true, cmp.Or(t.arrived, len(d.w.versions))
+		isNew := d.session.received[t] == nil
 		d.checkDelivery(t, message)
+		if isNew {
+			d.report(t, message)
+		}
 	}
 }
 
@@ -147,7 +156,8 @@ func (w *world) checkDelivered(report reporter) {
 // checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be
 // recorded, so the client sends the message again when it resumes elsewhere (availability.md).
 func (w *world) checkBounced(report reporter, t *token, fate string) {
-	if t.resent && !w.result.Played.NoBounce && t.session.outageBetween(t.bouncedAt, t.bouncedAt.Add(transitTime)) {
+	mayBounce := !w.result.Played.NoBounce || t.report // a message without a body never waits
+	if t.resent && mayBounce && t.session.outageBetween(t.bouncedAt, t.bouncedAt.Add(transitTime)) {
 		w.count("excused: bounced without a quorum, and sent again")
 		return
 	}

@@ -99,7 +99,7 @@ func (w *world) searchRecord(report reporter, c *cluster, participant string) (a
 // checkRecord checks that the sender's cluster has recorded each message once, and finds it by either participant.
 func (w *world) checkRecord(report reporter, c *cluster) {
 	required := filter(w.tokens, func(t *token) bool {
-		return t.accepted() && t.session.cluster == c && !t.recordExpired && (t.recipient != nil || t.room != "" && w.hostOf(t.room) == c)
+		return t.accepted() && !t.report && t.session.cluster == c && !t.recordExpired && (t.recipient != nil || t.room != "" && w.hostOf(t.room) == c)
 	})
 	records := w.searchRecord(report, c, "")
 	for _, t := range required {

@@ -38,6 +38,9 @@ const crashScene = "heal; join A phone r1 yes; join B X r1 yes; vanish A phone; 
 // expiryScene lets a session expire whose messages another device has as copies. It needs the shorter resumption timeout.
 const expiryScene = "heal; login A desk; login A phone; vanish A desk; reply B Y A desk; login A web; wait 40s"
 
+// reportScene kills the nodes while the reports about a message wait for their commit.
+const reportScene = "heal; login A desk; login B phone; wait 1s; after 70ms kill all; chat B phone A; wait 8s"
+
 // restartScenes have clients wait for answers while a node goes.
 var restartScenes = []string{"inquire 300ms; restart N", "inquire 300ms; kill N"}
 

@@ -30,6 +30,7 @@ type Script struct {
 	Witness  bool // in addition to Nodes
 	NoBounce bool // session.bounce_without_quorum is off
 	Peer     bool // a peer cluster with one node
+	Reports  bool // clients send receipts, markers and read positions
 	Steps    []Step
 
 	ResumeTimeout time.Duration // c2s.resume_timeout; 0: the default
@@ -43,6 +44,9 @@ func (s Script) String() string {
 	}
 	if s.NoBounce {
 		text += "no-bounce\n"
+	}
+	if s.Reports {
+		text += "reports\n"
 	}
 	if s.Peer {
 		text += "peer\n"
@@ -92,12 +96,14 @@ func (s *Script) parseLine(words []string) (err error) {
 		s.Witness = true
 	case words[0] == "no-bounce" && len(words) == 1:
 		s.NoBounce = true
+	case words[0] == "reports" && len(words) == 1:
+		s.Reports = true
 	case words[0] == "peer" && len(words) == 1:
 		s.Peer = true
 	case words[0] == "resume-timeout" && len(words) == 2 && durations(time.Second, maxWait, "").accepts(words[1]):
 		s.ResumeTimeout = duration(words[1])
-	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer", "resume-timeout"}, words[0]):
-		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce, peer or resume-timeout DURATION")
+	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "reports", "peer", "resume-timeout"}, words[0]):
+		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce, reports, peer or resume-timeout DURATION")
 	default:
 		s.Steps, err = append(s.Steps, words), Step(words).validate()
 	}

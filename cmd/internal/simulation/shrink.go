@@ -32,6 +32,7 @@ func Shrink(s Script, fails func(Script) (played Script, failed bool)) Script {
 	for _, simplify := range []func(*Script){
 		func(c *Script) { c.Peer = false },
 		func(c *Script) { c.NoBounce = false },
+		func(c *Script) { c.Reports = false },
 		func(c *Script) { c.ResumeTimeout = 0 },
 		func(c *Script) { c.Nodes, c.Witness = 1, false },
 		func(c *Script) { c.Nodes = min(c.Nodes, 3) },

@@ -17,6 +17,7 @@ type token struct {
 	room    string
 	changes *token // the message that it corrects or retracts
 	retract bool
+	report  bool // a receipt or a marker, which has no text
 
 	sent, acked time.Time
 	bouncedAt   time.Time
