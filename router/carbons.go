@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	"muster/router/frame"
 	"muster/router/stanza"
 )
 
@@ -74,6 +73,10 @@ func (a *Actor) Copy(at *Attached, p *stanza.Packet, sent bool, stored time.Time
 		wrapped = wrapped.IfLate(a.user.Domain, stored)
 	}
 
+	if !sent && at.eligible() && at.offered >= p.Number && a.r.reg.messageStore.Archived(a.user, p.Number) {
+		wrapped.Number = p.Number // its acknowledgement then counts as the original's
+	}
+
 	at.given.add(p.Number)
 	a.DeliverUnfiltered(at, wrapped)
 }
@@ -97,14 +100,6 @@ func (a *Actor) copiedInOrder(at *Attached, p *stanza.Packet) bool {
 
 	since, known := a.r.reg.copier.Since(at)
 	return known && p.Number > since
-}
-
-// ConfirmByCopy lets a session's copy of a message stand for the original: the message leaves the offline queue once the
-// client has acknowledged the copy or a later message. It does nothing for a message that was sent out of order.
-func (a *Actor) ConfirmByCopy(at *Attached, p *stanza.Packet) {
-	if a.copiedInOrder(at, p) {
-		a.update(at, frame.Item{Op: frame.OpCopied, N: p.Number})
-	}
 }
 
 // firstFollowed returns the number after which an attaching session may lack messages in either form. Its client got

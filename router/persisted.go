@@ -19,7 +19,7 @@ import (
 // docs/ARCHITECTURE.md shows where each step runs. backlog.go tracks which messages each session has been sent.
 
 // MessageStore is the router's interface to the feature that writes and reads the message log. The methods are listed
-// in the order in which they are called for a message. All except Arrived, Acknowledged, StoredAt and Pending run in an actor.
+// in the order in which they are called for a message. All except Arrived, Acknowledged, Archived, StoredAt and Pending run in an actor.
 type MessageStore interface {
 	// Entry returns the log entry that stores a message, or nil if the message is not to be stored. It is first called
 	// at the sender's home node, where c.Own() is true. If that node does not store the message, Entry is called again
@@ -51,6 +51,8 @@ type MessageStore interface {
 	Missed(c *Ctx)
 	// Reroute gives the available sessions the queued messages to a resource that they lack. A nonzero number selects one.
 	Reroute(c *Ctx, resource string, number uint64)
+	// Archived reports whether a user's archive has a message.
+	Archived(user jid.JID, number uint64) bool
 	// StoredAt returns the time of a message that the log still has.
 	StoredAt(number uint64) (time.Time, bool)
 	// Pending reports whether the user's offline queue holds a message numbered higher than the given number.

@@ -139,10 +139,10 @@ func decodeAttr(attr string) *wire.Reader {
 func (s *Session) copyOf(p *stanza.Packet) (n uint64, sent bool) {
 	switch {
 	case p.Kind != stanza.KindMessage || s.t.CopyNumber == nil:
-	case p.Number == 0 && p.From == s.user:
-		return s.t.CopyNumber(p)
-	case p.To.Resource != "" && p.To.Resource != s.full.Resource:
+	case p.To.Resource != "" && p.To.Resource != s.full.Resource && p.Number != 0:
 		return p.Number, false
+	case p.From == s.user:
+		return s.t.CopyNumber(p)
 	}
 	return 0, false
 }
@@ -166,49 +166,14 @@ func (s *Session) hasCopy(n uint64) bool {
 
 // confirmCopies notes the carbon copies among acknowledged stanzas. After a crash, the home node rebuilds the later ones.
 func (s *Session) confirmCopies(ps []*stanza.Packet) {
-	var latest uint64
 	for _, p := range ps {
-		n, sent := s.copyOf(p)
-		if !sent { // the copy of a sent message that is not archived can overtake others
-			latest = max(latest, n, p.Number)
-		}
-		if n != 0 {
+		if n, sent := s.copyOf(p); n != 0 {
 			s.mu.Lock()
 			position := s.copiesAcked.position(sent)
 			*position = max(*position, n)
 			s.copiesUnreported = true
 			s.mu.Unlock()
 		}
-	}
-	s.confirmStandIns(latest)
-}
-
-// standIn applies frame.OpCopied.
-func (s *Session) standIn(n uint64) {
-	s.mu.Lock()
-	if len(s.standIns) < maxMissed { // otherwise the message stays in the offline queue
-		s.standIns = append(s.standIns, n)
-	}
-	acknowledged := s.copiesAcked.Received
-	s.mu.Unlock()
-
-	s.confirmStandIns(acknowledged)
-}
-
-// confirmStandIns is called when the client has acknowledged a message or a copy, and so the earlier ones.
-func (s *Session) confirmStandIns(upTo uint64) {
-	var confirmed []uint64
-	s.mu.Lock()
-	s.standIns = slices.DeleteFunc(s.standIns, func(n uint64) bool {
-		if n <= upTo {
-			confirmed = append(confirmed, n)
-		}
-		return n <= upTo
-	})
-	s.mu.Unlock()
-
-	if len(confirmed) > 0 {
-		s.t.node.Acknowledged(Acknowledged{User: s.user, Numbers: confirmed})
 	}
 }
 

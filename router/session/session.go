@@ -99,7 +99,6 @@ type receipts struct {
 	copiesUnreported   bool   // the keeper lacks the latest copiesAcked
 	copies             Copies // as queued
 	copiesAcked        Copies
-	standIns           []uint64 // messages whose copies confirm them once they are acknowledged; see frame.OpCopied
 	overlap            overlap
 	remoteMessages     []uint64 // hashes of the latest ones from remote rooms; see repeatsRemote
 }

@@ -164,8 +164,6 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		} else {
 			s.Terminate(stanza.StreamCondition(it.Key), it.Value)
 		}
-	case frame.OpCopied:
-		s.standIn(it.N)
 	case frame.OpRelease:
 		s.finish()
 	default:

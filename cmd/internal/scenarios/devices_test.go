@@ -87,6 +87,33 @@ func TestExpiredSessionsMessages(t *testing.T) {
 	}
 }
 
+// TestAcknowledgedCopyConfirms: the laptop sleeps, and the phone acknowledges its copy.
+func TestAcknowledgedCopyConfirms(t *testing.T) {
+	for name, c := range map[string]struct {
+		presence, child string
+		queued          int
+	}{
+		"archived":          {"<presence/>", "", 0},
+		"not archived":      {"<presence/>", "<no-permanent-store xmlns='urn:xmpp:hints'/>", 1},
+		"negative priority": {"<presence><priority>-1</priority></presence>", "", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUsers(t, 1, func(t *testing.T, w *world) {
+				alice, laptop, phone := w.login("alice/desk"), w.login("bob/laptop"), w.login("bob/phone")
+				laptop.send("<presence/>")
+				phone.send(enableCarbons)
+				phone.send(c.presence)
+				alice.send("<message type='chat' id='1' to='bob@example.com/laptop'><body>hi</body>" + c.child + "</message>")
+
+				phone.confirm()
+				if n, got := queuedFor(w, "bob"), forms(phone.take()); n != c.queued || !slices.Equal(got, []string{"copy"}) {
+					t.Errorf("the phone received %v, and %d messages are queued, want %d", got, n, c.queued)
+				}
+			})
+		})
+	}
+}
+
 // TestCopyBeforeInitialPresence: the offline queue still has the message when the phone becomes available.
 func TestCopyBeforeInitialPresence(t *testing.T) {
 	withUsers(t, 1, func(t *testing.T, w *world) {

@@ -88,16 +88,17 @@ func (f *Feature) Reroute(c *router.Ctx, resource string, number uint64) {
 		}
 
 		for _, at := range c.Sessions() {
-			switch {
-			case !at.Eligible() || n > at.Offered(): // it gets the message in its turn
-			case c.Has(at, p):
-				c.ConfirmByCopy(at, p)
-			case at.JID.Resource == resource: // an earlier home node has sent it to its addressee
-			default:
+			passed := at.Eligible() && n <= at.Offered() // otherwise it gets the message in its turn
+			if passed && at.JID.Resource != resource {   // an earlier home node has sent it to its addressee
 				f.give(c, at, p.IfLate(c.User().Domain, m.Time))
 			}
 		}
 	}
+}
+
+// Archived implements router.MessageStore.
+func (f *Feature) Archived(user jid.JID, number uint64) bool {
+	return state.Archived(f.r.Messages(), user.String(), number)
 }
 
 // StoredAt implements router.MessageStore.
