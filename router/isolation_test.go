@@ -34,8 +34,8 @@ func TestHomeAwaitsSessionsAfterIsolation(t *testing.T) {
 	})
 }
 
-// A node that was declared down cannot know which frames arrived. Only IQs between clients have nobody else to answer them.
-func TestFencedNodeResendsNoFollowedIQ(t *testing.T) {
+// A node that was declared down cannot know which frames arrived, or how late they are.
+func TestFencedNodeRepeatsNoAnswerAndNoWrite(t *testing.T) {
 	simulate(t, 2, func(g *rig) {
 		g.users(1, "alice", "bob")
 		time.Sleep(time.Second)
@@ -53,16 +53,17 @@ func TestFencedNodeResendsNoFollowedIQ(t *testing.T) {
 			{Kind: frame.KindUpdate, Payload: update.Encode()},
 			{Kind: frame.KindRoute, Payload: frame.Route{Packet: answer("bob", "routed")}.Encode()},
 		}
+		write := stanza.WithInner(stanza.KindIQ, stanza.TypeSet, "set", addr("alice/phone"), addr("bob"), nil)
 
 		home := g.nodes[1].r
-		home.Lost(2, lost)
-		time.Sleep(time.Second)
-		phone.want("iq result bob account", "iq result bob/b client", "iq result bob routed")
-
+		inTime := !home.isLateWrite(write)
 		home.fenced.Store(1)
+		if !inTime || !home.isLateWrite(write) {
+			t.Error("an IQ set is late exactly while its node is declared down")
+		}
 		home.Lost(2, lost)
 		home.fenced.Store(0)
 		time.Sleep(time.Second)
-		phone.want("iq result bob/b client")
+		phone.want("iq result bob/b client") // the others have no open request
 	})
 }

@@ -41,7 +41,7 @@ func (s *Session) Deliver(p *stanza.Packet, batch Batch) {
 // must hold the s.out mutex.
 func (s *Session) deliverOrBuffer(p *stanza.Packet, batch Batch) bool {
 	copied, sent := s.copyOf(p)
-	if s.hasCopy(cmp.Or(copied, p.Number)) || !s.closed && (s.repeats(p) || s.repeatsAnswer(p)) {
+	if s.hasCopy(cmp.Or(copied, p.Number)) || !s.closed && (s.repeats(p) || s.answersNothing(p)) {
 		return true
 	}
 	if p.IsBounce() && s.lingers() { // Remember the error reply, even if the session is moving to another node. The client may never resend the failed message, so it must get the error.

@@ -161,7 +161,6 @@ func (s *Session) transfer(paused uint64) *Transfer {
 	tr.CopiesAcked = s.copiesAcked
 	if tr.Queue != nil {
 		tr.Requests = s.openRequests()
-		tr.Answered = s.answeredRequests()
 		tr.RemoteMessages = slices.Clone(s.remoteMessages)
 		tr.Queue.Stanzas = append(tr.Queue.Stanzas, s.gate.stanzas()...)
 		s.offer.stanzas = tr.Queue.Stanzas

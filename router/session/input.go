@@ -43,6 +43,10 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 		s.mu.Unlock()
 		return fault.New(fault.Gone, "session.receive", s.user.String(), "the session has ended, so its stanza was not accepted; log in again")
 	}
+	if asks && len(s.requests) >= maxRequests {
+		s.mu.Unlock()
+		return fault.New(fault.Overloaded, "session.receive", s.user.String(), "too many requests await an answer; try again later")
+	}
 	s.seq++
 	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p, report: p.IsReport()})
 	s.noteArrival()

@@ -15,16 +15,15 @@ const (
 	// answerTimeout is how long after the home node has passed a request on its answer can still come. It is twice the
 	// limit of an actor's log write or RPC.
 	answerTimeout = 20 * time.Second
-	maxRequests   = 4096 // IDs per session; requests with further ones are not followed
+	maxRequests   = 4096 // open IDs per session; further requests are refused
 )
 
-// request is the state of an IQ ID. It outlasts the answer, so that a second one is recognized.
+// request is an IQ ID that awaits an answer.
 type request struct {
-	to      jid.JID
-	open    int       // more than one if the client reuses the ID
-	seq     uint64    // of the latest request
-	since   time.Time // when ExpireRequests found that one processed, or answered it; zero before
-	overdue bool      // this node has answered it, so the real answer may come at any time
+	to    jid.JID
+	open  int       // more than one if the client reuses the ID
+	seq   uint64    // of the latest request
+	since time.Time // when ExpireRequests found that one processed; zero before
 }
 
 // openRequest is an unanswered request in a Transfer.
@@ -39,31 +38,17 @@ func (t *Table) answersHere(to jid.JID) bool {
 	return to.IsZero() || to.Resource == "" && (t.node.IsLocal(to) || t.node.IsService(to) || t.node.IsPeer(to))
 }
 
-// Follows reports whether a stanza is a local client's request that its node follows, or the answer to one.
-func (t *Table) Follows(p *stanza.Packet) bool {
-	client, addressee := p.To, p.From
-	if p.IsRequest() {
-		client, addressee = p.From, p.To
-	}
-	return p.Kind == stanza.KindIQ && client.Resource != "" && t.node.IsLocal(client) && t.answersHere(addressee)
-}
-
 // noteRequest is called for a request that answersHere selects. The caller must hold the s.mu mutex.
 func (s *Session) noteRequest(id string, to jid.JID) {
-	r, known := s.requests[id]
-	if !known && len(s.requests) >= maxRequests {
-		return
-	}
-
 	if s.requests == nil {
 		s.requests = map[string]request{}
 		s.t.asking.Store(s, nil)
 	}
-	s.requests[id] = request{to: to, open: r.open + 1, seq: s.seq}
+	s.requests[id] = request{to: to, open: s.requests[id].open + 1, seq: s.seq}
 }
 
-// repeatsAnswer reports whether a stanza answers a request that has its answer. Otherwise it closes that request.
-func (s *Session) repeatsAnswer(p *stanza.Packet) bool {
+// answersNothing reports whether a stanza is an answer without an open request. Otherwise it closes that request.
+func (s *Session) answersNothing(p *stanza.Packet) bool {
 	if p.Kind != stanza.KindIQ || p.IsRequest() || !s.t.answersHere(p.From) {
 		return false
 	}
@@ -71,16 +56,13 @@ func (s *Session) repeatsAnswer(p *stanza.Packet) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, known := s.requests[p.ID]
-	if r.open == 0 {
-		if r.overdue {
-			s.requests[p.ID] = request{} // it now expires like any answered one
-		}
-		return known
-	}
-
 	r.open--
-	s.requests[p.ID] = r
-	return false
+	if r.open > 0 {
+		s.requests[p.ID] = r
+	} else {
+		delete(s.requests, p.ID)
+	}
+	return !known
 }
 
 // ExpireRequests answers the requests whose answers can no longer come. Call it every few seconds.
@@ -94,7 +76,7 @@ func (t *Table) ExpireRequests() {
 	}
 }
 
-// overdueRequests returns the errors for the requests that are still open, and forgets the old answered ones.
+// overdueRequests returns the errors for the requests that are still open. Their delivery closes them.
 func (s *Session) overdueRequests() (failures []*stanza.Packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,11 +89,8 @@ func (s *Session) overdueRequests() (failures []*stanza.Packet) {
 			r.since = time.Now()
 			s.requests[id] = r
 		case time.Since(r.since) < answerTimeout:
-		case r.open == 0 && r.overdue:
-		case r.open == 0:
-			delete(s.requests, id)
 		default:
-			r.since, r.overdue = time.Now(), true
+			r.since = time.Now()
 			s.requests[id] = r
 			for range r.open {
 				failures = append(failures, s.unansweredError(id, r.to))
@@ -141,23 +120,8 @@ func (s *Session) openRequests() (all []openRequest) {
 	return all
 }
 
-// answeredRequests lists the IDs whose second answer is still recognized. The caller must hold the s.mu mutex.
-func (s *Session) answeredRequests() (ids []string) {
-	for id, r := range s.requests {
-		if r.open == 0 {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // restoreRequests takes over the requests of a Transfer.
-func (s *Session) restoreRequests(all []openRequest, answered []string) {
-	for _, id := range answered {
-		s.noteRequest(id, jid.JID{})
-		s.requests[id] = request{}
-	}
-
+func (s *Session) restoreRequests(all []openRequest) {
 	for _, r := range all {
 		to, _ := jid.Parse(r.To) // the zero JID for the user's own account
 		s.noteRequest(r.ID, to)

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/frame"
 	"muster/router/stanza"
@@ -107,14 +109,30 @@ func TestOpenRequestsMoveWithTheSession(t *testing.T) {
 		a.ask("sent again by the client", addr("ann"))
 		a.answer("answered", addr("ann"))
 		a.credit(2)
-		open, answered := a.s.openRequests(), a.s.answeredRequests()
+		open := a.s.openRequests()
 
 		next := &asker{rig: newRig(t)}
 		next.s, next.client, next.req = next.login()
-		next.s.restoreRequests(open, answered)
+		next.s.restoreRequests(open)
 		next.answer("answered", addr("ann"))
 		next.wait(2 * answerTimeout)
 		next.want(t, "iq error ann open")
+	})
+}
+
+func TestTooManyOpenRequestsAreRefused(t *testing.T) {
+	withAsker(t, func(t *testing.T, a *asker) {
+		for i := range uint64(maxRequests) {
+			a.ask(fmt.Sprint(i), addr("ann"))
+			a.credit(i + 1)
+		}
+		err := a.s.Receive(t.Context(), stanza.WithInner(stanza.KindIQ, stanza.TypeGet, "more", a.s.JID(), addr("ann"), nil))
+		if !fault.Is(err, fault.Overloaded) {
+			t.Errorf("a further request: %v", err)
+		}
+
+		a.answer("0", addr("ann"))
+		a.ask("more", addr("ann"))
 	})
 }
 

@@ -36,7 +36,6 @@ type Transfer struct {
 	Final     bool              `json:"final,omitempty"` // the old node never serves the client again
 
 	Requests       []openRequest `json:"requests,omitempty"`
-	Answered       []string      `json:"answered,omitempty"`        // IQ IDs; a link to the stopping node may repeat their answers
 	RemoteMessages []uint64      `json:"remote_messages,omitempty"` // see repeatsRemote; each is in the queue or was acknowledged
 }
 
