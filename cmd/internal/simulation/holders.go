@@ -80,7 +80,7 @@ func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 		parts := fsm.SplitKey(key)
 		return !groups.Grants(control, parts[0], parts[1]) && !groups.Grants(control, parts[1], parts[0])
 	}
-	if t.Name() == "pubsub.items" {
+	if t.Name() == "pubsub.items" || t.Name() == "pubsub.order" {
 		return fsm.SplitKey(key)[1] == positionsNode
 	}
 	if t.Name() == "files.files" {
