@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/audit"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -22,7 +23,10 @@ type AuditSpool interface{ SpoolAudit(audit.Event) }
 // control log.
 func (r *Router) newExecutor(features []Feature) *operation.Executor {
 	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, IsUser: r.IsMeshUser,
-		Record: r.recordAudit, Logger: r.logger}
+		IsLocal: r.IsLocal, Record: r.recordAudit, Logger: r.logger}
+	x.WasUser = func(j jid.JID) bool {
+		return user.IsStandIn(j.String()) || len(user.Holders(r.State(), j.String())) > 1
+	}
 	x.PeerOf = func(user jid.JID) string {
 		if !r.IsMeshUser(user) {
 			return ""

@@ -39,6 +39,7 @@ type accessCase struct {
 	unstable string            // a table that the leader changes in the background afterwards, or whose change depends on the clock
 	local    bool              // only the CLI may run it
 	repeats  bool              // a page or command runs the operation more than once
+	asks     bool              // the request does not confirm its deletion
 }
 
 // accessCases seeds the node and returns the cases by operation. An operation that needs no input
@@ -145,6 +146,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 
 	r.createUser(alice, "")
 	r.createUser(bob, "")
+	r.createUser("hal@x.test", "")
 	r.set("components.domains", "tickets.x.test")
 	r.set("federation.refused", "partner.test")
 	r.set("rooms.archive_joins", "true")
@@ -160,7 +162,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	saved := saveReport()
 	r.set("compliance.enabled", "true")
 	r.send(online, "<message type='headline' to='"+bob+"'><body>on the record</body></message>")
-	recorded, hold, release := object{"text": "record"}, object{"name": "case", "jids": []string{"dora@x.test"}}, object{"name": "case", "reason": "settled"}
+	recorded, hold, release := object{"text": "record"}, object{"name": "case", "jids": []string{"hal@x.test"}}, object{"name": "case", "reason": "settled"}
 	r.await("the record", has("compliance.search", recorded, "on the record", true))
 	recordID := r.must("compliance.search", recorded)["records"].([]any)[0].(object)["id"].(string)
 	r.set("compliance.enabled", "false")
@@ -285,8 +287,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"compliance.download": {{in: object{"id": "1"}, cli: "compliance download 1 -", web: "POST compliance/exports/1/download", shows: "SHA256SUMS", unstable: "compliance.exports"}},
 		"compliance.export":   {{in: object{"format": "eml", "text": "record"}, web: "POST compliance/exports?format=eml&text=record"}},
 		"compliance.exports":  {{web: "GET compliance/exports", shows: "text=record"}},
-		"compliance.hold":     {{in: hold, web: "POST compliance/holds?name=case&jids=dora@x.test", prepare: both(first("compliance.hold", hold), first("compliance.release", release)), effect: has("retention.pending", nil, "hold:case", false)}},
-		"compliance.holds":    {{web: "GET compliance/holds", prepare: first("compliance.hold", hold), shows: "dora@x.test"}},
+		"compliance.hold":     {{in: hold, web: "POST compliance/holds?name=case&jids=hal@x.test", prepare: both(first("compliance.hold", hold), first("compliance.release", release)), effect: has("retention.pending", nil, "hold:case", false)}},
+		"compliance.holds":    {{web: "GET compliance/holds", prepare: first("compliance.hold", hold), shows: "hal@x.test"}},
 		"compliance.reject":   {{in: object{"id": 999}, web: "POST compliance/exports/999/reject", fails: "no export with this ID"}},
 		"compliance.release":  {{in: release, web: "POST compliance/holds/release?hold=case&why=settled", prepare: first("compliance.hold", hold), effect: has("retention.pending", nil, "hold:case", true)}},
 		"compliance.retain":   {{in: rule, web: "POST compliance/retention?scope=domain&name=x.test&period=7y", prepare: first("compliance.retain", object{"scope": "domain", "name": "x.test", "period": "default"})}},
@@ -387,6 +389,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"presence.trace": {{in: object{"watcher": bob, "contact": alice}, web: "GET presence/trace?watcher=bob&contact=alice", shows: "desk"}},
 		"absence.clear":  {{in: ofAlice, prepare: first("absence.set", onLeave), effect: has("absence.show", ofAlice, "sabbatical", false)}},
 		"absence.set":    {{in: onLeave, prepare: first("absence.clear", ofAlice), effect: has("absence.show", ofAlice, "sabbatical", true)}},
+		"absence.list":   {{prepare: first("absence.set", onLeave), shows: "sabbatical"}},
 		"absence.show":   {{in: ofAlice, prepare: first("absence.set", onLeave), shows: "sabbatical"}},
 
 		"presence.explain": {{in: ofAlice, shows: "desk"}},
@@ -422,7 +425,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"report.saved":   {{web: "GET reports", shows: saved}},
 		"move.cancel":    {{in: object{"users": []string{alice}}, fails: "is not being moved"}},
 		"move.status":    {{shows: "Moves in progress"}},
-		"scheme.bind":    {{in: object{"user": "nobody@nowhere.test", "user_id": "nobody"}, fails: "no such user"}},
+		"scheme.bind":    {{in: object{"user": "nobody@nowhere.test", "user_id": "nobody"}, fails: "there is no user"}},
 		"scheme.change":  {{in: object{"scheme": "user-id", "domain": "nowhere.test"}, fails: "is not an IM domain"}},
 		"scheme.preview": {{in: object{"scheme": "directory-uri", "local": true}, shows: "Users to rename"}},
 		"scheme.status":  {{shows: "user-id"}},
@@ -456,7 +459,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"usergroup.of":        {{in: object{"user": bob}, prepare: first("usergroup.add", userGroup), shows: "desk"}},
 		"usergroup.add":       {{in: object{"group": "new", "users": []string{bob}}, prepare: first("usergroup.delete", object{"group": "new"})}},
 		"usergroup.remove":    {{in: userGroup, prepare: first("usergroup.add", userGroup)}},
-		"usergroup.set":       {{in: object{"group": "desk", "create_rooms": "false"}, prepare: first("usergroup.add", userGroup)}},
+		"usergroup.set":       {{in: object{"group": "desk", "create_rooms": "true"}, prepare: both(first("usergroup.add", object{"group": "desk"}), first("usergroup.set", object{"group": "desk", "create_rooms": "false"}))}},
+		"usergroup.show":      {{in: object{"group": "desk"}, web: "GET usergroups/desk", prepare: first("usergroup.add", userGroup), shows: "desk"}},
+		"usergroup.create":    {{in: object{"name": "new", "users": []string{bob}}, web: "POST new-usergroup?name=new&users=bob", prepare: first("usergroup.delete", object{"group": "new"})}},
 		"usergroup.delete":    {{in: object{"group": "new"}, prepare: first("usergroup.add", object{"group": "new", "users": []string{bob}})}},
 		"room.add-group": {{in: roomGroup, prepare: func(c *accessCase) {
 			first("usergroup.add", object{"group": "empty"})(c)

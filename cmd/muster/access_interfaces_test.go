@@ -101,6 +101,9 @@ func (r *accessRig) viaREST(a *actor, o operation.Operation, c accessCase) (verd
 		}
 		path, body = path+"?"+query.Encode(), c.in["body"]
 	}
+	if c.asks {
+		path = strings.TrimSuffix(path, "?") + "?confirm=false"
+	}
 	text, err := json.Marshal(body)
 	r.check(err)
 	req, err := http.NewRequest(method, "https://"+r.node.HTTPS()+"/api"+path, bytes.NewReader(text))
@@ -112,7 +115,22 @@ func (r *accessRig) viaREST(a *actor, o operation.Operation, c accessCase) (verd
 }
 
 func (r *accessRig) viaConsole(a *actor, o operation.Operation, c accessCase) (verdict, string) {
-	return r.verdictOf(r.browse(a, cmp.Or(c.web, "POST do/"+o.Name+"?"+formValues(c.in).Encode())))
+	return r.verdictOf(r.browse(a, consoleRequest(o, c)))
+}
+
+// confirmLoss is the query parameter of a console form, and the field of an ad-hoc command, that confirms a deletion.
+const confirmLoss = "confirm-loss"
+
+// consoleRequest returns the argument of browse, which always has a query.
+func consoleRequest(o operation.Operation, c accessCase) string {
+	request := cmp.Or(c.web, "POST do/"+o.Name+"?"+formValues(c.in).Encode())
+	if !strings.Contains(request, "?") {
+		request += "?"
+	}
+	if o.Loss != "" && !c.asks {
+		request += "&" + confirmLoss + "=1"
+	}
+	return request
 }
 
 // browse sends "METHOD path?form" to the console. With the method UPLOAD, values that are paths are sent as files.
@@ -122,6 +140,11 @@ func (r *accessRig) browse(a *actor, request string) (*http.Response, error) {
 	form, err := url.ParseQuery(query)
 	r.check(err)
 	base := "https://" + r.node.HTTPS() + "/console/"
+	if form.Has(confirmLoss) {
+		form.Del(confirmLoss)
+		path += "?" + confirmLoss + "=1"
+	}
+
 	switch method {
 	case "GET":
 		return a.browser.Get(base + target)
@@ -166,6 +189,9 @@ func (r *accessRig) verdictOf(resp *http.Response, err error) (verdict, string) 
 
 func (r *accessRig) viaXMPP(a *actor, o operation.Operation, c accessCase) (verdict, string) {
 	node, form := commands.NSOperations+"#"+o.Name, formValues(c.in)
+	if o.Loss != "" && !c.asks {
+		form.Set(confirmLoss, "1")
+	}
 	if c.xmpp != "" {
 		name, query, _ := strings.Cut(c.xmpp, "?")
 		var err error

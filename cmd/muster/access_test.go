@@ -85,9 +85,7 @@ func (r *accessRig) attempt(a *actor, via adminInterface, o operation.Operation,
 			r.await("the audit entry", func() bool { return r.lastEntry().Number > last })
 		}
 	})
-	tables = slices.DeleteFunc(tables, func(name string) bool {
-		return name == c.unstable || name == "compliance.limits" || name == "compliance.facts"
-	}) // a job writes these two
+	tables = slices.DeleteFunc(tables, c.isUnstable)
 	want := succeeded
 	if !permits(a.role, o) {
 		want = forbidden
@@ -123,6 +121,11 @@ func (r *accessRig) attempt(a *actor, via adminInterface, o operation.Operation,
 		result += " " + e.Operation + " " + e.Subject
 	}
 	return result
+}
+
+// isUnstable reports whether a table can change without the request. A job writes the two of compliance.
+func (c accessCase) isUnstable(table string) bool {
+	return table == c.unstable || table == "compliance.limits" || table == "compliance.facts"
 }
 
 func auditProblem(entries []audit.Event, a *actor, surface string, o operation.Operation, got verdict) string {

@@ -177,6 +177,7 @@ func (c *certsInstallCmd) Run(a *app) error {
 
 type certsForgetCmd struct {
 	Node string `placeholder:"NAME" help:"Name of the only node to revert to its certificate files (default: all nodes)."`
+	Yes  bool   `short:"y" help:"Confirm the permanent deletion without a prompt."`
 }
 
 // Run deletes the installed certificate.

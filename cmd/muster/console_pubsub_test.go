@@ -24,7 +24,7 @@ func (r *accessRig) pubsubPages() {
 	shows("do/pubsub.service-list", "<th>Node</th>", "<th>Access model</th>", "do/pubsub.service-show"+subject+`">a&b</a>`)
 	shows("do/pubsub.service-show"+subject, "pubsub.x.test · a&b", "do/pubsub.service-affiliation"+subject, "do/pubsub.service-delete"+subject)
 	shows("do/pubsub.service-delete"+subject, `value="pubsub.x.test"`, `value="a&b"`)
-	if _, page := r.console("do/pubsub.service-delete", url.Values{"service": {"pubsub.x.test"}, "node": {"a&b"}}); !strings.Contains(page, "Deleted pubsub node a&amp;b.") {
+	if _, page := r.console("do/pubsub.service-delete", url.Values{"service": {"pubsub.x.test"}, "node": {"a&b"}, confirmLoss: {"1"}}); !strings.Contains(page, "Deleted pubsub node a&amp;b.") {
 		r.t.Error("the deletion is not confirmed")
 	}
 	if nodes := r.must("pubsub.service-list", object{})["nodes"].([]any); len(nodes) != 0 {

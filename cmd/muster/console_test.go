@@ -118,7 +118,7 @@ func (r *accessRig) reverting() {
 	_, page := r.console("settings", nil)
 	_, history, _ := strings.Cut(page, `action="/console/settings/revert">`)
 	form := url.Values{}
-	for _, m := range hiddenField.FindAllStringSubmatch(history, 3) {
+	for _, m := range hiddenField.FindAllStringSubmatch(history, 5) {
 		form.Set(m[1], strings.ReplaceAll(html.UnescapeString(m[2]), "\n", "\r\n"))
 	}
 	r.console("settings/revert", form)
@@ -248,7 +248,7 @@ func (r *accessRig) roomPages() {
 		r.t.Errorf("after clearing: %v", got)
 	}
 	r.console("rooms/"+room+"/delete", url.Values{})
-	r.must("room.configure", object{"room": "team53@conference.x.test", "persistent": false})
+	r.console("rooms/team53@conference.x.test", url.Values{"persistent": {"false"}, confirmLoss: {"1"}})
 	r.await("the deleted room and the empty temporary one to go", func() bool { return len(r.must("room.list", nil)["rooms"].([]any)) == 53 })
 }
 
@@ -284,7 +284,7 @@ func (r *accessRig) tokenPage() {
 	r.check(err)
 	client := &actor{token: html.UnescapeString(m[1])}
 	before, _ := r.viaREST(client, status, accessCase{})
-	r.console("tokens/revoke", url.Values{"token": {"probe"}})
+	r.console("tokens/revoke", url.Values{"token": {"probe"}, confirmLoss: {"1"}})
 	if after, _ := r.viaREST(client, status, accessCase{}); before != succeeded || after != forbidden {
 		r.t.Errorf("the token %s, and after its revocation %s", before, after)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/security/fips"
 )
 
@@ -119,6 +120,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	var err error
 	if a.where, err = locate(c, cmd); err == nil {
 		a.node = adminapi.NewClient(a.data)
+		a.node.Confirm = a.confirmLoss
+		a.ctx = operation.WithConsent(ctx, a.consentOf(cmd))
 		if o, flags, ok := selectedOperation(cmd, operations); ok {
 			err = a.do(o, flags)
 		} else {

@@ -14,6 +14,7 @@ import (
 type nodeRemoveCmd struct {
 	Node           string `arg:"" help:"Name of the node."`
 	AcceptFileLoss bool   `help:"Remove the node even if it holds the last replica of uploaded files. Reachable files are still moved to other nodes."`
+	Yes            bool   `short:"y" help:"Confirm the permanent deletion without a prompt."`
 }
 
 // Run removes the node. While the server is draining its files, it shows the progress and then repeats the request.

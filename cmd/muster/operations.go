@@ -171,6 +171,8 @@ func flagsOf(o operation.Operation) reflect.Type {
 
 	if reflect.PointerTo(o.Input()).Implements(reflect.TypeFor[retentionInput]()) {
 		fields = append(fields, reflect.StructField{Name: "Yes", Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(fmt.Sprintf(`short:"y" help:%q`, yesHelp))})
+	} else if o.Loss != "" {
+		fields = append(fields, reflect.StructField{Name: "Yes", Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(fmt.Sprintf(`short:"y" help:%q`, confirmHelp+" "+o.Loss))})
 	}
 	fields = append(fields, reflect.StructField{Name: "AsJSON", Type: reflect.TypeFor[bool](), Tag: `name:"json" help:"Print JSON."`})
 	return reflect.StructOf(fields)
@@ -250,7 +252,7 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 
 	out := reflect.New(o.Output()).Interface()
 	if err := a.node.Run(a.ctx, o, in, out); err != nil {
-		return err
+		return withFlag(o, err)
 	}
 	fmt.Fprint(a.errs, span.notice())
 
@@ -262,6 +264,20 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 		return err
 	}
 	return failed(out)
+}
+
+// withFlag adds the flag whose value is refused to an error that does not name it.
+func withFlag(o operation.Operation, err error) error {
+	i := slices.IndexFunc(o.Fields(), func(f operation.Field) bool { return f.Name == operation.FieldOf(err) })
+	if i < 0 || o.Fields()[i].Positional || o.Fields()[i].Secret || o.Fields()[i].FileHelp != "" {
+		return err
+	}
+
+	flag, text := "--"+strings.ReplaceAll(o.Fields()[i].Name, "_", "-"), fault.Public(err)
+	if strings.Contains(text, flag) || strings.HasPrefix(text, o.Fields()[i].Name) {
+		return err
+	}
+	return fault.New(fault.CodeOf(err), o.Name, flag, flag+": "+text)
 }
 
 // inputOf returns a pointer to the input that the command line describes. It reads files and prompts for secrets.

@@ -72,7 +72,10 @@ func TestAffiliationTellsUsersFromDomains(t *testing.T) {
 		}
 		r.says("room affiliation lobby bob outcast", "The affiliation of bob with lobby is now outcast.")
 		r.says("room affiliation lobby Bob.Smith member", "is now member")
-		r.says("room affiliation lobby spam.example outcast", "the whole domain spam.example")
+		if printed, status := r.run("room affiliation lobby bob.smiht outcast"); status == 0 || !strings.Contains(printed, "@DOMAIN") {
+			r.t.Errorf("a mistyped name: status %d, %s", status, printed)
+		}
+		r.says("room affiliation lobby @spam.example outcast", "the whole domain spam.example")
 		r.says("room affiliation lobby bob. outcast", "the whole domain bob ")
 
 		var got []string
@@ -84,11 +87,31 @@ func TestAffiliationTellsUsersFromDomains(t *testing.T) {
 		}
 
 		r.says("domain add second.test", "added")
+		r.createUser("bob@second.test", "")
 		if printed, status := r.run("room affiliation lobby@conference.x.test bob none"); status == 0 || !strings.Contains(printed, "full JID") {
 			r.t.Errorf("a short name with two domains: status %d, %s", status, printed)
 		}
-		if printed, status := r.run("room create hall@conference.x.test --owner alice"); status == 0 || !strings.Contains(printed, "write name@domain") {
-			r.t.Errorf("an owner's short name with two domains: status %d, %s", status, printed)
+		r.says("room create hall@conference.x.test --owner alice", "was created")
+	})
+}
+
+func TestRoomCreateTakesTheOptions(t *testing.T) {
+	withRoomRig(t, func(r roomRig) {
+		r.says("room create lobby --owner alice --archive false --public false --max-occupants 7 --mention-all none --members-only", "was created")
+		if got := r.show("lobby"); got.Archive || got.Public || got.MaxOccupants != 7 || got.MentionAll != "none" || !got.MembersOnly || !got.Persistent {
+			r.t.Errorf("the room is %+v", got)
 		}
+
+		for command, want := range map[string]string{
+			"room create hall --owner alice --persistent false": "--persistent: ",
+			"room create hall --owner alice --hidden --public":  "--public: ",
+			"room create hall --owner alcie":                    "--owner: there is no user alcie@x.test",
+			"room configure lobby --persistent false":           "add --yes",
+		} {
+			if printed, status := r.run(command); status == 0 || !strings.Contains(printed, want) {
+				r.t.Errorf("%s: status %d, %s", command, status, printed)
+			}
+		}
+		r.says("room configure lobby --persistent false --yes", "was configured")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/feature/identity/account"
 	"muster/fsm/config"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
@@ -162,6 +163,8 @@ func (c *userDeleteCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+
+	a.warnOfOwnerlessRooms(jid)
 	if !c.Yes {
 		if err := a.confirm(c.question(a), c.User+" was not deleted"); err != nil {
 			return err
@@ -171,11 +174,18 @@ func (c *userDeleteCmd) Run(a *app) error {
 		return change(a, adminapi.OpUserDelete, adminapi.ByUser{User: jid}, c.User+" deleted")
 	}
 	var out account.Purged
-	if err := a.operate(a.ctx, "user.purge", account.Purge{User: c.User, Delete: true}, &out); err != nil {
+	if err := a.operate(operation.WithConsent(a.ctx, operation.Confirmed), "user.purge", account.Purge{User: c.User, Delete: true}, &out); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.out, out.Text)
 	return nil
+}
+
+func (a *app) warnOfOwnerlessRooms(user string) {
+	owned, _ := call(a, roomsapi.OpList, roomsapi.RoomQuery{SoleOwner: user}) // the deletion reports an unknown user
+	for _, r := range owned.Rooms {
+		fmt.Fprintf(a.errs, "warning: %s is the only owner of %s; appoint another with muster room affiliation\n", user, r.Room)
+	}
 }
 
 func (c *userDeleteCmd) question(a *app) string {

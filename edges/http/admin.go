@@ -76,6 +76,13 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 	if err != nil {
 		return e.x.Reject(r.Context(), e.o, r.URL.Path, err)
 	}
+	r, err = withConsent(r)
+	if err != nil {
+		return e.x.Reject(r.Context(), e.o, e.o.Subject(in), err)
+	}
+	if name, err := e.x.ResolveUser(r.PathValue("user")); err == nil && name != "" { // an ETag is that of the user's row
+		r.SetPathValue("user", name)
+	}
 	r, tag, err := conditional(r.Pattern, r, e.state)
 	if err != nil {
 		return e.x.Reject(r.Context(), e.o, e.o.Subject(in), err)
@@ -98,6 +105,26 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 	}
 	writeJSON(w, nethttp.StatusOK, out)
 	return nil
+}
+
+// withConsent reads the query parameter confirm. With false, no permanent deletion is carried out, and the refusal
+// describes it.
+func withConsent(r *nethttp.Request) (*nethttp.Request, error) {
+	text := r.URL.Query().Get("confirm")
+	if text == "" {
+		return r, nil
+	}
+
+	var confirmed bool
+	if err := decodeQuery("confirm", text, "", &confirmed); err != nil {
+		return r, err
+	}
+
+	consent := operation.AskFirst
+	if confirmed {
+		consent = operation.Confirmed
+	}
+	return r.WithContext(operation.WithConsent(r.Context(), consent)), nil
 }
 
 // follow streams an operation's events. Its input is in the query string.

@@ -11,7 +11,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 )
 
 // What can be changed has an ETag that names its stored state. A change with If-Match counts only while that is so, on whichever
@@ -27,8 +26,8 @@ var tagged = map[string]func(r *nethttp.Request, s fsm.Reader) fsm.Condition{
 // Tagged reports whether what is at a path of the interface has an ETag.
 func Tagged(path string) bool { return tagged["/admin"+path] != nil }
 
-func userRow(r *nethttp.Request, s fsm.Reader) fsm.Condition {
-	name := operation.CompleteUser(r.PathValue("user"), config.Domains(s))
+func userRow(r *nethttp.Request, _ fsm.Reader) fsm.Condition {
+	name := r.PathValue("user")
 	if j, err := jid.Parse(name); err == nil {
 		name = j.Bare().String()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 // statuses is the one table from fault codes to HTTP statuses (RFC 9110 section 15).
@@ -50,7 +51,12 @@ func SetRetryAfter(w nethttp.ResponseWriter, code fault.Code) {
 func writeError(w nethttp.ResponseWriter, err error) {
 	code := fault.CodeOf(err)
 	SetRetryAfter(w, code)
-	writeJSON(w, Status(code), adminapi.Error{Code: code.String(), Text: fault.Public(err)})
+	writeJSON(w, Status(code), adminapi.Error{
+		Code:  code.String(),
+		Text:  fault.Public(err),
+		Field: operation.FieldOf(err),
+		Loss:  operation.LossOf(err),
+	})
 }
 
 func writeJSON(w nethttp.ResponseWriter, status int, v any) {

@@ -7,6 +7,7 @@ import (
 
 	"muster/fsm/audit"
 	"muster/internal/admin/complianceapi"
+	"muster/internal/operation"
 )
 
 const auditPage = 100
@@ -15,7 +16,7 @@ const auditPage = 100
 func (f *Feature) listAudit(_ context.Context, in *complianceapi.AuditQuery) (*complianceapi.AuditList, error) {
 	out, last := &complianceapi.AuditList{Entries: []complianceapi.AuditLine{}}, uint64(0)
 	audit.ScanBack(f.r.State(), uint64(max(in.Before, 0)), func(n audit.Event) bool {
-		if !concernsOfficers(&n) {
+		if !concernsOfficers(&n) || !operation.Matches(in.Search, n.Actor, n.Operation, n.Subject, n.Text) {
 			return true
 		}
 		if out.More = len(out.Entries) == auditPage; out.More {

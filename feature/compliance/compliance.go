@@ -34,6 +34,7 @@ type Files interface {
 type Feature struct {
 	r          *router.Router
 	recorder   capture.Recorder
+	unmatched  unmatchedHolds
 	external   func() state.Store
 	files      Files
 	archive    ArchiveMeter // nil without a message log

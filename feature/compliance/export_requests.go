@@ -60,7 +60,11 @@ func (f *Feature) requestExport(ctx context.Context, in *complianceapi.NewExport
 		return nil, err
 	}
 	id := state.RequestID(results[0].Value)
-	return &complianceapi.Requested{Sentence: operation.Sentence{Text: text.Text(id)}, ID: id, Status: x.Status, Gaps: f.knownGaps(ctx).within(&q)}, nil
+	out := &complianceapi.Requested{Sentence: operation.Sentence{Text: text.Text(id)}, ID: id, Status: x.Status, Gaps: f.knownGaps(ctx).within(&q)}
+	if stranger := f.strangerAmong(c.Participant, c.With, c.Room); stranger != "" {
+		out.Text = textExportStranger.Text(out.Text, stranger)
+	}
+	return out, nil
 }
 
 // rangeOf returns the time range of an export. An approval does not cover later messages.

@@ -7,18 +7,16 @@ import (
 
 	groups "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
-	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/records/state"
-	"muster/fsm/user"
 	"muster/internal/admin/complianceapi"
-	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
 var (
 	textHeld        = phrase.New("compliance.held", "Legal hold %s is in effect. Earlier messages are being copied from the message archive; nothing is deleted meanwhile.")
-	textHeldUnknown = phrase.New("compliance.held-unknown", "Legal hold %s is in effect, but these are not current users or rooms: %s. Check the spelling unless they are deleted or federated.")
+	textHeldUnknown = phrase.New("compliance.held-unknown", "%s These JIDs are no current users or rooms: %s.")
+	textExtended    = phrase.New("compliance.extended", "The existing legal hold %s was extended, and retains its earlier JIDs and reason.")
 )
 
 // actor returns who is responsible for a call: the caller, or the owner of the caller's API token.
@@ -37,42 +35,75 @@ func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
 }
 
 func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*complianceapi.Done, error) {
-	var all, unknown []string
-	for _, text := range strings.FieldsFunc(strings.Join(in.JIDs, " "), func(r rune) bool { return strings.ContainsRune(" ,;，；、\t\r\n", r) }) {
+	for i, text := range in.JIDs {
 		name, err := parseJID(f.r.State(), "jids", text)
 		if err != nil {
 			return nil, err
 		}
-		j, _ := jid.Parse(name)
-		if _, room := rooms.Get(f.r.State(), j); !room && !user.Exists(f.r.State(), name) && !f.r.IsPeer(j) {
-			unknown = append(unknown, name)
-		}
-		all = append(all, name)
+		in.JIDs[i] = name
 	}
-	by, _ := f.actor(ctx)
-	in.Name, in.JIDs = strings.TrimSpace(in.Name), all
-	var ids []string
+	in.Name = strings.TrimSpace(in.Name)
+
+	var ids, members []string
 	if in.Group != "" {
 		g, err := f.heldGroup(in.Group)
 		if err != nil {
 			return nil, err
 		}
-		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Custodians(f.r.State(), g.ID)...)
+		ids, members = []string{g.ID}, groups.Custodians(f.r.State(), g.ID)
 	}
-	if err := f.r.Propose(ctx, state.ForgetReleaseEntry(in.Name), state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
+
+	former, unknown := f.withoutAccount(in.JIDs)
+	earlier, extends := f.holdNamed(in.Name)
+	reason := joinReasons(earlier, in.Reason, len(unknown) > 0)
+	by, _ := f.actor(ctx)
+
+	defer f.unmatched.expire()
+	place := state.PlaceEntry(in.Name, reason, by, slices.Concat(in.JIDs, members), ids...)
+	if err := f.r.Propose(ctx, state.ForgetReleaseEntry(in.Name), place); err != nil {
 		return nil, err
 	}
 	if len(ids) > 0 { // later members are added by their own entries
-		if now := groups.Custodians(f.r.State(), ids[0]); !slices.Equal(now, all[len(in.JIDs):]) && len(now) > 0 {
-			if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, now)); err != nil {
+		if now := groups.Custodians(f.r.State(), ids[0]); !slices.Equal(now, members) && len(now) > 0 {
+			if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, reason, by, now)); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if len(unknown) > 0 {
-		return &complianceapi.Done{Sentence: operation.Sentence{Text: textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}}, nil
+
+	text := textHeld.Text(in.Name)
+	if extends {
+		text = textExtended.Text(in.Name)
 	}
-	return &complianceapi.Done{Sentence: operation.Sentence{Text: textHeld.Text(in.Name)}}, nil
+	if others := slices.Concat(former, unknown); len(others) > 0 {
+		text = textHeldUnknown.Text(text, strings.Join(others[:min(len(others), 20)], ", "))
+	}
+	return &complianceapi.Done{Sentence: operation.Sentence{Text: text}}, nil
+}
+
+func (f *Feature) holdNamed(name string) (state.Hold, bool) {
+	for _, h := range state.Holds(f.r.State()) {
+		if h.Name == name {
+			return h, true
+		}
+	}
+	return state.Hold{}, false
+}
+
+// joinReasons returns the reason to store for a hold that is placed or extended.
+func joinReasons(earlier state.Hold, added string, allowUnknown bool) string {
+	reason, allowed := reasonOf(earlier)
+	switch {
+	case reason == "":
+		reason = added
+	case !strings.Contains(reason, added) && len(reason+"; "+added+unknownAllowed) <= state.MaxReason: // the audit log has it anyway
+		reason += "; " + added
+	}
+
+	if allowed || allowUnknown {
+		reason += unknownAllowed
+	}
+	return reason
 }
 
 func (f *Feature) heldGroup(name string) (groups.Group, error) {
@@ -89,7 +120,10 @@ func (f *Feature) listHolds(context.Context, *complianceapi.None) (*complianceap
 	out := &complianceapi.HoldList{Holds: []complianceapi.HoldLine{}}
 	ends := f.releaseTimes()
 	for _, h := range state.Holds(f.r.State()) {
-		out.Holds = append(out.Holds, complianceapi.HoldLine{Name: h.Name, JIDs: h.JIDs, Secured: h.Secured, Created: h.Time, By: h.By, Reason: h.Reason, Groups: groups.Names(f.r.State(), h.Groups), Ends: ends[h.Name]})
+		line := complianceapi.HoldLine{Name: h.Name, JIDs: h.JIDs, Secured: h.Secured, Created: h.Time, By: h.By, Groups: groups.Names(f.r.State(), h.Groups), Ends: ends[h.Name]}
+		line.Reason, line.AllowUnknown = reasonOf(h)
+		line.Former, line.Unknown = f.withoutAccount(h.JIDs)
+		out.Holds = append(out.Holds, line)
 	}
 	return out, nil
 }

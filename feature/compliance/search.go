@@ -78,8 +78,11 @@ func (f *Feature) search(ctx context.Context, in *complianceapi.Search) (*compli
 	if out.More {
 		out.Next = page.Next.ID()
 	}
+	stranger := f.strangerAmong(in.Participant, in.With, in.Room)
 	switch {
 	case page.warning != "":
+	case len(out.Records) == 0 && stranger != "":
+		out.Text = textStranger.Text(stranger)
 	case len(out.Records) == 0 && !f.r.Live().Bool(state.Enabled):
 		out.Text = textOff.Text()
 	case len(page.gaps) > 0:

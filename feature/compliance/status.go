@@ -64,7 +64,7 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 	} else if f.securingSince.CompareAndSwap(0, time.Now().Unix()); time.Since(time.Unix(f.securingSince.Load(), 0)) > holdLate {
 		all = append(all, monitor.Alarm{Name: alarmHold, Severity: monitor.Warning, Reason: textAlarmHold.Text()})
 	}
-	return append(all, f.graceAlarms()...)
+	return slices.Concat(all, f.graceAlarms(), f.unmatchedAlarms())
 }
 
 // switchedOff returns when recording ended; the zero time if it is on, or the settings history does not tell.

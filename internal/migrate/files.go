@@ -3,7 +3,7 @@ package migrate
 // FileChunk is a part of a transferred file that comes from another server.
 type FileChunk struct {
 	Source  string `json:"source" label:"Source" help:"Location of the file on the old file server. It identifies the file in repeated imports."`
-	Owner   string `json:"owner" label:"Owner" account:"" help:"JID of the account that owns the file."`
+	Owner   string `json:"owner" label:"Owner" account:"" also:"new" help:"JID of the account that owns the file."`
 	Name    string `json:"name" label:"Name" help:"File name that users see."`
 	Size    int    `json:"size" label:"Size" help:"Size of the whole file, in bytes."`
 	Offset  int    `json:"offset" label:"Position of this part in the file (bytes)" help:"Position of this chunk in the file, in bytes."`

@@ -125,6 +125,10 @@ func declare(name string, role Role, help string, in, out reflect.Type, traits [
 		panic("operation: bad declaration of " + name)
 	}
 
+	if o.Loss != "" {
+		phrase.Register("loss."+name, o.Loss)
+	}
+
 	o.targets = targetFields(name, in)
 	if !o.HasCommand() {
 		return o

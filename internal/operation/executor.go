@@ -18,8 +18,8 @@ import (
 	"muster/internal/process/panics"
 )
 
-// Executor is the only path by which an interface runs an operation. It normalizes the target
-// accounts, authorizes the caller's role and the targets, runs the operation and audits it.
+// Executor is the only path by which an interface runs an operation. It resolves the names in the input,
+// authorizes the caller's role and the targets, checks the consent to deletions, runs the operation and audits it.
 // Set its fields and call Add before the first request; it is then safe for concurrent use.
 type Executor struct {
 	// Grantors know which accounts have more rights than ordinary users.
@@ -30,6 +30,14 @@ type Executor struct {
 	RoomDomains func() []string
 	// IsUser reports whether this cluster or a peer has an account.
 	IsUser func(user jid.JID) bool
+	// IsLocal reports whether a user's JID belongs to this cluster, even without an account.
+	IsLocal func(user jid.JID) bool
+	// WasUser reports whether a deleted or renamed user had a JID.
+	WasUser func(user jid.JID) bool
+	// ByEmail returns the users who log in with an email address. It may be nil.
+	ByEmail func(address jid.JID) []jid.JID
+	// Room reports whether a JID is in a MUC domain of this cluster, and whether that room exists. Nil if there are no rooms.
+	Room func(room jid.JID) (hosted, exists bool)
 	// Barrier waits until this node has applied every committed change. Nil if it never lags.
 	Barrier func(ctx context.Context) error
 	// Admit can refuse an authorized operation that changes state. It may be nil.
@@ -94,6 +102,16 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 	if err == nil && o.Changes && x.Admit != nil {
 		err = x.Admit(ctx, o)
 	}
+	if err == nil {
+		err = x.guard(o, func() error { return o.blame(in, o.checkConsent(ctx, in)) })
+	}
+	if LossOf(err) != "" && ConsentOf(ctx) == AskFirst { // a question, which the audit log need not show as a refusal
+		return nil, err
+	}
+
+	if ConsentOf(ctx) == AskFirst { // an operation that runs others answers for them, as config.apply does with its flag
+		ctx = WithConsent(ctx, Unstated)
+	}
 
 	action := &Action{What: cmp.Or(o.AuditName, o.Name), Form: o.Form, Bulk: o.isBulk(in)}
 	tx, staged := ctx.Value(transactionKey{}).(*transaction)
@@ -110,7 +128,7 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 	if err == nil {
 		err = x.guard(o, func() (err error) {
 			out, err = o.Do(ctx, in)
-			return x.locate(explain(ctx, err))
+			return o.blame(in, x.locate(explain(ctx, err)))
 		})
 	}
 	if !o.Audited() {

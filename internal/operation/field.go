@@ -21,8 +21,11 @@ import (
 //	required:""      it is a required flag
 //	enum:"a,b"       its values
 //	secret:""        it is prompted for, and never shown or audited
-//	account:""       it names a user (see authorize.go); the domain may be omitted
-//	room:""          it names a MUC room; the domain may be omitted
+//	account:""       it names a user by short name, JID or email address; an unknown one is refused (see names.go)
+//	room:""          it names a MUC room, likewise
+//	also:"a,b"       what else such a field takes: room, former, federated, domain, unknown or new
+//	group:""         it names a user group, which the operation looks up
+//	clear:"none"     the value that empties it, in an operation that Patches
 //	multiline:""     it is a text of several lines
 //	file:"…"         the command takes a file with the value, and has this help for it
 //	time:"start"     the command reads a time in the local zone: the "start" or "end" of a range
@@ -101,6 +104,11 @@ func parseFields(o Operation) (all []Field) {
 	return slices.Clip(all)
 }
 
+func fieldName(tag reflect.StructTag) string {
+	name, _, _ := strings.Cut(cmp.Or(tag.Get("flag"), tag.Get("json"), tag.Get("path"), tag.Get("query")), ",")
+	return name
+}
+
 func parseField(declared reflect.StructField) Field {
 	tag := declared.Tag
 	has := func(key string) bool {
@@ -108,9 +116,8 @@ func parseField(declared reflect.StructField) Field {
 		return ok
 	}
 
-	name, _, _ := strings.Cut(cmp.Or(tag.Get("flag"), tag.Get("json"), tag.Get("path"), tag.Get("query")), ",")
 	f := Field{
-		Name:       name,
+		Name:       fieldName(tag),
 		Label:      tag.Get("label"),
 		Help:       tag.Get("help"),
 		Type:       jsonTypes[declared.Type.Kind()],
@@ -178,7 +185,7 @@ func (o Operation) Fill(values map[string][]string) (any, error) {
 			v.SetBool(list[0] == "true" || list[0] == "1")
 		case "integer":
 			if err := json.Unmarshal([]byte(list[0]), v.Addr().Interface()); err != nil {
-				return nil, fault.New(fault.BadRequest, o.Name, f.Name, f.Name+" must be a whole number")
+				return nil, AtField(f.Name, fault.New(fault.BadRequest, o.Name, f.Name, f.Name+" must be a whole number"))
 			}
 		}
 	}

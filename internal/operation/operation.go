@@ -52,12 +52,18 @@ type Operation struct {
 
 	Command bool // the CLI generates its command although it is Custom
 
+	Loss       string // says what it deletes for good; "": nothing
+	SideEffect bool   // that deletion is not its purpose
+	Patches    bool   // a field that is left out keeps its value
+
 	confirmation   string
 	fields         []Field
 	targets        []targetField
 	in, out, event reflect.Type
 	run            func(ctx context.Context, in any) (any, error)
 	follow         func(ctx context.Context, in any) (Follower, error)
+	assess         func(ctx context.Context, in any) string
+	current        func(ctx context.Context, in any) error
 }
 
 // None is the input of an operation without parameters.
@@ -85,7 +91,11 @@ func Followed[In, Event any](o Operation, follow func(ctx context.Context, in *I
 
 // WithHandler returns the same declaration with another implementation, for tests of the interfaces.
 func (o Operation) WithHandler(run func(ctx context.Context, in any) (any, error)) Operation {
-	o.run = run
+	if o.assess != nil { // it belongs to the previous implementation, like the current values
+		o.Loss, o.SideEffect = "", false
+	}
+
+	o.run, o.assess, o.current = run, nil, nil
 	return o
 }
 

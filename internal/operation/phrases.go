@@ -8,3 +8,13 @@ var (
 	textAccessPrivilegedAccount = phrase.New("access.privileged-account", "the account %s has administrative rights or is a bot; only an administrator may manage it")
 	textAccessRole              = phrase.New("access.role", "this operation requires the role %s")
 )
+
+// Refusals of names and deletions.
+var (
+	textNoUser        = phrase.New("name.no-user", "there is no user %s")
+	textNoRoom        = phrase.New("name.no-room", "there is no such room: %s")
+	textNoUserOrRoom  = phrase.New("name.no-user-or-room", "there is no user or room %s")
+	textAmbiguous     = phrase.New("name.ambiguous", "the name %s is ambiguous: enter the full JID, which is one of %s")
+	textAskForUnknown = phrase.New("name.ask-for-unknown", "%s. For a whole domain, write @DOMAIN. For another JID without an account here, use --allow-unknown")
+	textUnconfirmed   = phrase.New("loss.unconfirmed", "%s Nothing was changed. To confirm, add --yes (REST API: ?confirm=true)")
+)

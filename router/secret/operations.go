@@ -27,20 +27,22 @@ type Owner struct {
 	After func()
 }
 
+const secretLoss = "This permanently deletes the stored password or key. It cannot be shown beforehand."
+
 type result = struct{ operation.Sentence }
 
 // Operations returns the operations of a declaration. Out is the feature's own result type, because it names the
 // OpenAPI schema. owner is called for each request, with the value of the field "of" or of the instance field.
 func Operations[Out ~result](d *Declaration, owner func(which string) Owner) []operation.Operation {
-	change := func(a Action, fields []reflect.StructField, run func(context.Context, Owner, request) error) operation.Operation {
+	change := func(a Action, fields []reflect.StructField, run func(context.Context, Owner, request) error, traits ...operation.Trait) operation.Operation {
 		return operation.NewFor(a.Operation, operation.Administrator, a.Help, reflect.StructOf(fields), func(ctx context.Context, in any) (*Out, error) {
 			r := d.request(in)
 			return new(Out(result{operation.Sentence{Text: a.Done}})), run(ctx, owner(r.which), r)
-		}, operation.Commits)
+		}, append(traits, operation.Commits)...)
 	}
 	ops := []operation.Operation{change(d.Set, d.setFields(), store)}
 	if d.Delete.Operation != "" {
-		ops = append(ops, change(d.Delete, d.selector(d.Delete), remove))
+		ops = append(ops, change(d.Delete, d.selector(d.Delete), remove, operation.Destroys(secretLoss)))
 	}
 	return ops
 }

@@ -75,9 +75,9 @@ func (s Secret) Store(ctx context.Context, x *operation.Executor, value string) 
 // Deletable reports whether Delete is supported.
 func (s Secret) Deletable() bool { return s.declaration.Delete.Operation != "" }
 
-// Delete deletes the secret as the context's caller.
+// Delete deletes the secret as the context's caller, who has confirmed that.
 func (s Secret) Delete(ctx context.Context, x *operation.Executor) error {
-	return s.call(ctx, x, s.declaration.Delete, map[string]string{})
+	return s.call(operation.WithConsent(ctx, operation.Confirmed), x, s.declaration.Delete, map[string]string{})
 }
 
 func (s Secret) call(ctx context.Context, x *operation.Executor, a Action, input map[string]string) error {

@@ -90,6 +90,8 @@ try {
     await says(page, "The new certificate is in use");
     await says(page, "installed in the cluster");
     await choose(page, "Revert to local certificate files");
+    await says(page, "that is a certificate for");
+    await choose(page, "Delete permanently");
     await says(page, "Each node now uses the certificate files");
   });
   await step("backups are written every day, and say whether they can be restored", async () => {

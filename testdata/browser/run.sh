@@ -186,6 +186,7 @@ node "$HERE/chat-day.mjs"
 node "$HERE/chat-failover.mjs"
 node "$HERE/sso.mjs"
 node "$HERE/compliance.mjs"
+node "$HERE/live.mjs"
 node "$HERE/restore.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.

@@ -124,7 +124,8 @@ func (c *Cluster) createRosters(ctx context.Context) error {
 // createRooms also adds the members. They get bookmarks, so the visitor's client joins her rooms.
 func (c *Cluster) createRooms(ctx context.Context) error {
 	for _, r := range companyRooms {
-		create := roomsapi.RoomNew{Room: r.jid(c.Domain), Owner: r.host + "@" + c.Domain, Name: r.name, Description: r.about}
+		create := roomsapi.RoomNew{Room: r.jid(c.Domain), Owner: r.host + "@" + c.Domain}
+		create.Name, create.Description = r.name, r.about
 		if err := c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}

@@ -280,11 +280,11 @@ var open = []string{"GET /{$}", "GET static/{file}", "GET login", "POST login"}
 // everybody are the routes that each role may use; the others are for administrators alone, or for those of ofRole too.
 var (
 	everybody = []string{"GET {$}", "GET overview", "POST logout", "POST language", "GET totp", "POST totp", "POST totp/remove", "GET nodes", "GET nodes/{node}", "GET groups", "GET alarms", "GET checks", "GET reports", "POST reports", "GET reports/{name}", "GET reports/compare", "GET reports/saved/{id}", "GET settings",
-		"GET manual", "GET manual/{file...}", "GET checklist", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
+		"GET manual", "GET manual/{file...}", "GET suggestions", "GET usergroups/{group}", "GET checklist", "GET hardening", "GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/add", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
 		operation.HelpDesk: {"GET users", "GET deleted-users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks",
-			"GET messages/trace", "GET presence/trace"},
+			"GET messages/trace", "GET presence/trace", "POST users/{user}/end-absence"},
 		operation.Auditor: {"GET audit"},
 		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
 			"GET compliance/retention", "POST compliance/retention", "POST compliance/retention/cancel", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",
@@ -296,7 +296,7 @@ var (
 func TestRoutesByRole(t *testing.T) {
 	d := newDesk(t)
 	sessions := d.sessions()
-	values := strings.NewReplacer("{$}", "", "{user}", "alice@"+operatetest.Domain, "{node}", "node2", "{id}", "none", "{name}", "room", "{room}", "lobby", "{integration}", "ldap")
+	values := strings.NewReplacer("{$}", "", "{user}", "alice@"+operatetest.Domain, "{node}", "node2", "{id}", "none", "{name}", "room", "{room}", "lobby", "{group}", "desk", "{integration}", "ldap")
 	for _, pattern := range d.patterns {
 		method, path, _ := strings.Cut(pattern, " ")
 		name := method + " " + strings.TrimPrefix(path, console.Root)
@@ -549,7 +549,7 @@ func TestKeptReports(t *testing.T) {
 	if r := d.ask(console.Root+"reports/compare?id="+id+"&id="+people[strings.LastIndex(people, "/")+1:], admin, nil); r.StatusCode != nethttp.StatusUnprocessableEntity {
 		t.Errorf("two kinds are compared: %d", r.StatusCode)
 	}
-	d.ask(before+"/delete", admin, url.Values{})
+	d.ask(before+"/delete?confirm-loss=1", admin, url.Values{})
 	if r := d.ask(before, admin, nil); r.StatusCode != nethttp.StatusNotFound {
 		t.Errorf("a deleted report is there: %d", r.StatusCode)
 	}
@@ -603,7 +603,7 @@ func TestCertificateIsShownBeforeItCounts(t *testing.T) {
 	if r := d.ask(good, admin, url.Values{}); r.StatusCode != nethttp.StatusSeeOther || !given() {
 		t.Errorf("the good one is not used: %d", r.StatusCode)
 	}
-	if r := d.ask(console.Root+"certificates/forget", admin, url.Values{}); r.StatusCode != nethttp.StatusSeeOther || given() {
+	if r := d.ask(console.Root+"certificates/forget?confirm-loss=1", admin, url.Values{}); r.StatusCode != nethttp.StatusSeeOther || given() {
 		t.Errorf("it is not forgotten: %d", r.StatusCode)
 	}
 }

@@ -55,7 +55,7 @@ func TestAtomicSave(t *testing.T) {
 	}
 }
 
-func TestFormsRejectInvalidValuesAndUnknownUsers(t *testing.T) {
+func TestFormsRejectInvalidValues(t *testing.T) {
 	d := newDesk(t)
 	session := d.logIn("administrator")
 	for _, tt := range []struct {
@@ -64,7 +64,6 @@ func TestFormsRejectInvalidValuesAndUnknownUsers(t *testing.T) {
 		want string
 	}{
 		{"integrations/cucm", url.Values{"cucm.interval": {"45"}}, "from 5s to 24h; write a number with the unit"},
-		{"rooms/lobby@conference." + operatetest.Domain + "/members", url.Values{"jid": {"Alice;ghost"}, "affiliation": {"member"}}, "do not exist: ghost@"},
 	} {
 		r := d.ask(console.Root+tt.path, session, tt.form)
 		if r.StatusCode != nethttp.StatusUnprocessableEntity || !strings.Contains(text(t, r), tt.want) {

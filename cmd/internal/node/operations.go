@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"muster/auth/names"
 	"muster/cmd/internal/configfile"
 	"muster/cmd/internal/node/audittrail"
 	"muster/router"
@@ -13,6 +14,9 @@ import (
 func (n *Node) registerOperations() {
 	x := n.router.Executor()
 	x.Barrier = func(ctx context.Context) error { return reach(ctx, n.group) }
+	if index := part[names.Index](n); index != nil {
+		x.ByEmail = index.ByAddress
+	}
 	x.Admit = n.admitChange
 	x.Transaction = n.Operator().Transaction
 	x.Trail = n.startAuditTrail()

@@ -13,6 +13,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/edges/proxy"
 	"muster/internal/fault"
+	"muster/internal/security/certs"
 	"muster/log"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -122,7 +123,8 @@ func (n *Node) Operator() *operate.Operator {
 		Self: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release, State: n.machine, Proposer: proposer{n}, Replication: n.group, Logs: []operate.Log{n.messages},
 		Router: n.router, Presence: n.hot, Runner: served{n.runner, n}, Alarms: n.alarms, Certificates: n.shownCertificates, Reload: n.ReloadCertificates,
 		Run: n.run, Certs: n.certs, Figures: n.askAboutFigures, Census: n.census, Seal: vault{n}.Seal,
-		NewToken: n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
+		CertificateFiles: certs.Files{Cert: n.o.Config.Cert, Key: n.o.Config.Key, Passphrase: n.o.Config.CertPassphrase},
+		NewToken:         n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
 		Aliases: part[names.Index](n), PeerRosters: part[operate.PeerRosters](n), LDAPAccounts: part[operate.LDAPAccounts](n),
 		Trace: n.traceMessages, Logger: n.logger, EndSessions: n.endSessions, ClientNames: clientNamer{n}.ClientNames,
 		Open:           vault{n}.Open,

@@ -24,7 +24,7 @@ func (w *world) hold(args []string) bool {
 		if args[1] == "no" {
 			return tolerate(fault.NotFound, w.do(w.main, "compliance.release", input{"name": name, "reason": "settled"}, nil))
 		}
-		return tolerate(fault.Conflict, w.do(w.main, "compliance.hold", input{"name": name, "jids": []string{w.jid(a)}, "reason": "litigation"}, nil))
+		return tolerate(fault.Conflict, w.do(w.main, "compliance.hold", input{"name": name, "jids": []string{w.jid(a)}, "reason": "litigation", "allow_unknown": true}, nil))
 	}, func(f facts) { f.put(held, args[1]) })
 }
 

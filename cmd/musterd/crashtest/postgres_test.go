@@ -206,7 +206,7 @@ func (s *databaseStage) checkHungDatabase() {
 
 // checkHoldWaits checks that a hold on moved history is secured only once the database, which is down, has done its part.
 func (s *databaseStage) checkHoldWaits() {
-	s.nodes[0].must(http.MethodPost, "/operations/compliance.hold", complianceapi.NewHold{Name: "case", JIDs: []string{"pat@partner.example"}}, nil)
+	s.nodes[0].must(http.MethodPost, "/operations/compliance.hold", complianceapi.NewHold{Name: "case", JIDs: []string{"pat@partner.example"}, AllowUnknown: true}, nil)
 	secured := func() bool {
 		var list struct{ Holds []complianceapi.HoldLine }
 		s.nodes[0].must(http.MethodPost, "/operations/compliance.holds", struct{}{}, &list)

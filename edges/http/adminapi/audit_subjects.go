@@ -47,10 +47,16 @@ func several[T any](list []T, name func(T) string) string {
 // changes names what is changed of a user, with the value where it is a right.
 func changes(c *UserChange) string {
 	var parts []string
+	im, presence := c.IM, c.Presence
+	if im != nil && presence != nil && *im == *presence {
+		parts = append(parts, map[bool]string{true: "enabled", false: "disabled"}[*im])
+		im, presence = nil, nil
+	}
+
 	for _, right := range []struct {
 		name string
 		to   *bool
-	}{{"IM", c.IM}, {"presence", c.Presence}, {"administrator", c.Admin}} {
+	}{{"IM", im}, {"presence", presence}, {"administrator", c.Admin}} {
 		if right.to != nil {
 			parts = append(parts, map[bool]string{true: "+", false: "-"}[*right.to]+right.name)
 		}

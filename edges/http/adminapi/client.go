@@ -9,11 +9,14 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
+	"muster/internal/operation"
 )
 
 // maxAnswer bounds what the client reads of one JSON answer, in bytes.
@@ -23,6 +26,11 @@ const maxAnswer = 64 << 20
 type Client struct {
 	socket string
 	http   *http.Client
+
+	// Confirm is called with the description of a permanent deletion, if the context's consent is operation.AskFirst.
+	// Unless it returns an error, that request and all later ones are confirmed. It may be nil.
+	Confirm   func(loss string) error
+	confirmed atomic.Bool
 }
 
 // NewClient returns a client of the node whose data folder is data.
@@ -76,15 +84,34 @@ func (c *Client) ask(ctx context.Context, method, path string, in any) (*http.Re
 	if err != nil {
 		return nil, fault.Wrap(err, fault.BadRequest, "admin.send", path)
 	}
+
+	consent := operation.ConsentOf(ctx)
+	if c.confirmed.Load() {
+		consent = operation.Confirmed
+	}
+	if consent != operation.Unstated && method != http.MethodGet {
+		query := req.URL.Query()
+		query.Set("confirm", strconv.FormatBool(consent == operation.Confirmed))
+		req.URL.RawQuery = query.Encode()
+	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.unreachable(err)
 	}
-	if resp.StatusCode/100 != 2 {
-		defer resp.Body.Close()
-		return nil, refused(resp, path)
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
 	}
-	return resp, nil
+
+	loss, err := refused(resp, path)
+	if loss == "" || consent != operation.AskFirst || c.Confirm == nil {
+		return nil, err
+	}
+	if err := c.Confirm(loss); err != nil {
+		return nil, err
+	}
+	c.confirmed.Store(true)
+	return c.ask(ctx, method, path, in)
 }
 
 // unreachable says what to do about a socket that does not answer.
@@ -102,15 +129,17 @@ func (c *Client) unreachable(err error) error {
 	return &fault.Error{Code: code, Op: "admin.connect", Text: text, Err: err}
 }
 
-// refused turns an error answer into the fault that the node reported.
-func refused(resp *http.Response, path string) error {
+// refused turns an error answer into the fault that the node reported, and closes it. loss is as in Error.
+func refused(resp *http.Response, path string) (loss string, err error) {
+	defer resp.Body.Close()
+
 	var e Error
 	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&e) // an answer that is no Error keeps its status line
 	for _, c := range fault.Codes() {
 		if c.String() == e.Code {
-			return fault.New(c, "admin", strings.TrimPrefix(path, "/"), e.Text)
+			return e.Loss, operation.AtField(e.Field, fault.New(c, "admin", strings.TrimPrefix(path, "/"), e.Text))
 		}
 	}
 
-	return &fault.Error{Code: fault.Internal, Op: "admin", Subject: path, Text: "the node answered " + resp.Status}
+	return "", &fault.Error{Code: fault.Internal, Op: "admin", Subject: path, Text: "the node answered " + resp.Status}
 }

@@ -9,6 +9,7 @@ type Operation struct {
 	Role    string  `json:"role"` // that its caller needs
 	Changes bool    `json:"changes"`
 	Fields  []Field `json:"fields"`
+	Loss    string  `json:"loss,omitempty"` // what it can delete permanently
 }
 
 // Field is one value that an operation takes.
@@ -22,7 +23,7 @@ type Field struct {
 
 // Describe returns an operation's declaration as JSON shows it.
 func Describe(o operation.Operation) Operation {
-	out := Operation{Name: o.Name, Help: o.Help, Role: string(o.Role), Changes: o.Changes, Fields: []Field{}}
+	out := Operation{Name: o.Name, Help: o.Help, Role: string(o.Role), Changes: o.Changes, Fields: []Field{}, Loss: o.Loss}
 	for _, f := range o.Fields() {
 		out.Fields = append(out.Fields, Field{Name: f.Name, Help: f.Help, Type: f.Type, Values: f.Values, Optional: f.Optional})
 	}

@@ -54,7 +54,8 @@ var (
 		operation.Route("POST /certificates"), operation.Commits)
 	OpCertsForget = operation.Declare[OnNode, Done]("certs.forget", operation.Administrator,
 		"Revert to the certificate files named in musterd.yaml.",
-		operation.Route("DELETE /certificates"), operation.Commits)
+		operation.Route("DELETE /certificates"), operation.Commits,
+		operation.Destroys("This permanently deletes the installed certificate and its private key."))
 	OpCertsReload = operation.Declare[operation.None, []Certificate]("certs.reload", operation.Administrator,
 		"Reload this node's certificate files.",
 		operation.Route("POST /certificates/reload"), operation.Changes)
@@ -174,7 +175,8 @@ var (
 		operation.Route("POST /tokens"), operation.Commits)
 	OpNodeRemove = operation.Declare[RemoveNode, Done]("node.remove", operation.Administrator,
 		"Drain a node's uploaded files and remove it permanently. While the drain is running, the answer is 429: repeat the request.",
-		operation.Route("DELETE /nodes/{name}"), operation.Changes)
+		operation.Route("DELETE /nodes/{name}"), operation.Changes,
+		operation.Destroys("This permanently removes the node. It can rejoin only with an empty data directory."))
 	OpNodeSite = operation.Declare[SetSite, Done]("node.site", operation.Administrator,
 		"Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites.",
 		operation.Route("PUT /nodes/{name}/site"), operation.Commits)

@@ -23,6 +23,9 @@ const MaxBatch = 500
 type Error struct {
 	Code string `json:"code"` // name of a fault code, "not-found"
 	Text string `json:"text"` // what is wrong and what to do
+
+	Field string `json:"field,omitempty"` // of the input, if it is that which is refused
+	Loss  string `json:"loss,omitempty"`  // what the request deletes if it is repeated with confirm=true
 }
 
 // Done is the answer of a change.

@@ -1,12 +1,13 @@
 package console
 
 import (
-	"slices"
+	"time"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
-	"muster/monitor"
 )
+
+const endedShown = 15 // alarms
 
 type alarmsPage struct {
 	Tasks []task
@@ -18,7 +19,7 @@ type alarmsPage struct {
 type endedAlarm struct {
 	Task   task
 	Lasted string
-	Event  monitor.Event
+	At     time.Time
 }
 
 func showAlarms(q *request) error {
@@ -27,9 +28,11 @@ func showAlarms(q *request) error {
 		return err
 	}
 	page := alarmsPage{Tasks: tasks(a.Active, q.picture(), q.texts), Count: len(a.Active)}
-	for _, e := range slices.Backward(a.History) {
-		if !e.Raised && len(page.Ended) < 50 {
-			page.Ended = append(page.Ended, endedAlarm{taskOf(e.Alarm, q.texts), q.texts.span(e.At.Sub(e.Alarm.Since)), e})
+
+	incidents, _ := q.alarmHistory()
+	for _, i := range incidents {
+		if !i.Until.IsZero() && len(page.Ended) < endedShown {
+			page.Ended = append(page.Ended, endedAlarm{taskOf(i.Alarm, q.texts), q.texts.span(i.Until.Sub(i.Since)), i.Until})
 		}
 	}
 	return q.page("alarms", page)

@@ -7,6 +7,7 @@ import (
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/operation"
 )
 
 const notesPerPage = 100
@@ -46,5 +47,5 @@ func entryHasWords(n audit.Event, search string) bool {
 	if strings.HasPrefix(n.Operation, "settings.") {
 		texts = append(texts, config.CurrentName(n.Subject))
 	}
-	return hasWords(search, texts...)
+	return operation.Matches(search, texts...)
 }

@@ -117,24 +117,58 @@ func (q *request) setDaily(daily, passphrase string) error {
 		return fault.New(fault.BadRequest, "backup.daily", "", q.texts.say("backup.differ"))
 	case daily != "" && passphrase == "" && !q.c.o.Backups.HasPassphrase():
 		return fault.New(fault.BadRequest, "backup.daily", "", q.texts.say("backup.needs"))
-	case passphrase != "":
-		if err := secret.All()["backup_passphrase"].Store(q.Context(), q.c.o.Executor, passphrase); err != nil {
-			return err
+	}
+
+	changes, err := q.scheduleChanges(daily)
+	if err != nil {
+		return err
+	}
+
+	return q.c.o.Executor.Atomically(q.Context(), func(ctx context.Context) error {
+		if passphrase != "" { // first, because it brings a default schedule
+			if err := secret.All()["backup_passphrase"].Store(ctx, q.c.o.Executor, passphrase); err != nil {
+				return q.refuseField("secret", q.texts.say("backup.passphrase"), err)
+			}
+		}
+
+		for _, c := range changes {
+			if err := q.setSetting(ctx, c.setting, c.value, ""); err != nil {
+				return q.refuseField(c.field, q.texts.say(c.label), err)
+			}
+		}
+		return nil
+	})
+}
+
+// scheduleField is a field of the form of daily backups.
+type scheduleField struct{ field, label, setting, value string }
+
+// scheduleChanges returns the fields that were edited. With an empty time, the schedule ends and nothing else changes.
+func (q *request) scheduleChanges(daily string) (changes []scheduleField, err error) {
+	for _, f := range []scheduleField{
+		{"retention", "backup.retention", "backup.retention", q.PostFormValue("retention")},
+		{"keep", "backup.keep", "backup.keep", q.PostFormValue("keep")},
+		{"days", "backup.days", "backup.full_days", q.PostFormValue("days")},
+		{"daily", "backup.at", "backup.daily", daily},
+	} {
+		have, source, _ := config.Effective(q.c.o.State, f.setting, 0)
+		shown := config.Display(f.setting, have)
+		if f.field == "retention" && source == "default" && q.PostFormValue("keep") != "" {
+			shown = "" // the default period must be set explicitly to take precedence over backup.keep
+		}
+
+		value, conflict := q.edit(f.field, shown)
+		switch {
+		case daily == "" && f.field == "daily" && shown != "":
+			changes = append(changes, f)
+		case daily == "" || value == "" || value == shown:
+		case conflict:
+			return nil, q.conflict(q.texts.say(f.label))
+		default:
+			changes = append(changes, f)
 		}
 	}
-	for _, s := range [][2]string{{"backup.retention", q.PostFormValue("retention")}, {"backup.keep", q.PostFormValue("keep")}, {"backup.full_days", q.PostFormValue("days")}, {"backup.daily", daily}} {
-		name, value := s[0], s[1]
-		have, source, _ := config.Effective(q.c.o.State, name, 0)
-		// The default retention period must be set explicitly to take precedence over backup.keep.
-		replacesKeep := name == "backup.retention" && source == "default" && q.PostFormValue("keep") != ""
-		if config.Display(name, have) == value && !replacesKeep || name != "backup.daily" && (daily == "" || value == "") {
-			continue
-		}
-		if err := q.setSetting(name, value, ""); err != nil {
-			return err
-		}
-	}
-	return nil
+	return changes, nil
 }
 
 // handBackup is the route of files that are handed over for their check; they may be as large as a backup is.

@@ -15,7 +15,7 @@ import (
 // Times of what is watched.
 const (
 	sampleEvery = 10 * time.Second
-	sampleKeep  = 24 * time.Hour
+	sampleKeep  = chartSpan
 	freshFor    = 2 * time.Second        // that what the nodes said is good for a page
 	patience    = 700 * time.Millisecond // that a page waits for newer figures, if it has older ones
 	askTime     = 4 * time.Second        // for all nodes to answer
@@ -48,10 +48,9 @@ type sample struct {
 	Messages float64 // a minute
 	Disk     float64 // the slowest node's disk, 99th percentile, in milliseconds
 	Lag      uint64  // entries that the last node has to catch up
-	Level    level
 }
 
-// watch keeps the latest picture and the samples of a day. They are this node's, and begin with its start.
+// watch keeps the latest picture and the samples for the charts. They are this node's, and begin with its start.
 type watch struct {
 	o     Options
 	tasks *background
@@ -150,7 +149,7 @@ func (w *watch) ask(ctx context.Context) {
 
 // add makes a sample of what happened between two pictures.
 func (w *watch) add(before, now *picture) {
-	s := sample{At: now.At, Online: now.Status.Sessions, Level: judge(now).Level}
+	s := sample{At: now.At, Online: now.Status.Sessions}
 	for _, n := range slices.Concat(now.Status.Nodes, messageNodes(now)) {
 		if n.Reachable {
 			s.Disk, s.Lag = max(s.Disk, n.DiskP99MS), max(s.Lag, n.Lag)

@@ -49,7 +49,7 @@ func (q *request) criteria() (form map[string]string, in complianceapi.Search) {
 	}
 
 	in = complianceapi.Search{Participant: form["participant"], With: form["with"], Domain: form["domain"], Text: form["text"],
-		Room: withDomain(form["room"], q.roomService())}
+		Room: form["room"]}
 	if form["since"] != "" {
 		in.Since = timetext.Resolve(form["since"], q.zone, false)
 	}
@@ -112,7 +112,7 @@ func showHolds(q *request) error {
 
 func placeHold(q *request) error {
 	in := complianceapi.NewHold{Name: q.PostFormValue("name"), JIDs: splitList(q.PostFormValue("jids")), Group: q.PostFormValue("group"),
-		Reason: q.PostFormValue("reason")}
+		Reason: q.PostFormValue("reason"), AllowUnknown: q.PostForm.Has("allow_unknown")}
 	return complianceChange(q, complianceapi.OpHold, in, "/holds", showHolds)
 }
 
@@ -185,7 +185,7 @@ func downloadExport(q *request) error {
 
 func showComplianceAudit(q *request) error {
 	before, _ := strconv.Atoi(q.FormValue("before")) // 0: from the newest
-	entries, err := execute(q, complianceapi.OpAudit, complianceapi.AuditQuery{Before: before})
+	entries, err := execute(q, complianceapi.OpAudit, complianceapi.AuditQuery{Before: before, Search: q.search()})
 	if err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ type Console struct {
 	imports    *imports
 	migrations migrations
 	cisco      ciscoJob
+	submitted  submissions
 	handed     handedOver     // certificates
 	manual     *manual.Manual // may be nil
 	cross      *nethttp.CrossOriginProtection
@@ -106,6 +107,11 @@ type route struct {
 	do        func(*request) error
 }
 
+// isLarge reports whether the route takes a file of any size, which it only checks.
+func (r route) isLarge() bool {
+	return r.pattern == handBackup || r.pattern == uploadMigration || r.pattern == uploadCisco || uploadsImport(r.pattern)
+}
+
 // Routes returns all that the console answers.
 func (c *Console) Routes() []edges.Route {
 	routes := []edges.Route{
@@ -117,7 +123,7 @@ func (c *Console) Routes() []edges.Route {
 	}
 	routes = append(routes, c.ssoRoutes()...)
 	for _, r := range all {
-		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup || r.pattern == uploadMigration || r.pattern == uploadCisco || uploadsImport(r.pattern)})
+		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.isLarge()})
 	}
 	return routes
 }
@@ -135,6 +141,10 @@ type request struct {
 	said    string // what was done just now
 
 	deletion *deletionWarning // that the form which is shown again has to confirm
+
+	refusedLabel string // of the field that problem is about
+	object       string // what the last operation was about, for a question about it
+	isSnapshot   bool   // only the page's parts with data-live follow the cluster
 }
 
 // policy lets pages load from the node alone, and nobody frame them.
@@ -181,6 +191,11 @@ func (c *Console) guarded(rt route) nethttp.Handler {
 				return err
 			}
 		}
+
+		q.takeConsent()
+		if q.Method == nethttp.MethodPost && !rt.isLarge() && rt.pattern != "" {
+			return q.once(rt.do)
+		}
 		return rt.do(q)
 	})
 }
@@ -217,7 +232,10 @@ func (q *request) done(to, what string, args ...any) error {
 
 // execute runs an operation as the logged-in user.
 func execute[In, Out any](q *request, o operation.Declaration[In, Out], in In) (Out, error) {
-	return o.Do(q.Context(), q.c.o.Executor, in)
+	var out Out
+	err := q.c.o.Executor.Run(q.Context(), o.Operation, &in, &out)
+	q.noteRefusal(o.Operation, &in, err)
+	return out, err
 }
 
 // query runs an operation without input, or with its defaults.
@@ -258,7 +276,11 @@ func (q *request) explainSize(err error) error {
 
 // failed answers with a page that says what is wrong.
 func (q *request) failed(err error) {
-	err = q.explainSize(err)
+	err = q.askAboutLoss(q.explainSize(err))
+	if err == nil {
+		return
+	}
+
 	code := fault.CodeOf(err)
 	if code == fault.Internal {
 		q.c.o.Logger.Error("console_failed", "path", q.URL.Path, "error", err)
@@ -267,5 +289,9 @@ func (q *request) failed(err error) {
 }
 
 func notFound(q *request) error {
+	isAction := hasRoute(nethttp.MethodPost, q.URL.EscapedPath()) && !hasRoute(nethttp.MethodGet, q.URL.EscapedPath())
+	if q.Method == nethttp.MethodGet && isAction {
+		return q.leave(pageOfForm(q.URL))
+	}
 	return fault.New(fault.NotFound, "console.serve", q.URL.Path, q.texts.say("error.page"))
 }

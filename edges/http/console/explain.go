@@ -14,7 +14,8 @@ var (
 
 // forConsole translates a server text and replaces the commands that the section "command" lists.
 func (t *texts) forConsole(text string) string {
-	return commandPattern.ReplaceAllStringFunc(t.server(text), func(found string) string {
+	text = strings.ReplaceAll(t.server(text), "--allow-unknown", t.say("form.quoted", t.say("form.allowunknown")))
+	return commandPattern.ReplaceAllStringFunc(text, func(found string) string {
 		words := strings.Fields(found)[1:]
 		for n := len(words); n > 0; n-- {
 			place, ok := t.lines["command."+strings.Join(words[:n], ".")]

@@ -82,7 +82,7 @@ func showFeatures(q *request) error {
 	page := featuresPage{Search: q.search(), Pages: q.pagesLike(q.search())}
 	for _, f := range q.features() {
 		f.Operations = slices.DeleteFunc(f.Operations, func(o operation.Operation) bool {
-			return !hasWords(page.Search, f.Title, o.Name, q.label(o), q.texts.server(o.Help))
+			return !operation.Matches(page.Search, f.Title, o.Name, q.label(o), q.texts.server(o.Help))
 		})
 		if len(f.Operations) > 0 {
 			page.Features = append(page.Features, f)
@@ -168,6 +168,7 @@ type operationPage struct {
 	Parent  navLink         // the task page that it belongs to
 	Related []operationView // what else can be done with the same thing
 	Subject string
+	Inputs  []input
 }
 
 // showOperation shows an operation's form. One that changes nothing runs as soon as it has what it needs.
@@ -176,8 +177,8 @@ func showOperation(q *request) error {
 	if err != nil {
 		return err
 	}
-	if page.Name == "room.import" && q.Method == nethttp.MethodGet {
-		return q.leave(Root + roomImport.Path)
+	if own := ownPageOf(page.Name, q.URL.Query()); own != "" && q.Method == nethttp.MethodGet {
+		return q.leave(own)
 	}
 	given := slices.ContainsFunc(page.Fields, func(f operation.Field) bool { return q.URL.Query().Get(f.Name) != "" })
 	if !page.Changes && q.problem == nil && (given || !needsInput(page.Operation)) {
@@ -185,11 +186,35 @@ func showOperation(q *request) error {
 			q.problem = err
 		}
 		if !given && fault.Is(q.problem, fault.NotAcceptable) { // no input was wrong: the page names a missing prerequisite
+			page.Inputs = q.inputs(page.Operation, "")
 			q.show(nethttp.StatusOK, "operation", page)
 			return nil
 		}
 	}
+	return q.showOperation(page)
+}
+
+func (q *request) showOperation(page operationPage) error {
+	object := ""
+	if page.IsEdit() {
+		object = q.URL.Query().Get(page.Fields[0].Name)
+	}
+
+	page.Inputs = q.inputs(page.Operation, object)
 	return q.page("operation", page)
+}
+
+// ownPageOf returns the page that replaces an operation's generated one; "" if there is none.
+func ownPageOf(name string, input url.Values) string {
+	switch {
+	case name == "room.import":
+		return Root + roomImport.Path
+	case name == "usergroup.create":
+		return Root + "new-usergroup"
+	case name == "usergroup.show" && input.Get("group") != "":
+		return userGroupURL(input.Get("group"))
+	}
+	return ""
 }
 
 func (q *request) operationPage() (page operationPage, err error) {
@@ -262,16 +287,36 @@ func doOperation(q *request) error {
 			return q.confirmDeletion(w, q.URL.Path)
 		}
 	}
-	if err := q.run(&page.operationView); err != nil {
+
+	values, err := q.formInput(page.Operation)
+	if err == nil && values == nil {
+		return q.done(page.Parent.URL, "settings.unchanged")
+	}
+	if err == nil {
+		err = q.runView(q.Context(), &page.operationView, values)
+	}
+	if err != nil {
 		return q.again(showOperation, err)
 	}
+
 	if page.Changes && page.Output() == page.Input() { // it says no more than the form
 		return q.done(page.Parent.URL, "do.done", page.Label)
 	}
 	if page.Changes {
 		q.said = q.texts.say("do.done", page.Label)
 	}
-	return q.page("operation", page)
+	return q.showOperation(page)
+}
+
+// formInput returns the input that an operation's form has posted; nil for an edit that changes nothing.
+func (q *request) formInput(o operation.Operation) (map[string][]string, error) {
+	if err := q.parseForm(); err != nil {
+		return nil, err
+	}
+	if o.IsEdit() {
+		return q.editedValues(o, q.typedInto(o.Fields()[0].Name))
+	}
+	return q.postedValues(o), nil
 }
 
 // run carries an operation out with what the form or the address says.
@@ -279,20 +324,7 @@ func (q *request) run(v *operationView) error {
 	if err := q.parseForm(); err != nil {
 		return err
 	}
-	values := map[string][]string{}
-	for _, f := range v.Fields {
-		text, posted := q.PostForm[f.Name]
-		if !posted { // the URL of a submitted form still has the initial values
-			text = q.Form[f.Name]
-		}
-		if len(text) > 0 {
-			if f.Type == "list" {
-				text = splitList(text[0])
-			}
-			values[f.Name] = text
-		}
-	}
-	return q.runView(q.Context(), v, values)
+	return q.runView(q.Context(), v, q.postedValues(v.Operation))
 }
 
 // wallParty matches the start of a party of an ethical wall, whose name may contain spaces and commas.
@@ -320,6 +352,7 @@ func (q *request) runView(ctx context.Context, v *operationView, values map[stri
 	}
 	out, err := q.c.o.Executor.Do(ctx, v.Operation, in)
 	if err != nil {
+		q.noteRefusal(v.Operation, in, err)
 		return err
 	}
 

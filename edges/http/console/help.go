@@ -106,6 +106,7 @@ var helpPages = map[string]string{
 	"reports":        "console.md#save-and-compare-reports",
 	"diagnostics":    "health.md#troubleshooting",
 	"overview":       "health.md",
+	"suggestions":    "console.md#forms",
 	"features":       "console.md#run-any-operation",
 }
 

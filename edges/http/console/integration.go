@@ -27,6 +27,8 @@ type integrationPage struct {
 	Alarms     []monitor.Alarm
 	Status     *operationView
 	Servers    *operationView // of its system
+	Sync       *operationView // of its last synchronization
+	Incomplete string         // why its settings have no effect
 	NoStatus   string         // why the status is unavailable
 	Sections   []formSection
 	Overrides  []nodeValue
@@ -38,6 +40,12 @@ type integrationPage struct {
 	SSO        *ssoapi.Status // only on that integration's page
 
 	in integration
+}
+
+// IsFailing reports whether the integration has a problem that no alarm shows.
+func (p *integrationPage) IsFailing() bool {
+	failed := func(v *operationView) bool { return v != nil && v.Failed }
+	return p.Incomplete != "" || failed(p.Status) || failed(p.Sync) || failed(p.Servers)
 }
 
 type formSection struct {
@@ -223,6 +231,12 @@ func (q *request) showIntegration(page *integrationPage) error {
 	}
 	if page.Configured && page.in.system != "" && q.mayRun(systemStatus) {
 		page.Servers, _ = q.runWith(q.Context(), systemStatus, map[string][]string{"system": {page.in.system}}) // the page is useful without it
+	}
+	if page.Name == "ldap" && page.Configured && q.mayRun("directory.users") {
+		page.Sync, _ = q.runWith(q.Context(), "directory.users", nil) // likewise
+	}
+	if page.Name == "alarms" && q.anyChanged([]string{"notify.mail_server"}) && !q.anyChanged([]string{"notify.mail_to"}) {
+		page.Incomplete = q.texts.say("integrations.norecipients")
 	}
 	for _, name := range page.in.tasks {
 		if o, err := q.operation(name); err == nil && q.may(o.Role) {

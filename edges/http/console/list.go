@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+
+	"muster/internal/operation"
 )
 
 // A list page has a search field, a create button, a table, paging and an empty state. The template "list" renders
@@ -40,7 +42,7 @@ var lists = map[string]listSpec{
 	"holds":         {path: "compliance/holds", create: listButton{"compliance.hold", "do.compliance.hold", "compliance/holds#name"}},
 	"exports":       {path: "compliance/exports", create: listButton{"compliance.export", "do.compliance.export", "compliance"}},
 	"rules":         {path: "compliance/retention", create: listButton{"compliance.retain", "do.compliance.retain", "compliance/retention#scope"}},
-	"accesses":      {path: "compliance/audit", hint: "list.findpage", cursor: "before"},
+	"accesses":      {path: "compliance/audit", searched: true, cursor: "before"},
 	"announcements": {path: "announcements", create: listButton{opAnnounce, "announce.new", "announcements/new"}, searched: true, cursor: "before"},
 	"audit":         {path: "audit", hint: "audit.find", searched: true, cursor: "before"},
 	"failures":      {path: "logins"},
@@ -108,7 +110,7 @@ func (v *view) Matching(rows any) any {
 	all := reflect.ValueOf(rows)
 	found := reflect.Zero(all.Type())
 	for _, row := range all.Seq2() {
-		if hasWords(search, searchable(row)...) {
+		if operation.Matches(search, searchable(row)...) {
 			found = reflect.Append(found, row)
 		}
 	}

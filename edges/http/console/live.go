@@ -38,6 +38,7 @@ func follow(q *request) error {
 // again: an audited read changes the state, which would trigger the next refresh.
 func snapshot(page func(*request) error) func(*request) error {
 	return func(q *request) error {
+		q.isSnapshot = true
 		if q.live() {
 			return showFeatures(q)
 		}

@@ -111,7 +111,7 @@ func (q *request) pagesLike(search string) []navGroup {
 		if task, ok := tabbedTaskOf(e.path); ok {
 			taskLabel = q.texts.say(task.label)
 		}
-		return link, !link.Current && hasWords(search, link.Label, taskLabel, q.texts.lines["tasks."+e.path], q.operationsOn(e))
+		return link, !link.Current && operation.Matches(search, link.Label, taskLabel, q.texts.lines["tasks."+e.path], q.operationsOn(e))
 	})
 }
 

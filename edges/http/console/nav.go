@@ -30,7 +30,7 @@ var navigation = []navSection{
 		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role.", "do/user.activity"}},
 		{"import.title", "import", "user.create", nil},
 		{"importrosters.title", "rosters/import", "roster.import", nil},
-		{"feature.usergroup", "features/usergroup", "usergroup.list", []string{"do/usergroup."}},
+		{"feature.usergroup", "features/usergroup", "usergroup.list", []string{"do/usergroup.", "usergroups", "new-usergroup"}},
 		{"do.roster.groups", "features/roster", "roster.groups", []string{"do/roster.groups", "do/roster.group-add", "do/roster.group-remove", "do/roster.group-delete"}},
 		{"feature.scheme", "features/scheme", "scheme.status", []string{"do/scheme."}},
 		{"do.user.move", "do/user.move", "user.move", nil},

@@ -224,6 +224,8 @@ func removeNode(q *request, node string) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != node {
 		return fault.New(fault.BadRequest, "node.remove", node, q.texts.say("node.confirm", node))
 	}
+
+	q.setConsent(operation.Confirmed) // by typing the name
 	_, err := execute(q, adminapi.OpNodeRemove, adminapi.RemoveNode{Name: node, AcceptFileLoss: q.PostFormValue("accept_file_loss") == "yes"})
 	return err
 }

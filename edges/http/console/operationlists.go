@@ -21,6 +21,9 @@ type operationList struct {
 	actions   []rowAction
 	editable  func(row url.Values) bool // nil: every row can be changed
 	tools     []string                  // operations that concern no single row
+
+	hidden []string                    // fields of a row that get no column
+	page   func(row url.Values) string // to which the first column leads; may be nil
 }
 
 // rowAction opens an operation's form, filled in from a row. Submitting the form confirms the action.
@@ -32,12 +35,14 @@ type rowAction struct {
 
 var operationLists = []operationList{
 	{name: "walls", path: "features/wall", operation: "wall.list", field: "walls", create: "wall.set", tools: []string{"wall.check", "wall.status"},
-		actions: []rowAction{{"edit", "wall.set", "name side_a side_b reason"}, {"delete", "wall.delete", "name"}}},
+		actions: []rowAction{{"edit", "wall.set", "name"}, {"delete", "wall.delete", "name"}}},
 	{name: "wallgroups", path: "features/wall", operation: "wall.list", field: "groups", create: "wall.add-members", tools: []string{"wall.check", "wall.status"},
 		actions: []rowAction{{"members", "wall.members", "group"}, {"add", "wall.add-members", "group"}, {"remove", "wall.remove-members", "group"}, {"delete", "wall.delete-group", "group"}}},
-	{name: "usergroups", path: "features/usergroup", operation: "usergroup.list", field: "groups", create: "usergroup.add", tools: []string{"usergroup.of", "wall.check"},
-		actions: []rowAction{{"members", "usergroup.members", "group=id"}, {"add", "usergroup.add", "group=id"}, {"remove", "usergroup.remove", "group=id"},
-			{"edit", "usergroup.set", "group=id"}, {"delete", "usergroup.delete", "group=id"}}},
+	{name: "usergroups", path: "features/usergroup", operation: "usergroup.list", field: "groups", create: "usergroup.create", tools: []string{"usergroup.of", "wall.check"},
+		actions: []rowAction{{"members", "usergroup.show", "group=id"}},
+		hidden:  []string{"id", "rosters"}, page: func(row url.Values) string { return userGroupURL(row.Get("id")) }},
+	{name: "absences", path: "features/absence", operation: "absence.list", field: "absences", create: "absence.set",
+		actions: []rowAction{{"edit", "absence.set", "user"}, {"end", "absence.clear", "user"}}},
 	{name: "rostergroups", path: "features/roster", operation: "roster.groups", field: "groups", create: "roster.group-add",
 		editable: func(row url.Values) bool { return row.Get("source") == "local" },
 		actions:  []rowAction{{"members", "roster.groups", "group"}, {"add", "roster.group-add", "group"}, {"remove", "roster.group-remove", "group"}, {"delete", "roster.group-delete", "group"}}},
@@ -63,6 +68,14 @@ var operationLists = []operationList{
 	{name: "storedannouncements", path: "features/announcement", operation: "announcement.list", field: "announcements", create: "announcement.send",
 		actions: []rowAction{{"withdraw", "announcement.withdraw", "id"}}},
 	{name: "jobs", path: "do/job.list", operation: "job.list", field: "jobs"},
+}
+
+// SearchedLists returns the operations whose results are shown with a search field, for checking their declarations.
+func SearchedLists() (names []string) {
+	for _, l := range operationLists {
+		names = append(names, l.operation)
+	}
+	return names
 }
 
 type operationListPage struct {
@@ -121,17 +134,34 @@ func (q *request) showOperationList(tabs []operationList) error {
 		if b.field != l.field {
 			continue
 		}
-		page.Columns = b.Columns
+
+		page.Columns = shownOf(q, l, b, b.Columns)
 		for i, cells := range b.Rows {
-			row := operationRow{cells, q.rowActions(l, b.source[i])}
+			columns := q.columnsOf(b.source[i])
+			if l.page != nil {
+				cells[0].URL = l.page(columns)
+			}
+
+			row := operationRow{shownOf(q, l, b, cells), q.rowActions(l, columns)}
 			page.rows, page.HasActions = append(page.rows, row), page.HasActions || len(row.Actions) > 0
 		}
 	}
 	return q.page("operationlist", page)
 }
 
-// rowActions returns the actions that the user may run on a row.
-func (q *request) rowActions(l operationList, row json.RawMessage) (links []navLink) {
+// shownOf returns the headings or the cells of a table without those of the list's hidden fields.
+func shownOf[T any](q *request, l operationList, b block, row []T) (shown []T) {
+	for i, title := range b.Columns {
+		isTitle := func(name string) bool { return q.texts.field(l.operation, l.field+"."+name) == title }
+		if !slices.ContainsFunc(l.hidden, isTitle) {
+			shown = append(shown, row[i])
+		}
+	}
+	return shown
+}
+
+// columnsOf returns the texts of a row by field, and the page's filters.
+func (q *request) columnsOf(row json.RawMessage) url.Values {
 	columns := q.URL.Query()
 	for _, p := range pairsOf(row) {
 		var text string
@@ -141,6 +171,11 @@ func (q *request) rowActions(l operationList, row json.RawMessage) (links []navL
 		}
 		columns.Set(p.name, text)
 	}
+	return columns
+}
+
+// rowActions returns the actions that the user may run on a row.
+func (q *request) rowActions(l operationList, columns url.Values) (links []navLink) {
 	for _, a := range l.actions {
 		if o, err := q.operation(a.operation); err != nil || !q.may(o.Role) || o.Changes && l.editable != nil && !l.editable(columns) {
 			continue

@@ -19,7 +19,7 @@ type overviewPage struct {
 	Pending  []checklistItem
 	Need     int // tasks that do not end by themselves
 	Day      []column
-	Broken   time.Duration
+	Broken   bool
 	From     time.Time
 	Groups   []groupView
 	Full     int // users that a full bar stands for
@@ -46,17 +46,21 @@ func start(q *request) error {
 
 func overview(q *request) error {
 	p := q.picture()
-	now, day24 := q.c.now(), q.c.watch.since(sampleKeep)
+	now := q.c.now()
 	page := overviewPage{picture: p, Verdict: judge(p), Tasks: tasks(p.Status.Alarms, p, q.texts), Users: p.Status.Users, Sessions: p.Status.Sessions}
 	for _, t := range page.Tasks {
 		if !t.Heals {
 			page.Need++
 		}
 	}
-	page.Day, page.Broken = day(day24, now)
-	if len(day24) > 0 {
-		page.From = day24[0].At
+
+	incidents, from := q.alarmHistory()
+	page.Day, page.Broken = day(append(incidents, ongoingOutages(p.Status.Alarms)...), from, now)
+	page.From = from
+	if yesterday := now.Add(-24 * time.Hour).Truncate(time.Hour).Add(time.Hour); !from.IsZero() && from.Before(yesterday) {
+		page.From = yesterday
 	}
+
 	page.Groups, page.Full = groupsOf(p)
 	page.Charts, page.Systems = charts(q.c.watch.since(chartSpan), now), q.systems(p)
 	pending, line := q.pendingItems()
@@ -103,10 +107,15 @@ func (q *request) systems(p *picture) []system {
 		changes.Icon, changes.Text = "bad", say("system.nomajority")
 	}
 	out := []system{changes, copies}
-	if n := len(p.Status.Certs); n > 0 {
-		soonest := slices.MinFunc(p.Status.Certs, func(a, b adminapi.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+
+	certificates := slices.Clone(p.Status.Certs)
+	for _, f := range p.Figures {
+		certificates = append(certificates, f.Certificates...)
+	}
+	if len(certificates) > 0 {
+		soonest := slices.MinFunc(certificates, func(a, b adminapi.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		c := system{Name: "certificates", Icon: "ok", Text: q.texts.count("system.days", int(soonest.NotAfter.Sub(q.c.now())/(24*time.Hour))), URL: Root + "certificates"}
-		if slices.ContainsFunc(p.Status.Certs, func(c adminapi.Certificate) bool { return c.Problem != "" }) {
+		if slices.ContainsFunc(certificates, func(c adminapi.Certificate) bool { return c.Problem != "" }) {
 			c.Icon, c.Text = "warn", say("system.look")
 		}
 		out = append(out, c)

@@ -5,6 +5,7 @@ import (
 
 	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 // peerStep is one of the steps that the status shows separately.
@@ -81,6 +82,8 @@ func removePeer(q *request) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != name {
 		return q.again(showPeers, fault.New(fault.BadRequest, "peer.remove", name, q.texts.say("peers.confirm", name)))
 	}
+
+	q.setConsent(operation.Confirmed) // by typing the name
 	if _, err := execute(q, peeringapi.OpRemove, peeringapi.Removal{Peer: name}); err != nil {
 		return q.again(showPeers, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"html/template"
 	"net/url"
+	"strings"
 	"time"
 
 	"muster/internal/admin/composedapi"
@@ -64,7 +65,7 @@ func tracePresence(q *request) error {
 // showPresence lists the users who are not offline, or explains the composed presence of one.
 func showPresence(q *request) error {
 	page := presencePage{}
-	if who := withDomain(q.FormValue("user"), q.domain()); who != "" {
+	if who := strings.TrimSpace(q.FormValue("user")); who != "" {
 		var err error
 		page.One, err = optional(execute(q, composedapi.OpExplain, composedapi.Who{User: who}))
 		q.problem = cmp.Or(err, q.problem)

@@ -64,6 +64,7 @@ func (q *request) ruleChange() complianceapi.Proposal {
 func (q *request) confirmDeletion(w *deletionWarning, back string) error {
 	w.Form, w.Back = maps.Clone(q.PostForm), back
 	delete(w.Form, deleteField)
+	delete(w.Form, formIDField)
 	return q.page("deletion", w)
 }
 

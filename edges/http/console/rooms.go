@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -25,6 +26,12 @@ func roomURL(room string) string { return Root + "rooms/" + url.PathEscape(room)
 
 // RoomURL is the page of a room.
 func (v *view) RoomURL(room string) string { return roomURL(room) }
+
+// LacksAccount reports whether a JID belongs to this cluster, but no user has it.
+func (v *view) LacksAccount(name string) bool {
+	j, err := jid.Parse(name)
+	return err == nil && user.IsLocal(v.q.c.o.State, j) && !user.Exists(v.q.c.o.State, name)
+}
 
 func listRooms(q *request) error {
 	page, err := execute(q, roomsapi.OpList, roomsapi.RoomQuery{Search: q.search(), After: q.FormValue("after"), Limit: roomsPerPage})
@@ -53,14 +60,12 @@ func newRoom(q *request) error { return q.page("newroom", q.roomService()) }
 
 func createRoom(q *request) error {
 	room := withDomain(q.PostFormValue("room"), q.roomService())
-	in := roomsapi.RoomNew{
-		Room:        room,
-		Owner:       withDomain(q.PostFormValue("owner"), q.domain()),
-		Name:        q.PostFormValue("name"),
-		Description: q.PostFormValue("description"),
-		MembersOnly: q.PostForm.Has("members_only"),
-		Hidden:      q.PostForm.Has("hidden"),
+	in := roomsapi.RoomNew{Room: room, Owner: q.PostFormValue("owner"), Hidden: q.PostForm.Has("hidden")}
+	in.Name, in.Description = q.PostFormValue("name"), q.PostFormValue("description")
+	if q.PostForm.Has("members_only") {
+		in.MembersOnly = operation.On
 	}
+
 	if _, err := execute(q, roomsapi.OpCreate, in); err != nil {
 		return q.again(newRoom, err)
 	}
@@ -77,6 +82,13 @@ type roomPage struct {
 	From, To       int    // the rows of this page, from 1
 	Previous, Next string // URLs
 	Kinds          []string
+	ByGroup        []groupMembers
+}
+
+// groupMembers are the first members that a room has through a user group.
+type groupMembers struct {
+	Group string
+	memberList
 }
 
 // roomOption is a field of room.configure with the room's value.
@@ -119,7 +131,9 @@ func showRoom(q *request) error {
 	}
 	page.RoomOccupants, _ = execute(q, roomsapi.OpOccupants, roomsapi.RoomName{Room: page.Room}) // its node may be failing over; the rest is still useful
 	page.Search = strings.TrimSpace(q.URL.Query().Get("search"))
-	members := slices.DeleteFunc(page.Affiliations, func(m roomsapi.RoomPerson) bool { return !hasWords(page.Search, m.JID, m.Nickname, m.Affiliation) })
+	members := slices.DeleteFunc(page.Affiliations, func(m roomsapi.RoomPerson) bool {
+		return !operation.Matches(page.Search, m.JID, m.Nickname, m.Affiliation)
+	})
 	slices.SortStableFunc(members, func(a, b roomsapi.RoomPerson) int {
 		return slices.Index(page.Kinds, a.Affiliation) - slices.Index(page.Kinds, b.Affiliation)
 	})
@@ -136,6 +150,11 @@ func showRoom(q *request) error {
 		page.Next = at(end)
 	}
 	page.Affiliations, page.Members, page.From, page.To = members[start:end], len(members), start+1, end
+
+	for _, group := range page.Groups {
+		list, _ := q.groupMembers(group, "") // the link to the group remains, also for a role that may not list members
+		page.ByGroup = append(page.ByGroup, groupMembers{group, list})
+	}
 	return q.page("room", page)
 }
 
@@ -153,8 +172,7 @@ func configureRoom(q *request) error {
 	for _, o := range page.Form {
 		switch {
 		case o.Conflict:
-			label := q.texts.inputLabel(roomsapi.OpConfigure.Name, o.Field)
-			return q.again(showRoom, fault.New(fault.Stale, "room.configure", page.Room, q.texts.say("settings.conflict", label)))
+			return q.again(showRoom, q.conflict(q.texts.inputLabel(roomsapi.OpConfigure.Name, o.Field)))
 		case o.Edited == o.Shown:
 			continue
 		case o.Edited != "":
@@ -182,37 +200,30 @@ func configureRoom(q *request) error {
 	return q.done(roomURL(page.Room), "rooms.saved")
 }
 
-// setMembers gives one or more JIDs an affiliation.
+// setMembers gives one or more JIDs an affiliation: all of them or none.
 func setMembers(q *request) error {
 	room, all := q.PathValue("room"), splitList(strings.ReplaceAll(q.PostFormValue("jid"), ";", ","))
 	if q.PostForm.Has("listed") { // one JID, which may contain a separator
-		all = strings.Fields(q.PostFormValue("jid"))
+		all = []string{literally(q.PostFormValue("jid"))}
 	}
 	if len(all) == 0 {
 		return q.again(showRoom, fault.New(fault.BadRequest, "room.affiliation", room, q.texts.say("rooms.nojid")))
 	}
-	var unknown []string
-	for i := range all {
-		if !q.PostForm.Has("listed") { // a listed entry without @ is a whole domain
-			all[i] = withDomain(all[i], q.domain())
-			if j, err := jid.Parse(all[i]); err != nil || user.IsLocal(q.c.o.State, j) && !user.Exists(q.c.o.State, j.Bare().String()) {
-				unknown = append(unknown, all[i])
-			}
-		}
+
+	in := roomsapi.RoomAffiliation{
+		Room:         room,
+		JID:          all[0],
+		MoreJIDs:     all[1:],
+		Affiliation:  q.PostFormValue("affiliation"),
+		AllowUnknown: q.PostForm.Has("allow_unknown"),
 	}
-	if len(unknown) > 0 {
-		return q.again(showRoom, fault.New(fault.NotFound, "room.affiliation", room, q.texts.say("rooms.unknown", strings.Join(unknown, ", "))))
+	done, err := execute(q, roomsapi.OpAffiliation, in)
+	if err != nil {
+		return q.again(showRoom, q.refuseField("jid", q.texts.say("rooms.add"), err))
 	}
-	for _, who := range all {
-		in := roomsapi.RoomAffiliation{Room: room, JID: who, Affiliation: q.PostFormValue("affiliation")}
-		if !strings.Contains(who, "@") {
-			in.JID += "." // the domain, even if a user has that name
-		}
-		if _, err := execute(q, roomsapi.OpAffiliation, in); err != nil {
-			return q.again(showRoom, fault.New(fault.CodeOf(err), "room.affiliation", who, who+": "+fault.Public(err)))
-		}
-	}
-	return q.done(roomURL(room), "rooms.memberssaved")
+
+	q.remember(cmp.Or(q.texts.server(done.Text), q.texts.say("rooms.memberssaved")))
+	return q.leave(roomURL(room))
 }
 
 func confirmRoomDeletion(q *request) error {
@@ -224,6 +235,7 @@ func confirmRoomDeletion(q *request) error {
 }
 
 func deleteRoom(q *request) error {
+	q.setConsent(operation.Confirmed) // on the page of confirmRoomDeletion
 	if _, err := execute(q, roomsapi.OpDestroy, roomsapi.RoomName{Room: q.PathValue("room")}); err != nil {
 		return q.again(confirmRoomDeletion, err)
 	}

@@ -185,7 +185,7 @@ func (q *request) refusal(edits []settingView) error {
 		case v.Wrong != "":
 			return fault.New(fault.NotAcceptable, "settings.set", v.Name, q.texts.say("settings.invalid", v.Title, v.Wrong))
 		case v.Conflict:
-			return fault.New(fault.Stale, "settings.set", v.Name, q.texts.say("settings.conflict", v.Title))
+			return q.conflict(v.Title)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/admin/complianceapi"
+	"muster/internal/operation"
 	"muster/log"
 )
 
@@ -140,13 +142,7 @@ func (q *request) settingWanted(v settingView, area string, page settingsPage) b
 	case page.Short() && !v.Common && !v.Changed(), page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
 		return false
 	}
-	return hasWords(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
-}
-
-// hasWords reports whether every word of a search occurs in one of the texts, in any letter case.
-func hasWords(search string, texts ...string) bool {
-	all := strings.ToLower(strings.Join(texts, "\n"))
-	return !slices.ContainsFunc(strings.Fields(strings.ToLower(search)), func(word string) bool { return !strings.Contains(all, word) })
+	return operation.Matches(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
 }
 
 // saveSettings shows what would change, and changes it when that was confirmed.
@@ -174,10 +170,12 @@ func saveSettings(q *request) error {
 	if err := q.saveSettings(node, edited, nil); err != nil {
 		return q.again(showSettings, err)
 	}
-	switch len(edited) {
-	case 0:
+	switch {
+	case len(edited) == 0:
 		return q.done(q.settingsURL(), "settings.unchanged")
-	case 1:
+	case node != "":
+		return q.done(q.settingsURL(), "settings.savedon", node)
+	case len(edited) == 1:
 		return q.done(q.settingsURL(), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
 	}
 	return q.done(q.settingsURL(), "settings.saved", len(edited))
@@ -203,14 +201,31 @@ func (q *request) settingsURL() string {
 	return strings.TrimSuffix(Root+"settings?"+query.Encode(), "?")
 }
 
-func (q *request) setSetting(name, value, node string) error {
-	_, err := execute(q, adminapi.OpSettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
+func (q *request) setSetting(ctx context.Context, name, value, node string) error {
+	in := adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}}
+	_, err := adminapi.OpSettingsSet.Do(ctx, q.c.o.Executor, in)
 	return err
+}
+
+// seenField starts the name of the field with the fingerprint of the value that a Revert button replaces.
+const seenField = "seen:"
+
+// SettingPrint returns the fingerprint of a setting's current value for a node, or for the cluster.
+func (v *view) SettingPrint(name, node string) string { return v.q.settingPrint(name, node) }
+
+func (q *request) settingPrint(name, node string) string {
+	n, _ := cluster.NodeByName(q.c.o.State, node) // none: the cluster's value
+	value, _, _ := config.Effective(q.c.o.State, name, n.ID)
+	return fingerprint(value)
 }
 
 // revertSetting gives a setting the value that it had before, or its default.
 func revertSetting(q *request) error {
 	name, node := q.PostFormValue("name"), q.PostFormValue("node")
+	if seen := q.PostFormValue(seenField + name); seen != "" && seen != q.settingPrint(name, node) {
+		return q.again(showSettings, q.conflict(q.settingTitle(name)))
+	}
+
 	change := complianceapi.Proposal{Name: name, Value: q.PostFormValue("value")}
 	if q.PostFormValue("reset") != "" {
 		change.Value = "default"
@@ -222,7 +237,7 @@ func revertSetting(q *request) error {
 	if q.PostFormValue("reset") != "" {
 		_, err = execute(q, adminapi.OpSettingsReset, adminapi.SettingOnNode{Name: name, Node: node})
 	} else {
-		err = q.setSetting(name, strings.ReplaceAll(q.PostFormValue("value"), "\r\n", "\n"), node)
+		err = q.setSetting(q.Context(), name, strings.ReplaceAll(q.PostFormValue("value"), "\r\n", "\n"), node)
 	}
 	if err != nil {
 		return q.again(showSettings, err)

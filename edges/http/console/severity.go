@@ -127,6 +127,8 @@ func (t task) URL() string {
 		return Root + "nodes"
 	case strings.Contains(kind, "certificate") || kind == "cluster-authority":
 		return Root + "certificates"
+	case kind == "compliance-hold-unmatched":
+		return complianceRoot + "/holds"
 	case strings.HasPrefix(kind, "logins-") || kind == "password-guessed" || kind == "totp-locked":
 		return Root + "logins"
 	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == monitor.AlarmNoCommit, kind == "disk-space", kind == "disk-forecast", kind == monitor.FaultLink, kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":

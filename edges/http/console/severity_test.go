@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -110,25 +111,39 @@ func TestFaultsAreCauses(t *testing.T) {
 
 func TestChart(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	samples := []sample{{At: now.Add(-time.Hour), Online: 0}, {At: now.Add(-30 * time.Minute), Online: 80}, {At: now, Online: 40, Level: serious}}
+	samples := []sample{{At: now.Add(-time.Hour), Online: 0}, {At: now.Add(-30 * time.Minute), Online: 80}, {At: now, Online: 40}}
 	c := charts(samples, now)[0]
 	if c.Line != "M0.0,72.0 150.0,0.0 300.0,36.0" || c.Top != "80" || c.Now != "40" || !strings.HasPrefix(c.Area, c.Line) {
 		t.Errorf("%+v", c)
-	}
-	columns, broken := day(samples, now)
-	if len(columns) != halfHours || columns[halfHours-1].Class != "bad" || columns[halfHours-2].Class != "ok" || columns[0].Class != "unseen" || broken != time.Minute {
-		t.Errorf("%+v, %s", columns[halfHours-3:], broken)
 	}
 	if !charts(nil, now)[0].Empty {
 		t.Error("a line is drawn of nothing")
 	}
 }
 
-func TestDayIgnoresTheStart(t *testing.T) {
-	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	columns, broken := day([]sample{{At: now.Add(-sampleEvery), Level: serious}, {At: now}}, now)
-	if last := columns[halfHours-1]; last.Class != "ok" || broken != 0 {
-		t.Errorf("%+v, %s", last, broken)
+func TestDay(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 10, 0, 0, time.UTC)
+	past := func(name string, severity monitor.Severity, ago time.Duration) incident {
+		return incident{monitor.Alarm{Name: name, Severity: severity, Since: now.Add(-ago)}, now.Add(40*time.Second - ago)}
+	}
+	incidents := []incident{
+		past("node-down/n2", monitor.Critical, time.Hour),
+		past("certificate", monitor.Warning, 5*time.Minute),
+		past(monitor.AlarmQuorumLost, monitor.Critical, 30*time.Hour),
+	}
+
+	for want, all := range map[string][]incident{
+		"unseen ok warn ok ok false": incidents,
+		"unseen ok warn bad ok true": append(incidents, past(monitor.AlarmQuorumLost, monitor.Critical, 20*time.Minute)),
+	} {
+		columns, broken := day(all, now.Add(-90*time.Minute), now)
+		var got string
+		for _, c := range columns[halfHours-5:] {
+			got += c.Class + " "
+		}
+		if got += fmt.Sprint(broken); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
 

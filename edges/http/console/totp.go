@@ -152,6 +152,8 @@ func showTOTP(q *request) error {
 			return err
 		}
 	}
+
+	q.isSnapshot = true // the key must not change while the user scans it
 	q.w.Header().Set("Cache-Control", "no-store")
 	return q.page("totp", page)
 }

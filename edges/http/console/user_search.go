@@ -26,8 +26,11 @@ func matches(u user.User, words []string) bool {
 // It returns a JID or a username that nobody has as it is, because a deleted user may have had it.
 func (q *request) userNamed(text string) (string, error) {
 	text = strings.TrimSpace(text)
-	if len(searchWords(text)) == 0 || strings.Contains(text, "@") {
+	if len(searchWords(text)) == 0 {
 		return text, nil
+	}
+	if strings.Contains(text, "@") {
+		return q.c.o.Executor.ResolveUser(text)
 	}
 
 	domains := config.Domains(q.c.o.State)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 	"muster/internal/admin/composedapi"
 	"muster/internal/admin/jabberapi"
 	"muster/internal/admin/rolesapi"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/admin/rosterapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -135,6 +137,11 @@ type userPage struct {
 	Last     bool // it is the last administrator
 	Roles    []string
 	Jabber   *jabberapi.UserServices // nil: the Jabber login is off, or the reader may not see it
+
+	Absence struct {
+		Absent                 bool
+		Message, Until, Deputy string
+	}
 }
 
 // openSession is a session with what it shows, if it shows something.
@@ -193,6 +200,7 @@ func showUser(q *request) error {
 	if jabber, _, _ := config.Effective(q.c.o.State, "jabber.enabled", 0); jabber == "true" && q.mayRun("jabber.user") {
 		page.Jabber, _ = optional(execute(q, jabberapi.OpUser, jabberapi.OfUser{User: u.JID})) // the page works without it
 	}
+	_ = q.c.o.Executor.Call(q.Context(), "absence.show", map[string]string{"user": u.JID}, &page.Absence) // likewise
 	page.Limits = []limit{{"sessions", "session.max_per_user", len(page.Open), q.setting("session.max_per_user")}}
 	if most := q.setting("roster.max_contacts"); most > 0 {
 		page.Limits = append(page.Limits, limit{"contacts", "roster.max_contacts", len(page.Contacts), most})
@@ -289,7 +297,7 @@ func createUser(q *request) error {
 		return q.again(newUser, err)
 	}
 	if out[0].Warning != "" {
-		return q.done(userURL(address), "peers.duplicatecreated", address)
+		return q.done(userURL(address), "user.savedbut", q.texts.forConsole(out[0].Warning))
 	}
 	if out[0].Waiting {
 		return q.done(userURL(address), "user.waits", address)
@@ -302,6 +310,12 @@ func createUser(q *request) error {
 
 func userURL(address string) string {
 	return Root + "users/" + url.PathEscape(strings.ToLower(address))
+}
+
+// OwnedAlone returns the rooms that would have no owner without a user.
+func (v *view) OwnedAlone(name string) []roomsapi.RoomLine {
+	list, _ := execute(v.q, roomsapi.OpList, roomsapi.RoomQuery{SoleOwner: name}) // there may be no rooms at all
+	return list.Rooms
 }
 
 // userForm shows a page about one user that has a form.
@@ -345,16 +359,48 @@ func setPassword(q *request) error {
 	return q.done(userURL(q.PathValue("user")), "user.passwordset")
 }
 
+// editUser writes the fields that were edited.
 func editUser(q *request) error {
-	name, mail := strings.TrimSpace(q.PostFormValue("display")), strings.TrimSpace(q.PostFormValue("email"))
-	change := adminapi.UserChange{DisplayName: &name}
-	if u, _ := user.Get(q.c.o.State, bareOf(q.PathValue("user"))); mail != u.Email || q.PostFormValue("confirm_email") != "" {
+	if err := q.ParseForm(); err != nil {
+		return err
+	}
+	u, _ := user.Get(q.c.o.State, bareOf(q.PathValue("user"))) // the operation refuses an unknown one
+
+	name, nameConflict := q.edit("display", u.DisplayName)
+	mail, mailConflict := q.edit("email", u.Email)
+	if nameConflict {
+		return q.again(userForm("edituser"), q.conflict(q.texts.say("user.fullname")))
+	}
+	if mailConflict {
+		return q.again(userForm("edituser"), q.conflict(q.texts.say("user.email")))
+	}
+
+	var change adminapi.UserChange
+	if name != u.DisplayName {
+		change.DisplayName = &name
+	}
+	if mail != u.Email || q.PostFormValue("confirm_email") != "" {
 		change.Email = &mail // an administrator who saves it makes it a login name
 	}
-	if _, err := q.changeUser(change); err != nil {
+	if change == (adminapi.UserChange{}) {
+		return q.done(userURL(q.PathValue("user")), "settings.unchanged")
+	}
+
+	done, err := q.changeUser(change)
+	if err != nil {
 		return q.again(userForm("edituser"), err)
 	}
+	if done.Warning != "" {
+		return q.done(userURL(q.PathValue("user")), "user.savedbut", q.texts.forConsole(done.Warning))
+	}
 	return q.done(userURL(q.PathValue("user")), "user.saved")
+}
+
+func endAbsence(q *request) error {
+	if _, err := q.runWith(q.Context(), "absence.clear", map[string][]string{"user": {q.PathValue("user")}}); err != nil {
+		return q.again(showUser, err)
+	}
+	return q.done(userURL(q.PathValue("user")), "user.absenceended")
 }
 
 func renameUser(q *request) error {
@@ -407,19 +453,43 @@ func deleteUser(q *request) error {
 // givenRoles are those that a user can be given, as the operation role.set calls them.
 var givenRoles = []string{"none", "reader", "auditor", "compliance", "help-desk", "administrator"}
 
+// roleChoice returns the one of givenRoles that stands for a role.
+func roleChoice(role operation.Role) string {
+	return cmp.Or(strings.ReplaceAll(string(role), " ", "-"), "none")
+}
+
+// RoleChoice is the selected value of the role's form.
+func (p userPage) RoleChoice() string { return roleChoice(p.Role) }
+
 // setRole makes a user an administrator, or gives another role by the feature's operation.
 func setRole(q *request) error {
-	name, role := q.PathValue("user"), q.PostFormValue("role")
-	admin := role == "administrator"
-	if u, _ := user.Get(q.c.o.State, bareOf(name)); u.Admin != admin {
-		if _, err := q.changeUser(adminapi.UserChange{Admin: &admin}); err != nil {
-			return q.again(showUser, err)
-		}
+	name, role := bareOf(q.PathValue("user")), q.PostFormValue("role")
+	current := roleChoice(q.c.o.People.Role(name))
+	edited, conflict := q.edit("role", current)
+	if conflict {
+		return q.again(showUser, q.conflict(q.texts.say("user.role")))
 	}
-	if !admin {
-		if _, err := execute(q, rolesapi.OpRoleSet, rolesapi.Given{User: name, Role: role}); err != nil {
-			return q.again(showUser, err)
+	if edited == current && (role != "none" || current != "none") { // a disabled user's role is not in effect, but can be removed
+		return q.done(userURL(name), "settings.unchanged")
+	}
+
+	err := q.c.o.Executor.Atomically(q.Context(), func(ctx context.Context) error {
+		admin := role == "administrator"
+		if u, _ := user.Get(q.c.o.State, name); u.Admin != admin {
+			change := adminapi.ChangeUser{User: name, Body: adminapi.UserChange{Admin: &admin}}
+			if _, err := adminapi.OpUserChange.Do(ctx, q.c.o.Executor, change); err != nil {
+				return err
+			}
 		}
+		if admin {
+			return nil
+		}
+
+		_, err := rolesapi.OpRoleSet.Do(ctx, q.c.o.Executor, rolesapi.Given{User: name, Role: role})
+		return err
+	})
+	if err != nil {
+		return q.again(showUser, err)
 	}
 	return q.done(userURL(name), "user.roleset")
 }

@@ -60,7 +60,7 @@ func (q *request) show(status int, page string, data any) {
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.Header().Set("Vary", "Cookie, Accept-Language")
 	q.w.WriteHeader(status)
-	_, _ = q.w.Write(b.Bytes()) // the browser went away: nobody is left to tell
+	_, _ = q.w.Write(withFormIDs(b.Bytes())) // the browser went away: nobody is left to tell
 }
 
 // page answers with a page, or shows it again with what was wrong with its form.
@@ -75,7 +75,10 @@ func (q *request) page(name string, data any) error {
 
 // again shows a form again, with what was wrong and what was written.
 func (q *request) again(form func(*request) error, err error) error {
-	q.problem = q.explainSize(err)
+	q.problem = q.askAboutLoss(q.explainSize(err))
+	if err != nil && q.problem == nil {
+		return nil // it has shown its question
+	}
 	return form(q)
 }
 
@@ -99,6 +102,17 @@ func (v *view) Lang() string { return v.q.texts.code }
 // Path is where the page is.
 func (v *view) Path() string { return v.q.URL.Path }
 
+// Here is the URL that shows the page again.
+func (v *view) Here() string {
+	if v.q.Method != nethttp.MethodGet {
+		return pageOfForm(v.q.URL)
+	}
+	return v.q.URL.RequestURI()
+}
+
+// Follows reports whether loading the page's URL again shows the whole page's current state.
+func (v *view) Follows() bool { return v.q.Method == nethttp.MethodGet && !v.q.isSnapshot }
+
 // With returns the view of a part of the page.
 func (v *view) With(data any) *view {
 	part := *v
@@ -114,7 +128,12 @@ func (v *view) Problem() string {
 	if v.q.problem == nil {
 		return ""
 	}
-	return v.q.texts.forConsole(fault.Public(v.q.problem))
+
+	text := v.q.texts.forConsole(fault.Public(v.q.problem))
+	if label := v.q.refusedLabel; label != "" && v.ProblemField() != "" && !strings.HasPrefix(text, label) {
+		return v.T("form.refused", label, text)
+	}
+	return text
 }
 
 // Form returns what was written into a field, or a first value.
@@ -292,11 +311,6 @@ func (v *view) LocalPart(address string) string {
 
 // Span says how long something takes.
 func (v *view) Span(d time.Duration) string { return v.q.texts.span(d) }
-
-// Same reports whether a role has that name in forms.
-func (v *view) Same(name string, role operation.Role) bool {
-	return name == strings.ReplaceAll(string(role), " ", "-") || name == "none" && role == ""
-}
 
 // Ms writes milliseconds.
 func (v *view) Ms(f float64) string { return fmt.Sprintf("%.1f ms", f) }

@@ -30,10 +30,10 @@ func document(o Options) []byte {
 		call, events := http.Routes(op)
 		switch {
 		case !op.Custom:
-			add(call, op.Role, op.Help, nil, s.input(op), s.body(op.Output(), false), "")
+			add(call, op.Role, op.Help, confirmParameter(op), s.input(op), s.body(op.Output(), false), "")
 		case call != "":
 			values, in, out := signature(op)
-			add(call, op.Role, op.Help, values, s.body(in, true), s.body(out, false), op.MediaType)
+			add(call, op.Role, op.Help, append(values, confirmParameter(op)...), s.body(in, true), s.body(out, false), op.MediaType)
 		}
 		if op.Event() == nil {
 			continue
@@ -241,4 +241,15 @@ func (s *schemas) fields(t reflect.Type, in bool, into object) {
 			into[name] = s.of(f.Type, in)
 		}
 	}
+}
+
+// confirmParameter describes the query parameter of an operation that deletes something permanently.
+func confirmParameter(op operation.Operation) []query {
+	switch {
+	case op.Loss == "":
+		return nil
+	case op.SideEffect:
+		return []query{{"confirm", "boolean", op.Loss + " Such a request is refused unless this is true."}}
+	}
+	return []query{{"confirm", "boolean", op.Loss + " With false, the request is refused, and the problem's field loss describes the deletion."}}
 }

@@ -170,6 +170,8 @@ type problem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail,omitempty"`
 	Code   string `json:"code"`
+	Field  string `json:"field,omitempty"`
+	Loss   string `json:"loss,omitempty"`
 }
 
 func refuse(w nethttp.ResponseWriter, err error) {
@@ -180,7 +182,7 @@ func write(w nethttp.ResponseWriter, status int, e adminapi.Error) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Del("Content-Length")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(problem{"about:blank", nethttp.StatusText(status), status, e.Text, e.Code}) // as in describe
+	_ = json.NewEncoder(w).Encode(problem{"about:blank", nethttp.StatusText(status), status, e.Text, e.Code, e.Field, e.Loss}) // as in describe
 }
 
 // problems makes problems of the errors of the administrative handler, and passes all else on.

@@ -3,7 +3,9 @@ package jabber
 import (
 	"cmp"
 	"context"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/feature/clients/jabber/state"
@@ -21,8 +23,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("profile.list", operation.Reader, "List the local service profiles. For those from CUCM, see muster cucm config.", f.listProfiles),
 		operation.New("profile.show", operation.Reader, "Show the servers of a local service profile.", f.showProfile),
 		operation.New("profile.create", operation.Administrator, "Create a local service profile for Cisco Jabber.", f.createProfile, operation.Changes),
-		operation.New("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile, operation.Changes),
-		operation.New("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile, operation.Commits),
+		operation.Editing(operation.New("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile, operation.Changes, operation.Patches), f.currentProfile),
+		operation.New("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile, operation.Commits,
+			operation.Destroys("This permanently deletes the service profile.")),
 		operation.New("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign, operation.Changes),
 		operation.New("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign, operation.Changes),
 		jabberapi.OpUser.Handle(f.showUser),
@@ -39,15 +42,15 @@ type ProfileName struct {
 // ProfileFields is the input of profile.create and profile.set.
 type ProfileFields struct {
 	Profile        string   `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
-	Description    string   `json:"description" label:"Description" help:"Description of the service profile."`
-	CTI            []string `json:"cti" label:"CTI servers" help:"CTI servers for desk phone control, primary first: up to three of [tls://]HOST[:PORT]."`
-	Softphone      []string `json:"softphone" label:"CCMCIP servers" help:"CCMCIP servers from which softphones get their devices, primary first: up to three of HOST[:PORT]."`
-	Voicemail      []string `json:"voicemail" label:"Voicemail servers" help:"Voicemail servers, primary first: up to three of [http://]HOST[:PORT]."`
-	VoicemailPilot string   `json:"voicemail_pilot" label:"Voicemail pilot number" help:"Number that users dial to reach voicemail."`
-	Conferencing   []string `json:"conferencing" label:"Conferencing servers" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
-	Directory      []string `json:"directory" label:"LDAP servers" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
-	TFTP           []string `json:"tftp" label:"TFTP servers" help:"TFTP servers from which Jabber gets its configuration files, primary first: up to three hosts."`
-	SearchBases    string   `json:"search_bases" label:"Search bases" help:"LDAP search bases: up to three DNs, separated by semicolons."`
+	Description    string   `json:"description" label:"Description" clear:"none" help:"Description of the service profile."`
+	CTI            []string `json:"cti" label:"CTI servers" clear:"none" help:"CTI servers for desk phone control, primary first: up to three of [tls://]HOST[:PORT]."`
+	Softphone      []string `json:"softphone" label:"CCMCIP servers" clear:"none" help:"CCMCIP servers from which softphones get their devices, primary first: up to three of HOST[:PORT]."`
+	Voicemail      []string `json:"voicemail" label:"Voicemail servers" clear:"none" help:"Voicemail servers, primary first: up to three of [http://]HOST[:PORT]."`
+	VoicemailPilot string   `json:"voicemail_pilot" label:"Voicemail pilot number" clear:"none" help:"Number that users dial to reach voicemail."`
+	Conferencing   []string `json:"conferencing" label:"Conferencing servers" clear:"none" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
+	Directory      []string `json:"directory" label:"LDAP servers" clear:"none" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
+	TFTP           []string `json:"tftp" label:"TFTP servers" clear:"none" help:"TFTP servers from which Jabber gets its configuration files, primary first: up to three hosts."`
+	SearchBases    string   `json:"search_bases" label:"Search bases" clear:"none" help:"LDAP search bases: up to three DNs, separated by semicolons."`
 }
 
 // none clears a field in profile.set.
@@ -127,6 +130,21 @@ func (f *Feature) createProfile(ctx context.Context, in *ProfileFields) (*Profil
 	return f.writeProfile(ctx, &state.Profile{Name: f.profileName(in.Profile)}, in, true)
 }
 
+func (f *Feature) currentProfile(_ context.Context, in *ProfileFields) error {
+	p := state.GetProfile(f.router.State(), f.profileName(in.Profile))
+	if p == nil {
+		return state.NoProfile(in.Profile)
+	}
+
+	in.Description, in.VoicemailPilot, in.SearchBases = p.Description, p.VoicemailPilot, strings.Join(p.SearchBases, "; ")
+	for i, list := range []*[]string{&in.CTI, &in.Softphone, &in.Voicemail, &in.Conferencing, &in.Directory, &in.TFTP} {
+		for _, s := range serversOf(p, serviceTypes[i].name) {
+			*list = append(*list, strings.ToLower(s.Protocol)+"://"+net.JoinHostPort(s.Host, strconv.Itoa(int(s.Port))))
+		}
+	}
+	return nil
+}
+
 func (f *Feature) setProfile(ctx context.Context, in *ProfileFields) (*Profile, error) {
 	p := state.GetProfile(f.router.State(), f.profileName(in.Profile))
 	if p == nil {
@@ -182,12 +200,12 @@ func (f *Feature) listProfiles(context.Context, *operation.None) (*ProfileList, 
 // Assignment is the input of profile.assign.
 type Assignment struct {
 	Profile string   `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
-	Users   []string `json:"users" label:"Users" arg:"" help:"JIDs of the users."`
+	Users   []string `json:"users" label:"Users" arg:"" account:"any" help:"JIDs of the users."`
 }
 
 // Users is the input of profile.unassign.
 type Users struct {
-	Users []string `json:"users" label:"Users" arg:"" help:"JIDs of the users."`
+	Users []string `json:"users" label:"Users" arg:"" account:"any" help:"JIDs of the users."`
 }
 
 func (f *Feature) assign(ctx context.Context, in *Assignment) (*Assignment, error) {

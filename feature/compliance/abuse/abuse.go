@@ -45,13 +45,15 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("report.list", operation.Administrator, "List users' spam and abuse reports with the reported messages.", f.list, operation.Sensitive),
-		operation.New("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close, operation.Commits),
+		operation.New("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close, operation.Commits,
+			operation.Destroys("This permanently deletes the abuse report.")),
 	}
 }
 
 // Filter says which reports.
 type Filter struct {
-	About string `json:"about" label:"Reported user or domain" help:"Only reports about this user or domain."`
+	About  string `json:"about" label:"Reported user or domain" account:"any" also:"former,federated,domain,room" help:"Only reports about this user or domain."`
+	Search string `json:"search" label:"Search text" help:"List only reports whose JIDs, reason or text contain these words."`
 }
 
 // Reports are the reports.
@@ -76,7 +78,10 @@ const maxListed = 1000
 func (f *Feature) list(_ context.Context, in *Filter) (*Reports, error) {
 	out := &Reports{Reports: []Line{}}
 	for _, r := range state.List(f.r.State()) {
-		if in.About != "" && r.Reported.Bare().String() != in.About && r.Reported.Domain != in.About {
+		if in.About != "" && r.Reported.Bare().String() != in.About && r.Reported.Domain != strings.TrimSuffix(in.About, ".") {
+			continue
+		}
+		if !operation.Matches(in.Search, r.Reported.String(), r.Reporter.String(), r.Reason, r.Text) {
 			continue
 		}
 		if out.More = len(out.Reports) == maxListed; out.More {
@@ -110,7 +115,7 @@ func (f *Feature) said(r state.Report) []string {
 
 // Closed names a report.
 type Closed struct {
-	By       string `json:"by" label:"Reporting user" arg:"" account:"any" help:"JID of the reporting user."`
+	By       string `json:"by" label:"Reporting user" arg:"" account:"any" also:"unknown" help:"JID of the reporting user."`
 	Reported string `json:"reported" label:"Reported JID" arg:"" help:"Reported JID."`
 }
 

@@ -26,7 +26,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("journal.status", operation.Reader, "Show the progress of email journaling, and the conversations that the archiving service refused.", f.status),
 		operation.New("journal.test", operation.HelpDesk, "Test the SMTP connection to the archiving service without sending an email.", f.test),
 		operation.New("journal.send", operation.Administrator, "Email today's compliance records to the archiving service now, and retry the conversations that it refused.", f.flush, operation.Changes),
-		operation.New("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip, operation.Changes),
+		operation.New("journal.skip", operation.Administrator, "Stop retrying the conversations that the archiving service refused. They are never journaled, and their compliance records can expire.", f.skip, operation.Changes,
+			operation.Destroys("This permanently drops the refused conversations from the journal.")),
 	)
 }
 

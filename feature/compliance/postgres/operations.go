@@ -27,7 +27,8 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](rolePassword, f.secretOwner),
 		operation.New("postgresql.status", operation.Reader, "Show the progress and lag of the export to PostgreSQL.", f.status),
 		operation.New("postgresql.test", operation.HelpDesk, "Test the connection to each PostgreSQL server and show each step's result and duration.", f.test),
-		operation.New("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss, operation.Changes),
+		operation.New("postgresql.accept-loss", operation.Administrator, "Accept that messages missing from the PostgreSQL archive are permanently lost, and resume the export.", f.acceptLoss, operation.Changes,
+			operation.Destroys("This permanently gives up the messages that are missing from the PostgreSQL archive.")),
 	)
 }
 

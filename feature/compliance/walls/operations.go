@@ -19,12 +19,14 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
-		operation.New("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall, operation.Commits),
-		operation.New("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall, operation.Changes),
+		operation.Editing(operation.New("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall, operation.Commits), f.currentWall),
+		operation.New("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall, operation.Changes,
+			operation.Destroys("This permanently deletes the ethical wall, so that its sides can communicate again.")),
 		operation.New("wall.members", operation.Compliance, "List the members of a group that is used in ethical walls.", f.listMembers),
 		operation.New("wall.add-members", operation.Compliance, "Add users to an ethical wall group, and create the group if it is new.", f.addMembers, operation.Commits),
 		operation.New("wall.remove-members", operation.Compliance, "Remove users from an ethical wall group.", f.removeMembers, operation.Commits),
-		operation.New("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup, operation.Commits),
+		operation.New("wall.delete-group", operation.Compliance, "Delete an ethical wall group that is not in use.", f.deleteGroup, operation.Commits,
+			operation.Destroys("This permanently deletes the ethical wall group with its member list.")),
 		operation.New("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check, operation.Sensitive),
 		operation.New("wall.status", operation.Reader, "Check that no side of an ethical wall is empty or incomplete.", f.wallStatus),
 	}
@@ -73,7 +75,7 @@ type GroupName struct {
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
 	Group string   `json:"group" label:"Group" arg:"" help:"Name of the ethical wall group."`
-	Users []string `json:"users" label:"Users" arg:"" account:"any" help:"JIDs of local or federated users."`
+	Users []string `json:"users" label:"Users" arg:"" account:"any" also:"unknown" help:"JIDs of local or federated users."`
 }
 
 // names returns parties as administrators write them, with the present names of their groups.
@@ -156,6 +158,12 @@ func (f *Feature) parties(ctx context.Context, text string) (all []state.Party, 
 	return nil, fault.New(fault.BadRequest, "wall.set", text, text+" is not group:NAME, ldap:NAME or domain:NAME")
 }
 
+func (f *Feature) currentWall(_ context.Context, in *WallInput) error {
+	w := f.describe(state.GetWall(f.r.State(), strings.TrimSpace(in.Name)))
+	in.SideA, in.SideB, in.Reason = w.SideA, w.SideB, w.Reason
+	return nil
+}
+
 func (f *Feature) setWall(ctx context.Context, in *WallInput) (*WallInfo, error) {
 	w := state.Wall{Name: strings.TrimSpace(in.Name), Reason: in.Reason}
 	for i, side := range [][]string{in.SideA, in.SideB} {
@@ -216,9 +224,26 @@ func (f *Feature) changeMembers(ctx context.Context, in *Membership, add bool) (
 	e := state.GroupEntry(group, nil, users)
 	if add {
 		e = state.GroupEntry(group, users, nil)
+	} else if err := f.checkRemoval(operation.Pending(ctx, f.r.State()), group, users); err != nil {
+		return nil, err
 	}
 	err := f.propose(ctx, e)
 	return f.groupInfo(group), err
+}
+
+// checkRemoval refuses an unknown group, and a local JID that is neither a user nor a member.
+func (f *Feature) checkRemoval(r fsm.Reader, group string, users []jid.JID) error {
+	id := groups.WallID(group)
+	if _, exists := groups.Get(r, id); !exists {
+		return fault.New(fault.NotFound, "wall.group", group, "there is no ethical wall group "+group)
+	}
+
+	for _, j := range users {
+		if _, member := groups.MemberOf(r, id, j.String()); !member && f.r.IsLocal(j) && !f.r.IsUser(j) {
+			return fault.New(fault.NotFound, "wall.group", j.String(), "there is no user "+j.String())
+		}
+	}
+	return nil
 }
 
 // checkNotShadowing refuses a new wall group that group:NAME would then stand for, instead of the group that a wall has.

@@ -37,7 +37,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease, operation.Commits),
 		operation.New("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest, operation.Changes),
 		operation.New("file.key", operation.Administrator, "Show the SSH public key with which the cluster logs in to the SFTP server.", f.opKey),
-		operation.New("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete, operation.Changes),
+		operation.New("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete, operation.Changes,
+			operation.Destroys("This permanently deletes the uploaded files, and their links stop working.")),
 	)
 }
 
@@ -46,13 +47,15 @@ const maxListed = 1000
 
 // Whose says whose files are listed.
 type Whose struct {
-	User string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of the owner. Omit it to list the files of all users."`
+	User   string `json:"user" label:"User" arg:"" optional:"" account:"any" also:"former" help:"JID of the owner. Omit it to list the files of all users."`
+	Search string `json:"search" label:"Search text" help:"List only files whose name, owner or ID contains these words."`
 }
 
 // Listed are the files that were asked for.
 type Listed struct {
 	operation.Sentence
 	Files []Row `json:"files"`
+	operation.Overflow
 }
 
 // Row is a file in a list.
@@ -85,22 +88,37 @@ func (f *Feature) opList(_ context.Context, in *Whose) (*Listed, error) {
 		}
 	}
 	var all []state.File
-	if in.User != "" {
-		all = state.Of(f.r.State(), owner)
-	} else {
-		state.Each(f.r.State(), "", func(file state.File) bool {
-			if all = append(all, file); len(all) >= 2*maxListed {
-				all = largest(all)
-			}
+	var number, bytes int64
+	consider := func(file state.File) bool {
+		if !operation.Matches(in.Search, file.Name, file.Owner, fileid.Public(file.ID)) {
 			return true
-		})
+		}
+
+		number, bytes = number+1, bytes+file.Size
+		all = append(all, file)
+		if len(all) >= 2*maxListed {
+			all = largest(all)
+		}
+		return true
 	}
-	number, bytes := state.Usage(f.r.State(), owner)
+
+	if in.User == "" {
+		state.Each(f.r.State(), "", consider)
+	} else {
+		for _, file := range state.Of(f.r.State(), owner) {
+			consider(file)
+		}
+	}
+	if in.Search == "" {
+		number, bytes = state.Usage(f.r.State(), owner)
+	}
+
 	out := &Listed{Sentence: operation.Sentence{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB"}, Files: []Row{}}
 	for _, file := range largest(all) {
 		out.Files = append(out.Files, Row{fileid.Public(file.ID), file.Owner, file.Name, megabytes(file.Size), file.Time.UTC().Truncate(time.Second)})
 	}
 	if int64(len(out.Files)) < number {
+		out.More = true
 		out.Text += fmt.Sprintf("; the %d largest are shown", len(out.Files))
 	}
 	return out, nil
@@ -166,7 +184,7 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 // Doomed says what is to be deleted.
 type Doomed struct {
 	Files []string `json:"files" label:"File IDs or URLs" arg:"" optional:"" help:"File IDs or download URLs."`
-	User  string   `json:"user" label:"User" account:"any" help:"Delete all files of this user."`
+	User  string   `json:"user" label:"User" account:"any" also:"former" help:"Delete all files of this user."`
 }
 
 // Deleted says what was deleted.

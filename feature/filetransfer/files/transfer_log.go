@@ -277,15 +277,17 @@ func (f *Feature) forget(ctx context.Context) error {
 
 // LogQuery says which part of the trail is wanted.
 type LogQuery struct {
-	User string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of a sender or recipient. Omit it to show all users."`
-	File string `json:"file" label:"File ID or URL" help:"Show only the file with this ID or download URL."`
-	Days int    `json:"days" label:"Number of days" help:"Number of recent days to show. 0: the whole log."`
+	User   string `json:"user" label:"User" arg:"" optional:"" account:"any" also:"former,federated,room" help:"JID of a sender or recipient. Omit it to show all users."`
+	File   string `json:"file" label:"File ID or URL" help:"Show only the file with this ID or download URL."`
+	Days   int    `json:"days" label:"Number of days" help:"Number of recent days to show. 0: the whole log."`
+	Search string `json:"search" label:"Search text" help:"Show only events whose users, file name or IP address contain these words."`
 }
 
 // LogLines are what happened, the latest first.
 type LogLines struct {
 	operation.Sentence
 	Events []LogLine `json:"events"`
+	operation.Overflow
 }
 
 // LogLine is one thing that happened.
@@ -314,7 +316,6 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 		since = time.Now().AddDate(0, 0, -in.Days)
 	}
 	out, id := &LogLines{Events: []LogLine{}}, idIn(in.File)
-	more := false
 	state.Trail(f.r.State(), func(e state.Event) bool {
 		if e.Time.Before(since) {
 			return false
@@ -322,15 +323,20 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 		if user != "" && e.Who != user && e.To != user && e.Owner != user || id != "" && !fileid.Matches(e.File, id) {
 			return true
 		}
-		if more = len(out.Events) == maxListed; !more {
+		if !operation.Matches(in.Search, e.What, e.Who, e.To, e.Name, e.From, fileid.Public(e.File)) {
+			return true
+		}
+
+		out.More = len(out.Events) == maxListed
+		if !out.More {
 			out.Events = append(out.Events, LogLine{e.Time.UTC().Truncate(time.Second), e.What, e.Who, e.To, e.Name, megabytes(e.Size), e.From, fileid.Public(e.File)})
 		}
-		return !more
+		return !out.More
 	})
 	switch {
 	case f.r.Live().Duration(remembered) == 0:
 		out.Text = textFilesLogOff.Text()
-	case more:
+	case out.More:
 		out.Text = textFilesLogCut.Text()
 	}
 	return out, nil

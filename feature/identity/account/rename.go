@@ -30,7 +30,8 @@ func (f *Feature) Operations() []operation.Operation {
 		accountapi.OpRename.Handle(f.rename),
 		accountapi.OpDeleted.Handle(f.listDeleted),
 		accountapi.OpRestore.Handle(f.restore),
-		operation.New("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge, operation.Commits),
+		operation.New("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge, operation.Commits,
+			operation.Destroys("This permanently erases the user's account, roster, message archive and uploaded files.")),
 	}
 }
 

@@ -145,7 +145,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Query says how far to go.
 type Query struct {
-	User     string `json:"user" label:"User" arg:"" optional:"" account:"" help:"User name to look up, or a JID if the cluster has several domains."`
+	User     string `json:"user" label:"User" arg:"" optional:"" account:"" also:"new" help:"User name to look up, or a JID if the cluster has several domains."`
 	Password string `json:"password" label:"Password" secret:"" help:"Also test a bind with the user's password."`
 }
 

@@ -21,18 +21,18 @@ const maxLocalName = 256 // bytes
 
 // Name is the input of usergroup.delete.
 type Name struct {
-	Group string `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	Group string `json:"group" label:"Group" arg:"" group:"" help:"Name or ID of the user group."`
 }
 
 // Users is the input of usergroup.add and usergroup.remove.
 type Users struct {
-	Group string   `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
-	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" help:"JIDs of the users."`
+	Group string   `json:"group" label:"Group" arg:"" group:"" help:"Name or ID of the user group."`
+	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" also:"unknown" help:"JIDs of the users."`
 }
 
 // Properties is the input of usergroup.set.
 type Properties struct {
-	Group       string           `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	Group       string           `json:"group" label:"Group" arg:"" group:"" help:"Name or ID of the user group."`
 	Role        string           `json:"role" label:"Role" enum:"none,reader,auditor,compliance,help-desk" help:"Administrative role of the members. A user's own role takes precedence."`
 	CreateRooms operation.Switch `json:"create_rooms" label:"May create rooms" help:"Whether the members may create MUC rooms even if the setting rooms.create allows only administrators."`
 	Rosters     operation.Switch `json:"rosters" label:"Members appear in each other's rosters" help:"Whether the members of a local group appear in each other's rosters."`
@@ -94,7 +94,8 @@ func (f *Feature) update(ctx context.Context, u state.Update) (*Done, error) {
 func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
 	r := operation.Pending(ctx, f.r.State())
 	g, err := find(ctx, r, in.Group)
-	if fault.Is(err, fault.NotFound) {
+	isNew := fault.Is(err, fault.NotFound) && !looksLikeID(in.Group)
+	if isNew {
 		g = state.Group{ID: state.LocalID(in.Group), Name: strings.TrimSpace(in.Group)}
 		err = checkName(g.Name)
 	}
@@ -110,7 +111,12 @@ func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.update(ctx, state.Update{ID: g.ID, Name: g.Name, Put: state.Plain(names...)})
+
+	done, err := f.update(ctx, state.Update{ID: g.ID, Name: g.Name, Put: state.Plain(names...)})
+	if err == nil && isNew {
+		done.Text = textCreated.Text(done.Text)
+	}
+	return done, err
 }
 
 // remove takes only restricted members from a synchronized group.

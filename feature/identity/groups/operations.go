@@ -8,6 +8,8 @@ import (
 
 	"muster/feature/identity/groups/state"
 	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/admin/groupsapi"
 	"muster/internal/operation"
 )
 
@@ -15,16 +17,20 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("usergroup.list", operation.Reader, "List the user groups with their source, size, uses and problems.", f.list),
+		groupsapi.OpShow.Handle(f.show),
+		groupsapi.OpCreate.Handle(f.create),
 		operation.New("usergroup.members", operation.HelpDesk, "List the members of a user group, and the nested groups that lead to each.", f.members),
 		operation.New("usergroup.of", operation.HelpDesk, "List a user's groups, and explain why the user is in each.", f.of),
 		operation.New("usergroup.add", operation.Administrator, "Add users to a local user group, and create the group if it is new.", f.add, operation.Changes),
 		operation.New("usergroup.remove", operation.Administrator, "Remove users from a local user group, or confirm that they have left a group that is synchronized from LDAP or CUCM.", f.remove, operation.Changes),
-		operation.New("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set, operation.Commits),
-		operation.New("usergroup.delete", operation.Administrator, "Delete a user group that is not in use.", f.delete, operation.Changes),
+		operation.Editing(operation.New("usergroup.set", operation.Administrator, "Give a user group's members a role or the right to create MUC rooms, or show them in rosters.", f.set, operation.Commits, operation.Patches), f.currentProperties),
+		operation.New("usergroup.delete", operation.Administrator, "Delete a user group that is not in use.", f.delete, operation.Changes,
+			operation.Destroys("This permanently deletes the user group with its member list and rights. The users are retained.")),
 		operation.New("roster.groups", operation.HelpDesk, "List the shared roster groups, or the members of one.", f.sharedGroups),
 		operation.New("roster.group-add", operation.Administrator, "Add users to a local shared roster group, and create the group if necessary.", f.addToRoster, operation.Changes),
 		operation.New("roster.group-remove", operation.Administrator, "Remove users from a local shared roster group.", f.removeFromRoster, operation.Changes),
-		operation.New("roster.group-delete", operation.Administrator, "Delete a local shared roster group. Personal roster entries are retained.", f.deleteRoster, operation.Changes),
+		operation.New("roster.group-delete", operation.Administrator, "Delete a local shared roster group. Personal roster entries are retained.", f.deleteRoster, operation.Changes,
+			operation.Destroys("This permanently deletes the shared roster group with its member list.")),
 	}
 }
 
@@ -75,16 +81,13 @@ func describeUses(all []use) string {
 }
 
 func lineOf(ctx context.Context, r fsm.Reader, g state.Group, all []use) Line {
-	if !operation.CallerOf(ctx).May(operation.Compliance) {
-		all = slices.DeleteFunc(all, use.confidential)
-	}
 	rosters := "no"
 	if g.Oversized {
 		rosters = "too large"
 	} else if g.Rostered {
 		rosters = "yes"
 	}
-	return Line{g.Name, string(g.Source()), g.Members, rosters, describeUses(all), state.Problem(r, g), g.ID}
+	return Line{g.Name, string(g.Source()), g.Members, rosters, describeUses(visibleUses(ctx, all)), state.Problem(r, g), g.ID}
 }
 
 func (f *Feature) list(ctx context.Context, in *Query) (*List, error) {
@@ -102,9 +105,10 @@ func (f *Feature) list(ctx context.Context, in *Query) (*List, error) {
 
 // MemberQuery is the input of usergroup.members.
 type MemberQuery struct {
-	Group string `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
-	After string `json:"after" label:"Start after this JID" help:"Start the list after this JID, to get the next page."`
-	Limit int    `json:"limit" label:"Maximum number of results" help:"Maximum number of members (default: 1000)."`
+	Group  string `json:"group" label:"Group" arg:"" group:"" help:"Name or ID of the user group."`
+	After  string `json:"after" label:"Start after this JID" help:"Start the list after this JID, to get the next page."`
+	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of members (default: 1000)."`
+	Search string `json:"search" label:"Search text" help:"List only members whose JID, name or email address contains these words."`
 }
 
 // Memberships is the output of usergroup.members and usergroup.of.
@@ -136,6 +140,9 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 	}
 	out, limit := &Memberships{Members: []Membership{}}, cmp.Or(max(in.Limit, 0), defaultMembers)
 	state.EachMember(r, g.ID, in.After, func(m state.Member) bool {
+		if u, _ := user.Get(r, m.JID); !operation.Matches(in.Search, m.JID, u.DisplayName, u.Email) {
+			return true
+		}
 		if len(out.Members) == limit {
 			out.Next = out.Members[limit-1].User
 			return false
@@ -148,8 +155,8 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 
 // UserQuery is the input of usergroup.of.
 type UserQuery struct {
-	User  string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	Group string `json:"group" label:"Group" arg:"" optional:"" help:"Name or ID of one user group to explain."`
+	User  string `json:"user" label:"User" arg:"" account:"" also:"unknown" help:"JID of the user."`
+	Group string `json:"group" label:"Group" arg:"" optional:"" group:"" help:"Name or ID of one user group to explain."`
 }
 
 func (f *Feature) of(ctx context.Context, in *UserQuery) (*Memberships, error) {

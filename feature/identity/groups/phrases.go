@@ -12,6 +12,8 @@ var (
 	textLosses     = phrase.New("usergroup.losses", "%d of %d group memberships would be removed, which suggests an error in the source or in the settings. None was removed. To confirm, run %s")
 	textMembers    = phrase.New("usergroup.members", "Members of the user group %s: %d.")
 	textOversized  = phrase.New("usergroup.oversized", "Members of the user group %s: %d. That is too many for rosters, so new members do not appear there.")
+	textCreated    = phrase.New("usergroup.created", "A new user group was created. %s")
+	textExists     = phrase.New("usergroup.exists", "there is already a user group %s; choose another name")
 	textDeleted    = phrase.New("usergroup.deleted", "The user group %s is deleted.")
 	textInUse      = phrase.New("usergroup.in-use", "the user group %s cannot be deleted while it is in use: %s")
 	textNoMember   = phrase.New("usergroup.no-member", "%s is not in the user group %s")

@@ -41,14 +41,14 @@ type GroupName struct {
 // NewMembers is the input of roster.group-add.
 type NewMembers struct {
 	Group   string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
-	Users   []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users."`
+	Users   []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users."`
 	Replace bool     `json:"replace" label:"Remove all other members" help:"Replace the group's members with the listed users."`
 }
 
 // GroupMembers is the input of roster.group-remove.
 type GroupMembers struct {
 	Group string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
-	Users []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users."`
+	Users []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users."`
 }
 
 func (f *Feature) sharedGroups(_ context.Context, in *GroupQuery) (*SharedGroups, error) {

@@ -31,7 +31,8 @@ func (f *Feature) Operations() []operation.Operation {
 		ssoapi.OpDisable.Handle(f.disable),
 		operation.New("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery, operation.Commits),
 		operation.New("sso.unbind", operation.Administrator, "Delete the binding between an account and its user ID (subject) at the identity provider. With sso.bind_subjects, the next login binds the account again.", f.unbind, operation.Changes),
-		operation.New("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove, operation.Changes),
+		operation.New("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove, operation.Changes,
+			operation.Destroys("This permanently deletes the IdP's metadata and the SP's private key.")),
 	}
 }
 

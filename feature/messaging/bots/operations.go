@@ -35,11 +35,13 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("bot.create", admin, "Create a bot account, which sends messages and cannot log in. Disable or delete it like a user.", f.createBot, operation.Commits),
 		operation.New("bot.list", admin, "List bot accounts with the last use and last error of their tokens.", f.listBots),
 		operation.New("bot.token", admin, "Create a bot's token for POST /api/messages, and revoke its previous one.", f.createToken, operation.Commits),
-		operation.New("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken, operation.Commits),
+		operation.New("bot.revoke", admin, "Revoke a bot's token. Its webhooks keep working.", f.revokeToken, operation.Commits,
+			operation.Destroys("This permanently invalidates the bot's token.")),
 		operation.New("message.send", admin, "Send a message from a bot to a user or a room.", f.sendAsBot, operation.Changes),
 		operation.New("webhook.create", admin, "Create an incoming webhook URL that posts Slack and Mattermost payloads to a room or a user.", f.createWebhook, operation.Commits),
 		operation.New("webhook.list", admin, "List incoming webhooks with their last use and last error.", f.listWebhooks),
-		operation.New("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook, operation.Commits),
+		operation.New("webhook.revoke", admin, "Revoke an incoming webhook on all nodes.", f.revokeWebhook, operation.Commits,
+			operation.Destroys("This permanently invalidates the webhook's URL.")),
 	}
 }
 
@@ -50,7 +52,7 @@ type Done struct {
 
 // NewBot is the input of bot.create.
 type NewBot struct {
-	Bot  string `json:"bot" label:"Bot" arg:"" account:"" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
+	Bot  string `json:"bot" label:"Bot" arg:"" account:"" also:"new" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
 	Name string `json:"name" label:"Name" help:"Display name (default: the user name)."`
 }
 
@@ -127,7 +129,7 @@ func (f *Feature) listBots(context.Context, *operation.None) (*BotList, error) {
 // Send is the input of message.send.
 type Send struct {
 	Bot  string `json:"bot" label:"Bot" required:"" account:"" help:"JID of the bot."`
-	To   string `json:"to" label:"Room or user" arg:"" account:"any" help:"JID of a user or a room."`
+	To   string `json:"to" label:"Room or user" arg:"" account:"any" also:"room,federated" help:"JID of a user or a room."`
 	Text string `json:"text" label:"Summary" arg:"" help:"Text of the message."`
 	Key  string `json:"key" label:"Idempotency key" help:"Idempotency key: repeating the request within 24 hours sends no second message."`
 }
@@ -148,7 +150,7 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 // NewWebhook is the input of webhook.create.
 type NewWebhook struct {
 	Name string `json:"name" label:"Name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
-	To   string `json:"to" label:"Room or user" required:"" account:"any" help:"JID of a persistent room or a user of this cluster."`
+	To   string `json:"to" label:"Room or user" required:"" account:"any" also:"room" help:"JID of a persistent room or a user of this cluster."`
 	Bot  string `json:"bot" label:"Bot" required:"" account:"" help:"JID of the bot account as which the webhook posts."`
 }
 
@@ -165,7 +167,20 @@ func (f *Feature) createWebhook(ctx context.Context, in *NewWebhook) (*Webhook, 
 	if _, err := f.botSender(in.Bot); err != nil {
 		return nil, err
 	}
-	return f.grantWebhook(ctx, &state.Credential{Name: in.Name, Account: in.Bot, Target: in.To})
+
+	to, _ := jid.Parse(in.To) // grantWebhook refuses an invalid one
+	bot, _ := jid.Parse(in.Bot)
+	if room, ok := roomstate.Get(f.r.State(), to); ok {
+		if why := rooms.WhyNoPosts(f.r.State(), room, bot); why != "" {
+			return nil, fault.New(fault.NotAcceptable, "webhook.create", "bot", why)
+		}
+	}
+
+	out, err := f.grantWebhook(ctx, &state.Credential{Name: in.Name, Account: in.Bot, Target: in.To})
+	if fault.Is(err, fault.Conflict) {
+		return nil, operation.AtField("name", err)
+	}
+	return out, err
 }
 
 func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webhook, error) {

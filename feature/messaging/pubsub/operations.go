@@ -15,7 +15,8 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(f.serviceOperations(),
 		operation.New("pubsub.list", operation.HelpDesk, "List a user's PEP nodes, such as bookmarks, avatars and keys, without their content.", f.list),
 		operation.New("pubsub.delete", operation.HelpDesk, "Delete a user's PEP node with all its items.", f.delete,
-			operation.Changes, operation.Confirms("The PEP node {node} of {user} was deleted.")),
+			operation.Changes, operation.Confirms("The PEP node {node} of {user} was deleted."),
+			operation.Destroys("This permanently deletes the PEP node with all its items.")),
 	)
 }
 

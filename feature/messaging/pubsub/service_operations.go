@@ -17,7 +17,8 @@ func (f *Feature) serviceOperations() []operation.Operation {
 		operation.New("pubsub.service-list", operation.Reader, "List the nodes of the pubsub service, without their content.", f.opServiceList),
 		operation.New("pubsub.service-show", operation.HelpDesk, "Show the configuration, affiliations and subscriptions of a pubsub service node.", f.opServiceShow),
 		operation.New("pubsub.service-affiliation", operation.Administrator, "Set a JID's affiliation with a pubsub service node: owner, publisher, member, outcast or none.", f.opServiceAffiliation, operation.Changes),
-		operation.New("pubsub.service-delete", operation.Administrator, "Delete a pubsub service node with all its items and subscriptions.", f.opServiceDelete, operation.Changes),
+		operation.New("pubsub.service-delete", operation.Administrator, "Delete a pubsub service node with all its items and subscriptions.", f.opServiceDelete, operation.Changes,
+			operation.Destroys("This permanently deletes the pubsub node with all its items and subscriptions.")),
 	}
 }
 
@@ -169,7 +170,7 @@ var (
 type ServiceAffiliation struct {
 	Service     string `json:"service" label:"Pubsub service JID" arg:"" help:"Domain of the service, such as pubsub.example.com."`
 	Node        string `json:"node" label:"Node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
-	JID         string `json:"jid" label:"JID" arg:"" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
+	JID         string `json:"jid" label:"JID" arg:"" account:"any" also:"former,federated,domain" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
 	Affiliation string `json:"affiliation" label:"Affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
 }
 

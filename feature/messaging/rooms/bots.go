@@ -8,8 +8,10 @@ import (
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
+	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/phrase"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -30,6 +32,19 @@ type Post struct {
 
 // ModeratorsMentionAll reports whether a room lets its moderators mention everybody.
 func ModeratorsMentionAll(cfg *state.Config) bool { return moderator.granted(cfg.GetMentionAll()) }
+
+// WhyNoPosts returns why a local bot cannot post in a room; "" if its affiliation allows it.
+func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
+	switch is := state.PersonOf(r, room.JID, bot).Affiliation; {
+	case is >= state.Member:
+		return ""
+	case is == state.Outcast, room.Config.MembersOnly, room.Config.Moderated, room.Config.Password != "":
+		return textNoPosts.Text(bot, room.JID, room.JID, bot)
+	}
+	return ""
+}
+
+var textNoPosts = phrase.New("room.no-posts", "%s may not post in %s, so every request would be refused. Make the bot a member: muster room affiliation %s %s member")
 
 type postRequest struct {
 	Post

@@ -26,7 +26,7 @@ func (f *Feature) Operations() []operation.Operation {
 		roomsapi.OpOccupants.Handle(f.opOccupants),
 		roomsapi.OpAttendance.Handle(f.opAttendance),
 		roomsapi.OpImport.Handle(f.opImport),
-		roomsapi.OpConfigure.Handle(f.opConfigure),
+		operation.Assess(roomsapi.OpConfigure.Handle(f.opConfigure), f.configurationLoss),
 		roomsapi.OpCreate.Handle(f.opCreate),
 		roomsapi.OpDestroy.Handle(f.opDestroy),
 		roomsapi.OpAffiliation.Handle(f.opAffiliation),
@@ -72,6 +72,9 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 		if search != "" && !strings.Contains(strings.ToLower(r.JID.String()+"\n"+r.Config.Name+"\n"+r.Config.Description), search) {
 			return true
 		}
+		if q.SoleOwner != "" && !f.isSoleOwner(r, q.SoleOwner) {
+			return true
+		}
 		if len(out.Rooms) == limit {
 			out.Next = out.Rooms[limit-1].Room
 			out.Text = "More rooms exist. Raise the limit, or list the rooms after the following JID."
@@ -81,6 +84,26 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 		return true
 	})
 	return out, nil
+}
+
+// lookUp implements operation.Executor.Room. A peer cluster's room is taken to exist.
+func (f *Feature) lookUp(room jid.JID) (hosted, exists bool) {
+	if room.Local == "" {
+		return false, false
+	}
+
+	_, stored := state.Get(f.r.State(), room)
+	return f.isRoom(room), stored || f.r.IsPeerService(room)
+}
+
+// isSoleOwner reports whether a persistent room would have no owner without a user.
+func (f *Feature) isSoleOwner(r state.Room, user string) bool {
+	if _, owns := state.Ownership(f.r.State(), r.JID.String(), user); !owns || !r.Config.Persistent {
+		return false
+	}
+
+	isOtherOwner := func(p state.Person) bool { return p.Affiliation == state.Owner && p.JID != user }
+	return !slices.ContainsFunc(state.People(f.r.State(), r.JID), isOtherOwner)
 }
 
 // named reads a room's address; it must be one of this cluster's rooms.
@@ -159,8 +182,10 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is not a user of this cluster")
 	}
 	cfg := newConfig(f.r.Live())
-	cfg.Name, cfg.Description, cfg.Persistent = q.Name, q.Description, true
-	cfg.MembersOnly, cfg.Moderated, cfg.Hidden = cfg.MembersOnly || q.MembersOnly, cfg.Moderated || q.Moderated, cfg.Hidden || q.Hidden
+	if err := applyToNew(cfg, q); err != nil {
+		return nil, err
+	}
+
 	return &roomsapi.Done{}, f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)),
 		People: []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}})
 }
@@ -205,31 +230,67 @@ func (f *Feature) opAffiliation(ctx context.Context, q *roomsapi.RoomAffiliation
 	if _, ok := state.Get(f.r.State(), room); !ok {
 		return nil, fault.New(fault.NotFound, "room.affiliation", q.Room, "there is no such room")
 	}
-	who, err := jid.Parse(q.JID)
-	if err != nil {
-		return nil, err
-	}
-	is, _ := state.ParseAffiliation(q.Affiliation)                                // checked by the declaration
-	if who.Local != "" && q.Affiliation != "none" && q.Affiliation != "outcast" { // a later account of that name would inherit the rights
-		if _, err := f.userNamed(q.JID, ""); err != nil {
+
+	is, _ := state.ParseAffiliation(q.Affiliation) // checked by the declaration
+	change := state.Change{Room: room}
+	var added []jid.JID
+	var domains []string
+	for _, name := range append([]string{q.JID}, q.MoreJIDs...) {
+		who, err := f.affiliable(room, name, is)
+		if err != nil {
 			return nil, err
 		}
-	}
-	if is == state.None && state.PersonOf(f.r.State(), room, who).JID == state.ByGroup {
-		return nil, fault.New(fault.NotAllowed, "room.affiliation", q.JID, textMemberByGroup)
+
+		change.People = append(change.People, state.Person{JID: who.String(), Affiliation: is})
+		if is >= state.Member && state.PersonOf(f.r.State(), room, who).Affiliation < state.Member && !slices.Contains(added, who) {
+			added = append(added, who)
+		}
+		if who.Local == "" {
+			domains = append(domains, who.Domain)
+		}
 	}
 
-	adds := is >= state.Member && state.PersonOf(f.r.State(), room, who).Affiliation < state.Member
-	err = f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
-	if err == nil && adds {
-		f.reportAdded(ctx, room, who.Bare())
+	if err := f.r.Propose(ctx, state.SetEntry(change)); err != nil {
+		return nil, err
+	}
+	for _, who := range added {
+		f.reportAdded(ctx, room, who)
 	}
 
 	done := &roomsapi.Done{}
-	if who.Local == "" {
-		done.Text = textDomainAffiliation.Text(who.Domain, room, q.Affiliation)
+	if len(domains) > 0 {
+		done.Text = textDomainAffiliation.Text(strings.Join(domains, ", "), room, q.Affiliation)
 	}
-	return done, err
+	return done, nil
+}
+
+var textNotListed = phrase.New("room.not-listed", "there is no user %s, and the room does not list that JID")
+
+// affiliable returns the bare JID or domain that is to get an affiliation, or why it cannot.
+func (f *Feature) affiliable(room jid.JID, name string, is state.Affiliation) (jid.JID, error) {
+	who, err := jid.Parse(name)
+	if err != nil {
+		return who, err
+	}
+	who = who.Bare()
+
+	if who.Local != "" && is >= state.Member { // a later account of that name would inherit the rights
+		return f.userNamed(name, "")
+	}
+	if is != state.None {
+		return who, nil
+	}
+
+	p := state.PersonOf(f.r.State(), room, who)
+	listed := p.JID == who.String() && (p.Affiliation != state.None || p.Nick != "")
+	needsNoEntry := who.Local != "" && !f.r.IsLocal(who) || f.r.IsUser(who) // a federated user may have an invitation
+	switch {
+	case p.JID == state.ByGroup:
+		return who, fault.New(fault.NotAllowed, "room.affiliation", name, textMemberByGroup)
+	case !listed && !needsNoEntry:
+		return who, fault.New(fault.NotFound, "room.affiliation", name, textNotListed.Text(name))
+	}
+	return who, nil
 }
 
 func (f *Feature) opFederation(ctx context.Context, q *roomsapi.RoomFederation) (*roomsapi.Done, error) {

@@ -160,6 +160,13 @@ type ExpiredBackup struct {
 	Result string `json:"result"` // "expired" (not deleted so far), "deleted" or "locked"
 }
 
+func expiryLoss(_ context.Context, in *Expiry, loss string) string {
+	if in.DryRun {
+		return ""
+	}
+	return loss
+}
+
 func (f *Feature) expireNow(ctx context.Context, in *Expiry) (*Expired, error) {
 	return f.runExpiry(ctx, f.planRetention, in.DryRun)
 }

@@ -51,7 +51,8 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("time.status", operation.Reader, "Compare this node's clock with the cluster's shared clock (replicated time), and list the clock jumps that postpone the deletion of expired data.", f.status),
 		operation.New("time.confirm", operation.Administrator, "Confirm that the cluster's time is correct after a forward clock jump, so that expired data is deleted without waiting for the grace period.", f.confirm, operation.Changes),
-		operation.New("time.repair", operation.Administrator, "Set the cluster's shared clock (replicated time) back to this node's clock, and correct messages and compliance records that are dated in the future. This cannot be undone.", f.repair, operation.Changes),
+		operation.New("time.repair", operation.Administrator, "Set the cluster's shared clock (replicated time) back to this node's clock, and correct messages and compliance records that are dated in the future. This cannot be undone.", f.repair, operation.Changes,
+			operation.Destroys("This permanently overwrites the timestamps of messages and compliance records that are dated in the future.")),
 	}
 }
 

@@ -8,11 +8,15 @@ import (
 	"slices"
 	"strings"
 
+	"muster/internal/fault"
 	"muster/internal/operation"
 )
 
 // NSOperations begins the nodes of commands that come from a feature's declaration.
 const NSOperations = "urn:muster:operations"
+
+// confirmField is the checkbox of a command that can delete something permanently.
+const confirmField = "confirm-loss"
 
 // declared makes a command of an operation: its fields are the form, its output is the result.
 func declared(o operation.Operation) command {
@@ -31,6 +35,9 @@ func declared(o operation.Operation) command {
 		}
 		cmd.form = append(cmd.form, field{name: f.Name, kind: kind, label: f.Help, required: !f.Optional && f.Type != "boolean", options: f.Values})
 	}
+	if o.Loss != "" {
+		cmd.form = append(cmd.form, field{name: confirmField, kind: boolean, label: "Confirm: " + o.Loss})
+	}
 	if len(cmd.form) > 0 {
 		cmd.ask = o.Help
 	}
@@ -39,7 +46,16 @@ func declared(o operation.Operation) command {
 		if err != nil {
 			return outcome{err: r.x.Reject(ctx, o, "", err)}
 		}
-		out, err := r.x.Do(ctx, o, input)
+
+		consent := operation.AskFirst
+		if answer := strings.Join(r.values[confirmField], ""); answer == "1" || answer == "true" {
+			consent = operation.Confirmed
+		}
+
+		out, err := r.x.Do(operation.WithConsent(ctx, consent), o, input)
+		if loss := operation.LossOf(err); loss != "" {
+			err = fault.New(fault.NotAcceptable, o.Name, confirmField, loss+" Nothing was changed. Repeat the command with the box Confirm checked.")
+		}
 		return outcome{err: err, note: o.Name + " is done.", fields: fieldsOf(out)}
 	}
 	return cmd

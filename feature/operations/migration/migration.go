@@ -107,7 +107,7 @@ func dryRun[In any](take func(context.Context, *In, bool) (*Taken, error)) func(
 
 // Place is where an export goes on.
 type Place struct {
-	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	User   string `json:"user" label:"User" arg:"" account:"" also:"new" help:"JID of the user."`
 	After  string `json:"after" label:"Continuation token" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 	NoWait bool   `json:"no_wait,omitempty" label:"Do not wait for replication" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
 
@@ -151,7 +151,7 @@ func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 
 // Piece is a part of an account that comes from elsewhere.
 type Piece struct {
-	User     string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
+	User     string `json:"user" label:"User" arg:"" account:"" also:"new" help:"JID of the user."`
 	Password string `json:"password" label:"Password" secret:"" help:"Password, if the account has to be created."`
 	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
 	Recreate bool   `json:"recreate" label:"Re-create a deleted or renamed account" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`

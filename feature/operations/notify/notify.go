@@ -57,6 +57,7 @@ type Feature struct {
 	watch  watch
 	tokens email.Tokens
 	alone  *Message // what was sent without a leader
+	loss   quorumLoss
 }
 
 var (
@@ -88,6 +89,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.host = router.Part[Host](reg.Env())
 	f.certs = router.Part[*certs.Set](reg.Env())
 	f.r = reg.Router()
+	f.loss = openQuorumLoss(reg.Env().FS, reg.Env().DataDir)
 	for _, l := range f.lines {
 		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster test alarm " + l.channel, OwnAlarm: true,
 			Backoff: outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
@@ -137,9 +139,9 @@ func (f *Feature) senders() map[string]router.Job {
 	for _, l := range f.lines {
 		add(l.channel, func(ctx context.Context) error { return f.tell(ctx, l) })
 	}
-	add("quorum", func(context.Context) error {
+	add("quorum", func(ctx context.Context) error {
 		f.lookAlone(time.Now())
-		return nil
+		return f.recordQuorumLoss(ctx)
 	})
 	return keys
 }
@@ -356,6 +358,7 @@ type Happened struct {
 	Nodes    []string  `json:"nodes"`
 	Reason   string    `json:"reason"`
 	Number   int       `json:"number"`
+	Since    time.Time `json:"since"` // when the alarm began
 }
 
 // History is what happened, the latest first.
@@ -379,7 +382,7 @@ func (f *Feature) history(_ context.Context, in *Past) (*History, error) {
 		if e.Raised {
 			what = raised
 		}
-		out.Events = append(out.Events, Happened{e.At, what, e.Alarm.Name, e.Alarm.Severity, e.Alarm.Nodes, e.Alarm.Reason, int(e.Number)})
+		out.Events = append(out.Events, Happened{e.At, what, e.Alarm.Name, e.Alarm.Severity, e.Alarm.Nodes, e.Alarm.Reason, int(e.Number), e.Alarm.Since})
 	}
 	return out, nil
 }

@@ -184,7 +184,7 @@ func (f *Feature) waiting(ctx context.Context, l *line, wanted bool) (all []Mess
 	}
 	last := max(told, l.told)
 	for _, e := range state.Events(r, last, maxBatch) {
-		if last = e.Number; f.matters(e) {
+		if last = e.Number; f.matters(e) && !isAfterthought(e) {
 			if all = append(all, f.message(e)); l.channel != mail {
 				break
 			}

@@ -23,7 +23,8 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("siem.status", operation.Reader, "Show the outbound queue of audit entries and login events to the SIEM.", f.status),
 		operation.New("siem.test", operation.HelpDesk, "Test the syslog connection to the SIEM without sending an event.", f.test),
-		operation.New("siem.accept-loss", operation.Administrator, "Acknowledge the events that never reached the SIEM, and clear their alarm. If siem.server is empty, also discard the queued events.", f.acceptLoss, operation.Changes),
+		operation.New("siem.accept-loss", operation.Administrator, "Acknowledge the events that never reached the SIEM, and clear their alarm. If siem.server is empty, also discard the queued events.", f.acceptLoss, operation.Changes,
+			operation.Destroys("This permanently gives up the events that have not reached the SIEM.")),
 	}
 }
 

@@ -57,7 +57,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Request is the input of user.move.
 type Request struct {
-	Users []string `json:"users" label:"Users" arg:"" account:"" help:"JIDs of the users, at most 1000."`
+	Users []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users, at most 1000."`
 	To    string   `json:"to" label:"Target cluster" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
 	Force bool     `json:"force" label:"Move despite legal holds and ethical walls" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
 }
@@ -153,7 +153,7 @@ func (f *Feature) askConsent(ctx context.Context, peerID string) error {
 
 // Cancellation is the input of move.cancel.
 type Cancellation struct {
-	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" help:"JIDs of the users."`
+	Users []string `json:"users" label:"Users" arg:"" optional:"" account:"" also:"unknown" help:"JIDs of the users."`
 	All   bool     `json:"all" label:"All moves" help:"Cancel every move that can still be cancelled."`
 }
 
@@ -203,7 +203,8 @@ func (f *Feature) cancelOne(ctx context.Context, name string) error {
 
 // Filter is the input of move.status.
 type Filter struct {
-	User string `json:"user" label:"User" arg:"" optional:"" account:"" help:"JID of one user. Empty: all moves of the last 30 days."`
+	User   string `json:"user" label:"User" arg:"" optional:"" account:"" also:"former" help:"JID of one user. Empty: all moves of the last 30 days."`
+	Search string `json:"search" label:"Search text" help:"List only moves whose user, peer cluster, phase or problem contains these words."`
 }
 
 // Status is the result of move.status.
@@ -235,7 +236,8 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 	r, all := f.r.State(), []*state.Move(nil)
 	count := map[uint32]int{}
 	add := func(m *state.Move) {
-		if (in.User == "" || in.User == m.User) && (m.Phase < state.Done || time.Since(time.Unix(0, m.Advanced)) < state.Retention) {
+		wanted := (in.User == "" || in.User == m.User) && operation.Matches(in.Search, m.User, m.PeerName, phaseNames[m.Phase], m.Problem)
+		if wanted && (m.Phase < state.Done || time.Since(time.Unix(0, m.Advanced)) < state.Retention) {
 			all = append(all, m)
 			count[m.Phase]++
 		}

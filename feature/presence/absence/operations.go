@@ -27,8 +27,9 @@ var (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
+		operation.New("absence.list", operation.Reader, "List the users who have an absence.", f.list),
 		operation.New("absence.show", operation.Reader, "Show a user's absence.", f.show),
-		operation.New("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set, operation.Commits),
+		operation.Editing(operation.New("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set, operation.Commits), f.current),
 		operation.New("absence.clear", operation.HelpDesk, "End a user's absence.", f.clear, operation.Commits),
 	}
 }
@@ -43,7 +44,7 @@ type Change struct {
 	User    string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Message string `json:"message" label:"Message" arg:"" help:"Message shown to contacts, such as: On leave."`
 	Until   string `json:"until" label:"Back on" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
-	Deputy  string `json:"deputy" label:"Deputy" help:"JID of the user whom contacts should ask instead."`
+	Deputy  string `json:"deputy" label:"Deputy" account:"any" also:"unknown" help:"JID of the user whom contacts should ask instead."`
 }
 
 // AuditSubject implements operation.Described. It omits the message, which can be about health and would outlast the user's purge.
@@ -94,6 +95,43 @@ func (f *Feature) show(_ context.Context, in *Who) (*Shown, error) {
 		return shown(u, Notice{}), nil
 	}
 	return shown(u, Notice{Text: a.Text, Until: a.Until, Deputy: f.deputy(a)}), nil
+}
+
+func (f *Feature) current(ctx context.Context, in *Change) error {
+	now, err := f.show(ctx, &Who{in.User})
+	if err == nil {
+		in.Message, in.Until, in.Deputy = now.Message, now.Until, now.Deputy
+	}
+	return err
+}
+
+// Absences is the result of absence.list.
+type Absences struct {
+	Absences []Absent `json:"absences" label:"Absences"`
+}
+
+// Absent is a user in that list.
+type Absent struct {
+	User    string `json:"user"`
+	Message string `json:"message"`
+	Until   string `json:"until"`
+	Deputy  string `json:"deputy"`
+}
+
+func (f *Feature) list(ctx context.Context, _ *operation.None) (*Absences, error) {
+	var names []string
+	user.Scan(f.router.State(), "", "", func(u user.User) bool {
+		names = append(names, u.Name)
+		return true
+	})
+
+	out := &Absences{Absences: []Absent{}}
+	for _, name := range names {
+		if a, err := f.show(ctx, &Who{name}); err == nil && a.Absent { // or the user was deleted just now
+			out.Absences = append(out.Absences, Absent{a.User, a.Message, a.Until, a.Deputy})
+		}
+	}
+	return out, nil
 }
 
 func (f *Feature) set(ctx context.Context, in *Change) (*Shown, error) {

@@ -26,7 +26,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](accountPassword, f.secretOwner),
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
-		operation.New("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person, operation.Commits),
+		operation.Editing(operation.New("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person, operation.Commits), f.currentChoice),
 	)
 }
 
@@ -258,6 +258,17 @@ type Choice struct {
 	User     string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Calendar string `json:"calendar" label:"Show calendar presence" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
 	Mailbox  string `json:"mailbox" label:"Mailbox address" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
+}
+
+func (f *Feature) currentChoice(_ context.Context, in *Choice) error {
+	u, err := f.account(in.User)
+	p := state.Of(f.router.State(), u.Name)
+
+	in.Calendar, in.Mailbox = "on", p.Mailbox
+	if p.Off {
+		in.Calendar = "off"
+	}
+	return err
 }
 
 func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {

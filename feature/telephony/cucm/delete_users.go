@@ -54,6 +54,13 @@ func former(r fsm.Reader, before time.Time) (users []Former, more bool) {
 	return users, more
 }
 
+func forgetLoss(_ context.Context, in *Old, loss string) string {
+	if !in.Delete {
+		return ""
+	}
+	return loss
+}
+
 func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	if in.Days < 1 {
 		return nil, fault.New(fault.NotAcceptable, "sync.forget", "", "--days must be 1 or more (days since the user was deprovisioned in CUCM)")

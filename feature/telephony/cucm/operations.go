@@ -29,7 +29,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now, operation.Changes),
 		operation.New("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm, operation.Commits),
 		operation.New("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve, operation.Changes),
-		operation.New("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget, operation.Changes),
+		operation.Assess(operation.New("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget, operation.Changes,
+			operation.Destroys("This deletes the deprovisioned users. After account.deleted_retention, their rosters and messages are erased permanently.")), forgetLoss),
 		operation.New("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect, operation.Changes),
 		operation.New("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect, operation.Changes),
 	)

@@ -94,7 +94,7 @@ func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []cla
 // Resolution is the input of sync.resolve.
 type Resolution struct {
 	Decision string `json:"decision" label:"Keep or replace the account" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account and create an empty one."`
-	User     string `json:"user" label:"User" arg:"" optional:"" account:"any" help:"JID of the user."`
+	User     string `json:"user" label:"User" arg:"" optional:"" account:"any" also:"unknown" help:"JID of the user."`
 	All      bool   `json:"all" label:"All re-created users" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
 }
 

@@ -91,7 +91,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sip.test", operation.HelpDesk, "Check this node's SIP listeners and send OPTIONS to each presence gateway.", f.testPeers),
 		operation.New("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show, operation.Changes),
 		operation.New("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate, operation.Commits),
-		operation.New("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line, operation.Commits),
+		operation.Editing(operation.New("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line, operation.Commits), f.currentLine),
 	}
 }
 
@@ -111,6 +111,12 @@ type Login struct {
 type Line struct {
 	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Number string `json:"number" label:"Directory number" arg:"" optional:"" help:"Directory number as in CUCM, such as 8001 or +15550100. Omit it to clear the number."`
+}
+
+func (f *Feature) currentLine(_ context.Context, in *Line) error {
+	u, err := jid.Parse(in.User)
+	in.Number = state.Line(f.router.State(), u)
+	return err
 }
 
 func (f *Feature) line(ctx context.Context, in *Line) (*Line, error) {

@@ -47,7 +47,7 @@ type Restore struct {
 
 // Rename is the input of user.rename.
 type Rename struct {
-	User string `json:"user" label:"User" arg:"" account:"" help:"Current JID of the user."`
+	User string `json:"user" label:"User" arg:"" account:"" also:"former" help:"Current JID of the user."`
 	To   string `json:"to" label:"New JID" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
 }
 

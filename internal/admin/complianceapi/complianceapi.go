@@ -51,7 +51,8 @@ var (
 
 // AuditQuery is the input of compliance.audit.
 type AuditQuery struct {
-	Before int `json:"before" label:"Continue before" help:"Paging token for more results: the field next of the previous result."`
+	Before int    `json:"before" label:"Continue before" help:"Paging token for more results: the field next of the previous result."`
+	Search string `json:"search" label:"Search text" help:"List only entries that contain these words."`
 }
 
 // AuditList is the compliance entries of the audit log, newest first.
@@ -73,10 +74,10 @@ type AuditLine struct {
 // NewExport is the input of compliance.export.
 type NewExport struct {
 	Format      string   `json:"format" label:"Format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
-	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
+	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,domain" help:"User ID or JID of the other party."`
 	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
+	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
@@ -169,9 +170,20 @@ type Done struct {
 // NewHold is the input of compliance.hold.
 type NewHold struct {
 	Name   string   `json:"name" label:"Name" arg:"" help:"Name of the hold, such as a case number."`
-	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" help:"JIDs of the users and MUC rooms."`
-	Group  string   `json:"group" label:"User group" help:"Name or ID of a user group whose present and future members the hold covers."`
+	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" account:"or-domain" also:"room" help:"Usernames, JIDs or email addresses of the users, and names or JIDs of the MUC rooms."`
+	Group  string   `json:"group" label:"User group" group:"" help:"Name or ID of a user group whose present and future members the hold covers."`
 	Reason string   `json:"reason" label:"Reason" help:"Reason for the hold."`
+
+	AllowUnknown bool `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept domains, and the JIDs of former, future and federated users."`
+}
+
+// AllowsUnknown implements operation.Lenient.
+func (h *NewHold) AllowsUnknown() bool { return h.AllowUnknown }
+
+// SplitNames implements operation.Splitter.
+func (h *NewHold) SplitNames() {
+	isSeparator := func(r rune) bool { return strings.ContainsRune(" ,;，；、\t\r\n", r) }
+	h.JIDs = strings.FieldsFunc(strings.Join(h.JIDs, " "), isSeparator)
 }
 
 // AuditSubject implements operation.Described.
@@ -203,6 +215,10 @@ type HoldLine struct {
 	Reason  string    `json:"reason"`
 	Groups  []string  `json:"groups,omitempty"`
 	Ends    time.Time `json:"ends,omitzero" label:"Ends"` // of a released hold in its grace period
+
+	Former       []string `json:"former,omitempty"`
+	Unknown      []string `json:"unknown,omitempty"`
+	AllowUnknown bool     `json:"allow_unknown,omitempty"`
 }
 
 // Proposal is the input of retention.preview.
@@ -266,10 +282,10 @@ type RuleLine struct {
 
 // Search is the input of compliance.search.
 type Search struct {
-	Participant string   `json:"participant" label:"Participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" help:"User ID or JID of the other party."`
+	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,domain" help:"User ID or JID of the other party."`
 	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
-	Room        string   `json:"room" label:"Room" help:"JID of a MUC room."`
+	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`

@@ -86,8 +86,8 @@ type Person struct {
 
 // Pair is the input of presence.trace.
 type Pair struct {
-	Watcher string `json:"watcher" label:"Watcher" arg:"" account:"any" help:"JID of the user who sees the presence."`
-	Contact string `json:"contact" label:"Contact" arg:"" account:"any" help:"JID of the user whose presence is shown."`
+	Watcher string `json:"watcher" label:"Watcher" arg:"" account:"any" also:"federated" help:"JID of the user who sees the presence."`
+	Contact string `json:"contact" label:"Contact" arg:"" account:"any" also:"federated" help:"JID of the user whose presence is shown."`
 }
 
 // Traced is the output of presence.trace.

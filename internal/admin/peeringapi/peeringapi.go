@@ -15,7 +15,8 @@ var (
 	OpAdd = operation.Declare[Add, Added]("peer.add", operation.Administrator,
 		"Pair with the cluster that created a peering token. The CLI prompts for the token, or reads it from standard input.", operation.Changes)
 	OpRemove = operation.Declare[Removal, Removed]("peer.remove", operation.Administrator,
-		"Remove a peer cluster, close its connections and delete this cluster's copy of its user list.", operation.Changes)
+		"Remove a peer cluster, close its connections and delete this cluster's copy of its user list.", operation.Changes,
+		operation.Destroys("This permanently deletes the pairing and this cluster's copy of the peer's user list."))
 	OpSync = operation.Declare[Named, Synced]("peer.sync", operation.Administrator,
 		"Fetch a peer's complete user directory again.", operation.Changes)
 	OpStatus = operation.Declare[struct{}, Status]("peer.status", operation.Reader,

@@ -16,7 +16,8 @@ var (
 	OpCompare = operation.Declare[Pair, Differences]("report.compare", operation.Reader,
 		"Compare a saved report with another one or with the current state.")
 	OpDelete = operation.Declare[Named, Named]("report.delete", operation.Administrator,
-		"Delete a saved report.", operation.Changes)
+		"Delete a saved report.", operation.Changes,
+		operation.Destroys("This permanently deletes the saved report."))
 )
 
 // Wanted says which report.

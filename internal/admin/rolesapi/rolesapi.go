@@ -21,7 +21,8 @@ var (
 	OpTokenCreate = operation.Declare[NewToken, MadeToken]("token.create", operation.Administrator,
 		"Create a REST API token (see /api/openapi.json).", operation.Commits)
 	OpTokenRevoke = operation.Declare[TokenName, TokenName]("token.revoke", operation.Administrator,
-		"Revoke a REST API token immediately on all nodes.", operation.Commits)
+		"Revoke a REST API token immediately on all nodes.", operation.Commits,
+		operation.Destroys("This permanently invalidates the token."))
 )
 
 // Given is who has which role.

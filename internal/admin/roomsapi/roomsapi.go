@@ -22,13 +22,15 @@ var (
 		"List a room's current occupants.")
 	OpConfigure = operation.Declare[RoomConfigure, Done]("room.configure", operation.Administrator,
 		"Change a room's configuration. Options that are left out keep their values.", operation.Changes,
-		operation.Confirms("The room {room} was configured."))
+		operation.Confirms("The room {room} was configured."),
+		operation.MayDestroy("A room that is not persistent is deleted permanently as soon as it is empty, with its message archive, members and webhooks."))
 	OpCreate = operation.Declare[RoomNew, Done]("room.create", operation.Administrator,
 		"Create a persistent MUC room.", operation.Changes,
 		operation.Confirms("The room {room} was created."))
 	OpDestroy = operation.Declare[RoomName, Done]("room.destroy", operation.Administrator,
 		"Delete a room and its message archive permanently.", operation.Changes,
-		operation.Confirms("The room {room} was deleted."))
+		operation.Confirms("The room {room} was deleted."),
+		operation.Destroys("This permanently deletes the room with its message archive, members and webhooks."))
 	OpAffiliation = operation.Declare[RoomAffiliation, Done]("room.affiliation", operation.Administrator,
 		"Set a user's affiliation with a room: owner, admin, member, outcast or none.", operation.Commits,
 		operation.Confirms("The affiliation of {jid} with {room} is now {affiliation}."))
@@ -64,7 +66,7 @@ type AttendanceQuery struct {
 // RoomGroup is the input of room.add-group and room.remove-group.
 type RoomGroup struct {
 	Room  string `json:"room" label:"Room JID" arg:"" room:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Group string `json:"group" label:"Group" arg:"" help:"Name or ID of the user group."`
+	Group string `json:"group" label:"Group" arg:"" group:"" help:"Name or ID of the user group."`
 }
 
 // GroupResult is their output.
@@ -77,6 +79,8 @@ type RoomQuery struct {
 	Search string `json:"search" label:"Search text" help:"List only rooms whose JID, name or description contains this text."`
 	After  string `json:"after" label:"Start after this JID" help:"Start the list after this room JID, to get the next page."`
 	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of rooms (default: 100)."`
+
+	SoleOwner string `json:"sole_owner" label:"Only owner" account:"any" help:"List only the persistent rooms whose only owner is this user."`
 }
 
 // RoomList is a part of the rooms.
@@ -143,15 +147,13 @@ type RoomOccupant struct {
 	Away        bool   `json:"away"` // its node is gone; it may be resumed
 }
 
-// RoomNew describes a new room.
+// RoomNew describes a new room. An option that is left out has the cluster's default.
 type RoomNew struct {
-	Room        string `json:"room" label:"Room JID" arg:"" room:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Owner       string `json:"owner" label:"Owner" required:"" account:"any" help:"JID of the owner."`
-	Name        string `json:"name" label:"Name" help:"Display name of the room."`
-	Description string `json:"description" label:"Description" help:"Description of the room."`
-	MembersOnly bool   `json:"members_only" label:"Members only" help:"Allow only members to join."`
-	Moderated   bool   `json:"moderated" label:"Moderated room" help:"Require visitors to be granted voice before they can send messages."`
-	Hidden      bool   `json:"hidden" label:"Hidden room" help:"Hide the room from room lists and search."`
+	Room  string `json:"room" label:"Room JID" arg:"" room:"" also:"new" help:"JID of the room, such as lobby@conference.example.com."`
+	Owner string `json:"owner" label:"Owner" required:"" account:"any" help:"JID of the owner."`
+	Options[operation.Switch, operation.Number]
+	Password string `json:"password" label:"Password" secret:"" help:"Require this password to join."`
+	Hidden   bool   `json:"hidden" label:"Hidden room" help:"Hide the room from room lists and search."`
 }
 
 // Done is the result of a change. It has a summary if the confirmation would not say enough.
@@ -160,9 +162,15 @@ type Done struct{ operation.Remark }
 // RoomAffiliation says who is to be what to a room.
 type RoomAffiliation struct {
 	Room        string `json:"room" label:"Room JID" arg:"" room:"" help:"JID of the room, such as lobby@conference.example.com."`
-	JID         string `json:"jid" label:"JID" arg:"" account:"or-domain" help:"JID of a user, or a domain. A name without @ means the user who has it, unless it ends with a dot."`
+	JID         string `json:"jid" label:"JID" arg:"" account:"or-domain" also:"federated" help:"Username, JID or email address of a user, or a whole domain as @example.com."`
 	Affiliation string `json:"affiliation" label:"Affiliation" arg:"" enum:"owner,admin,member,none,outcast" help:"New affiliation."`
+
+	MoreJIDs     []string `json:"more_jids" label:"More users" arg:"" optional:"" account:"or-domain" also:"federated" help:"Further users or domains. All get the affiliation, or none does."`
+	AllowUnknown bool     `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept the JID of a former or future user for a ban."`
 }
+
+// AllowsUnknown implements operation.Lenient. A removal is refused only if the room does not list the JID either.
+func (a *RoomAffiliation) AllowsUnknown() bool { return a.AllowUnknown || a.Affiliation == "none" }
 
 // RoomFederation is the input of room.federation.
 type RoomFederation struct {

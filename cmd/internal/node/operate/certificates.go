@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"path"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/internal/security/certs"
 	"muster/log"
 	"muster/monitor"
@@ -157,6 +159,26 @@ func (o *Operator) InstallCertificate(ctx context.Context, c adminapi.NewCertifi
 	}
 	_, err = o.change(ctx, cluster.SecretEntry(GivenName(c.Node), sealed))
 	return out, err
+}
+
+var (
+	textNextCertificate   = phrase.New("certs.next", "%s Each node returns to its own files. On %s, that is a certificate for %s, issued by %s and valid until %s.")
+	textNoNextCertificate = phrase.New("certs.no-next", "%s Each node returns to its own files, but those of %s are unusable: %s.")
+)
+
+// certificateLoss implements operation.Assess. It adds the certificate that this node would present next.
+func (o *Operator) certificateLoss(_ context.Context, in *adminapi.OnNode, loss string) string {
+	if in.Node != "" && in.Node != o.p.Name {
+		return loss
+	}
+
+	files, err := certs.Open(o.p.CertificateFiles, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return textNoNextCertificate.Text(loss, o.p.Name, fault.Public(err))
+	}
+
+	leaf := files.Certificate().Leaf
+	return textNextCertificate.Text(loss, o.p.Name, strings.Join(leaf.DNSNames, ", "), leaf.Issuer.CommonName, leaf.NotAfter.Format(time.DateOnly))
 }
 
 // forgetCertificate deletes the certificate of one node, or else those of all nodes.

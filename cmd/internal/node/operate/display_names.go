@@ -35,6 +35,9 @@ func (o *Operator) namesEntry(ctx context.Context, n adminapi.Names) (*log.Entry
 		up.DisplayName = &n.DisplayName
 	}
 	if n.Email != "" && n.Email != u.LoginEmail() {
+		if err := checkEmail(n.Email); err != nil {
+			return nil, err
+		}
 		up.Email = &n.Email
 	}
 	if up == (user.Update{}) {

@@ -27,7 +27,7 @@ func (o *Operator) Operations() []operation.Operation {
 		serve(o, adminapi.OpCertsList, plain((*Operator).Certificates)),
 		serve(o, adminapi.OpCertsCheck, withBody((*Operator).CheckCertificate)),
 		serve(o, adminapi.OpCertsInstall, withBody((*Operator).InstallCertificate)),
-		serve(o, adminapi.OpCertsForget, (*Operator).forgetCertificate),
+		operation.Assess(serve(o, adminapi.OpCertsForget, (*Operator).forgetCertificate), o.certificateLoss),
 		serve(o, adminapi.OpCertsReload, plain((*Operator).ReloadCertificates)),
 		serve(o, adminapi.OpUserName, withBatch((*Operator).setNames)),
 		serve(o, adminapi.OpDomainList, plain((*Operator).domains)),

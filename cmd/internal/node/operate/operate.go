@@ -114,6 +114,8 @@ type Parts struct {
 	Trace        func(ctx context.Context, q tracing.TraceQuery) tracing.Traces   // asks all nodes
 	Logger       *slog.Logger
 
+	CertificateFiles certs.Files // named in musterd.yaml
+
 	Open          func(name string) (string, error) // decrypts a stored secret
 	ServedDomains func() []string                   // those that remote servers connect to; may be nil
 

@@ -159,7 +159,9 @@ func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([
 	}
 	_ = o.p.Router.AwaitSettled(ctx, slices.Collect(maps.Values(created))...) // the outcomes report those that still wait
 	for i, name := range created {
-		if out[i].Waiting = o.p.Router.Unsettled(name); len(peering.Homes(o.p.State, name)) > 0 {
+		out[i].Waiting = o.p.Router.Unsettled(name)
+		out[i].Warning = o.sharedEmail(name, users[i].Email)
+		if len(peering.Homes(o.p.State, name)) > 0 {
 			out[i].Warning = textDuplicate.Text(name)
 		}
 	}
@@ -171,6 +173,10 @@ func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkEmail(u.Email); err != nil {
+		return nil, err
+	}
+
 	row := user.User{Name: j.String(), IM: !u.Disabled, Presence: !u.Disabled, Admin: u.Admin, DisplayName: u.DisplayName, Email: u.Email}
 	switch {
 	case u.Password != "" && u.Directory:
@@ -219,6 +225,13 @@ func (o *Operator) changeUser(ctx context.Context, in *adminapi.ChangeUser) (adm
 		}
 	}
 	var done adminapi.Done
+	if c.Email != nil && *c.Email != u.Email {
+		if err := checkEmail(*c.Email); err != nil {
+			return done, err
+		}
+		done.Warning = o.sharedEmail(u.Name, *c.Email)
+	}
+
 	var entries []*log.Entry
 	up := user.Update{IM: c.IM, Presence: c.Presence, Admin: c.Admin, DisplayName: c.DisplayName, Email: c.Email}
 	if c.Email != nil && !operation.CallerOf(ctx).May(operation.Administrator) {
