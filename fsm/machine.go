@@ -139,8 +139,10 @@ type Machine struct {
 	version  atomic.Uint32 // cluster version
 	now      atomic.Int64  // latest timestamp of any applied entry, in Unix nanoseconds
 	halted   atomic.Pointer[fault.Error]
-	batch    overlay // rows read or written by the record being applied
-	ops      []Op    // buffer that commit reuses
+	newest   log.ClusterVersion // highest cluster version whose rules the handlers know
+	needed   atomic.Uint32      // the version above newest at which the machine has halted, or 0
+	batch    overlay            // rows read or written by the record being applied
+	ops      []Op               // buffer that commit reuses
 	watchers []func(index uint64, changes []Change)
 	reloads  []func()
 
@@ -167,7 +169,7 @@ var (
 // the same entry kind or table, or if a module handles a kind that log.Kinds assigns to another package.
 func New(store Store, name log.Name, modules ...Module) (*Machine, error) {
 	m := &Machine{modules: modules, store: store, log: name, handlers: map[log.Kind]Handler{}, keyless: map[log.Kind]bool{}, digests: map[*Table]uint64{},
-		since: map[*Table]log.ClusterVersion{}}
+		since: map[*Table]log.ClusterVersion{}, newest: log.NewestVersion}
 	for _, mod := range modules {
 		m.register(mod)
 	}
@@ -230,6 +232,10 @@ func (m *Machine) Reload() error {
 	m.version.Store(max(uint32(binary.BigEndian.Uint64(head[16:])), uint32(log.OldestVersion)))
 	m.applied.Store(binary.BigEndian.Uint64(head))
 	m.halted.Store(nil)
+	m.needed.Store(0)
+	if m.Version() > m.newest {
+		m.haltAtVersion(m.Applied()+1, m.Version())
+	}
 	for _, fn := range m.reloads {
 		fn()
 	}
@@ -292,8 +298,19 @@ func (m *Machine) Writes() uint64 { return m.writes.Load() }
 // Version returns the active cluster version.
 func (m *Machine) Version() log.ClusterVersion { return log.ClusterVersion(m.version.Load()) }
 
-// Halted returns why the machine stopped applying, or nil. The machine halts at a record that it cannot decode or that
-// has a mandatory entry of an unknown kind; the node then needs a newer release.
+// UnsupportedVersion returns the cluster version at which the machine has halted because this release does not support
+// it, or 0. Version is lower if the machine has halted before the record that raises it.
+func (m *Machine) UnsupportedVersion() log.ClusterVersion { return log.ClusterVersion(m.needed.Load()) }
+
+func (m *Machine) haltAtVersion(index uint64, v log.ClusterVersion) {
+	cause := fault.New(fault.NotSupported, "fsm.apply", "", fmt.Sprintf("this release does not support cluster version %d; upgrade this node", v))
+	m.needed.Store(uint32(v))
+	m.halted.Store(&fault.Error{Code: fault.Internal, Op: "fsm.apply", Subject: fmt.Sprint(index), Err: cause})
+}
+
+// Halted returns why the machine stopped applying, or nil. The machine halts at a record that it cannot decode, that
+// has a mandatory entry of an unknown kind, or that raises the cluster version above log.NewestVersion. State that
+// already has such a version is halted from the start. The node then needs a newer release.
 func (m *Machine) Halted() error {
 	if f := m.halted.Load(); f != nil {
 		return f
@@ -318,9 +335,16 @@ func (m *Machine) Apply(index uint64, record []byte) []Result {
 		return nil
 	}
 	defer m.batch.reset()
+	now, version, jumps := m.now.Load(), m.version.Load(), m.jumps.Load()
 	results := make([]Result, len(entries))
 	for i, e := range entries {
 		results[i] = m.applyEntry(index, results[:i], e)
+		if m.halted.Load() != nil { // the newer release applies the whole record, with its migrations
+			m.now.Store(now)
+			m.version.Store(version)
+			m.jumps.Store(jumps)
+			return nil
+		}
 	}
 	m.commit(index, &m.batch)
 	return results
@@ -359,6 +383,8 @@ func (m *Machine) applyEntry(index uint64, earlier []Result, e *log.Entry) Resul
 		res.Err = err
 		m.batch.reject()
 		tx.result = nil
+	} else if tx.version > m.newest {
+		m.haltAtVersion(index, tx.version)
 	} else if m.changeClock(tx); tx.version != 0 {
 		m.version.Store(uint32(tx.version))
 	}

@@ -472,6 +472,52 @@ func TestHalt(t *testing.T) {
 	}
 }
 
+func TestHaltAtAnUnsupportedVersion(t *testing.T) {
+	const next = log.NewestVersion + 1
+	r := fsmtest.New(t, toy())
+	for r.M.Version() < log.NewestVersion {
+		r.Must(line("version"))
+	}
+	install := func(v log.ClusterVersion) {
+		if err := r.M.Install(v); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantHalt := func(record []byte) {
+		t.Helper()
+		rows, applied, version := r.Store.Rows(), r.M.Applied(), r.M.Version()
+		results := r.M.Apply(applied+1, record)
+		r.M.Skip(applied + 2)
+		if results != nil || r.M.Halted() == nil || r.M.UnsupportedVersion() != next {
+			t.Fatalf("results %+v, halted %v at version %d", results, r.M.Halted(), r.M.UnsupportedVersion())
+		}
+		if r.M.Applied() != applied || r.M.Version() != version || !reflect.DeepEqual(rows, r.Store.Rows()) {
+			t.Fatalf("the state changed: index %d, version %d", r.M.Applied(), r.M.Version())
+		}
+	}
+	wantCatchUp := func(record []byte, want string) {
+		t.Helper()
+		install(next)
+		r.M.Apply(r.M.Applied()+1, record)
+		if got := dump(r.M); got != want || r.M.Version() != next || r.M.Halted() != nil || r.M.UnsupportedVersion() != 0 {
+			t.Fatalf("rows %q, version %d, halted %v", got, r.M.Version(), r.M.Halted())
+		}
+	}
+
+	raise := fsmtest.Record(t, r.M.Applied()+1, line("put a 1"), line("version"), line("put b 2"))
+	wantHalt(raise)
+	wantCatchUp(raise, "a=1 b=2")
+
+	install(log.NewestVersion) // a rollback after the raise
+	if r.M.Halted() == nil {
+		t.Error("state of an unsupported version is not halted before its first record")
+	}
+	later := fsmtest.Record(t, r.M.Applied()+1, line("put c 3"))
+	wantHalt(later)
+	wantCatchUp(later, "a=1 b=2 c=3")
+	r.Verify()
+}
+
 func TestCheckChangesNothing(t *testing.T) {
 	r := fsmtest.New(t, toy())
 	r.Must(line("put a 1"))

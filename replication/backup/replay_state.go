@@ -8,7 +8,6 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/process/panics"
-	"muster/log"
 	"muster/store"
 )
 
@@ -52,7 +51,7 @@ func (s *replayState) apply(index uint64, record []byte) (results []fsm.Result, 
 	} else {
 		results = s.machine.Apply(index, record)
 	}
-	if cause := s.machine.Halted(); cause != nil || s.machine.Version() > log.NewestVersion {
+	if cause := s.machine.Halted(); cause != nil {
 		return nil, &fault.Error{Code: fault.NotSupported, Op: "backup.replay", Err: cause,
 			Text: fmt.Sprintf("this release cannot apply record %d of the archived log; use the release that wrote it, or a newer one", index)}
 	}

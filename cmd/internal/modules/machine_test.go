@@ -270,8 +270,7 @@ func FuzzBodies(f *testing.F) {
 		if info.Log == log.Message {
 			r := fsmtest.NewMessage(t, modules.Message()...)
 			r.Apply(messages[0]) // a stored message
-			r.Apply(&log.Entry{Kind: log.Kind(kind), Body: body})
-			r.Verify()
+			applyFuzzed(t, r, &log.Entry{Kind: log.Kind(kind), Body: body})
 			return
 		}
 		r := fsmtest.New(t, modules.Control()...)
@@ -279,7 +278,16 @@ func FuzzBodies(f *testing.F) {
 			r.Apply(l.Entry)
 		}
 		r.Apply(control[0], control[2]) // a contact and a subscription request
-		r.Apply(&log.Entry{Kind: log.Kind(kind), Body: body})
-		r.Verify()
+		applyFuzzed(t, r, &log.Entry{Kind: log.Kind(kind), Body: body})
 	})
+}
+
+// applyFuzzed applies an entry that may halt the machine only by naming a future cluster version.
+func applyFuzzed(t *testing.T, r *fsmtest.Rig, e *log.Entry) {
+	index := r.M.Applied() + 1
+	r.M.Apply(index, fsmtest.Record(t, index, e))
+	if err := r.M.Halted(); err != nil && r.M.UnsupportedVersion() == 0 {
+		t.Fatal(err)
+	}
+	r.Verify()
 }

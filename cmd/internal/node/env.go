@@ -69,7 +69,17 @@ func (n *Node) runJobs() {
 		}
 	}
 
-	n.router.Jobs().Run(n.ctx, func(where jobs.Placement) bool {
+	if n.unsupportedVersion() != 0 {
+		return
+	}
+
+	ctx, stop := context.WithCancel(n.ctx)
+	n.background.Go(func() { // the node may learn of the raise only while it catches up
+		defer stop()
+		for n.unsupportedVersion() == 0 && n.tick(dutyStep) {
+		}
+	})
+	n.router.Jobs().Run(ctx, func(where jobs.Placement) bool {
 		g := n.group
 		if where == jobs.MessageLeader {
 			g = n.messages

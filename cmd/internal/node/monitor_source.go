@@ -29,6 +29,7 @@ func (s source) LogFacts() []monitor.LogFacts {
 func (s source) ClusterFacts() monitor.ClusterFacts {
 	m, self := s.n.machine, s.n.identity.NodeID
 	f := monitor.ClusterFacts{Self: s.n.identity.Name, Witness: s.n.witness(), Version: uint32(s.n.version()), PublisherTimeout: monitor.PublisherTimeout.Get(m, 0), Stopped: map[string]string{}}
+	f.Version = max(f.Version, uint32(s.n.unsupportedVersion()))
 	f.Outdated = s.n.outdatedMembers()
 	if info, ok := cluster.Get(m); ok {
 		f.Publisher = info.Publisher == self

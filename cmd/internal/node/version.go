@@ -26,6 +26,11 @@ func (n *Node) version() log.ClusterVersion {
 	return min(n.machine.Version(), n.messageMachine.Version())
 }
 
+// unsupportedVersion returns the cluster version, too high for this release, at which either log has halted; else 0.
+func (n *Node) unsupportedVersion() log.ClusterVersion {
+	return max(n.machine.UnsupportedVersion(), n.messageMachine.UnsupportedVersion())
+}
+
 // outdatedMembers names the other members that keep the cluster below the serving version: their last start was with
 // an earlier release, and they do not answer as one that can run that version.
 func (n *Node) outdatedMembers() (names []string) {

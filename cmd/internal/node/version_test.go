@@ -86,6 +86,35 @@ func TestOldDataIsRaisedBeforeServicesStart(t *testing.T) {
 	})
 }
 
+func TestUnsupportedVersionStopsTheLogAndAllJobs(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		const next = log.NewestVersion + 1
+		m := machines(t, 1)[0]
+		nodetest.Await(t, "no job runs", func() bool { return m.router.Jobs().Status("cluster-version").Running })
+		m.must(cluster.StartEntry(m.identity.NodeID, "2.1.0", next))
+		if _, err := m.propose(t.Context(), cluster.VersionEntry(next)); err == nil {
+			t.Fatal("the raise was applied")
+		}
+
+		wantHalt := func(when string) {
+			time.Sleep(30 * time.Second)
+			m.wantVersion(log.NewestVersion, when)
+			if alarms := toJSON(m.alarms.Active()); m.serves() || !strings.Contains(alarms, monitor.AlarmVersion) {
+				t.Errorf("%s: serves: %v, alarms: %s", when, m.serves(), alarms)
+			}
+			for _, job := range m.router.Jobs().Statuses() {
+				if job.Running {
+					t.Errorf("%s: the job %s runs", when, job.Name)
+				}
+			}
+		}
+		wantHalt("after the raise")
+		nodetest.Stop(t, m.Node)
+		m.boot()
+		wantHalt("after a restart")
+	})
+}
+
 func TestOutdatedMemberBlocksEverythingButItsRemoval(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		m := newMachine(t, "n1")
