@@ -13,7 +13,6 @@ import (
 	"muster/feature/operations/backups"
 	"muster/fsm"
 	"muster/fsm/user"
-	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/log"
@@ -108,6 +107,9 @@ func (k archivist) SFTPKeySeed() []byte { return part[uploadStore](k.n).SFTPKeyS
 // Archiver implements backups.Host.
 func (k archivist) Archiver() backups.Archiver { return k.archiver() }
 
+// BackingUp implements backups.Host.
+func (k archivist) BackingUp() bool { return k.n.backingUp.Load() }
+
 // StoreBackup implements backups.Host.
 func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files, base bool, progress func(done, total int64)) error {
 	return k.n.takeBackup(ctx, adminapi.BackupRequest{Files: &files}, func(src backup.Source) (*backup.Manifest, error) {
@@ -154,10 +156,14 @@ func (n *Node) backup(ctx context.Context, w io.Writer, req adminapi.BackupReque
 
 // takeBackup lets write read the cluster's state, one backup at a time.
 func (n *Node) takeBackup(ctx context.Context, req adminapi.BackupRequest, write func(backup.Source) (*backup.Manifest, error)) error {
-	if !n.backingUp.TryLock() {
-		return fault.New(fault.Conflict, "node.backup", "", "this node is already writing a backup; retry when it has finished")
+	if err := n.backupFault.Load(); err != nil {
+		return *err
 	}
-	defer n.backingUp.Unlock()
+	if !n.backingUp.CompareAndSwap(false, true) {
+		return backups.ErrWriting
+	}
+	defer n.backingUp.Store(false)
+
 	src := backup.Source{Control: n.state, Machines: BackupMachines(), Identity: n.identity, Temp: n.o.Config.Data, Software: n.o.Release}
 	withFiles := req.Files == nil || *req.Files
 	if store := part[uploadStore](n); withFiles && store != nil {

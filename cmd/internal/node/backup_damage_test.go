@@ -217,7 +217,7 @@ func TestLostSSTableFailsTheCheck(t *testing.T) {
 		d.work()
 		d.await("the check fails", d.backupsCurrent)
 
-		d.backingUp.Lock() // its backups fail
+		d.backupFault.Store(&errBackupFault)
 		d.check(store.Delete(d.t.Context(), d.objects()["SSTable"][0]))
 		if !d.told(2*time.Minute) || d.backupsCurrent() {
 			d.t.Errorf("the backups count as current: %v", d.backups().Alarms())
@@ -227,7 +227,7 @@ func TestLostSSTableFailsTheCheck(t *testing.T) {
 		})
 
 		d.awaitBackupAlarm("backup-failed")
-		d.backingUp.Unlock()
+		d.backupFault.Store(nil)
 		d.storeBackup()
 		d.Kill()
 		d.restart(d.o.Config) // the notice outlasts it

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -19,6 +20,8 @@ import (
 	"muster/internal/storage/backupfile"
 	"muster/router"
 )
+
+var errBackupFault = errors.New("the checkpoint cannot be written")
 
 func newBackups() router.Feature { return backups.New() }
 
@@ -92,6 +95,31 @@ func testBackupScheduleMoves(t *testing.T) {
 	awaitBackupHealth(t, "", all[2:]...)
 }
 
+func TestScheduledBackupWaitsForAManualOne(t *testing.T) {
+	for name, start := range map[string]func(*machine){
+		"that is running":            func(m *machine) { m.backingUp.Store(true) },
+		"that starts just before it": func(m *machine) { m.backupFault.Store(new(error(backups.ErrWriting))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T) {
+				folder, m := t.TempDir(), machines(t, 1, newBackups)[0]
+				start(m)
+				m.must(config.SetEntry("backup.folder", folder, 0))
+				m.scheduleBackups("0s", 0)
+				for want := range 2 {
+					time.Sleep(15 * time.Second)
+					files, _ := filepath.Glob(folder + "/*.mbk")
+					if alarms := m.backups().Alarms(); len(files) != want || len(alarms) > 0 {
+						t.Fatalf("want %d backups: %v, alarms: %v", want, files, alarms)
+					}
+					m.backingUp.Store(false)
+					m.backupFault.Store(nil)
+				}
+			})
+		})
+	}
+}
+
 func TestOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
 	nodetest.Run(t, testOverdueBackupIsWrittenByAnotherNode)
 }
@@ -99,8 +127,7 @@ func TestOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
 func testOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
 	folder := t.TempDir()
 	all := machines(t, 3, newBackups)
-	all[0].backingUp.Lock() // its backups fail
-	defer all[0].backingUp.Unlock()
+	all[0].backupFault.Store(&errBackupFault)
 	all[0].must(config.SetEntry("backup.folder", folder, 0))
 	all[0].scheduleBackups("0s", 0)
 	awaitBackupHealth(t, "backup-failed", all[0])

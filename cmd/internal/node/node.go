@@ -128,14 +128,15 @@ type Node struct {
 		sync.Mutex
 		names map[string]bool // alarms about certificates, as of the last look
 	}
-	refused    atomic.Pointer[string] // why clients refuse the certificate; nil or "": they do not
-	acceptedAt atomic.Int64           // when the certificate was last found acceptable, in Unix nanoseconds
-	odd        atomic.Pointer[string] // how this node's tables differ from the majority's; nil: they do not
-	ctx        context.Context
-	cancel     context.CancelFunc
-	background sync.WaitGroup
-	backingUp  sync.Mutex // a backup is being written
-	stopped    sync.Once
+	refused     atomic.Pointer[string] // why clients refuse the certificate; nil or "": they do not
+	acceptedAt  atomic.Int64           // when the certificate was last found acceptable, in Unix nanoseconds
+	odd         atomic.Pointer[string] // how this node's tables differ from the majority's; nil: they do not
+	ctx         context.Context
+	cancel      context.CancelFunc
+	background  sync.WaitGroup
+	backingUp   atomic.Bool           // a backup is being written
+	backupFault atomic.Pointer[error] // injected by tests: every backup of this node fails with it
+	stopped     sync.Once
 }
 
 // Open puts the node together from what its data folder holds. Nothing listens

@@ -656,8 +656,7 @@ func (l *lab) download(req adminapi.BackupRequest) string {
 	if err != nil || int64(len(content)) != size {
 		l.t.Fatalf("%d of %d bytes: %v", len(content), size, err)
 	}
-	l.await("the backup does not end", l.backingUp.TryLock)
-	l.backingUp.Unlock()
+	l.await("the backup does not end", func() bool { return !l.backingUp.Load() })
 	file := filepath.Join(l.t.TempDir(), "backup.mbk")
 	l.check(os.WriteFile(file, content, 0o600))
 	return file

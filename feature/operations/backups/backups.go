@@ -69,7 +69,10 @@ type Host interface {
 	SFTPKeySeed() []byte
 	// Archiver returns the node's log archiver.
 	Archiver() Archiver
+	// BackingUp reports whether the node is writing a backup, to the repository or to a client.
+	BackingUp() bool
 	// StoreBackup writes an encrypted backup with all messages, and optionally the uploaded files. If base is set, the archived log continues it.
+	// It returns ErrWriting while the node is writing another.
 	StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files, base bool, progress func(done, total int64)) error
 	// CheckBackup reads a whole backup and says what is in it, or why it cannot be restored. from holds its pool; it may be nil.
 	CheckBackup(ctx context.Context, r io.Reader, from backupstore.Store, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error)

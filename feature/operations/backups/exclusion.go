@@ -78,11 +78,11 @@ func (f *Feature) announce(field **target, t *target) (release func()) {
 	}
 }
 
-// claimWriting waits for running expiries. A scheduled backup gets errWriting while another node writes one.
+// claimWriting waits for running expiries. A scheduled backup gets ErrWriting while another node writes one.
 func (f *Feature) claimWriting(ctx context.Context, repo repository, kind backupfile.Kind) (release func(), err error) {
 	t := targetOf(repo)
 	if kind == backupfile.Scheduled && t.ID != "" && f.anyNode(ctx, func(a activity, _ bool) bool { return a.Writing.mayBe(t) }) {
-		return nil, errWriting
+		return nil, ErrWriting
 	}
 	release = f.announce(&f.activity.Writing, t) // reserve admits one writer
 	for f.anyNode(ctx, func(a activity, _ bool) bool { return a.Expiring.mayBe(t) }) {

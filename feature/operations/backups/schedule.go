@@ -94,7 +94,7 @@ func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
 		if err == nil {
 			err = f.write(ctx, record, "")
 		}
-		if errors.Is(err, errWriting) {
+		if errors.Is(err, ErrWriting) {
 			f.dueSince, err = time.Time{}, jobs.ErrSkipped
 		}
 		return false, err

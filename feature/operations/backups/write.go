@@ -14,7 +14,8 @@ import (
 	"muster/monitor"
 )
 
-var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting.Text())
+// ErrWriting refuses a backup while another one is being written. A scheduled backup then waits for its next turn.
+var ErrWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting.Text())
 
 // reserve names the next backup and lists it as being written. The caller must call write.
 func (f *Feature) reserve(kind backupfile.Kind) (backupstore.Record, error) {
@@ -22,8 +23,8 @@ func (f *Feature) reserve(kind backupfile.Kind) (backupstore.Record, error) {
 	rank := max(0, slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == f.r.Node() }))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.writes != nil {
-		return backupstore.Record{}, errWriting
+	if f.writes != nil || f.host.BackingUp() {
+		return backupstore.Record{}, ErrWriting
 	}
 	// A name has only the second, so nodes take turns: two that write at once must not overwrite each other.
 	second := time.Now().Unix()
@@ -47,10 +48,11 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 	where := f.location()
 	err := f.storeBackup(ctx, r, passphrase)
 	inRepository := !f.hasStray()
+	postponed := r.Kind == backupfile.Scheduled && errors.Is(err, ErrWriting)
 	f.mu.Lock()
 	if err == nil {
 		f.failed, f.succeeded, f.archive.stale, f.expiry.pending = nil, time.Now(), true, inRepository
-	} else if ctx.Err() == nil && !errors.Is(err, errWriting) {
+	} else if ctx.Err() == nil && !postponed {
 		f.failedKind, f.failed = r.Kind, &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonFailed.Text(where, fault.Explain(err))}
 	}
 	f.mu.Unlock()
