@@ -18,7 +18,7 @@ type userImportCmd struct {
 	Format     string `default:"auto" enum:"auto,table,xep0227,ejabberd,prosody,openfire" help:"Input format: auto (detect), table (CSV or Excel), xep0227, ejabberd (file of ejabberdctl dump), prosody (data directory) or openfire (user export)."`
 	Directory  bool   `xor:"mode" help:"Create users who authenticate against LDAP. The CSV or Excel file needs no passwords."`
 	Names      bool   `xor:"mode" help:"Only update the display names and email addresses of existing users. No passwords are needed."`
-	Recreate   bool   `help:"Re-create accounts that an earlier import created and that were since renamed, deleted or moved to a peer cluster."`
+	Recreate   bool   `help:"Re-create accounts and rooms that an earlier import created and that were since renamed, deleted or moved to a peer cluster."`
 	Iterations int    `default:"4096" help:"SCRAM iteration count for the stored passwords; at least 4096."`
 	tableFlags
 }

@@ -27,7 +27,7 @@ type Import struct {
 	DryRun bool
 	Domain func() (string, error) // of the users of an export that names none
 
-	Recreate bool // accounts that were deleted or renamed after an earlier import
+	Recreate bool // accounts and rooms that were deleted or renamed after an earlier import
 
 	mu       sync.Mutex
 	report   Report
@@ -122,7 +122,7 @@ func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 		operation += "-check"
 	}
 	creates, key := stage == accountStage || p.define != "", strings.ToLower(p.owner)
-	if im.Recreate && !p.room && (creates || im.DryRun) {
+	if im.Recreate && (creates || im.DryRun) {
 		in["recreate"] = true
 	}
 	im.mu.Lock()
@@ -134,7 +134,9 @@ func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 	switch {
 	case creates || accepted:
 		err := im.Call.Retry(ctx, operation, in, &out)
-		if err != nil && !IsRefusal(err) {
+		if p.room && fault.Is(err, fault.Gone) {
+			refusal = strings.TrimPrefix(fault.Public(err), p.owner+": ") + ": to create it again, run `muster user import --recreate`"
+		} else if err != nil && !IsRefusal(err) {
 			return err
 		} else if err != nil {
 			refusal = strings.TrimPrefix(fault.Public(err), p.owner+": ")

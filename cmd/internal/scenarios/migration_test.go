@@ -12,6 +12,7 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
+	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/operations/migration"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -218,6 +219,29 @@ func TestRepeatedImportAfterARename(t *testing.T) {
 		w.finishRenames()
 		if got := w.migrate(file, false).Total(); got.Imported != 0 {
 			t.Errorf("second import: %+v", got)
+		}
+	})
+}
+
+func TestRepeatedImportLeavesOutADestroyedRoom(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const export = "ejabberd.dump"
+		office := jid.MustParse("office.ejabberd@conference.example.test")
+		w.must(config.AddDomainEntry("example.test"))
+		w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
+		w.migrate(export, false)
+		w.must(rooms.DestroyEntry(office))
+		w.settle()
+
+		for _, recreate := range []bool{false, true} {
+			for _, dryRun := range []bool{true, false} {
+				got := w.migrateWith(export, dryRun, recreate).Of(migrate.Rooms)
+				_, exists := rooms.Get(w.machine, office)
+				advised := slices.ContainsFunc(got.Reasons, func(r migrate.Reason) bool { return strings.Contains(r.Text, "--recreate") })
+				if exists != (recreate && !dryRun) || (got.Imported == 1) != recreate || advised == recreate {
+					t.Errorf("recreate %v, dry run %v: exists %v, %+v", recreate, dryRun, exists, got)
+				}
+			}
 		}
 	})
 }

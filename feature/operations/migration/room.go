@@ -38,6 +38,7 @@ type RoomPiece struct {
 	Room       string `json:"room" label:"Room JID" arg:"" help:"JID of the room."`
 	Definition string `json:"definition" label:"Room configuration, subject and affiliations (JSON)" secret:"" help:"The room's configuration, subject and affiliations as a JSON object. Empty: only add history to an existing room."`
 	XML        string `json:"xml" label:"Room's message history (XEP-0227 XML)" secret:"" help:"The room's message history to import: one XEP-0227 <archive> element, on one line."`
+	Recreate   bool   `json:"recreate" label:"Re-create a destroyed room" help:"Create the room even if it was destroyed after an earlier import."`
 }
 
 func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Taken, error) {
@@ -54,7 +55,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 		if err := json.Unmarshal([]byte(in.Definition), &definition); err != nil {
 			return nil, fault.New(fault.BadRequest, "room.migrate", in.Room, "the definition is not a valid JSON object for a room")
 		}
-		if err := im.room(ctx, &definition); err != nil {
+		if err := im.room(ctx, &definition, in.Recreate); err != nil {
 			return nil, err
 		}
 	} else if _, exists := rooms.Get(im.State, room); !exists && !dryRun {
@@ -67,7 +68,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 }
 
 // room creates a room with all its affiliations in one entry. An existing room stays as it is, unless it is to be updated.
-func (im *imported) room(ctx context.Context, d *migrate.Room) error {
+func (im *imported) room(ctx context.Context, d *migrate.Room, recreate bool) error {
 	if im.itemized = d.Live; d.Live {
 		if err := im.recordBanned(ctx, d); err != nil {
 			return err
@@ -95,12 +96,12 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	switch {
 	case exists:
 		err = im.compareRoom(ctx, have, ch, d)
-	case d.Live && im.roomWasImported(people):
+	case !recreate && im.roomWasImported(people):
 		err = fault.New(fault.Gone, "room.migrate", im.User.String(), "the room was deleted after an earlier import")
 	default:
 		err = im.createRoom(ctx, ch, d)
 	}
-	if err != nil || !d.Live {
+	if err != nil {
 		return err
 	}
 	return im.rememberRoom(ctx, people)
