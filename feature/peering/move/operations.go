@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/feature/peering/move/state"
-	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -103,13 +102,12 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster status peer shows the peers")
 	}
 	r := f.r.State()
-	guard, walls := compliance.NewGuard(r, f.r.Messages(), time.Now()), f.r.Walls()
 	var entries []*log.Entry
 	for _, name := range names {
 		refuse := func(code fault.Code, text string) (*Result, error) {
 			return nil, fault.New(code, "user.move", name, text+"; no move was started")
 		}
-		kept := guard.Keeps(compliance.Item{Kind: compliance.Account, Parties: []string{name}}, compliance.Removal)
+		protected := f.checkProtection(name, peer.Name, in.Force)
 		switch u, exists := user.Get(r, name); {
 		case state.Active(r, name).GetPeer() == peer.ID && !state.Active(r, name).Incoming:
 		case user.Moving(r, name):
@@ -122,14 +120,12 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 			return refuse(fault.NotAllowed, name+" is the last administrator of this cluster")
 		case !user.MessagesSettled(r, name):
 			return refuse(fault.Unavailable, "the messages of "+name+" are still being renamed or purged")
-		case kept == compliance.Adopting:
-			return refuse(fault.Unavailable, string(kept)+" (muster status postgresql)")
-		case kept == compliance.OnHold && !in.Force:
-			return refuse(fault.NotAllowed, name+" is under a legal hold, which does not apply on "+peer.Name+"; place the hold there, then use --force")
-		case walls != nil && walls.Covers(jid.MustParse(name)) && !in.Force:
-			return refuse(fault.NotAllowed, name+" is behind an ethical wall, which must also apply on "+peer.Name+"; check muster wall list there, then use --force")
-		default:
+		case protected != nil:
+			return refuse(fault.CodeOf(protected), fault.Public(protected))
+		case in.Force:
 			entries = append(entries, state.StartEntry(rand.Uint64()|1, name, peer.ID, peer.Name, false))
+		default:
+			entries = append(entries, state.RecheckedStartEntry(rand.Uint64()|1, name, peer.ID, peer.Name))
 		}
 	}
 	if err := f.askConsent(ctx, peer.ID); err != nil && len(entries) > 0 {

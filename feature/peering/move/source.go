@@ -81,6 +81,10 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		return fault.New(fault.NotAllowed, "move.copy", m.User, why)
 	}
 
+	if err := f.recheckProtection(m); err != nil {
+		return err
+	}
+
 	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
 	if m.Phase == state.Queued {
 		if peers.Confirmable(f.r.State(), m.Peer, math.MaxUint64) { // the target would take a renamed user for a duplicate of the moved account
@@ -172,6 +176,9 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 		return err
 	}
 	if err := f.update(ctx, m, func(m *state.Move) { m.Complete, m.Problem = true, "" }); err != nil {
+		return err
+	}
+	if err := f.recheckProtection(m); err != nil {
 		return err
 	}
 	depart, err := fsm.If(unchanged, user.DepartEntry(u))

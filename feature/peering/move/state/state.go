@@ -74,6 +74,12 @@ func StartEntry(id uint64, name, peerID, peerName string, incoming bool) *log.En
 	return log.New(log.MoveStart, &Move{Id: id, User: fsm.Text(name), Peer: peerID, PeerName: peerName, Incoming: incoming})
 }
 
+// RecheckedStartEntry is StartEntry for an outgoing move that a later legal hold or ethical wall cancels. Below
+// log.MoveRecheck, it has the effect of StartEntry.
+func RecheckedStartEntry(id uint64, name, peerID, peerName string) *log.Entry {
+	return log.New(log.MoveStart, &Move{Id: id, User: fsm.Text(name), Peer: peerID, PeerName: peerName, Recheck: true})
+}
+
 // UpdateEntry applies change to the phase, progress or problem of m. Fault: Stale if the move is no longer in m's phase.
 func UpdateEntry(m *Move, change func(*Move)) *log.Entry {
 	body := &movepb.Update{Phase: m.Phase, Next: proto.CloneOf(m)}
@@ -133,6 +139,7 @@ func start(tx *fsm.Tx, body *Move) error {
 	}
 	now := tx.Time().UnixNano()
 	m := &Move{Id: body.Id, User: body.User, Peer: body.Peer, PeerName: body.PeerName, Incoming: body.Incoming, Phase: Queued, Started: now, Advanced: now}
+	m.Recheck = body.Recheck && tx.Version() >= log.MoveRecheck
 	target := body.PeerName
 	if m.Incoming {
 		m.Phase, target = Receiving, peering.LocalName(tx)

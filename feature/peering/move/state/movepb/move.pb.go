@@ -39,6 +39,7 @@ type Move struct {
 	Problem       string                 `protobuf:"bytes,11,opt,name=problem,proto3" json:"problem,omitempty"`     // why the move waits, or why it was cancelled
 	Started       int64                  `protobuf:"varint,12,opt,name=started,proto3" json:"started,omitempty"`    // Unix nanoseconds
 	Advanced      int64                  `protobuf:"varint,13,opt,name=advanced,proto3" json:"advanced,omitempty"`
+	Recheck       bool                   `protobuf:"varint,14,opt,name=recheck,proto3" json:"recheck,omitempty"` // a legal hold or an ethical wall cancels the move; from cluster version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -162,6 +163,13 @@ func (x *Move) GetAdvanced() int64 {
 		return x.Advanced
 	}
 	return 0
+}
+
+func (x *Move) GetRecheck() bool {
+	if x != nil {
+		return x.Recheck
+	}
+	return false
 }
 
 // Update replaces the progress of a move that is in a phase.
@@ -420,7 +428,7 @@ var File_feature_peering_move_state_movepb_move_proto protoreflect.FileDescripto
 
 const file_feature_peering_move_state_movepb_move_proto_rawDesc = "" +
 	"\n" +
-	",feature/peering/move/state/movepb/move.proto\x12\x1bmuster.feature.peering.move\"\xcf\x02\n" +
+	",feature/peering/move/state/movepb/move.proto\x12\x1bmuster.feature.peering.move\"\xe9\x02\n" +
 	"\x04Move\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -435,7 +443,8 @@ const file_feature_peering_move_state_movepb_move_proto_rawDesc = "" +
 	" \x01(\bR\bcomplete\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12\x18\n" +
 	"\astarted\x18\f \x01(\x03R\astarted\x12\x1a\n" +
-	"\badvanced\x18\r \x01(\x03R\badvanced\"U\n" +
+	"\badvanced\x18\r \x01(\x03R\badvanced\x12\x18\n" +
+	"\arecheck\x18\x0e \x01(\bR\arecheck\"U\n" +
 	"\x06Update\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\rR\x05phase\x125\n" +
 	"\x04next\x18\x02 \x01(\v2!.muster.feature.peering.move.MoveR\x04next\"T\n" +
