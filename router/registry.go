@@ -103,6 +103,7 @@ type Registry struct {
 	onReload         []func()
 	onReloadMessages []func()
 	onRehome         []func()
+	onTerminate      []func(jid.JID)
 	revocations      revocations
 	domainReply      []func(*stanza.Packet)
 	peers            Peers

@@ -22,6 +22,10 @@ const (
 	terminateReason  = "the session was ended by an administrator"
 )
 
+// OnTerminate registers fn to run on each node when an administrator ends all sessions of a user, for sessions that the
+// router does not hold. fn must not block. Call OnTerminate before the router starts.
+func (g *Registry) OnTerminate(fn func(user jid.JID)) { g.onTerminate = append(g.onTerminate, fn) }
+
 // TerminateSessions ends the sessions of a bare or full JID for an administrator. Unlike EndSessions it does not rely
 // on the home node, and it waits until each node has confirmed or is down. It returns the incarnations of the nodes
 // that have confirmed, and an error if a node that shows such a session has done neither.
@@ -85,6 +89,12 @@ func (r *Router) terminateHere(body []byte) []byte {
 	for _, s := range r.sessions.Of(who.Bare()) {
 		if _, bound := s.Info(); bound && (who.IsBare() || s.Resource() == who.Resource) {
 			s.Terminate(stanza.StreamReset, terminateReason)
+		}
+	}
+
+	if who.IsBare() {
+		for _, fn := range r.reg.onTerminate {
+			fn(who)
 		}
 	}
 	return nil

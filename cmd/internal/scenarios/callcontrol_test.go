@@ -11,6 +11,7 @@ import (
 	"muster/feature/telephony/callcontrol"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/testutil/freeport"
 	"muster/monitor"
@@ -351,6 +352,35 @@ func TestCallControlGuards(t *testing.T) {
 }
 
 // TestCallControlRevocation: the session and the call that still rings end with the user's right.
+func TestCallControlSessionsAreEndedWithTheOthers(t *testing.T) {
+	o := newCallOffice(t, 2)
+	end := func(address string) {
+		if _, err := o.nodes[1].router.TerminateSessions(t.Context(), jid.MustParse(address)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	open := func() (count int) {
+		for _, n := range o.do("callcontrol.status", nil).(*callcontrol.Status).Nodes {
+			count += n.Sessions
+		}
+		return count
+	}
+	here, there := o.session(1, "alice", "8001"), o.session(2, "alice", "8001")
+
+	end("alice@example.com/desk")
+	end("bob@example.com")
+	if got := open(); got != 2 {
+		t.Fatalf("%d sessions remain after others were ended", got)
+	}
+
+	end("alice@example.com")
+	here.accepts("BYE", "")
+	there.accepts("BYE", "")
+	if got := open(); got != 0 {
+		t.Errorf("%d sessions remain", got)
+	}
+}
+
 func TestCallControlRevocation(t *testing.T) {
 	const alice = "alice@example.com"
 	o, off := newCallOffice(t, 1), false

@@ -136,8 +136,7 @@ func (f *Feature) review(u jid.JID) {
 	defer f.mu.Unlock()
 	for _, s := range slices.Clone(f.sessions[u]) {
 		if !s.entitled() {
-			s.close()
-			s.client.End()
+			s.end()
 		}
 	}
 	for _, m := range f.monitors[u] {

@@ -77,6 +77,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(askReply, f.replies.receive)
 	reg.OnCallNode(askStatus, f.answerStatus)
 	reg.OnRevoke(f.revoked)
+	reg.OnTerminate(f.endSessions)
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
 		if dialplan.RulesChanged(c) {
 			f.dialPlanChanged()

@@ -6,6 +6,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
+	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/sip/csta"
 )
@@ -39,9 +40,7 @@ func (f *Feature) OpenSession(c csta.Client) (csta.Session, error) {
 		return nil, err
 	}
 	if others := f.sessions[c.User]; len(others) >= maxUserSessions {
-		oldest := others[0]
-		oldest.close()
-		oldest.client.End()
+		others[0].end()
 	}
 	s := &session{grant: g, f: f, client: c, monitors: map[string]*lineMonitor{}}
 	f.sessions[c.User] = append(f.sessions[c.User], s)
@@ -72,6 +71,21 @@ func (s *session) close() {
 		m.stop()
 	}
 	removeFrom(s.f.sessions, s.user, s)
+}
+
+// end closes the session and tells its client. The caller holds Feature.mu.
+func (s *session) end() {
+	s.close()
+	s.client.End()
+}
+
+// endSessions ends a user's sessions on this node.
+func (f *Feature) endSessions(u jid.JID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, s := range slices.Clone(f.sessions[u]) {
+		s.end()
+	}
 }
 
 var errRevoked = fault.New(fault.Forbidden, "callcontrol", "", "the call control session has ended; start a new one")
