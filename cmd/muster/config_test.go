@@ -16,6 +16,32 @@ import (
 	"muster/internal/operation"
 )
 
+func TestPruneKeepsTheBackupSchedule(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		r := newAccessRig(t)
+		s := &shell{t: t, data: r.config.Data}
+		r.file("passphrase", "a passphrase that is long enough")
+		apply := func(more string) string {
+			text := "secrets: {backup_passphrase: {file: passphrase}}\nsettings: {backup.folder: " + folder + more + "}"
+			return s.must("config", "apply", "--prune", r.file("cluster.yaml", text))
+		}
+
+		apply("")
+		contains(t, apply(""), "No changes.")
+		r.wantSetting("backup.daily", "02:30")
+
+		apply(`, backup.daily@n1: "04:00"`)
+		r.wantSetting("backup.daily", "")
+		contains(t, apply(""), "No changes.")
+
+		apply(`, backup.daily: ""`)
+		if export := s.must("config", "export"); strings.Contains(export, "04:00") {
+			t.Errorf("the schedule is not off: %s", export)
+		}
+	})
+}
+
 // TestConfigFile takes a real node through the life of a configuration file, starting with the manual's example.
 func TestConfigFile(t *testing.T) { nodetest.Run(t, testConfigFile) }
 

@@ -28,6 +28,8 @@ type section[V any] struct {
 	differ func(old, wanted V) string
 	// grantees returns the JIDs that a change gives a role or a membership. It may be nil.
 	grantees func(name string, old, wanted V) []string
+	// implied reports whether an item that the file does not list is needed all the same. It may be nil.
+	implied func(s *session, name string, wanted map[string]V) (bool, error)
 	// put and remove change an item, only through s.Executor. Without remove, items are never pruned.
 	put    func(ctx context.Context, s *session, name string, old, wanted V) error
 	remove func(ctx context.Context, s *session, name string, old V) error
@@ -85,7 +87,13 @@ func (c section[V]) compare(ctx context.Context, s *session, node *yaml.Node, fo
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(current)) {
-		if none, listed := wanted[name]; !listed && c.remove != nil {
+		none, listed := wanted[name]
+		if !listed && c.implied != nil {
+			if listed, err = c.implied(s, name, wanted); err != nil {
+				return nil, err
+			}
+		}
+		if !listed && c.remove != nil {
 			changes = append(changes, Change{Remove, c.name, name, c.differ(current[name], none), 0,
 				func(ctx context.Context) error { return c.remove(ctx, s, name, current[name]) }})
 		}

@@ -3,15 +3,19 @@ package configfile
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
 	"muster/edges/http/adminapi"
+	backups "muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/security/certs"
+	"muster/router/secret"
 )
 
 // settings has the stored values. NAME@NODE is the value for one node.
@@ -47,6 +51,7 @@ var settings = section[settingValue]{
 		name, _, _ := strings.Cut(key, "@")
 		return without(config.UsersIn(name, string(wanted)), sortedSet(config.UsersIn(name, string(old))))
 	},
+	implied: impliedSchedule,
 	put: func(ctx context.Context, s *session, key string, _, value settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
 		_, err := adminapi.OpSettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
@@ -57,6 +62,21 @@ var settings = section[settingValue]{
 		_, err := adminapi.OpSettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
+}
+
+// impliedSchedule spares the backup schedule if the file says nothing about it. Storing the passphrase sets the
+// schedule, and secrets are never pruned.
+func impliedSchedule(s *session, key string, wanted map[string]settingValue) (bool, error) {
+	isSchedule := func(key string) bool {
+		name, _, _ := strings.Cut(key, "@")
+		return name == backups.Daily.Name()
+	}
+	if !isSchedule(key) || slices.ContainsFunc(slices.Collect(maps.Keys(wanted)), isSchedule) {
+		return false, nil
+	}
+
+	passphrase, err := s.OpenSecret(secret.All()["backup_passphrase"].Name)
+	return passphrase != "", err
 }
 
 // settingValue is a value as muster settings set takes it.
