@@ -23,6 +23,7 @@ var (
 	textRTF            = phrase.New("sheet.rtf", "a text document (RTF)")
 	textXML            = phrase.New("sheet.xml", "a web page or XML")
 	textEncoding       = phrase.New("sheet.encoding", "line %d has characters in an unknown encoding: windows-1252 is usual in Western Europe, windows-1250 in Central Europe, macintosh on a Mac; %s")
+	textNUL            = phrase.New("sheet.nul", "line %d has a NUL character, so the file is damaged or in UTF-16 without a byte order mark; for UTF-16, %s")
 	textSelectEncoding = phrase.New("sheet.select-encoding", `select the character encoding and upload the file again, or save it as "CSV UTF-8"`)
 	textNoColumn       = phrase.New("sheet.no-column", "the header in line %d has no column %q: add it or, if that line is data, %s")
 	textSelectNoHeader = phrase.New("sheet.select-no-header", `select "The file has no header row"`)

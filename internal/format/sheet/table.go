@@ -126,11 +126,14 @@ func read(raw []byte, o plan) (*Table, error) {
 
 	s, err := text.Decode(raw, o.Encoding)
 	if wrong, ok := errors.AsType[*text.EncodingError](err); ok {
-		remedy := `add --encoding with the right one, or save the file as "CSV UTF-8"`
+		problem, remedy := textEncoding, `add --encoding with the right one, or save the file as "CSV UTF-8"`
+		if wrong.NUL {
+			problem, remedy = textNUL, `add --encoding utf-16le, or save the file as "CSV UTF-8"`
+		}
 		if o.Form {
 			remedy = textSelectEncoding.Text()
 		}
-		return nil, errors.New(textEncoding.Text(wrong.Line, remedy))
+		return nil, errors.New(problem.Text(wrong.Line, remedy))
 	}
 	if err != nil {
 		return nil, err

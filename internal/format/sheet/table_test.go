@@ -195,7 +195,8 @@ func TestRefused(t *testing.T) {
 		code      fault.Code
 	}{
 		{"a code page", old, Options{}, "line 2 has characters in an unknown encoding", fault.BadRequest},
-		{"UTF-16 without a mark", "a\x00,\x00b\x00", Options{}, "add --encoding", fault.BadRequest},
+		{"UTF-16 without a mark", "a\x00,\x00b\x00", Options{}, "add --encoding utf-16le", fault.BadRequest},
+		{"a NUL character", "al,x\nb\x00o,y\n", Options{}, "line 2 has a NUL character", fault.BadRequest},
 		{"no password column", "Benutzer;Name\nal;Ann\n", Options{}, `has no column "password"`, fault.BadRequest},
 		{"a heading with an unknown word", "who,password\nal,x\n", Options{}, "if that line is data, add --no-heading", fault.BadRequest},
 		{"two headings for a column", "Kennwort;Benutzer;Passwort\nx;al;y\n", Options{}, `"Kennwort" and "Passwort" may both be the column "password"`, fault.BadRequest},

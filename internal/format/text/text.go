@@ -23,6 +23,7 @@ import (
 type EncodingError struct {
 	Line     int // from 1
 	Encoding string
+	NUL      bool // the line has a NUL character, as UTF-16 without a byte order mark does
 }
 
 // Error implements error.
@@ -62,8 +63,8 @@ func Decode(raw []byte, encoding string) (string, error) {
 	number := 0
 	for line := range strings.Lines(s) {
 		number++
-		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
-			return "", &EncodingError{Line: number, Encoding: EncodingOf(raw, encoding)}
+		if nul := strings.Contains(line, "\x00"); nul || !utf8.ValidString(line) {
+			return "", &EncodingError{Line: number, Encoding: EncodingOf(raw, encoding), NUL: nul}
 		}
 	}
 	return s, nil

@@ -105,7 +105,7 @@ func (s *Sources) addFile(f file) error {
 		case errors.Is(err, errUnknownFile) && rosterExport.Match(head):
 			s.rosters, s.Found = append(s.rosters, f), append(s.Found, f.name+": contact lists")
 		case errors.Is(err, errUnknownFile) && bytes.Contains(head, []byte{0}):
-			return invalid("%s is compressed or not in UTF-8: export it as uncompressed CSV in UTF-8, or name its encoding, such as --encoding utf-16", f.name)
+			return invalid("%s is compressed or not in UTF-8: export it as uncompressed CSV in UTF-8, or name its encoding, such as --encoding utf-16le", f.name)
 		default:
 			return invalid("%s has %v: export the table as uncompressed CSV with all columns and their names, or leave out this file", f.name, err)
 		}
