@@ -17,6 +17,7 @@ import (
 	"muster/feature/operations/backups"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/format/typo"
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
@@ -148,7 +149,7 @@ func (c *backupCreateCmd) inFolder(a *app) (s adminapi.Status, err error) {
 
 // check refuses what would be in the way, before anybody has typed a passphrase.
 func (c *backupCreateCmd) check(a *app) error {
-	if word := mistyped(c.File, "verify", "create", "restore"); word != "" {
+	if word := typo.Nearest(c.File, "verify", "create", "restore"); word != "" {
 		return fault.New(fault.BadRequest, "backup", c.File, fmt.Sprintf("there is no command %s, did you mean %q? To write a backup file with that name, use ./%s", c.File, word, c.File))
 	}
 	return checkBackupOutput(a, c.File)

@@ -93,8 +93,15 @@ func (r *accessRig) namesInInterfaces(s *shell) {
 }
 
 func (r *accessRig) storedNames(s *shell) {
-	s.fails(fault.NotFound, "no such setting", "settings", "set", "directory.base", "o=x")
-	s.fails(fault.NotFound, "no such setting", "settings", "reset", "directory.base")
+	for name, hint := range map[string]string{
+		"directory.base":   "did you mean ldap.base?",
+		"callmanager.user": "did you mean cucm.user?",
+		"ldap.bsae":        "did you mean ldap.base?",
+		"nothing.like_it":  "`muster settings` lists them",
+	} {
+		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "set", name, "o=x")
+		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "reset", name)
+	}
 
 	s.must("config", "apply", r.file("1.9.yaml", "settings: {directory.base: o=x, callmanager.user: axl}"))
 	export := s.must("config", "export")

@@ -1,6 +1,11 @@
 package config
 
-import "strings"
+import (
+	"strings"
+
+	"muster/internal/fault"
+	"muster/internal/format/typo"
+)
 
 // storedPrefixes lists the settings that log entries and tables hold under another prefix. That spelling is part of the
 // data format, and no interface shows or accepts it.
@@ -30,10 +35,27 @@ func CurrentName(stored string) string {
 	return stored
 }
 
+// unknownWithHint names the setting that was probably meant. Log handlers use unknown, whose text is replicated state.
+func unknownWithHint(name string) error {
+	if len(name) > maxName {
+		return unknown(name)
+	}
+
+	var names []string
+	for _, d := range All() {
+		names = append(names, d.Name)
+	}
+	nearest := typo.Nearest(CurrentName(name), names...)
+	if nearest == "" {
+		return unknown(name)
+	}
+	return fault.New(fault.NotFound, "setting.set", name, "no such setting; did you mean "+nearest+"?")
+}
+
 // CheckName returns fault.NotFound unless a setting has that name.
 func CheckName(name string) error {
 	if d := registry[name]; d == nil {
-		return unknown(name)
+		return unknownWithHint(name)
 	} else if d.retired {
 		return d.errRetired()
 	}

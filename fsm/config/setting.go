@@ -87,7 +87,7 @@ var (
 func ValidateSetting(name, value string) error {
 	d := registry[name]
 	if d == nil {
-		return unknown(name)
+		return unknownWithHint(name)
 	}
 	if d.retired {
 		return d.errRetired()
