@@ -25,10 +25,10 @@ const unreported log.ClusterVersion = 0
 var (
 	alarmVersion = monitor.DeclareAlarm("peer-version/PEER", monitor.Warning,
 		"A peer cluster is below cluster version 9, or its release is older than 2.0 and does not report its version. Below version 9, ethical walls, user moves and file retention between the clusters can fail.",
-		"Upgrade the peer to this release. Until then it must run release 1.9, after `muster cluster version raise`.")
+		"Run `muster cluster version` on the peer. At version 9, nothing is wrong, and the alarm ends when the peer is upgraded to 2.0. Below 9, upgrade the peer to 1.9 and run `muster cluster version raise` there.")
 
 	textVersionLow        = phrase.New("alarm.peer-version-low", "peer %s has cluster version %d, and peering requires %d; upgrade the peer to this release")
-	textVersionUnreported = phrase.New("alarm.peer-version-unreported", "peer %s runs a release before 2.0, which does not report its cluster version. Peering requires version %d: upgrade the peer to this release, and until then to 1.9 with muster cluster version raise")
+	textVersionUnreported = phrase.New("alarm.peer-version-unreported", "the cluster version of peer %s is unknown, because releases before 2.0 do not report it. Check with muster cluster version on the peer that it is at least %d, which peering requires. This alarm ends when the peer is upgraded to 2.0")
 )
 
 func (f *Feature) serveVersion(context.Context, Peer, []byte) ([]byte, error) {
