@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ const ByGroup = "@group"
 
 // Tables of the user groups of rooms.
 var (
-	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → empty
+	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → empty, or the incarnation of the room's own group
 	byGroup      = fsm.NewTable("rooms.group-rooms").Since(groups.Since) // group ID, room → empty
 )
 
@@ -51,12 +52,20 @@ func secondParts(r fsm.Reader, t *fsm.Table, first string) (all []string) {
 	return all
 }
 
-// GroupsOf returns the IDs of a room's groups.
-func GroupsOf(r fsm.Reader, room jid.JID) []string {
-	return secondParts(r, MemberGroups, room.Bare().String())
+// GroupsOf returns the IDs of a room's groups. The group that a room belongs to counts only until it is deleted, so a
+// new group with its ID has no access while the room is not closed yet.
+func GroupsOf(r fsm.Reader, room jid.JID) (ids []string) {
+	name := room.Bare().String()
+	for _, id := range secondParts(r, MemberGroups, name) {
+		incarnation, _ := r.Get(MemberGroups, fsm.Key(name, id))
+		if len(incarnation) == 0 || isIncarnation(r, id, binary.BigEndian.Uint64(incarnation)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
-// WithGroup returns the JIDs of the rooms that have a group.
+// WithGroup returns the JIDs of the rooms that have a group, or are about to be closed because of its deletion.
 func WithGroup(r fsm.Reader, id string) []string { return secondParts(r, byGroup, id) }
 
 // AnyGroup reports whether any room has a group.

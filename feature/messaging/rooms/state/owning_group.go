@@ -1,6 +1,9 @@
 package state
 
 import (
+	"encoding/binary"
+
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -11,13 +14,12 @@ type OwningGroup = roomspb.OwningGroup
 
 var errNoGroupRoom = fault.Declare("room.not-of-group", fault.Conflict, "the room was deleted or belongs to another user group")
 
-// setOwningGroup ties a new room to a group, or passes on what has become of the group. Giving a closed room any
-// group by hand makes it an ordinary room.
+// setOwningGroup ties a new room to a group, or passes on what has become of the group.
 func setOwningGroup(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) error {
 	group, old := body.OwningGroup, row.OwningGroup
 	if group == nil {
-		if body.AddGroup != "" && old.GetClosed() {
-			row.OwningGroup = nil
+		if body.AddGroup != "" && old != nil {
+			groupAddedByHand(tx, row, body)
 		}
 		return nil
 	}
@@ -34,7 +36,34 @@ func setOwningGroup(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) error {
 	if group.Closed {
 		removeGroup(tx, body.Room, group.Id)
 	} else {
-		addGroup(tx, body.Room, group.Id)
+		addOwningGroup(tx, body.Room, group)
 	}
 	return nil
+}
+
+// groupAddedByHand makes a room ordinary that is closed, or is about to be because its group was deleted.
+func groupAddedByHand(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) {
+	own := row.OwningGroup
+	if !own.Closed && isIncarnation(tx, own.Id, own.Created) {
+		if body.AddGroup == own.Id {
+			addOwningGroup(tx, body.Room, own)
+		}
+		return
+	}
+
+	row.OwningGroup = nil
+	if body.AddGroup != own.Id {
+		removeGroup(tx, body.Room, own.Id)
+	}
+}
+
+func addOwningGroup(tx *fsm.Tx, room string, group *OwningGroup) {
+	addGroup(tx, room, group.Id)
+	if group.Created != 0 {
+		tx.Put(MemberGroups, fsm.Key(room, group.Id), binary.BigEndian.AppendUint64(nil, group.Created))
+	}
+}
+
+func isIncarnation(r fsm.Reader, id string, created uint64) bool {
+	return groups.Incarnation(r, groups.Group{ID: id}) == created
 }

@@ -4,8 +4,7 @@
 // occupants.
 //
 // Invariants: a room never loses its last owner unless that account is deleted or the room belongs to a group;
-// counters equal the number of rows; a
-// destroyed room leaves no data, and a deleted user no affiliation.
+// counters equal the number of rows; a destroyed room leaves no data, and a deleted user no affiliation.
 package state
 
 import (
@@ -417,7 +416,7 @@ func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
 	for _, p := range people(tx, body.Room) {
 		forgetOne(tx, body.Room, &row, &roomspb.Affiliation{Jid: p.JID, Affiliation: uint32(p.Affiliation), Nick: p.Nick})
 	}
-	for _, id := range GroupsOf(tx, jid.MustParse(body.Room)) {
+	for _, id := range secondParts(tx, MemberGroups, body.Room) {
 		removeGroup(tx, body.Room, id)
 	}
 	tx.Delete(Rooms, []byte(body.Room))
