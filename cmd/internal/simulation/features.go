@@ -16,6 +16,7 @@ func featureFamilies() []family {
 			{"share", 1, preparing, takes(aUser, aUser), (*world).share},
 			{"call", 1, 0, takes(aUser, aUser), (*world).call},
 			{"group-chat", 1, 0, takes(aUser, aUser), (*world).groupChat},
+			{"group-room", 1, 0, takes(aUser, aUser), (*world).groupRoom},
 			{"retract-file", 1, 0, takes(aUser), (*world).retractFile},
 			{"report-spam", 1, 0, nil, (*world).reportSpam},
 		}},

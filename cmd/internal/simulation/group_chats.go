@@ -48,7 +48,12 @@ func (w *world) groupChat(args []string) bool {
 
 // awaitsMembers waits until a group chat has stored a number of open invitations.
 func (w *world) awaitsMembers(room string, want int) bool {
-	return await(time.Second, func() bool {
+	return w.awaitRoom(room, time.Second, func(stored rooms.Room) bool { return len(stored.Awaited) == want })
+}
+
+// awaitRoom waits until a node of the main cluster has a room's row in a given state. A missing one is the zero value.
+func (w *world) awaitRoom(room string, timeout time.Duration, holds func(rooms.Room) bool) bool {
+	return await(timeout, func() bool {
 		m := pick(w.main.serving())
 		if m == nil {
 			return false
@@ -59,6 +64,6 @@ func (w *world) awaitsMembers(room string, want int) bool {
 			stored, _ = rooms.Get(n.State(), jid.MustParse(room))
 			return nil
 		})
-		return err == nil && len(stored.Awaited) == want
+		return err == nil && holds(stored)
 	})
 }
