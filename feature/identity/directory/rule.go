@@ -19,6 +19,7 @@ var (
 	textRulePreview  = phrase.New("directory.rule-preview", "Contact groups: %d. Rooms: %d. Nothing was changed.")
 	textRuleSaved    = phrase.New("directory.rule-saved", "Contact groups: %d. Rooms: %d. The rule is saved, and the groups are being synchronized.")
 	textRuleUnused   = phrase.New("directory.rule-unused", "no user group matches %s; check the names, ldap.groups_base and the search account's read access")
+	textRuleMisses   = phrase.New("directory.rule-misses", "%s No group matches: %s. Check the spelling, and write * for a comma in a name.")
 	textRuleNoServer = phrase.New("directory.rule-no-server", "LDAP is not configured; run muster ldap connect first")
 )
 
@@ -39,6 +40,7 @@ func (f *Feature) rule(ctx context.Context, in *directoryapi.Rule) (*directoryap
 		return nil, fault.New(fault.NotAcceptable, "directory.rule", "", textRuleNoServer.Text())
 	}
 
+	in = &directoryapi.Rule{Contacts: foldNoGroups(in.Contacts), Rooms: foldNoGroups(in.Rooms), Preview: in.Preview}
 	settings := map[string]string{
 		contactGroups:            ruleValue(in.Contacts, f.setting(contactGroups), f.contactFilter),
 		config.RoomGroups.Name(): ruleValue(in.Rooms, f.setting(config.RoomGroups.Name()), strings.TrimSpace),
@@ -74,12 +76,40 @@ func (f *Feature) rule(ctx context.Context, in *directoryapi.Rule) (*directoryap
 	case rooms == 0 && selects(in.Rooms):
 		return nil, fault.New(fault.NotFound, "directory.rule", in.Rooms, textRuleUnused.Text(in.Rooms))
 	case in.Preview || in.Contacts+in.Rooms == "":
-		out.Text = textRulePreview.Text(contacts, rooms)
+		out.Text = withMisses(textRulePreview.Text(contacts, rooms), in, out.Groups)
 		return out, nil
 	}
 
-	out.Text = textRuleSaved.Text(contacts, rooms)
+	out.Text = withMisses(textRuleSaved.Text(contacts, rooms), in, out.Groups)
 	return out, f.save(ctx, settings, "")
+}
+
+func foldNoGroups(given string) string {
+	if strings.EqualFold(strings.TrimSpace(given), directoryapi.NoGroups) {
+		return directoryapi.NoGroups
+	}
+	return given
+}
+
+// withMisses adds the names in a rule that match no group to the rule's summary.
+func withMisses(summary string, in *directoryapi.Rule, effects []directoryapi.RuleEffect) string {
+	var misses []string
+	for _, given := range []string{in.Contacts, in.Rooms} {
+		if !selects(given) || strings.HasPrefix(given, "(") {
+			continue
+		}
+		for _, name := range config.SplitItems(given) {
+			matches := func(g directoryapi.RuleEffect) bool { return state.MatchesName([]string{name}, g.Group) }
+			if !slices.ContainsFunc(effects, matches) && !slices.Contains(misses, name) {
+				misses = append(misses, name)
+			}
+		}
+	}
+
+	if len(misses) == 0 {
+		return summary
+	}
+	return textRuleMisses.Text(summary, strings.Join(misses, ", "))
 }
 
 func selects(given string) bool { return given != "" && given != directoryapi.NoGroups }
