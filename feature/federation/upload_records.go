@@ -37,6 +37,10 @@ func publicRecords(ctx context.Context, name string, nodes []cluster.Node, looku
 	return addressRecords(ctx, name, "The public name points to all nodes. With a load balancer, use its IP address instead.", nodes, lookup)
 }
 
+func isLoopbackHost(host string) bool {
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
 type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 // addressRecords returns a comment and the records that point a name to all nodes with an HTTPS port.
@@ -53,8 +57,13 @@ func addressRecords(ctx context.Context, domain, comment string, nodes []cluster
 		}
 		add("; " + comment)
 		addresses, _ := lookup(ctx, "ip", host) // a failure is reported below
+		problem := "does not resolve here"
+		if len(addresses) > 0 && !isLoopbackHost(host) { // Debian's /etc/hosts has the host's own name as 127.0.1.1
+			problem = "has only a loopback address here"
+			addresses = slices.DeleteFunc(addresses, netip.Addr.IsLoopback)
+		}
 		if len(addresses) == 0 {
-			add("; " + host + " does not resolve here. Add its IP address as: " + domain + ". 3600 IN A <address>")
+			add("; " + host + " " + problem + ". Add its IP address as: " + domain + ". 3600 IN A <address>")
 		}
 		for _, address := range addresses {
 			kind := "AAAA"

@@ -30,3 +30,19 @@ func TestUploadRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestPublicRecordsOmitLoopback(t *testing.T) {
+	lookup := func(context.Context, string, string) ([]netip.Addr, error) {
+		return []netip.Addr{netip.MustParseAddr("127.0.1.1")}, nil
+	}
+	for host, want := range map[string]string{
+		"im1.example.com": "; im1.example.com has only a loopback address",
+		"localhost":       "chat.example.com. 3600 IN A 127.0.1.1",
+	} {
+		nodes := make([]cluster.Node, 1)
+		nodes[0].Addrs = map[string]string{"https": host + ":8443"}
+		if got := publicRecords(t.Context(), "chat.example.com", nodes, lookup); len(got) != 2 || !strings.HasPrefix(got[1].Record, want) {
+			t.Errorf("%s: %q", host, got)
+		}
+	}
+}
