@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net/http"
@@ -42,7 +41,7 @@ func (c *clusterRecoverCmd) Run(a *app) error {
 	}
 	if !c.Yes {
 		fmt.Fprintf(a.errs, "\nTo continue, type the name of this node (%s): ", r.Node.Name)
-		line, _ := bufio.NewReader(a.in).ReadString('\n') // the end of the input is no name
+		line, _ := interruptibly(a.ctx, func() (string, error) { return readLine(a.in) }) // a failure is no name
 		if strings.TrimSpace(line) != r.Node.Name {
 			return fault.New(fault.NotAcceptable, "cluster.recover", r.Node.Name, "not confirmed; nothing was changed")
 		}

@@ -50,8 +50,11 @@ func (a *app) readSecret(prompt string) (string, error) {
 	in, _ := text.NewReader(a.in, "") // UTF-8 is always known
 	if f, ok := a.in.(*os.File); ok && isTerminal(f) {
 		fmt.Fprint(a.errs, prompt+": ")
-		typed, err := readUnechoed(f)
+		typed, err := readUnechoed(a.ctx, f)
 		fmt.Fprintln(a.errs)
+		if a.ctx.Err() != nil {
+			return "", fault.New(fault.NotAcceptable, "password", "", "interrupted")
+		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", fault.Wrap(err, fault.BadRequest, "password", "")
 		}
@@ -151,8 +154,8 @@ func (a *app) confirm(question, undone string) error {
 		return nil
 	}
 	fmt.Fprint(a.errs, question+" [y/N] ")
-	line, err := readLine(a.in)
-	if err != nil {
+	line, err := interruptibly(a.ctx, func() (string, error) { return readLine(a.in) })
+	if err != nil && a.ctx.Err() == nil { // an interruption is a no
 		return err
 	}
 	if line = strings.ToLower(strings.TrimSpace(line)); line != "y" && line != "yes" {

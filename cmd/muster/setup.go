@@ -36,7 +36,7 @@ func (setupCmd) alone() {}
 
 // Run writes musterd.yaml, creates or joins a cluster, starts the server, creates the first administrator and
 // configures the cluster. It skips the steps that an earlier run completed.
-func (c setupCmd) Run(a *app) (err error) {
+func (c setupCmd) Run(a *app, flags *cli) (err error) {
 	q := &questions{a: a, in: bufio.NewReader(a.in)}
 	if c.File != "" {
 		if q.file, err = readSetupFile(c.File); err != nil {
@@ -56,7 +56,7 @@ func (c setupCmd) Run(a *app) (err error) {
 	if _, err = os.Stat(a.config); !errors.Is(err, fs.ErrNotExist) {
 		err = q.completeConfig()
 	} else {
-		err = q.writeConfig()
+		err = q.writeConfig(flags.Data)
 	}
 	if err != nil {
 		return err
@@ -86,9 +86,14 @@ func (c setupCmd) Run(a *app) (err error) {
 	return q.finish(conf, certificate)
 }
 
-// writeConfig writes musterd.yaml and the certificate files, once all answers about them are valid.
-func (q *questions) writeConfig() error {
+// writeConfig writes musterd.yaml and the certificate files, once all answers about them are valid. data may be empty.
+func (q *questions) writeConfig(data string) (err error) {
 	conf, path := bootstrap.Default(), q.a.config
+	conf.Data, err = filepath.Abs(cmp.Or(data, conf.Data))
+	if err != nil {
+		return fault.Wrap(err, fault.BadRequest, "setup", data)
+	}
+
 	service, folder := serviceUserOf(conf.Data), filepath.Dir(path)
 	if err := q.file.validate(); err != nil {
 		return err

@@ -22,6 +22,9 @@ func (s *site) askBackups() error {
 
 	settings, secrets := map[string]string{backupSetting(location): location}, map[string]string{}
 	if backupSetting(location) == "backup.folder" {
+		if s.value("backup.destination") != "" { // from an earlier run; it would take precedence
+			settings["backup.destination"] = ""
+		}
 		err = s.giveBackupFolder(location)
 	} else {
 		err = s.askBackupLogin(location, settings, secrets)

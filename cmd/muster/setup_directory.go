@@ -29,7 +29,7 @@ func (s *site) askDirectory() (err error) {
 	if err != nil {
 		return err
 	}
-	in.BindDN, err = s.optional(question{text: "Search account: NAME@DOMAIN in Active Directory, otherwise its DN (empty: anonymous)"})
+	in.BindDN, err = s.optional(question{text: "Search account: NAME@DOMAIN in Active Directory, otherwise its DN"}, "anonymous")
 	if err == nil && in.BindDN != "" {
 		in.Password, err = s.required(question{text: "Its password", secret: true})
 	}
@@ -52,13 +52,13 @@ func (s *site) askTrust() (map[string]string, error) {
 		return settings, nil
 	}
 
-	_, err := s.optional(question{text: "Certificate of the CA that issued the server's certificate (file; empty: the system's CAs)", check: func(path string) error {
+	_, err := s.optional(question{text: "File with the certificate of the CA that issued the server's certificate", check: func(path string) error {
 		text, err := readCAFile(path)
 		if err == nil {
 			settings[name] = text
 		}
 		return err
-	}})
+	}}, "the system's CAs")
 	return settings, err
 }
 

@@ -39,11 +39,13 @@ func (s *site) askMailLogin(settings, secrets map[string]string) error {
 	}
 	maps.Copy(settings, trust)
 
-	user, err := s.optional(question{text: "SMTP user name (empty: no login)", usual: s.value("notify.mail_user")})
+	user, err := s.optional(question{text: "SMTP user name", usual: s.value("notify.mail_user")}, "no login")
+	if user != s.value("notify.mail_user") {
+		settings["notify.mail_user"] = user
+	}
 	if err != nil || user == "" {
 		return err
 	}
-	settings["notify.mail_user"] = user
 	secrets["mail"], err = s.required(question{text: "Its password", secret: true})
 	return err
 }

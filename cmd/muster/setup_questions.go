@@ -32,7 +32,10 @@ type questions struct {
 	administrator string // whom this run created
 }
 
-var errInputEnded = badAnswer("the input ended before all questions were answered; run muster setup again to continue")
+var (
+	errInputEnded  = badAnswer("the input ended before all questions were answered; run muster setup again to continue")
+	errInterrupted = fault.New(fault.Timeout, "setup", "", "interrupted: run muster setup again to continue")
+)
 
 // question is one value that setup needs.
 type question struct {
@@ -76,7 +79,11 @@ func (q *questions) ask(one question) (string, error) {
 func (q *questions) retry(askAndTest func() error) error {
 	for {
 		err := askAndTest()
-		ended := errors.Is(err, errInputEnded) || errors.Is(err, errLater) || q.a.ctx.Err() != nil
+		if err != nil && q.a.ctx.Err() != nil {
+			return errInterrupted
+		}
+
+		ended := errors.Is(err, errInputEnded) || errors.Is(err, errLater)
 		if err == nil || ended || q.unattended() {
 			return err
 		}
@@ -110,6 +117,10 @@ func (q *questions) prompt(one question) (string, error) {
 	}
 	fmt.Fprint(q.a.out, one.text+": ")
 	line, err := q.readAnswer(one.secret)
+	if q.a.ctx.Err() != nil {
+		q.say("")
+		return "", errInterrupted
+	}
 	if err != nil && (!errors.Is(err, io.EOF) || line == "") {
 		q.say("")
 		return "", errInputEnded
@@ -123,9 +134,9 @@ func (q *questions) prompt(one question) (string, error) {
 func (q *questions) readAnswer(secret bool) (string, error) {
 	if f, ok := q.terminal(); ok && secret {
 		defer q.say("")
-		return readUnechoed(f)
+		return readUnechoed(q.a.ctx, f)
 	}
-	return q.in.ReadString('\n')
+	return interruptibly(q.a.ctx, func() (string, error) { return q.in.ReadString('\n') })
 }
 
 // askDomain sets q.domain, unless it is known.

@@ -20,10 +20,12 @@ const (
 	savedHeader = "# Written by muster setup, which replaces this file while it begins with this line.\n"
 )
 
-// savedSettings are those that the conversation can set. One that is marked with ? is omitted while it has its default.
+// savedSettings are those that the conversation and the checklist can set, and the filter of LDAP users.
+// One that is marked with ? is omitted while it has its default.
 var savedSettings = strings.Fields(`
 	cluster.public_name ?tls.trusted_cas
-	ldap.servers ?ldap.kind ldap.bind_dn ?ldap.base ?ldap.groups_base ?ldap.users_interval ldap.groups rooms.for_groups
+	ldap.servers ?ldap.kind ?ldap.authorities ldap.bind_dn ?ldap.base ?ldap.filter ?ldap.groups_base
+	?ldap.users_interval ldap.groups rooms.for_groups
 	notify.mail_server notify.mail_to ?notify.mail_from ?notify.mail_user
 	backup.folder ?backup.destination ?backup.s3_key ?backup.sftp_host_key ?backup.daily
 	archive.max_age compliance.enabled`)

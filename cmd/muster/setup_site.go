@@ -2,12 +2,14 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -82,7 +84,9 @@ func (s *site) converse() error {
 		case errors.Is(err, errInputEnded):
 			s.say("The input has ended. Run muster setup again to answer the remaining questions.")
 			return nil
-		case err != nil && !errors.Is(err, errLater):
+		case errors.Is(err, errLater):
+			s.say("Left for later.")
+		case err != nil:
 			return err
 		}
 	}
@@ -109,8 +113,34 @@ func (s *site) item(name string) health.Item {
 	return health.Item{State: health.ItemOpen}
 }
 
-// optional asks a question whose answer may be empty.
-func (s *site) optional(one question) (string, error) {
+// optional asks a question whose answer may be empty. If Enter would repeat an earlier answer, "none" is the empty one.
+func (s *site) optional(one question, ifEmpty string) (string, error) {
+	one.usual = cmp.Or(s.previous[one.text], one.usual)
+	text, check, word := one.text, one.check, "empty"
+	if one.usual != "" {
+		word = "none"
+	}
+	one.text += " (" + word + ": " + ifEmpty + ")"
+	one.check = func(text string) error {
+		if check == nil || text == "" || isNone(text) || isLater(text) {
+			return nil
+		}
+		return check(text)
+	}
+
+	answer, err := s.ask(one)
+	if isLater(answer) {
+		return "", errLater
+	}
+	if isNone(answer) {
+		answer = ""
+	}
+	s.previous[text] = answer
+	return answer, err
+}
+
+// required asks a question whose topic is left for later if the answer is empty.
+func (s *site) required(one question) (string, error) {
 	check := one.check
 	one.check = func(text string) error {
 		if check == nil || text == "" || isLater(text) {
@@ -121,23 +151,19 @@ func (s *site) optional(one question) (string, error) {
 	one.usual = cmp.Or(s.previous[one.text], one.usual)
 
 	answer, err := s.ask(one)
-	if isLater(answer) {
+	if err != nil {
+		return "", err
+	}
+	if answer == "" || isLater(answer) {
 		return "", errLater
 	}
 	if !one.secret {
 		s.previous[one.text] = answer
 	}
-	return answer, err
+	return answer, nil
 }
 
-// required asks a question whose topic is left for later if the answer is empty.
-func (s *site) required(one question) (string, error) {
-	answer, err := s.optional(one)
-	if err == nil && answer == "" {
-		return "", errLater
-	}
-	return answer, err
-}
+func isNone(text string) bool { return strings.EqualFold(text, "none") }
 
 func isLater(text string) bool { return strings.EqualFold(text, "later") }
 
@@ -157,17 +183,29 @@ func (s *site) store(settings, secrets map[string]string) error {
 	return s.a.node.Call(s.a.ctx, http.MethodPost, "/config", configfile.Request{YAML: string(text), Secrets: secrets}, new(configfile.Plan))
 }
 
+const restoreTime = 10 * time.Second // for the settings of a failed test
+
 // try saves settings and secrets for a test, and restores the settings if it fails.
 func (s *site) try(settings, secrets map[string]string, test func() error) error {
 	if err := s.store(settings, secrets); err != nil {
 		return err
 	}
 	failure := test()
-	if failure == nil {
-		return nil
+	if failure != nil {
+		s.restore(slices.Sorted(maps.Keys(settings)))
 	}
+	return failure
+}
 
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
+// restore gives settings the values that they had before the topic, also after Ctrl-C.
+func (s *site) restore(names []string) {
+	interruptible := s.a.ctx
+	defer func() { s.a.ctx = interruptible }()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(interruptible), restoreTime)
+	defer cancel()
+	s.a.ctx = ctx
+
+	for _, name := range names {
 		var err error
 		if old := s.settings[name]; old.Source == "default" {
 			_, err = call(s.a, adminapi.OpSettingsReset, adminapi.SettingOnNode{Name: name})
@@ -178,7 +216,6 @@ func (s *site) try(settings, secrets map[string]string, test func() error) error
 			s.say("Warning: %s keeps the untested value: %s", name, describe(err))
 		}
 	}
-	return failure
 }
 
 // operate runs an operation that only its feature declares.
@@ -215,19 +252,27 @@ func (s *site) askRetention() error {
 	period, err := s.required(question{
 		text: "How long messages and uploaded files are retained, such as 90d or 2y, or forever",
 		check: func(text string) error {
-			return fits(name)(strings.Replace(strings.ToLower(text), "forever", "0s", 1))
+			value, err := config.Prepare(name, retentionPeriod(text))
+			if d, _ := time.ParseDuration(value); d > 0 && d < 24*time.Hour {
+				return badAnswer(text + " is " + declaration(name).Words(value) + "; enter at least one day, and months as days, such as 180d")
+			}
+			return err
 		},
 	})
 	if err != nil {
 		return err
 	}
 
-	period = strings.Replace(strings.ToLower(period), "forever", "0s", 1)
+	period = retentionPeriod(period)
 	if err := s.store(map[string]string{name: period}, nil); err != nil {
 		return err
 	}
 	s.say("%s = %s%s", name, period, inWords(declaration(name), period))
 	return nil
+}
+
+func retentionPeriod(answer string) string {
+	return strings.Replace(strings.ToLower(answer), "forever", "0s", 1)
 }
 
 // askSwitch shows a setting's description, which says who learns what, and asks for a decision.

@@ -137,8 +137,8 @@ func testSetupConversation(t *testing.T) {
 		"dc1", "later", // the directory
 		"smtp+plain://127.0.0.1:1", "admins@x.test", "", "later",
 		filepath.Join(first.dir, "unmounted"), "later",
-		"2 eons", "2y")
-	contains(t, out, "must be a DNS name", "must be LDAP URLs", "refused", "mount the backup storage", "must be a duration", "The input has ended")
+		"2 eons", "6m", "2y")
+	contains(t, out, "must be a DNS name", "must be LDAP URLs", "refused", "mount the backup storage", "must be a duration", "6m is 6 minutes", "Left for later", "The input has ended")
 	if export := first.must("config", "export"); strings.Contains(export, "notify.mail") {
 		t.Errorf("a mail server that failed its test was saved:\n%s", export)
 	}
@@ -161,6 +161,52 @@ func testSetupConversation(t *testing.T) {
 	if repeated := other.must("config", "export"); status != 0 || repeated != export {
 		t.Errorf("%s\nThe saved file gives\n%s\ninstead of\n%s", out, repeated, export)
 	}
+}
+
+func TestSetupEndsAtInterrupt(t *testing.T) {
+	p := emptyHost(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	in, answer := io.Pipe()
+	defer in.Close()
+	go func() {
+		_, _ = io.WriteString(answer, "create\n") // the output shows a failure
+		interrupt()
+	}()
+
+	var out shared
+	if run(ctx, []string{"--config", p.config, "setup"}, in, &out, &out) == 0 {
+		t.Error("an interrupted setup has succeeded")
+	}
+	contains(t, out.String(), "interrupted: run muster setup again")
+}
+
+func TestSetupWritesTheGivenDataDirectory(t *testing.T) {
+	p := emptyHost(t)
+	data := filepath.Join(p.dir, "elsewhere")
+	out, _ := p.setupWith([]string{"--data", data}, nil, "create", "im1.example.com", "", "", "")
+	if conf, err := bootstrap.Load(p.config); err != nil || conf.Data != data {
+		t.Errorf("%s, %v: %s", conf.Data, err, out)
+	}
+}
+
+// TestSetupTakesBackAnswers drops an SMTP login after a failed test, and an S3 destination of an earlier run.
+func TestSetupTakesBackAnswers(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		p := newPlace(t, "first")
+		p.useCertificate(certs.NewTemporary(time.Now(), []string{"x.test"}))
+		out, _ := p.setup(func() { p.start() }, "create", "x.test", "", "start", "boss", "later", "later",
+			"smtp://127.0.0.1:1", "admins@x.test", "", "", "mailer", "secret",
+			"", "", "", "", "none")
+		contains(t, out, "(none: no login) [mailer]")
+		if strings.Count(out, "Its password") != 1 {
+			t.Errorf("the login was not dropped:\n%s", out)
+		}
+
+		p.must("settings", "set", "backup.destination", "https://127.0.0.1:1/bucket")
+		folder := t.TempDir()
+		out, _ = p.setup(nil, "later", "later", "later", folder)
+		contains(t, out, "delete files in "+folder)
+	})
 }
 
 func TestPublicName(t *testing.T) {

@@ -50,7 +50,7 @@ func (q *questions) start() error {
 		select {
 		case <-time.After(waitStep):
 		case <-a.ctx.Done():
-			return fault.New(fault.Timeout, "setup", "", "interrupted: run muster setup again to continue")
+			return errInterrupted
 		}
 	}
 	return nil
