@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -70,6 +71,64 @@ func TestPushSleeper(t *testing.T) {
 		bob.write("two")
 		if relay.notified() == nil {
 			t.Error("a client that sleeps was not woken")
+		}
+	})
+}
+
+// TestPushAfterAnotherDeviceHasAcknowledged: the phone's connection is dead, and the desk empties the offline queue.
+func TestPushAfterAnotherDeviceHasAcknowledged(t *testing.T) {
+	for name, c := range map[string]struct {
+		to           string
+		acknowledges bool
+	}{
+		"the desk has the copy":     {to: "alice@example.com/phone"},
+		"the desk has the original": {to: "alice@example.com"},
+		"the phone has it too":      {to: "alice@example.com/phone", acknowledges: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pushWorld(t, 1, func(w *world, phone, bob, relay *client) {
+				phone.session.Record(router.Record{Key: []byte("key"), Timeout: 5 * time.Minute})
+				desk := w.login("alice/desk")
+				desk.send(enableCarbons)
+				desk.send("<presence><show>away</show></presence>")
+				time.Sleep(time.Second)
+
+				bob.send("<message type='chat' to='" + c.to + "'><body>hi</body></message>")
+				desk.confirm()
+				if c.acknowledges {
+					phone.confirm()
+				}
+				if n := queuedFor(w, "alice"); n != 0 || relay.notified() != nil {
+					t.Fatalf("%d messages are queued, or a phone that seems awake was woken", n)
+				}
+
+				phone.mu.Lock()
+				phone.asleep = true
+				phone.mu.Unlock()
+				time.Sleep(2 * time.Minute)
+				if woken := relay.notified() != nil; woken == c.acknowledges {
+					t.Errorf("woken: %t", woken)
+				}
+			})
+		})
+	}
+}
+
+// TestPushForMessageBeforeSecondLook: the connection is found dead only after the look that an earlier message caused.
+func TestPushForMessageBeforeSecondLook(t *testing.T) {
+	pushWorld(t, 1, func(_ *world, alice, bob, relay *client) {
+		bob.write("one")
+		alice.confirm()
+		time.Sleep(55 * time.Second)
+		bob.write("two")
+		time.Sleep(30 * time.Second)
+
+		alice.mu.Lock()
+		alice.asleep = true
+		alice.mu.Unlock()
+		time.Sleep(time.Minute)
+		if relay.notified() == nil {
+			t.Error("the phone was not woken for the second message")
 		}
 	})
 }

@@ -284,17 +284,35 @@ func (f *Feature) consider(c *router.Ctx, s state.Service, n alert.Alert, again 
 	}
 	f.wake(c, s, at, n, func(c *router.Ctx) {
 		l := lineTo(c, s)
-		if again || l.looking {
+		if again {
 			return
 		}
-		l.looking = true
+
+		looking := l.unchecked != nil
+		l.unchecked = &n
+		if looking {
+			return
+		}
+
 		c.After(lookAgain, func(c *router.Ctx) {
-			l.looking = false
-			if waits := message.Queue(c.Messages(), c.User().String()); len(waits) > 0 && waits[len(waits)-1] >= n.Number {
-				f.consider(c, s, n, true)
+			latest := *l.unchecked
+			l.unchecked = nil
+			if mayLack(c, at.ID, n.Number, latest.Number) {
+				f.consider(c, s, latest, latest == n) // a later message has not had its full time yet
 			}
 		})
 	})
+}
+
+// mayLack reports whether a session's client may lack one of the messages from first to last. The offline queue alone
+// does not show that, because another device's acknowledgement of the message or its carbon copy empties it too.
+func mayLack(c *router.Ctx, session, first, last uint64) bool {
+	if _, progress, recorded := message.SessionByID(c.Messages(), session); recorded && progress.Cursor < max(first, last) {
+		return true
+	}
+
+	queued := message.Queue(c.Messages(), c.User().String())
+	return len(queued) > 0 && queued[len(queued)-1] >= first
 }
 
 // wake tells a service of a message if its client sleeps; else it calls awake.
@@ -332,11 +350,11 @@ func (f *Feature) asleepHere(body []byte) []byte {
 
 // line is what is under way to a service of the user.
 type line struct {
-	asked   time.Time    // zero: nothing
-	next    *alert.Alert // to be told after that
-	looking bool         // its client will be looked at again
-	last    alert.Alert  // that was sent
-	retries int          // of last
+	asked     time.Time    // zero: nothing
+	next      *alert.Alert // to be told after that
+	unchecked *alert.Alert // the latest for which its client seemed awake; not nil: it will be looked at again
+	last      alert.Alert  // that was sent
+	retries   int          // of last
 }
 
 type linesKey struct{}
