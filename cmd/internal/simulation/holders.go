@@ -53,7 +53,7 @@ func (w *world) checkRights(report reporter, c *cluster, control fsm.Reader) {
 			control.Scan(t, nil, nil, func(k, v []byte) bool {
 				w.count("rows scanned")
 				for _, match := range modelJID.FindAllSubmatch(slices.Concat(k, []byte{0}, v), -1) {
-					if name := string(match[1]); w.holder(name) == nil && !revocable(control, name) && !onlyAddress(control, t, k, v) {
+					if name := string(match[1]); w.holder(name) == nil && !revocable(control, name) && !onlyAddress(control, t, k, v, userJID(name)) {
 						report("leak.row", "%s has a row of %s for the free JID %s: %q", c.name, t.Name(), userJID(name), k)
 					}
 				}
@@ -68,8 +68,8 @@ func revocable(control fsm.Reader, name string) bool {
 	return user.FormerPeer(control, userJID(name)) != ""
 }
 
-// onlyAddress reports whether a row grants nothing: a withdrawn file, a restricted group member, a roster item without a subscription, an index of those, or a read position.
-func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
+// onlyAddress reports whether a row grants a free JID nothing: a withdrawn file, a restricted group member, a roster item without a subscription, an index of those, or another user's read position.
+func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte, free string) bool {
 	if t.Name() == "roster.shelved" {
 		t = roster.Rosters // it has the same rows
 	}
@@ -81,7 +81,8 @@ func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 		return !groups.Grants(control, parts[0], parts[1]) && !groups.Grants(control, parts[1], parts[0])
 	}
 	if t.Name() == "pubsub.items" || t.Name() == "pubsub.order" {
-		return fsm.SplitKey(key)[1] == positionsNode
+		parts := fsm.SplitKey(key)
+		return parts[0] != free && parts[1] == positionsNode
 	}
 	if t.Name() == "files.files" {
 		file, _ := files.Get(control, string(key))
