@@ -132,6 +132,28 @@ func TestJoinDuringHomeMove(t *testing.T) {
 	}
 }
 
+// TestJoinDuringSlowHomeMove: the room's answer to the repeated join goes to the other home node too.
+func TestJoinDuringSlowHomeMove(t *testing.T) {
+	for lag, want := range map[time.Duration]string{8 * time.Second: "", time.Minute: stanza.TypeError} {
+		withLateNews(t, func(t *testing.T, w *world, room jid.JID, bob *client) {
+			catchUp := w.lagControlLog(2, 4)
+			moveBob(w, 1)
+			knock(bob, room)
+			time.Sleep(lag)
+			catchUp()
+			time.Sleep(2 * time.Minute)
+
+			answer := bob.lastFrom(room.String() + "/bob")
+			if answer == nil || answer.Type != want {
+				t.Errorf("after a lag of %v, the answer is %v, want the type %q", lag, answer, want)
+			}
+			if seated := bobIsIn(t, w, room); seated != (want == "") {
+				t.Errorf("after a lag of %v, bob is an occupant: %t", lag, seated)
+			}
+		})
+	}
+}
+
 func TestLateMark(t *testing.T) {
 	withLateNews(t, func(t *testing.T, w *world, room jid.JID, bob *client) {
 		w.net.Cut(host(2), host(4))
