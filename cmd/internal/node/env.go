@@ -64,7 +64,8 @@ func (n *Node) change(ctx context.Context, entries ...*log.Entry) error {
 // runJobs runs the jobs that do not wait for the router. Services may wait for them, as for the first CUCM synchronization.
 func (n *Node) runJobs() {
 	for n.version() < log.ServingVersion { // a job could delete data under the rules of an earlier release
-		if !n.tick(dutyStep) {
+		n.advanced.Wait(n.ctx, 0) // polling would let the services start first
+		if n.ctx.Err() != nil {
 			return
 		}
 	}

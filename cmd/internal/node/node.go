@@ -42,6 +42,7 @@ import (
 	"muster/replication/mesh"
 	"muster/replication/pki"
 	"muster/router"
+	"muster/router/jobs"
 	"muster/router/presencestore"
 	"muster/store"
 )
@@ -113,6 +114,7 @@ type Node struct {
 	health    healthCache
 	services  services
 	fenced    chan struct{}                   // a word that this node was declared down
+	advanced  jobs.Signal                     // either log has applied a record or a snapshot
 	moved     chan struct{}                   // a word that a member came, went or has another address
 	given     chan struct{}                   // a word that a certificate was given to this node, or taken away
 	opened    atomic.Bool                     // both logs are open
@@ -143,7 +145,7 @@ type Node struct {
 // and nothing is applied before Start.
 func Open(o Options) (*Node, error) {
 	o.complete()
-	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1)}
+	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1), advanced: jobs.NewSignal()}
 	n.pokes = rate.NewLimiter(pokesPerSecond, pokeBurst)
 	n.transfers.turn = make(chan struct{}, 1)
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
@@ -192,6 +194,7 @@ func (n *Node) openState() (err error) {
 	n.setLogLevels()
 	n.rememberTLS()
 	n.machine.OnApply(n.applied)
+	n.machine.OnReload(n.advanced.Send)
 	n.directory = replication.NewDirectory(n.machine, n.identity.Peers)
 	n.detector = n.newDetector()
 	n.mesh = mesh.New(mesh.Config{Identity: n.identity, Listen: n.o.Config.ClusterListen, Network: n.o.Network,
@@ -217,6 +220,7 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 		n.setLogLevels()
 		n.rememberTLS()
 	}
+	n.advanced.Send()
 	n.noteStart(changes)
 	if slices.ContainsFunc(changes, movesMember) {
 		select {

@@ -133,7 +133,9 @@ func (n *Node) openMessageState() (err error) {
 	if n.messageMachine, err = newMessageMachine(n.messageState); err != nil {
 		return err
 	}
+	n.messageMachine.OnReload(n.advanced.Send)
 	n.messageMachine.OnApply(func(index uint64, changes []fsm.Change) {
+		n.advanced.Send()
 		if n.routing.Load() {
 			n.router.MessageChanges(index, changes)
 		}
