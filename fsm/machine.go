@@ -302,8 +302,10 @@ func (m *Machine) Version() log.ClusterVersion { return log.ClusterVersion(m.ver
 // it, or 0. Version is lower if the machine has halted before the record that raises it.
 func (m *Machine) UnsupportedVersion() log.ClusterVersion { return log.ClusterVersion(m.needed.Load()) }
 
+var errVersion = fault.Declare("fsm.version", fault.NotSupported, "this release does not support cluster version %s; upgrade this node")
+
 func (m *Machine) haltAtVersion(index uint64, v log.ClusterVersion) {
-	cause := fault.New(fault.NotSupported, "fsm.apply", "", fmt.Sprintf("this release does not support cluster version %d; upgrade this node", v))
+	cause := errVersion.New("", fmt.Sprint(uint32(v)))
 	m.needed.Store(uint32(v))
 	m.halted.Store(&fault.Error{Code: fault.Internal, Op: "fsm.apply", Subject: fmt.Sprint(index), Err: cause})
 }

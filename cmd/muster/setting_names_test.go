@@ -93,16 +93,6 @@ func (r *accessRig) namesInInterfaces(s *shell) {
 }
 
 func (r *accessRig) storedNames(s *shell) {
-	for name, hint := range map[string]string{
-		"directory.base":   "did you mean ldap.base?",
-		"callmanager.user": "did you mean cucm.user?",
-		"ldap.bsae":        "did you mean ldap.base?",
-		"nothing.like_it":  "`muster settings` lists them",
-	} {
-		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "set", name, "o=x")
-		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "reset", name)
-	}
-
 	s.must("config", "apply", r.file("1.9.yaml", "settings: {directory.base: o=x, callmanager.user: axl}"))
 	export := s.must("config", "export")
 	contains(r.t, export, "ldap.base: o=x", "cucm.user: axl")
@@ -113,6 +103,17 @@ func (r *accessRig) storedNames(s *shell) {
 		if strings.Contains(shown, "callmanager.user") {
 			r.t.Errorf("the stored name is shown: %.300s", shown)
 		}
+	}
+
+	// These come last, because the audit log has a refused name as it was typed.
+	for name, hint := range map[string]string{
+		"directory.base":   "did you mean ldap.base?",
+		"callmanager.user": "did you mean cucm.user?",
+		"ldap.bsae":        "did you mean ldap.base?",
+		"nothing.like_it":  "`muster settings` lists them",
+	} {
+		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "set", name, "o=x")
+		s.fails(fault.NotFound, "no such setting; "+hint, "settings", "reset", name)
 	}
 }
 

@@ -35,6 +35,8 @@ func CurrentName(stored string) string {
 	return stored
 }
 
+var errMistyped = fault.Declare("setting.mistyped", fault.NotFound, "no such setting; did you mean %s?")
+
 // unknownWithHint names the setting that was probably meant. Log handlers use unknown, whose text is replicated state.
 func unknownWithHint(name string) error {
 	if len(name) > maxName {
@@ -49,7 +51,7 @@ func unknownWithHint(name string) error {
 	if nearest == "" {
 		return unknown(name)
 	}
-	return fault.New(fault.NotFound, "setting.set", name, "no such setting; did you mean "+nearest+"?")
+	return errMistyped.New(name, nearest)
 }
 
 // CheckName returns fault.NotFound unless a setting has that name.

@@ -45,7 +45,7 @@ func Paths() []Path {
 		{Nodes, "deleting all users", purge},
 		{Nodes, "the end of account.deleted_retention", "identity/account/deleted.go:protection " + purge},
 		{Nodes, "importing over deleted users", purge},
-		{Nodes, "moving all users to a peer", "peering/move/operations.go:start " + purge},
+		{Nodes, "moving all users to a peer", "peering/move/protection.go:checkProtection " + purge},
 		{Nodes, "destroying all rooms", "messaging/rooms/destroy.go:purge messaging/rooms/destroy.go:sweep messaging/rooms/group_chats.go:expired"},
 		{Nodes, "files.expiry", "filetransfer/files/deletion.go:expire filetransfer/files/deletion.go:newDeletion filetransfer/files/deletion.go:add filetransfer/files/deletion.go:decide filetransfer/files/deletion.go:commit filetransfer/files/peer_claims.go:answerClaims"},
 		{Nodes, "deleting all files", "filetransfer/files/operations.go:opDelete"},
