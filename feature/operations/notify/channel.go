@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -123,8 +124,13 @@ type trail struct {
 func (t *trail) did(what string, err error) error {
 	result := "done"
 	if err != nil {
-		result = "FAILED: " + t.clean(err.Error())
-		cleaned := &fault.Error{Code: fault.Unavailable, Op: "notify." + t.channel, Text: t.clean(what + ": " + err.Error())}
+		why := err.Error()
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+			why = "timed out waiting for a response; check the receiver and any firewall or proxy"
+		}
+
+		result = "FAILED: " + t.clean(why)
+		cleaned := &fault.Error{Code: fault.Unavailable, Op: "notify." + t.channel, Text: t.clean(what + ": " + why)}
 		if class := outside.ClassOf(err); class == outside.Temporary {
 			err = outside.After(outside.RetryAfter(err), cleaned)
 		} else {

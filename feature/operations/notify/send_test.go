@@ -107,6 +107,17 @@ func TestWebhook(t *testing.T) {
 	}
 }
 
+func TestHangingWebhook(t *testing.T) {
+	_, to := listen(t, "http", nil) // it never answers
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+
+	err := newWebhook(nil, "http://127.0.0.1:"+to.port, "", "").send(ctx, &trail{channel: webhook}, []Message{example})
+	if err == nil || !strings.Contains(err.Error(), "timed out waiting for a response") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // mailbox is a mail server that takes one mail and says how it came.
 type mailbox struct {
 	extensions []string

@@ -7,29 +7,35 @@ import (
 	"muster/monitor"
 )
 
-// subjectOf names the worst event of an email: a raised alarm before a cleared one, then a critical one, then one that
-// is still active, then the latest.
+// subjectOf names the worst state in which an email's events leave an alarm: active before cleared, then critical, then
+// the latest. It also names a critical alarm that has come and gone, unless one is active.
 func subjectOf(all []Message) string {
 	if len(all) == 1 {
 		return all[0].title()
 	}
 
-	worst, highest := all[0], 0
+	const isCritical, isActive = 1, 2
+	worst, highest, passed := all[0], 0, ""
 	for i, m := range all {
 		rank := 0
-		if m.State == raised {
-			rank += 4
-		}
 		if m.Severity == string(monitor.Critical) {
-			rank += 2
+			rank += isCritical
 		}
-		if !slices.ContainsFunc(all[i:], func(later Message) bool { return later.Name == m.Name && later.State == cleared }) {
-			rank++
+		if m.State == raised {
+			rank += isActive
 		}
-		if rank >= highest {
+
+		clears := func(later Message) bool { return later.Name == m.Name && later.State == cleared }
+		switch ended := slices.ContainsFunc(all[i+1:], clears); {
+		case ended && rank == isActive+isCritical:
+			passed = m.Name
+		case !ended && rank >= highest:
 			worst, highest = m, rank
 		}
 	}
 
+	if passed != "" && highest < isActive+isCritical {
+		return fmt.Sprintf("%s (%d alarm changes; %s was critical)", worst.title(), len(all), passed)
+	}
 	return fmt.Sprintf("%s (worst of %d alarm changes)", worst.title(), len(all))
 }

@@ -10,7 +10,9 @@ func TestSubjectNamesWorstEvent(t *testing.T) {
 		"raised warning a": "warning: a",
 		"raised critical a,raised warning b,cleared critical c":  "critical: a (worst of 3 alarm changes)",
 		"raised critical a,raised critical b,cleared critical b": "critical: a (worst of 3 alarm changes)",
-		"raised critical a,cleared critical a,raised warning b":  "critical: a (worst of 3 alarm changes)",
+		"raised critical a,cleared critical a,raised warning b":  "warning: b (3 alarm changes; a was critical)",
+		"raised critical a,cleared critical a":                   "cleared: a (2 alarm changes; a was critical)",
+		"raised critical a,cleared critical a,raised critical a": "critical: a (worst of 3 alarm changes)",
 		"raised warning a,cleared critical b":                    "warning: a (worst of 2 alarm changes)",
 		"cleared critical a,cleared warning b":                   "cleared: a (worst of 2 alarm changes)",
 	} {
