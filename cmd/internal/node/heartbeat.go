@@ -113,6 +113,9 @@ func (n *Node) nodeState() monitor.NodeState {
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Calls: int(n.drain.calls.Load()), Backlog: int(n.drain.backlog.Load()),
 		Refusing: n.drain.refusing.Load(), Busy: n.drain.busy.Load()}
+	if n.stopping.Load() { // it has declared itself down, and the last report outlives the process
+		s.Outage = ""
+	}
 	if outdated := n.outdatedMembers(); len(outdated) > 0 { // the nodes that still serve must lead, and take this one's users
 		s.Behind = monitor.OutdatedText(outdated)
 	}
