@@ -23,7 +23,7 @@ type AuditSpool interface{ SpoolAudit(audit.Event) }
 // control log.
 func (r *Router) newExecutor(features []Feature) *operation.Executor {
 	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, IsUser: r.IsMeshUser,
-		IsLocal: r.IsLocal, Record: r.recordAudit, Logger: r.logger}
+		IsLocal: r.IsLocal, IsRemote: r.IsRemote, Record: r.recordAudit, Logger: r.logger}
 	x.WasUser = func(j jid.JID) bool {
 		return user.IsStandIn(j.String()) || len(user.Holders(r.State(), j.String())) > 1
 	}

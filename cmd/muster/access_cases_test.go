@@ -345,7 +345,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"group.list": {{cli: "group list", web: "GET groups", shows: group}},
 		"group.put": {{in: object{"name": group, "body": object{"nodes": []string{"n1"}, "ha": true}}, cli: "group put " + group + " n1", web: "POST groups?nodes=n1&ha=1&name=" + group,
 			prepare: first("group.put", object{"name": group, "body": object{"nodes": []string{"n1"}}})}},
-		"group.remove": {{in: object{"name": "spare"}, cli: "group remove spare", web: "POST groups?name=spare", prepare: first("group.put", object{"name": "spare"})}},
+		"group.remove": {{in: object{"name": "spare"}, cli: "group remove spare", web: "POST groups?remove=1&name=spare", prepare: first("group.put", object{"name": "spare"})}},
 		"group.show":   {{in: object{"name": group}, shows: "n1"}},
 		"ha.failover":  {{in: object{"node": "n1"}, cli: "ha failover n1", web: "POST nodes/n1/failover", fails: "no other node"}},
 		"ha.fallback":  {{in: object{"node": "n1"}, cli: "ha fallback n1", web: "POST nodes/n1/fallback", fails: "nothing to do"}},

@@ -149,7 +149,9 @@ func (r *accessRig) checkUnknownNames(o operation.Operation, c accessCase) {
 var asksItself = []string{"node.remove"}
 
 func (r *accessRig) checkConsent(o operation.Operation, c accessCase) {
-	if !o.AlwaysDestroys() && o.Name != "certs.forget" || slices.Contains(asksItself, o.Name) {
+	if o.Name == "sync.resolve" {
+		c = c.with("decision", "replace")
+	} else if !o.AlwaysDestroys() && o.Name != "certs.forget" || slices.Contains(asksItself, o.Name) {
 		return
 	}
 

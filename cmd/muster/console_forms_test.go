@@ -174,9 +174,15 @@ func testConsoleChanges(t *testing.T) {
 	nodetest.Step(t, "daily backups", r.dailyBackups)
 	nodetest.Step(t, "bans", r.bans)
 	nodetest.Step(t, "holds", r.holds)
+	nodetest.Step(t, "holds on domains and rooms", r.holdsBeyondUsers)
+	nodetest.Step(t, "email addresses and federation", r.emailOrFederated)
 	nodetest.Step(t, "email addresses", r.emailAddresses)
 	nodetest.Step(t, "stale pages", r.stalePages)
 	nodetest.Step(t, "absences", r.absences)
+	nodetest.Step(t, "omitted fields", r.omittedFields)
+	nodetest.Step(t, "redundancy groups", r.redundancyGroups)
+	nodetest.Step(t, "sites and modes", r.sitesAndModes)
+	nodetest.Step(t, "failing webhook", r.failingWebhook)
 	nodetest.Step(t, "user groups", r.userGroups)
 	nodetest.Step(t, "webhooks", r.webhookForms)
 	nodetest.Step(t, "unchanged forms", r.unchangedForms)
@@ -294,7 +300,7 @@ func (r *accessRig) userGroups() {
 	r.answers(r.form("new-usergroup", "users"), []string{"name", "Night/Shift", "users", "berg@mail.test"}, http.StatusOK, ">Night/Shift</h1>", alice)
 	r.refuses(r.form("new-usergroup", "users"), []string{"name", "night/shift"}, "already a user group")
 
-	r.answers(r.form(page, "users"), []string{"users", "bob"}, http.StatusOK, "2 members")
+	r.answers(r.form(page, "users"), []string{"users", "bob; alice，bob"}, http.StatusOK, "2 members")
 	if _, found := r.console(page+"?search=berg", nil); !strings.Contains(found, alice) || strings.Contains(found, bob) {
 		r.t.Error("the search does not filter the members")
 	}
@@ -340,7 +346,7 @@ var integrationLink = regexp.MustCompile(`href="/console/(integrations/[a-z-]+)"
 
 func (r *accessRig) unchangedForms() {
 	r.must("usergroup.create", object{"name": "desk"})
-	pages := []string{"backups", "settings?which=all", "rooms/" + ward, "users/" + alice + "/edit", "usergroups/desk"}
+	pages := []string{"backups", "settings?which=all", "rooms/" + ward, "users/" + alice + "/edit", "usergroups/desk", "groups", "nodes/n1"}
 	_, index := r.console("features", nil)
 	for _, m := range integrationLink.FindAllStringSubmatch(index, -1) {
 		if m[1] != "integrations/add" && !slices.Contains(pages, m[1]) {

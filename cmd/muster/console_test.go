@@ -237,7 +237,7 @@ func (r *accessRig) roomPages() {
 	if status, _ := r.console("rooms/"+room, submission(page, "description", "mine")); status != http.StatusUnprocessableEntity {
 		r.t.Errorf("a conflict is answered with %d", status)
 	}
-	r.console("rooms/"+room+"/members", url.Values{"jid": {"bob, guest@remote.test"}, "affiliation": {"member"}})
+	r.console("rooms/"+room+"/members", url.Values{"jid": {"bob, guest@remote.test"}, "affiliation": {"member"}, "allow_unknown": {"on"}})
 	got := r.must("room.show", object{"room": room})
 	if got["name"] != "Ward" || got["moderated"] != true || got["public"] != false || got["max_occupants"] != 7.0 || got["password"] != true ||
 		got["description"] != "theirs" || len(got["affiliations"].([]any)) != 3 {

@@ -9,6 +9,7 @@ import (
 	roles "muster/feature/identity/roles/state"
 	"muster/feature/records/state"
 	"muster/internal/admin/complianceapi"
+	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
 )
@@ -17,6 +18,11 @@ var (
 	textHeld        = phrase.New("compliance.held", "Legal hold %s is in effect. Earlier messages are being copied from the message archive; nothing is deleted meanwhile.")
 	textHeldUnknown = phrase.New("compliance.held-unknown", "%s These JIDs are no current users or rooms: %s.")
 	textExtended    = phrase.New("compliance.extended", "The existing legal hold %s was extended, and retains its earlier JIDs and reason.")
+	textHeldDomain  = phrase.New("compliance.held-domain", "%s It does not cover the users of a domain, only the messages of the server or component itself: %s.")
+	textLongReason  = phrase.New("compliance.long-reason", "a legal hold's reasons are limited to %d bytes together; shorten this one or leave it out")
+
+	textNoDomainHold = phrase.New("compliance.no-domain-hold", "there is no user or room %s, and a legal hold cannot cover the users of a domain. "+
+		"Hold a user group, or set a retention rule for the domain. For the messages of a server or component itself, use --allow-unknown")
 )
 
 // actor returns who is responsible for a call: the caller, or the owner of the caller's API token.
@@ -35,12 +41,19 @@ func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
 }
 
 func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*complianceapi.Done, error) {
+	var domains []string
 	for i, text := range in.JIDs {
 		name, err := parseJID(f.r.State(), "jids", text)
 		if err != nil {
 			return nil, err
 		}
+		if !strings.Contains(name, "@") {
+			domains = append(domains, name)
+		}
 		in.JIDs[i] = name
+	}
+	if len(domains) > 0 && !in.AllowUnknown {
+		return nil, fault.New(fault.NotFound, "compliance.hold", "jids", textNoDomainHold.Text(domains[0]))
 	}
 	in.Name = strings.TrimSpace(in.Name)
 
@@ -56,6 +69,9 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 	former, unknown := f.withoutAccount(in.JIDs)
 	earlier, extends := f.holdNamed(in.Name)
 	reason := joinReasons(earlier, in.Reason, len(unknown) > 0)
+	if len(reason) > state.MaxReason {
+		return nil, fault.New(fault.TooLarge, "compliance.hold", "reason", textLongReason.Text(state.MaxReason-len(unknownAllowed)))
+	}
 	by, _ := f.actor(ctx)
 
 	defer f.unmatched.expire()
@@ -78,6 +94,9 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 	if others := slices.Concat(former, unknown); len(others) > 0 {
 		text = textHeldUnknown.Text(text, strings.Join(others[:min(len(others), 20)], ", "))
 	}
+	if len(domains) > 0 {
+		text = textHeldDomain.Text(text, strings.Join(domains, ", "))
+	}
 	return &complianceapi.Done{Sentence: operation.Sentence{Text: text}}, nil
 }
 
@@ -96,7 +115,7 @@ func joinReasons(earlier state.Hold, added string, allowUnknown bool) string {
 	switch {
 	case reason == "":
 		reason = added
-	case !strings.Contains(reason, added) && len(reason+"; "+added+unknownAllowed) <= state.MaxReason: // the audit log has it anyway
+	case added != "" && !strings.Contains("; "+reason+"; ", "; "+added+"; "):
 		reason += "; " + added
 	}
 

@@ -36,13 +36,22 @@ func (f *Feature) withoutAccount(names []string) (former, unknown []string) {
 		j, _ := jid.Parse(name) // the zero JID is unknown
 		switch {
 		case f.r.IsMeshUser(j) || x.IsRoom(j):
-		case x.WasUser(j) || len(state.PresentNames(f.r.State(), name)) > 0:
+		case x.WasUser(j) || len(state.PresentNames(f.r.State(), name)) > 0 || f.wasRoom(j):
 			former = append(former, name)
 		default:
 			unknown = append(unknown, name)
 		}
 	}
 	return former, unknown
+}
+
+// wasRoom reports whether this node has records of a room. A destroyed room leaves no other trace.
+func (f *Feature) wasRoom(j jid.JID) bool {
+	const budget = 10 // records; the first in the room's index is usually the room's
+	if j.Local == "" || f.r.Messages() == nil || !f.r.Serves(j.Domain) || f.r.IsLocalDomain(j.Domain) {
+		return false
+	}
+	return len(state.Search(f.r.Messages(), state.Query{Room: j.String(), Max: 1}, budget).Records) > 0
 }
 
 // unmatchedEvery is how often the holds are checked, which can take a lookup for each user.

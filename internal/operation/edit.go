@@ -11,6 +11,17 @@ import (
 // Patches marks an edit in which a field that is left out keeps its value. Without it, the input replaces all values.
 func Patches(o *Operation) { o.Patches = true }
 
+// Patched returns the new value of a text field with the tag clear:"none".
+func Patched(given, current string) string {
+	switch strings.TrimSpace(given) {
+	case "":
+		return current
+	case "none":
+		return ""
+	}
+	return given
+}
+
 // Editing gives an operation the current values, from which its form starts. The input's first field names the object.
 // current fills in the other fields, and leaves them empty if there is no such object yet.
 func Editing[In any](o Operation, current func(ctx context.Context, in *In) error) Operation {

@@ -32,6 +32,8 @@ type Executor struct {
 	IsUser func(user jid.JID) bool
 	// IsLocal reports whether a user's JID belongs to this cluster, even without an account.
 	IsLocal func(user jid.JID) bool
+	// IsRemote reports whether a JID outside this cluster can be reached, as by federation.
+	IsRemote func(j jid.JID) bool
 	// WasUser reports whether a deleted or renamed user had a JID.
 	WasUser func(user jid.JID) bool
 	// ByEmail returns the users who log in with an email address. It may be nil.

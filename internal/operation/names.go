@@ -48,6 +48,7 @@ type targetField struct {
 	index []int
 	kind  string
 	also  []string
+	clear string // the value that is no name, but empties the field
 }
 
 func (f targetField) protected() bool        { return f.kind == targetJID || f.kind == targetOrIP }
@@ -82,7 +83,8 @@ func targetOf(declared reflect.StructField) (f targetField, ok bool) {
 	}
 
 	also := strings.FieldsFunc(declared.Tag.Get("also"), func(r rune) bool { return r == ',' })
-	return targetField{name: fieldName(declared.Tag), index: declared.Index, kind: kind, also: also}, ok
+	f = targetField{name: fieldName(declared.Tag), index: declared.Index, kind: kind, also: also, clear: declared.Tag.Get("clear")}
+	return f, ok
 }
 
 // Names returns what the field names: any of "user", "room" and "group". A form suggests such names.
@@ -173,14 +175,23 @@ func (x *Executor) ResolveUser(name string) (string, error) {
 	return x.resolve(Operation{}, targetField{also: []string{alsoUnknown}}, strings.TrimSpace(name), false)
 }
 
+// ResolveParty is ResolveUser for a name that may also be a federated user's.
+func (x *Executor) ResolveParty(name string) (string, error) {
+	return x.resolve(Operation{}, targetField{also: []string{alsoUnknown, alsoFederated}}, strings.TrimSpace(name), false)
+}
+
 // resolve returns the JID that a name stands for. asked: the caller accepts one that matches nothing.
 func (x *Executor) resolve(o Operation, f targetField, name string, asked bool) (string, error) {
-	if name == "" || f.kind == targetOrIP && isIP(name) {
+	if name == "" || name == f.clear || f.kind == targetOrIP && isIP(name) {
 		return name, nil
 	}
 
 	found := x.matches(f, name)
 	if len(found) == 1 {
+		takesFederated := asked || f.takes(alsoFederated)
+		if j, ok := canonical(name); ok && takesFederated && j.String() != found[0] && x.isRemote(j) {
+			return "", fault.New(fault.BadRequest, o.Name, name, textEmailOrFederated.Text(name, found[0]))
+		}
 		return found[0], nil
 	}
 	if len(found) > 1 {
@@ -267,6 +278,8 @@ func (x *Executor) room(j jid.JID) (hosted, exists bool) {
 
 func (x *Executor) wasUser(j jid.JID) bool { return x.WasUser != nil && x.WasUser(j) }
 
+func (x *Executor) isRemote(j jid.JID) bool { return x.IsRemote != nil && x.IsRemote(j) }
+
 func (x *Executor) isDomain(name string) bool {
 	return x.Domains != nil && slices.Contains(x.Domains(), strings.ToLower(name))
 }
@@ -309,7 +322,11 @@ func (x *Executor) complete(f targetField, name string) string {
 func (x *Executor) refuseUnknown(o Operation, f targetField, name string) error {
 	j, valid := canonical(name)
 	hosted, _ := x.room(j.Bare())
+	canAsk := reflect.PointerTo(o.in).Implements(reflect.TypeFor[Lenient]())
+
+	// Without a route to its domain, a JID is more likely a mistyped email address.
 	foreign := valid && !hosted && x.IsLocal != nil && !x.IsLocal(j.Bare())
+	federated := foreign && (!canAsk || x.isRemote(j.Bare()))
 
 	text := textNoUser
 	switch {
@@ -319,14 +336,17 @@ func (x *Executor) refuseUnknown(o Operation, f targetField, name string) error 
 		text = textNoRoom
 	case !valid && strings.Contains(name, "@"):
 		return fault.New(fault.BadRequest, o.Name, name, jid.ExplainUser(name))
-	case f.takes(alsoFederated) && foreign, f.takes(alsoFormer) && x.wasUser(j.Bare()):
+	case f.takes(alsoFederated) && federated, f.takes(alsoFormer) && x.wasUser(j.Bare()):
 		return nil
 	case f.takesRooms():
 		text = textNoUserOrRoom
 	}
 
 	reason := text.Text(name)
-	if reflect.PointerTo(o.in).Implements(reflect.TypeFor[Lenient]()) {
+	if f.kind == targetOrDomain {
+		reason = textAskForDomain.Text(reason)
+	}
+	if canAsk {
 		reason = textAskForUnknown.Text(reason)
 	}
 	return fault.New(fault.NotFound, o.Name, name, reason)

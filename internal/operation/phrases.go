@@ -15,6 +15,10 @@ var (
 	textNoRoom        = phrase.New("name.no-room", "there is no such room: %s")
 	textNoUserOrRoom  = phrase.New("name.no-user-or-room", "there is no user or room %s")
 	textAmbiguous     = phrase.New("name.ambiguous", "the name %s is ambiguous: enter the full JID, which is one of %s")
-	textAskForUnknown = phrase.New("name.ask-for-unknown", "%s. For a whole domain, write @DOMAIN. For another JID without an account here, use --allow-unknown")
+	textAskForDomain  = phrase.New("name.ask-for-domain", "%s. For a whole domain, write @DOMAIN")
+	textAskForUnknown = phrase.New("name.ask-for-unknown", "%s. For a JID without an account here, use --allow-unknown")
 	textUnconfirmed   = phrase.New("loss.unconfirmed", "%s Nothing was changed. To confirm, add --yes (REST API: ?confirm=true)")
+
+	textEmailOrFederated = phrase.New("name.email-or-federated",
+		"%s may be a federated user, but is also the email address of %s. Enter that JID, or end the address with a dot for the federated user")
 )

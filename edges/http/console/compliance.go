@@ -3,6 +3,7 @@ package console
 import (
 	"mime"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -108,6 +109,11 @@ func showHolds(q *request) error {
 		return err
 	}
 	return q.page("complianceholds", holds)
+}
+
+// DomainsAmong returns the JIDs without a local part.
+func (v *view) DomainsAmong(jids []string) []string {
+	return slices.DeleteFunc(slices.Clone(jids), func(name string) bool { return strings.Contains(name, "@") })
 }
 
 func placeHold(q *request) error {

@@ -330,7 +330,7 @@ func (q *request) run(v *operationView) error {
 // wallParty matches the start of a party of an ethical wall, whose name may contain spaces and commas.
 var wallParty = regexp.MustCompile(`(?:^|[,\s]+)((?:group|ldap|domain):)`)
 
-// splitList reads a list field: items separated by commas or white space, wall parties, or one JSON object on each line.
+// splitList reads a list field: items separated by commas, semicolons or white space, wall parties, or one JSON object on each line.
 func splitList(text string) []string {
 	text = strings.TrimSpace(text)
 	first := wallParty.FindStringIndex(text)
@@ -341,7 +341,7 @@ func splitList(text string) []string {
 	if parties || strings.HasPrefix(text, "{") {
 		return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	}
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(",;，；、", r) || unicode.IsSpace(r) })
 }
 
 // runView runs an operation with the given form values and keeps its output in v.

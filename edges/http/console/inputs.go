@@ -134,7 +134,7 @@ func (q *request) editedValues(o operation.Operation, object string) (map[string
 		if e.value != e.current {
 			edited = true
 			values[e.Name] = valuesOf(e.Field, cmp.Or(e.value, e.Tag().Get("clear")))
-		} else if !o.Patches {
+		} else if !o.Patches || e.Required() {
 			values[e.Name] = valuesOf(e.Field, e.current)
 		}
 	}

@@ -60,6 +60,11 @@ func (q *request) tracePage(query tracing.TraceQuery) (got tracing.Traces, err e
 	if before, invalid := time.Parse(time.RFC3339Nano, q.FormValue("before")); invalid == nil {
 		query.Until = before
 	}
+	for _, resolved := range []*string{&query.User, &query.With} {
+		if *resolved != "" {
+			*resolved = literally(bareOf(*resolved))
+		}
+	}
 
 	for _, query.Limit = range []int{tracedPerPage + 1, 10 * tracedPerPage} {
 		got, err = execute(q, adminapi.OpMessageTrace, adminapi.Body[tracing.TraceQuery]{Body: query})

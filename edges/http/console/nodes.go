@@ -305,44 +305,6 @@ func rebalance(q *request) error {
 	return q.done(Root+"nodes", done)
 }
 
-// putGroup makes or changes a redundancy group: its nodes are those that are ticked.
-func putGroup(q *request) error {
-	if err := q.ParseForm(); err != nil {
-		return err
-	}
-	g := adminapi.Group{Name: strings.TrimSpace(q.PostFormValue("name")), Nodes: q.PostForm["nodes"], HA: q.PostFormValue("ha") != ""}
-	var err error
-	if len(g.Nodes) == 0 {
-		_, err = execute(q, adminapi.OpGroupRemove, adminapi.ByGroup{Name: g.Name})
-	} else {
-		_, err = execute(q, adminapi.OpGroupPut, adminapi.PutGroup{Name: g.Name, Body: g})
-	}
-	q.c.watch.renew()
-	if err != nil {
-		return q.again(showGroups, err)
-	}
-	return q.done(Root+"nodes", "groups.saved", g.Name)
-}
-
-func showGroups(q *request) error {
-	groups, err := execute(q, adminapi.OpGroupList, operation.None{})
-	if err != nil {
-		return err
-	}
-	p := q.picture()
-	return q.page("groups", map[string]any{"Groups": groups, "Nodes": p.Nodes, "Mode": p.Status.Mode, "Modes": modes})
-}
-
-func setMode(q *request) error {
-	mode := q.PostFormValue("mode")
-	_, err := execute(q, adminapi.OpAssignMode, adminapi.SetMode{Mode: mode})
-	q.c.watch.renew()
-	if err != nil {
-		return q.again(showGroups, err)
-	}
-	return q.done(Root+"groups", "groups.modeset")
-}
-
 // raiseVersion lets the cluster use what its release brings.
 func raiseVersion(q *request) error {
 	v, err := execute(q, adminapi.OpClusterVersion, operation.None{})

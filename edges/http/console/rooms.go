@@ -202,7 +202,7 @@ func configureRoom(q *request) error {
 
 // setMembers gives one or more JIDs an affiliation: all of them or none.
 func setMembers(q *request) error {
-	room, all := q.PathValue("room"), splitList(strings.ReplaceAll(q.PostFormValue("jid"), ";", ","))
+	room, all := q.PathValue("room"), splitList(q.PostFormValue("jid"))
 	if q.PostForm.Has("listed") { // one JID, which may contain a separator
 		all = []string{literally(q.PostFormValue("jid"))}
 	}

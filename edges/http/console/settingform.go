@@ -95,8 +95,16 @@ func fingerprint(text string) string {
 // edit compares a posted field with the value that the page showed and with the current one.
 // A request without a fingerprint is taken to have seen the current value.
 func (q *request) edit(name, current string) (value string, conflict bool) {
-	posted, was := typed(q.PostForm.Get(name)), cmp.Or(q.PostForm.Get(wasField+name), fingerprint(current))
-	if !q.PostForm.Has(name) || fingerprint(posted) == was || posted == typed(current) {
+	if !q.PostForm.Has(name) {
+		return current, false
+	}
+	return q.compare(name, typed(q.PostForm.Get(name)), current)
+}
+
+// compare is edit for a value that is not posted as one text, such as that of checkboxes.
+func (q *request) compare(name, posted, current string) (value string, conflict bool) {
+	was := cmp.Or(q.PostForm.Get(wasField+name), fingerprint(current))
+	if fingerprint(posted) == was || posted == typed(current) {
 		return current, false
 	}
 	return posted, was != fingerprint(current)

@@ -5,11 +5,21 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
+	"muster/fsm/cluster"
 	"muster/monitor"
 )
 
 func setSite(q *request, node string) error {
-	_, err := execute(q, adminapi.OpNodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
+	n, known := cluster.NodeByName(q.c.o.State, node) // the operation refuses an unknown one
+	site, conflict := q.compare("site", typed(q.PostFormValue("site")), n.Site)
+	if conflict {
+		return q.conflict(q.texts.say("node.site"))
+	}
+	if known && site == n.Site {
+		return nil
+	}
+
+	_, err := execute(q, adminapi.OpNodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: &site}})
 	return err
 }
 

@@ -75,7 +75,7 @@ type GroupName struct {
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
 	Group string   `json:"group" label:"Group" arg:"" help:"Name of the ethical wall group."`
-	Users []string `json:"users" label:"Users" arg:"" account:"any" also:"unknown" help:"JIDs of local or federated users."`
+	Users []string `json:"users" label:"Users" arg:"" account:"any" also:"unknown,federated" help:"JIDs of local or federated users."`
 }
 
 // names returns parties as administrators write them, with the present names of their groups.

@@ -17,8 +17,8 @@ import (
 
 // Pair is the input of wall.check.
 type Pair struct {
-	From string `json:"from" label:"Sender or watcher" arg:"" account:"any" also:"unknown,domain" help:"JID of the sender or watcher."`
-	To   string `json:"to" label:"Recipient" arg:"" account:"any" also:"unknown,domain" help:"JID of the recipient."`
+	From string `json:"from" label:"Sender or watcher" arg:"" account:"any" also:"unknown,federated,domain" help:"JID of the sender or watcher."`
+	To   string `json:"to" label:"Recipient" arg:"" account:"any" also:"unknown,federated,domain" help:"JID of the recipient."`
 }
 
 // Reachability is the output of wall.check.

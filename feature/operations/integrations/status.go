@@ -38,6 +38,9 @@ type Status struct {
 	Servers []Server `json:"servers"`
 }
 
+// IsFailing reports whether a server needs attention.
+func (s Status) IsFailing() bool { return slices.ContainsFunc(s.Servers, Server.failing) }
+
 // Server is one server of a system, as one node sees it.
 type Server struct {
 	System  string        `json:"system"`

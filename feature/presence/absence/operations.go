@@ -29,7 +29,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("absence.list", operation.Reader, "List the users who have an absence.", f.list),
 		operation.New("absence.show", operation.Reader, "Show a user's absence.", f.show),
-		operation.Editing(operation.New("absence.set", operation.HelpDesk, "Set a user's absence, which contacts see even while the user is offline.", f.set, operation.Commits), f.current),
+		operation.Editing(operation.New("absence.set", operation.HelpDesk, "Set or change a user's absence, which contacts see even while the user is offline.", f.set, operation.Commits, operation.Patches), f.current),
 		operation.New("absence.clear", operation.HelpDesk, "End a user's absence.", f.clear, operation.Commits),
 	}
 }
@@ -43,8 +43,8 @@ type Who struct {
 type Change struct {
 	User    string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Message string `json:"message" label:"Message" arg:"" help:"Message shown to contacts, such as: On leave."`
-	Until   string `json:"until" label:"Back on" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), or an RFC 3339 time (default: until cleared)."`
-	Deputy  string `json:"deputy" label:"Deputy" account:"any" also:"unknown" help:"JID of the user whom contacts should ask instead."`
+	Until   string `json:"until" label:"Back on" clear:"none" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), an RFC 3339 time, or none for no end. If omitted, a current absence keeps its end."`
+	Deputy  string `json:"deputy" label:"Deputy" account:"any" also:"unknown" clear:"none" help:"JID of the user whom contacts should ask instead, or none. If omitted, a current absence keeps its deputy."`
 }
 
 // AuditSubject implements operation.Described. It omits the message, which can be about health and would outlast the user's purge.
@@ -144,14 +144,19 @@ func (f *Feature) set(ctx context.Context, in *Change) (*Shown, error) {
 		return nil, fault.New(fault.NotAcceptable, "absence", in.User, textNoPresence.Text(u.String()))
 	}
 
+	now, err := f.show(ctx, &Who{in.User})
+	if err != nil {
+		return nil, err
+	}
+
 	var a choices.Absence
 	if a.Text, err = checkMessage(in.Message); err != nil {
 		return nil, err
 	}
-	if a.Until, err = parseEnd(in.Until); err != nil {
+	if a.Until, err = parseEnd(operation.Patched(in.Until, now.Until)); err != nil {
 		return nil, err
 	}
-	if a.Deputy, err = f.findDeputy(in.Deputy, u); err != nil {
+	if a.Deputy, err = f.findDeputy(operation.Patched(in.Deputy, now.Deputy), u); err != nil {
 		return nil, err
 	}
 

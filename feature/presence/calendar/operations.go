@@ -26,7 +26,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return append(secret.Operations[Done](accountPassword, f.secretOwner),
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
-		operation.Editing(operation.New("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person, operation.Commits), f.currentChoice),
+		operation.Editing(operation.New("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person, operation.Commits, operation.Patches), f.currentChoice),
 	)
 }
 
@@ -257,7 +257,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 type Choice struct {
 	User     string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Calendar string `json:"calendar" label:"Show calendar presence" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
-	Mailbox  string `json:"mailbox" label:"Mailbox address" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
+	Mailbox  string `json:"mailbox" label:"Mailbox address" clear:"none" help:"Email address of the user's mailbox, or none for the cluster-wide pattern. If omitted, it stays unchanged."`
 }
 
 func (f *Feature) currentChoice(_ context.Context, in *Choice) error {
@@ -280,7 +280,10 @@ func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
 	if err != nil {
 		return nil, err
 	}
-	return in, f.router.Propose(ctx, state.PersonEntry(who, state.Person{Off: in.Calendar == "off", Mailbox: in.Mailbox}))
+
+	out := *in
+	out.Mailbox = operation.Patched(in.Mailbox, state.Of(f.router.State(), u.Name).Mailbox)
+	return &out, f.router.Propose(ctx, state.PersonEntry(who, state.Person{Off: in.Calendar == "off", Mailbox: out.Mailbox}))
 }
 
 // Done says what was done.

@@ -98,6 +98,13 @@ type Resolution struct {
 	All      bool   `json:"all" label:"All re-created users" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
 }
 
+func resolutionLoss(_ context.Context, in *Resolution, loss string) string {
+	if in.Decision != "replace" {
+		return ""
+	}
+	return loss
+}
+
 func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 	keep, address := in.Decision == "keep", ""
 	if in.All == (in.User != "") || !keep && (in.All || in.Decision != "replace") {

@@ -74,8 +74,8 @@ type AuditLine struct {
 // NewExport is the input of compliance.export.
 type NewExport struct {
 	Format      string   `json:"format" label:"Format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
-	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,domain" help:"User ID or JID of the other party."`
+	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,federated,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,federated,domain" help:"User ID or JID of the other party."`
 	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
@@ -170,11 +170,11 @@ type Done struct {
 // NewHold is the input of compliance.hold.
 type NewHold struct {
 	Name   string   `json:"name" label:"Name" arg:"" help:"Name of the hold, such as a case number."`
-	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" account:"or-domain" also:"room" help:"Usernames, JIDs or email addresses of the users, and names or JIDs of the MUC rooms."`
+	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" account:"any" also:"room,domain" help:"Usernames, JIDs or email addresses of the users, and names or JIDs of the MUC rooms."`
 	Group  string   `json:"group" label:"User group" group:"" help:"Name or ID of a user group whose present and future members the hold covers."`
 	Reason string   `json:"reason" label:"Reason" help:"Reason for the hold."`
 
-	AllowUnknown bool `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept domains, and the JIDs of former, future and federated users."`
+	AllowUnknown bool `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept the JIDs of former, future and federated users, and of servers and components."`
 }
 
 // AllowsUnknown implements operation.Lenient.
@@ -282,8 +282,8 @@ type RuleLine struct {
 
 // Search is the input of compliance.search.
 type Search struct {
-	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
-	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,domain" help:"User ID or JID of the other party."`
+	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,federated,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,federated,domain" help:"User ID or JID of the other party."`
 	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`

@@ -166,7 +166,7 @@ type RoomAffiliation struct {
 	Affiliation string `json:"affiliation" label:"Affiliation" arg:"" enum:"owner,admin,member,none,outcast" help:"New affiliation."`
 
 	MoreJIDs     []string `json:"more_jids" label:"More users" arg:"" optional:"" account:"or-domain" also:"federated" help:"Further users or domains. All get the affiliation, or none does."`
-	AllowUnknown bool     `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept the JID of a former or future user for a ban."`
+	AllowUnknown bool     `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept the JID of a former or future user for a ban, and a JID in a domain that is not federated."`
 }
 
 // AllowsUnknown implements operation.Lenient. A removal is refused only if the room does not list the JID either.

@@ -14,7 +14,11 @@ func (o *Operator) setMode(ctx context.Context, in *adminapi.SetMode) (adminapi.
 func (o *Operator) assignUsers(ctx context.Context, a adminapi.Assign) (adminapi.Done, error) {
 	users := make([]string, 0, len(a.Users))
 	for _, s := range a.Users {
-		u, err := o.find(ctx, s)
+		name, err := o.executor.ResolveUser(s)
+		if err != nil {
+			return adminapi.Done{}, err
+		}
+		u, err := o.find(ctx, name)
 		if err != nil {
 			return adminapi.Done{}, err
 		}

@@ -11,6 +11,7 @@ import (
 
 // Register adds the node's own operations to an executor.
 func (o *Operator) Register(x *operation.Executor) {
+	o.executor = x
 	x.Add(append(o.Operations(), listOperations(x))...)
 }
 

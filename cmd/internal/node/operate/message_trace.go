@@ -6,7 +6,6 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/feature/messaging/message"
-	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
@@ -42,7 +41,11 @@ func (o *Operator) trace(ctx context.Context, in *adminapi.Body[tracing.TraceQue
 		if *name == "" {
 			continue
 		}
-		user, err := jid.Parse(operation.CompleteUser(*name, config.Domains(o.p.State)))
+		resolved, err := o.executor.ResolveParty(*name)
+		if err != nil {
+			return tracing.Traces{}, err
+		}
+		user, err := jid.Parse(resolved)
 		if err != nil || user.Local == "" {
 			return refuse("a user must be a JID of the form name@domain")
 		}

@@ -22,6 +22,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
+	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/internal/storage/forecast"
 	"muster/log"
@@ -139,10 +140,14 @@ type Parts struct {
 }
 
 // Operator carries out administrators' requests on one node.
-type Operator struct{ p Parts }
+type Operator struct {
+	p Parts
+
+	executor *operation.Executor // from Register; it resolves the names inside a request's body
+}
 
 // New returns an Operator.
-func New(p Parts) *Operator { return &Operator{p} }
+func New(p Parts) *Operator { return &Operator{p: p} }
 
 // propose writes entries; the log names the request's sender. What the sender demands of the state counts when they are applied.
 func (o *Operator) propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
