@@ -108,7 +108,7 @@ func Features(release string) []router.Feature {
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
 	chosen := choices.In(pep.PrivateNode(choices.Node))
 	absences := absence.New(chosen)
-	presences := composed.New(absences)
+	presences := composed.New(absences, chosen)
 	interruptions := interruption.New(presences, chosen)
 	meetings := calendar.New(presences)
 	deskPhones := callcontrol.New()

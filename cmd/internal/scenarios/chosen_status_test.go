@@ -78,3 +78,23 @@ func TestDisconnectedClientYields(t *testing.T) {
 		}
 	})
 }
+
+func TestLaterChoiceOverrulesAnotherClient(t *testing.T) {
+	withColleagues(t, func(w *world, bob *client) {
+		const doNotDisturb = "alice/jabber > <presence><show>dnd</show></presence>"
+		w.steps("login alice/jabber 1", doNotDisturb, "login alice/web 2", "alice/web > <presence>"+webChatCaps+"</presence>", "wait 1m")
+		web := w.client("alice/web")
+		web.choose("current", "<status xmlns='urn:muster:chat' show='auto'/>")
+		bob.wantPause("true", "", "true")
+
+		web.choose("current", "<status xmlns='urn:muster:chat' show='free'/>")
+		bob.wantShown(composed.Resource, "", "Available")
+		bob.wantPause("", "", "")
+
+		w.steps("wait 1m", doNotDisturb)
+		bob.wantPause("true", "", "true")
+		if p := bob.lastFrom(aliceJID + "/" + composed.Resource); p.Type != "unavailable" {
+			t.Errorf("the later Do not disturb is overruled by %s", p.Inner)
+		}
+	})
+}

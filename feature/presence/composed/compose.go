@@ -50,8 +50,8 @@ type Input struct {
 	Until time.Time // zero: not known, or not published
 	Rings bool      // a phone that somebody calls
 
-	Priority     int8 // of a client
-	Disconnected bool // the client has Do not disturb and has lost its connection
+	Priority int8 // of a client
+	Yields   bool // the client has Do not disturb, but has lost its connection or predates the user's chosen status
 }
 
 // The rules that are not states.
@@ -166,13 +166,13 @@ func compose(inputs []Input, order, endpoints string) Presence {
 }
 
 // withoutOutranked leaves out the available and away clients that another such client outranks by its priority, and a
-// disconnected client beside one that is in use. An idle client outranks none, because it says that its user is elsewhere.
+// yielding client beside one that is in use. An idle client outranks none, because it says that its user is elsewhere.
 func withoutOutranked(all []Input) []Input {
 	competes := func(in Input) bool {
 		return in.Kind == Client && !in.Idle && (in.State == Available || in.State == Away)
 	}
 	outranked := func(in Input) bool {
-		if in.Disconnected {
+		if in.Yields {
 			return slices.ContainsFunc(all, competes)
 		}
 		return competes(in) && slices.ContainsFunc(all, func(other Input) bool { return competes(other) && other.Priority > in.Priority })

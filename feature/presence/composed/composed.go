@@ -29,6 +29,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
 	"muster/feature/presence/absence"
+	"muster/feature/presence/choices"
 	"muster/feature/presence/endtime"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -64,6 +65,7 @@ type Feature struct {
 	readers readerIndex
 
 	absences *absence.Feature
+	choices  choices.Store
 	delivery Delivery
 	namer    ClientNamer // nil without a node
 
@@ -78,8 +80,8 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(absences *absence.Feature) *Feature {
-	f := &Feature{absences: absences, changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
+func New(absences *absence.Feature, store choices.Store) *Feature {
+	f := &Feature{absences: absences, choices: store, changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
 	absences.UseCalendar(f)
 	absences.Watch(f.look)
 	return f
@@ -93,11 +95,16 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.namer = router.Part[ClientNamer](reg.Env())
 	reg.OnRow(func(c presencestore.Change) {
-		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) || f.absences.Declared(c.User).Declared || f.concernsDisconnected(c.User) {
+		if f.router.Soft().Online(c.User) || len(f.readers.of(c.User)) > 0 || f.concernsPhone(c) || f.isWanted(c.User) || f.absences.Declared(c.User).Declared || f.mayYield(c.User) {
 			f.look(c.User)
 		}
 	})
 	f.router.Soft().OnChange(f.inputChanged)
+	f.choices.Watch(reg, func(u jid.JID) {
+		if f.mayYield(u) {
+			f.look(u)
+		}
+	})
 	reg.OnRehome(f.lookAtAll)
 	reg.OnStop(func(context.Context) { f.stopped.Store(true) })
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
@@ -121,16 +128,16 @@ func (f *Feature) Watch(fn func(user jid.JID), wanted func(user jid.JID) bool) {
 	f.watchers, f.wanted = append(f.watchers, fn), append(f.wanted, wanted)
 }
 
-// concernsDisconnected reports whether a disconnected client's Do not disturb may have to be overruled, or no longer.
-func (f *Feature) concernsDisconnected(u jid.JID) bool {
+// mayYield reports whether a client's Do not disturb may have to be overruled, or no longer.
+func (f *Feature) mayYield(u jid.JID) bool {
 	store := f.router.PresenceStore()
 	heads := store.Heads(u)
 	if slices.ContainsFunc(heads, func(row presencestore.Row) bool { return row.Resource == Resource }) {
 		return true
 	}
 
-	marked := func(row presencestore.Row) bool { return bytes.Contains(row.Presence, []byte("<disconnected ")) }
-	return len(heads) > 1 && slices.ContainsFunc(store.Rows(u), marked)
+	hasDND := func(row presencestore.Row) bool { return bytes.Contains(row.Presence, []byte(">dnd<")) }
+	return len(heads) > 1 && slices.ContainsFunc(store.Rows(u), hasDND)
 }
 
 func (f *Feature) isWanted(u jid.JID) bool {
@@ -236,7 +243,9 @@ func (f *Feature) inputsOf(u jid.JID, rows []presencestore.Row, account bool) []
 	var all []Input
 	for _, row := range rows {
 		if row.Session != 0 {
-			all = append(all, clientInput(row))
+			in := clientInput(row)
+			in.Yields = in.Yields || f.predatesChoice(u, in)
+			all = append(all, in)
 		}
 	}
 	for _, row := range f.router.Soft().RowsOf(u, inputPrefix) {
@@ -257,6 +266,17 @@ func (f *Feature) inputsOf(u jid.JID, rows []presencestore.Row, account bool) []
 		return cmp.Or(strings.Compare(string(a.Kind), string(b.Kind)), strings.Compare(a.Name, b.Name), b.Since.Compare(a.Since))
 	})
 	return all
+}
+
+// predatesChoice reports whether the user has chosen Available or Away after setting a client's Do not disturb.
+func (f *Feature) predatesChoice(u jid.JID, in Input) bool {
+	if in.Kind != Client || in.State != DoNotDisturb {
+		return false
+	}
+
+	status := f.choices.StatusOf(f.router.State(), u)
+	contradicts := status.Show == choices.Available || status.Show == "away"
+	return contradicts && status.Lasts(time.Now()) && status.Published.After(in.Since)
 }
 
 func (f *Feature) readInput(row presencestore.Row) (in record, ok bool) {
@@ -287,7 +307,7 @@ func clientInput(row presencestore.Row) Input {
 	switch text("show") {
 	case "dnd":
 		in.State = DoNotDisturb
-		in.Disconnected = p.Has(session.NSDisconnected, "disconnected")
+		in.Yields = p.Has(session.NSDisconnected, "disconnected")
 	case "away", "xa":
 		in.State, in.Idle = Away, p.Has(nsIdle, "idle")
 	}
@@ -407,7 +427,7 @@ func (f *Feature) stanza(u jid.JID) []byte {
 	if now.By == nil || now.By.Kind == Phone && now.State == Available || !f.has(u) {
 		return nil
 	}
-	outvoted := now.State != DoNotDisturb && slices.ContainsFunc(inputs, func(in Input) bool { return in.Disconnected })
+	outvoted := now.State != DoNotDisturb && slices.ContainsFunc(inputs, func(in Input) bool { return in.Yields })
 	if now.By.Kind == Client && !outvoted && (now.State == Available || len(f.PhoneNodes(u)) == 0) { // else contacts would see the phone's "available"
 		return nil
 	}
