@@ -87,6 +87,20 @@ func TestOneRuleForAlerts(t *testing.T) {
 	}
 }
 
+func TestNeverSilencesAClosedBrowser(t *testing.T) {
+	withAbsentAlice(t, func(w alertWorld) {
+		w.desk.choose("settings", "<settings xmlns='urn:muster:chat' notify='never'/>")
+		w.bob.write("one")
+		w.wantApp("one")
+		time.Sleep(5 * time.Minute)
+		w.wantPushed()
+
+		w.desk.choose("settings", "<settings xmlns='urn:muster:chat' notify='all'/>")
+		w.bob.write("two")
+		w.wantPushed("two")
+	})
+}
+
 func TestCallsAndMeetingsAlertByDefault(t *testing.T) {
 	withAbsentAlice(t, func(w alertWorld) {
 		w.steps("meeting alice 0s 30m busy", "wait 6m", "phone alice desk on-the-phone")

@@ -72,6 +72,11 @@ func (f *Feature) silenced(a alert.Alert) bool {
 	return paused
 }
 
+// silencedInBrowsers also applies the account's "Never", because a closed browser cannot end its subscription.
+func (f *Feature) silencedInBrowsers(a alert.Alert) bool {
+	return f.rule.BrowserAlertsOff(a.User) || f.silenced(a)
+}
+
 func untilRecheck(end time.Time) time.Duration {
 	if end.IsZero() {
 		return recheckPause

@@ -121,7 +121,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.FilterIn(f.answered)
 	f.setupPeers(reg)
 	f.gate = alert.NewGate(reg, f.asleep, f.handOver)
-	f.browsers.Setup(reg, f.gate, f.asleep, f.silenced)
+	f.browsers.Setup(reg, f.gate, f.asleep, f.silencedInBrowsers)
 	f.setupPauses(reg)
 	f.setupReplay(reg)
 	reg.Watch(message.Messages, f.arrived)

@@ -24,10 +24,11 @@ const Namespace = "urn:muster:chat"
 const Node = Namespace + ":status"
 
 const (
-	statusItem  = "current"
-	absenceItem = "absence"
-	alertsItem  = "alerts"
-	emailItem   = "email"
+	statusItem   = "current"
+	absenceItem  = "absence"
+	alertsItem   = "alerts"
+	emailItem    = "email"
+	settingsItem = "settings"
 )
 
 // MaxText is the longest status message or absence message, in characters.
@@ -114,6 +115,12 @@ func (s Store) StatusOf(r fsm.Reader, user jid.JID) Status {
 // ClearStatusEntry returns a user to the automatic status, without a message.
 func (s Store) ClearStatusEntry(r fsm.Reader, user jid.JID) *log.Entry {
 	return s.items.PublishEntry(r, user, statusItem, stanza.NewBuilder("").Leaf("status", Namespace, "show", Automatic).Bytes())
+}
+
+// BrowserAlertsOff reports whether a user has set "Notify me" to "Never" in the web chat.
+func (s Store) BrowserAlertsOff(r fsm.Reader, user jid.JID) bool {
+	payload, _ := s.read(r, user, settingsItem)
+	return payload.Attr("notify") == "never"
 }
 
 // Absence is a leave. Without a text, there is none.

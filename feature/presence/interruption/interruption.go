@@ -117,6 +117,11 @@ func (f *Feature) Watch(reg *router.Registry, fn func(jid.JID), wanted func(jid.
 // Of returns the pause that a local user is in, if any.
 func (f *Feature) Of(u jid.JID) (Pause, bool) { return decide(f.factsOf(u), time.Now()) }
 
+// BrowserAlertsOff reports whether a local user has turned off the web chat's alerts. That is no pause: no summary follows.
+func (f *Feature) BrowserAlertsOff(u jid.JID) bool {
+	return f.choices.BrowserAlertsOff(f.router.State(), u)
+}
+
 func (f *Feature) factsOf(u jid.JID) facts {
 	inputs, state := f.presence.Inputs(u), f.router.State()
 	return facts{f.presence.Compose(inputs), inputs, f.choices.StatusOf(state, u), f.choices.AlertsOf(state, u)}
