@@ -104,6 +104,22 @@ func TestEndingAPasswordLoginAsksForANewPassword(t *testing.T) {
 	})
 }
 
+func TestSleepingAppWithoutATokenIsListedAndEnded(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "")
+		own, app := l.newDevice(1), l.session("phone")
+		app.iq("type='set'", "<enable xmlns='urn:xmpp:push:0' jid='bot.x.test' node='phone'/>")
+		app.Close()
+		time.Sleep(time.Minute)
+
+		wantText(t, own.logins(), `id="phone" type="session" connected="false"`)
+		wantText(t, own.revoke("phone"), "password-reset-required")
+		if left := push.List(l.State(), labUser); len(left) != 1 || left[0].Node != own.id {
+			t.Errorf("the push registrations are %v", left)
+		}
+	})
+}
+
 func TestEndingAllOtherLogins(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "")

@@ -1,7 +1,8 @@
 // Package devices lets a user list and end the account's logins (XEP-0494).
 //
-// A login is a client with a FAST token, a single sign-on session, or a session that a password has opened. Each node
-// records the clients that have logged in there and is asked when the user looks, so a login writes no log entry.
+// A login is a client with a FAST token, a single sign-on session, or a session or push registration that a password has
+// opened. Each node records the clients that have logged in there and is asked when the user looks, so a login writes
+// no log entry.
 //
 // Invariants: only the account's own sessions are answered; tokens and push registrations are revoked before sessions
 // end; a result says so if a node has not answered.

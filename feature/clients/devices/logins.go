@@ -9,6 +9,7 @@ import (
 
 	"muster/auth/history"
 	sso "muster/feature/identity/sso/state"
+	push "muster/feature/messaging/push/state"
 	"muster/fsm"
 	"muster/fsm/token"
 	"muster/internal/jid"
@@ -78,6 +79,14 @@ func logins(r fsm.Reader, client jid.JID, known Inventory, now time.Time) (all [
 			l.seen(s.Client, s.Address, s.Since, now)
 		}
 		l.client = cmp.Or(l.client, s.Client, s.Resource)
+	}
+
+	for _, s := range push.List(r, client.Bare()) { // a sleeping app without a token has nothing else
+		if installation := history.Installation(s.Resource); installation != "" {
+			l := named(installation)
+			l.installations = append(l.installations, installation)
+			l.client = cmp.Or(l.client, s.Resource)
+		}
 	}
 
 	slices.SortStableFunc(all, func(a, b *login) int {
