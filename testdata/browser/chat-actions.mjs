@@ -28,6 +28,12 @@ function cuttable() {
   };
 }
 
+/** Runs in a tab, whose browser then has a Web Push subscription until the page ends it. */
+function subscribed() {
+  const subscription = { unsubscribe() { window.unsubscribed = delete navigator.serviceWorker.getRegistration; } };
+  navigator.serviceWorker.getRegistration = async () => ({ pushManager: { getSubscription: async () => subscription } });
+}
+
 /** @param {import("puppeteer-core").Page} page */
 function tabOf(page) {
   const wait = (fn, ...args) => page.waitForFunction(fn, { polling: 50 }, ...args).catch((error) => { throw new Error(`${args.join(" ") || fn}: ${error.message}`); });
@@ -220,6 +226,18 @@ try {
   await queued("a reply", {
     controls: ["reply"], run: (tab) => tab.act("for today", "reply").then(() => write(tab, "Agreed")),
     pending: "Pending", stanza: "Agreed", shown: (tab) => tab.has(".say blockquote a", "Plan for today"),
+  });
+
+  await step("a message that is deleted while it is pending reaches nobody", async () => {
+    await second.cut();
+    await write(second, "The alarm code is 4711");
+    await second.act("4711", "retract");
+    await second.press("retract-now");
+    await second.lacks(".say", "4711");
+    await second.restore();
+    await write(second, "Ask me for the code");
+    await eventually(async () => assert.equal(benHas("Ask me for the code"), 1));
+    assert.equal(benHas("4711</body>"), 0);
   });
 
   await step("a silent connection is shown within five seconds, and what has reached the server arrives once", async () => {
@@ -462,14 +480,25 @@ try {
       await second.submit("set-password");
       await second.has(selector, outcome);
     };
+    await second.open(ben.jid);
     await form("set-password", ["settings", "password"], { "#new-password": "another long password", "#same-password": "another long password" }).prepare(second);
     await second.cut();
     await change(ann.password, "Not connected");
     await second.restore();
     await change("a guess", "current password is incorrect");
-    await first.page.close(); // a changed password ends the other tabs' sessions
+    await second.fill("#text", "Typed before");
     await change(ann.password, "Password changed", "#progress");
     ann.password = "another long password";
+
+    await first.has("#refused", "your password was changed");
+    await first.page.close();
+    await second.lacks(".me", "Not connected");
+    await second.page.reload();
+    await second.has("#text", "Typed before");
+    first = second;
+    await openTab();
+    await second.press("settings", "log-out");
+    await first.has("#door:not([hidden])");
     await second.page.close();
   });
 
@@ -478,9 +507,11 @@ try {
     await phone.say(ben.jid, "Before the break");
     for (const setting of [["chat.shared_networks", "127.0.0.0/8,::1"], ["chat.idle_timeout", "12s"]]) muster("settings", "set", ...setting);
     first = second = tabOf(phone.page);
+    await phone.page.evaluateOnNewDocument(subscribed);
     await phone.page.reload();
     await second.has("#name");
     await second.lacks("[name=stay]");
+    await second.wait(() => window.unsubscribed);
     await second.fill("#name", ann.jid);
     await second.fill("#pass", ann.password);
     await second.submit("enter");

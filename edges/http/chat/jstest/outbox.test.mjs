@@ -122,3 +122,20 @@ test('the text of a refused correction returns to the draft', async () => {
   await server.settle(passTime);
   assert.deepEqual([server.talk.messages[0].text, server.talk.draft, server.rejected.length], ['at ten', 'at eleven', 1]);
 });
+
+for (const room of [false, true]) {
+  test(`a message in a ${room ? 'room' : 'chat'} is withdrawn with its edits, unless the server may have it`, async () => {
+    const server = new Server({ room }), { talks, talk } = server;
+    server.post({ author: 'ben', text: 'earlier' });
+    await server.settle(passTime);
+    const transmitted = server.say({ text: 'transmitted' });
+    server.disconnect();
+    const secret = server.say({ text: 'door code 4711' });
+    server.say({ kind: 'correction', text: 'door code 4712', target: secret });
+
+    assert.deepEqual([talks.withdraw(talk, transmitted), talks.withdraw(talk, secret)], [false, true]);
+    server.connect();
+    await server.settle(passTime);
+    assert.deepEqual([server.archive.length, talk.messages.map((m) => m.text), talks.unsent], [2, ['earlier', 'transmitted'], 0]);
+  });
+}

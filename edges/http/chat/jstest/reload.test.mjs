@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { leaveHandover, takeHandover } from '../static/handover.ts';
+import { IdleTimer, noteLogin } from '../static/idle-timeout.ts';
 import { UpgradeCheck } from '../static/upgrade.ts';
 
 const login = { jid: 'me@example.test', agent: 'agent', place: 1, token: 'a-secret-token' };
@@ -45,4 +46,16 @@ test('a reload is offered once the rolling upgrade is complete', async (t) => {
     assert.equal(check.available.value, offered);
   }
   assert.equal(mock.callCount(), 4);
+});
+
+test('a page load does not extend the idle timeout of a single sign-on session', (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  document.documentElement.dataset.idleTimeout = '900';
+  const leftAfter = (seconds, sso) => {
+    t.mock.timers.tick(seconds * 1000);
+    noteLogin(login.jid, sso);
+    return new IdleTimer(login.jid).left / 1000;
+  };
+
+  assert.deepEqual([leftAfter(0, 'first'), leftAfter(1000, 'first'), leftAfter(0, 'second'), leftAfter(1000), leftAfter(1000)], [900, -100, 900, 900, 900]);
 });

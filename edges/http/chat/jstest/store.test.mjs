@@ -18,3 +18,14 @@ test("a login deletes other users' texts, unless they stay logged in", () => {
   forgetOthers('dan@example.test');
   assert.deepEqual(stores.map((store) => store.keys()), [['settings'], ['settings'], ['settings', ...texts], ['settings', ...texts]]);
 });
+
+test('an ended login deletes its own texts, and not those of the login that stays', () => {
+  Object.assign(globalThis, { localStorage: new Storage(), sessionStorage: new Storage() });
+  const [ended, staying] = [false, true].map((stay) => new Store('ann@example.test', stay));
+  for (const store of [ended, staying]) store.set('draft.0.ben@example.test', 'x');
+  kept.set({ jid: 'ann@example.test' });
+
+  ended.erase();
+  ended.set('waiting.0', 'late');
+  assert.deepEqual([ended.keys(), staying.keys(), kept.get()], [[], ['draft.0.ben@example.test'], { jid: 'ann@example.test' }]);
+});

@@ -426,6 +426,22 @@ export class Conversations {
   }
 
   /**
+   * Removes a text that has not left this browser, with its updates, so that no recipient sees it.
+   * @param {Conversation} talk
+   * @param {Message} m
+   * @returns {boolean} false if it needs a retraction
+   */
+  withdraw(talk, m) {
+    if (m.file || !this.outbox.isUntried(m.id)) return false;
+
+    for (const update of this.waiting.flatMap(({ id }) => talk.timeline.own(id) ?? [])) {
+      if (update.replaces === m.id || update.reacts?.id === m.id) this.drop(talk, update);
+    }
+    this.drop(talk, m);
+    return true;
+  }
+
+  /**
    * Sends a failed message again, with a new ID.
    * @param {Conversation} talk
    * @param {Message} m

@@ -10,8 +10,15 @@ const inputEvents = ['keydown', 'pointerdown', 'click', 'wheel', 'touchmove'];
 export const idleTimeout = (): number => Number(document.documentElement.dataset.idleTimeout ?? 0) * 1000;
 
 /** Starts the time anew. It is stored, so that a browser which is opened again does not extend it. */
-export function noteActivity(jid: string): void {
-  if (idleTimeout()) new Store(jid, true).set('active', Date.now());
+function noteActivity(jid: string) { new Store(jid, true).set('active', Date.now()); }
+
+/** Starts the time at a login. A single sign-on session logs in again at each page load, which needs no input. */
+export function noteLogin(jid: string, sso?: string): void {
+  const store = new Store(jid, true);
+  if (!idleTimeout() || (sso && store.get('active-sso') === sso)) return;
+
+  store.set('active-sso', sso);
+  noteActivity(jid);
 }
 
 export class IdleTimer {

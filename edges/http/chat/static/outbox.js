@@ -4,8 +4,9 @@
 /** @typedef {{id: string, to: string, text: string}} Stored The format in the browser's storage. text is the stanza. */
 /** @typedef {Stored & {problem: string, time: number}} Refused problem is the reason, time when the user wrote it. */
 /**
- * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean, reason?: string}} Item
+ * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean, tried?: boolean, reason?: string}} Item
  * attempt names the transmission that is under way. repeat: the server may have it from an earlier one.
+ * tried: this page has transmitted it.
  */
 
 const retryDelay = 5000; // ms after an error of type wait
@@ -47,6 +48,12 @@ export class Outbox {
   isRefused(id) { return this.refused.some((i) => i.id === id); }
 
   /**
+   * Whether a stanza has certainly not left this browser.
+   * @param {string} id
+   */
+  isUntried(id) { return this.items.some((i) => i.id === id && !i.tried && !i.repeat); }
+
+  /**
    * Stops sending a message, and keeps it until it is removed.
    * @param {Refused} item
    */
@@ -63,7 +70,7 @@ export class Outbox {
    */
   defer(stored, since, reason) {
     const item = this.add(stored, since);
-    Object.assign(item, { attempt: undefined, deferred: true, reason });
+    Object.assign(item, { attempt: undefined, deferred: true, tried: true, reason });
     setTimeout(() => {
       item.deferred = false;
       this.flush();
@@ -86,7 +93,7 @@ export class Outbox {
       if (item.deferred || !this.sendable(item)) blocked.add(item.to);
       if (item.attempt || blocked.has(item.to)) continue;
       const attempt = String(++this.#attempts);
-      if (this.session.stream.send(item.text, attempt)) item.attempt = attempt;
+      if (this.session.stream.send(item.text, attempt)) Object.assign(item, { attempt, tried: true });
     }
   }
 

@@ -76,7 +76,7 @@ export class Session {
     s.userAgent = sso ? s.shared.get('agent') ?? crypto.randomUUID() : agent;
     s.shared.set('agent', s.userAgent);
     const tab = sso ? await place(s.userAgent) : s.place;
-    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
+    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => s.#newestToken() }, nodes, {
       online: (fresh, moved, sameConnection) => s.#online(fresh, moved, sameConnection),
       offline: () => { s.away = s.stream.stalled ?? Date.now(); s.changed(); },
       stalled: () => s.changed(),
@@ -97,6 +97,13 @@ export class Session {
     document.addEventListener('visibilitychange', s.#visibilityChanged);
     s.ticker = setInterval(() => { s.attention.refresh(); s.status.sync(); }, 15_000);
     return s;
+  }
+
+  /** Takes over the token that another tab of this login has received. */
+  #newestToken() {
+    const stored = this.stay && kept.get();
+    if (stored?.agent === this.agent) this.token = stored.token;
+    return this.token;
   }
 
   changed() {

@@ -18,7 +18,8 @@ export const kept = { get: () => read(localStorage, 'login'), set: (login) => wr
 /** What a page leaves for its reload; see handover.ts. */
 export const handover = { get: () => read(sessionStorage, 'handover'), set: (value) => write(sessionStorage, 'handover', value) };
 
-export const loggedOut = ({ key, newValue }) => key === `${prefix}login` && !newValue;
+/** Whether a storage event is the logout of a user in another tab. A revoked token is none, because the drafts stay. */
+export const loggedOut = ({ key, newValue }, jid) => key === `${prefix}${jid}.agent` && !newValue;
 
 /** What a session keeps, by account. */
 export class Store {
@@ -27,6 +28,11 @@ export class Store {
   set(key, value) { if (!this.closed) write(this.area, `${this.jid}.${key}`, value); }
   /** Ignores later writes, which would outlast a logout. */
   close() { this.closed = true; }
+  /** Deletes what this login has stored, and nothing of another one in the same browser. */
+  erase() {
+    for (const key of this.keys()) this.set(key, undefined);
+    this.close();
+  }
   keys() { return Object.keys(this.area).filter((k) => k.startsWith(`${prefix}${this.jid}.`)).map((k) => k.slice(prefix.length + this.jid.length + 1)); }
 }
 

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { shuffled } from '../dialer.ts';
 import { leaveHandover, takeHandover } from '../handover.ts';
-import { noteActivity } from '../idle-timeout.ts';
+import { noteLogin } from '../idle-timeout.ts';
 import { alertEvents } from './notify.ts';
 import { forgetPage, keepPage } from '../offline.js';
 import { Session as StoreSession } from '../session.js';
@@ -80,14 +80,14 @@ function refused(refusal: Refusal) {
 }
 
 function ended(reason: Refusal) {
-  currentSession.value?.push.end().catch(() => {});
-  currentSession.value?.alerts.clear().catch(() => {});
-  const revoked = reason.condition === 'not-authorized' || reason.condition === 'credentials-expired';
-  if (revoked && currentSession.value?.stay !== false) kept.set(undefined);
-  if (reason.text === endedByUser) { // the device may be lost
-    currentSession.value?.store.close();
-    forget();
-  }
+  const s = currentSession.value;
+  s?.push.end().catch(() => {});
+  s?.alerts.clear().catch(() => {});
+
+  const revoked = reason.condition === 'not-authorized' || reason.condition === 'credentials-expired' || reason.text === endedByUser;
+  const storedIsOwn = !s || kept.get()?.token === s.token; // the tab that changes the password stores a new token
+  if (revoked && storedIsOwn) kept.set(undefined);
+  if (reason.text === endedByUser) s?.store.erase(); // the device may be lost
   refused(reason);
 }
 
@@ -96,7 +96,7 @@ async function begin(jid: string, { stay, password, bearer, sso, login, formerPl
   const s = await StoreSession.enter(jid, { stay, password, bearer, sso, login, formerPlace }, socketURLs(), events) as unknown as Session;
   singleSignOn = !!bearer;
   forgetOthers(jid);
-  if (!login) noteActivity(jid);
+  if (!login) noteLogin(jid, sso);
   if (stay) keepPage();
   loginPrompt.value = null;
   currentSession.value = s;
@@ -154,8 +154,17 @@ function unload() {
   s.talks.markers.flush();
 }
 
+/** On a shared computer, the notifications of a stored login must end with it. */
+async function forgetStoredLogin() {
+  kept.set(undefined);
+  await unsubscribe().catch(() => {});
+}
+
 export function startLogin(): void {
-  window.addEventListener('storage', (e) => { if (loggedOut(e) && currentSession.value?.stay) logOut(); }); // in another tab
+  window.addEventListener('storage', (e) => {
+    const s = currentSession.value;
+    if (s?.stay && loggedOut(e, s.store.jid)) void logOut();
+  });
   for (const type of ['online', 'offline']) window.addEventListener(type, () => currentSession.value?.stream.hurry());
   window.addEventListener('pagehide', unload);
   window.addEventListener('pageshow', (e) => { if (e.persisted) takeHandover(); });
@@ -163,7 +172,7 @@ export function startLogin(): void {
 
   restoreLink();
   const former = takeHandover(), formerPlace = former?.place;
-  if (!methods.stay) kept.set(undefined);
+  if (!methods.stay && kept.get()) void forgetStoredLogin();
   const login = methods.password && kept.get();
   const redirected = new URLSearchParams(location.hash.slice(1)).get('login');
   if (redirected) {

@@ -48,7 +48,7 @@ function describe(target: Target, latest: boolean) {
     sending: m.state === 'sending',
     problem: m.state === 'failed' ? m.problem ?? '' : undefined,
     delivery: latest && !m.call && !m.update ? m.state : undefined,
-    pending: (latest && waits ? pendingText(s, talk.jid) : undefined) ?? pendingUpdateText(s, m),
+    pending: (latest && waits && !m.update?.retracts ? pendingText(s, talk.jid) : undefined) ?? pendingUpdateText(s, m),
     readAt: m.when,
   };
 }

@@ -17,6 +17,10 @@ export function RetractionDialog({ s, talk, m }: { s: Session, talk: Conversatio
 
   async function retract() {
     if (busy) return;
+    if (s.talks.withdraw(talk, m)) {
+      closeDialog();
+      return;
+    }
 
     setBusy(true);
     const retraction = s.talks.say(talk, { retracts: referenceID(talk, m) });

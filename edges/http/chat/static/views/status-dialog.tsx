@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { exactly } from '../format.ts';
+import { states } from '../people.js';
 import { endOf } from '../status.js';
 import { tr } from '../texts.ts';
 import { AbsenceDialog } from './absence-dialog.tsx';
@@ -21,6 +22,8 @@ export function StatusDialog({ typed }: { typed?: Typed }) {
   const s = useSession();
   const [stored] = useState(s.status.choice);
   const { until } = stored, unchanged = { show: stored.show, line: stored.line, period: until ? 'keep' : '' }, { show, line, period } = typed ?? unchanged;
+  const composed = s.people.composed();
+  const overridden = composed && composed.icon !== states[s.mood as keyof typeof states].icon && !ownPresence(s).absent;
   const choices = [
     ['auto', <Icon name="auto" />, tr`Automatic`, tr`Away after 10 minutes, unless you use another device`],
     ['free', <Icon name="online" class="mark free" />, tr`Available`, tr`Even when you are inactive`],
@@ -48,7 +51,7 @@ export function StatusDialog({ typed }: { typed?: Typed }) {
 
   return (
     <Dialog title={tr`Your presence: ${ownPresence(s).word}`}>
-      {s.people.composed() && !ownPresence(s).absent && <p class="sub">{tr`This status comes from your phone, your calendar or a manual setting. It overrides your choice here.`}</p>}
+      {overridden && <p class="sub">{tr`This status comes from your phone, your calendar or a manual setting. It overrides your choice here.`}</p>}
       <div class="row">
         <button type="button" class="button small" data-do="absence" onClick={() => visit(<AbsenceDialog />)}>{s.status.absence ? tr`Change or end absence` : tr`Set absence`}</button>
         <button type="button" class="button small" data-do="quiet-hours" onClick={() => visit(<QuietHoursDialog />)}>{tr`Quiet hours`}</button>
