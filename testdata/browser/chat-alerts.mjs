@@ -98,9 +98,10 @@ ben.client.on("stanza", (s) => {
   if (s.is("presence") && s.attrs.from.startsWith(`${ann.jid}/`)) presences.set(s.attrs.from, s.attrs.type ?? s.getChildText("show") ?? (s.getChild("idle") ? "idle" : "available"));
   displayed.add(s.getChild("displayed")?.attrs.id);
 });
-/** Waits for the presence of the open tabs. The session of the phone's closed tab is idle until it expires. */
+/** Waits for the presence of the laptop's tabs, whose resources end alike. That of the phone's closed tab changes with time. */
 const status = (...want) => eventually(async () => {
-  assert.deepEqual([...presences].filter(([from, show]) => from.includes("/chat") && show !== "unavailable" && show !== "idle").map(([, show]) => show), want);
+  const installation = [...presences.keys()].find((from) => from.includes("/chat-2/"))?.split("/").at(-1);
+  assert.deepEqual([...presences].filter(([from]) => from.endsWith(`/${installation}`)).map(([, show]) => show), want);
 });
 const write = (sender, text) => sender.post(ann.jid, [text], xml("markable", "urn:xmpp:chat-markers:0"));
 const system = async (state) => { for (const tab of laptop.tabs) await tab.emulateIdleState({ isUserActive: true, isScreenUnlocked: true, ...state }); };
