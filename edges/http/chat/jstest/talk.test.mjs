@@ -141,6 +141,7 @@ test('"Delete for everyone" asks first', async () => {
   await open(ben);
   await type('wrong window');
   await press('Enter');
+  s.talks.waiting[0].tried = true; // otherwise it would be withdrawn without a retraction
   await act('wrong window', 'retract');
   assert.match($('#sheet[open]').textContent, /Delete this message for everyone\?wrong window/);
   await click('#sheet [data-do=close]');
