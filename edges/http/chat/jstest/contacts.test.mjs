@@ -95,3 +95,16 @@ test('a user who only watches is not listed as a contact', () => {
   for (const [jid, entry] of Object.entries(entries)) people.roster.set(jid, { name: '', subscription: 'from', ask: false, groups: [], ...entry });
   assert.deepEqual(people.contacts().map((/** @type {string[]} */ [jid]) => jid), ['grouped', 'asked', 'watched']);
 });
+
+test('Away that was chosen in the web chat holds beside an available client, and automatic Away does not', () => {
+  const { people } = session(), caps = `<c xmlns='${ns.caps}' node='${ns.chat}'/>`;
+  const lineAfter = (resource, content) => {
+    people.presence(parse(`<presence xmlns='${ns.client}' from='ben@example.test/${resource}'>${content}</presence>`));
+    return people.state('ben@example.test').line;
+  };
+
+  assert.equal(lineAfter('desk', ''), 'Available');
+  assert.equal(lineAfter('laptop', '<show>away</show>'), 'Available');
+  assert.equal(lineAfter('chat', `<show>away</show><idle xmlns='urn:xmpp:idle:1'/>${caps}`), 'Available');
+  assert.equal(lineAfter('chat', `<show>away</show><status>Lunch</status>${caps}`), 'Lunch');
+});

@@ -14,7 +14,7 @@ import { TemporaryPresence } from './temporary-presence.js';
 import { tr } from './texts.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
-const strength = { chat: 4, '': 3, away: 2, xa: 1, dnd: 5 }; // who does not want to be disturbed says so for all devices
+const strength = { chat: 4, '': 3, away: 2, xa: 1, chosenAway: 5, dnd: 6 }; // who does not want to be disturbed says so for all devices
 const accountResource = 'Status'; // the server's own: made of phones, and of what was set by hand
 
 /** The shape and the word for each state. */
@@ -116,7 +116,8 @@ export class People {
     if (type === 'unavailable') this.devices.get(jid)?.delete(resource(from));
     else if (!type) {
       if (!this.devices.has(jid)) this.devices.set(jid, new Map());
-      this.devices.get(jid).set(resource(from), { ...readReport(el), idle: !!child(el, 'idle', idleNamespace), priority: Number(textOf(el, 'priority')) || 0 });
+      const webChat = child(el, 'c', ns.caps)?.getAttribute('node') === ns.chat;
+      this.devices.get(jid).set(resource(from), { ...readReport(el), webChat, idle: !!child(el, 'idle', idleNamespace), priority: Number(textOf(el, 'priority')) || 0 });
       this.notices.delete(jid);
     }
     if (jid === this.session.me) this.session.status.update();
@@ -266,7 +267,13 @@ function outsider(el) {
 /** The device that decides. As on the server, only those with the highest priority decide between away and available. */
 function deciding(devices) {
   const competes = ({ show, idle }) => show !== 'dnd' && !(idle && show), top = Math.max(...devices.filter(competes).map(({ priority }) => priority));
-  return devices.filter((device) => !competes(device) || device.priority === top).reduce((a, b) => (strength[b.show] > strength[a.show] ? b : a));
+  return devices.filter((device) => !competes(device) || device.priority === top).reduce((a, b) => (strengthOf(b) > strengthOf(a) ? b : a));
+}
+
+/** A web chat that is away without being idle shows the user's choice, which holds for all devices. */
+function strengthOf({ show, idle, webChat }) {
+  const chosenAway = webChat && show === 'away' && !idle;
+  return chosenAway ? strength.chosenAway : strength[show];
 }
 
 /** The server's labels are English. */
