@@ -497,7 +497,7 @@ try {
     await second.has("#text", "Typed before");
     first = second;
     await openTab();
-    await second.press("settings", "log-out");
+    await second.press("settings", "log-out", "log-out-now"); // the draft needs a confirmation
     await first.has("#door:not([hidden])");
     await second.page.close();
   });

@@ -186,7 +186,14 @@ try {
   /** @type {(revoke: () => unknown) => () => Promise<void>} The page does not learn of it, and presents its token. */
   const unnoticed = (revoke) => async () => { await tab.sleep(); revoke(); };
   for (const [name, end] of Object.entries({
-    "logout": async () => { await tab.click("[data-do=settings]"); await tab.click("[data-do=log-out]"); await page.waitForSelector("#name"); },
+    "logout": async () => {
+      await page.type("#text", "Typed text");
+      await tab.click("[data-do=settings]");
+      await tab.click("[data-do=log-out]");
+      await tab.shows("has not been sent");
+      await tab.click("[data-do=log-out-now]");
+      await page.waitForSelector("#name");
+    },
     "sessions end": async () => { muster("sessions", "end", ann.jid); await page.waitForSelector("#name"); },
     "sessions end while it is disconnected": unnoticed(() => muster("sessions", "end", ann.jid)),
     "a new password": unnoticed(newPassword),

@@ -66,6 +66,9 @@ export class Conversations {
   /** The number of messages that a logout would discard. */
   get unsent() { return this.waiting.length + this.outbox.refused.length + this.session.uploads.all.size + this.session.uploads.refused.size; }
 
+  /** The number of drafts in all tabs of this login. */
+  get drafts() { return this.session.store.keys().filter((key) => key.startsWith('draft.')).length; }
+
   /**
    * Whether a conversation has a message or a file that was not sent.
    * @param {string} jid

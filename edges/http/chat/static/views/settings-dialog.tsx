@@ -143,7 +143,7 @@ function PasswordButton() {
 }
 
 function confirmLogOut(s: Session) {
-  const unsent = s.talks.unsent + s.takeover.unsentElsewhere;
+  const unsent = s.talks.unsent + s.talks.drafts + s.takeover.unsentElsewhere;
   if (!unsent) return logOut();
   const text = trn(unsent, '{} message has not been sent. Logging out discards it.', '{} messages have not been sent. Logging out discards them.');
   return confirmAction({ title: tr`Unsent messages`, text, cancel: tr`Stay logged in`, label: tr`Log out anyway`, name: 'log-out-now', run: () => logOut() });
