@@ -18,7 +18,6 @@ const needsPostgreSQL = "it needs PostgreSQL, which cannot run in virtual time"
 
 // unwrittenKinds gives the reason for each entry kind that random scripts do not write, or too rarely to rely on.
 var unwrittenKinds = map[string]string{
-	"cluster.version":         "a new cluster starts at the newest version, and all nodes run one release",
 	"node.update":             "a machine keeps its IP address and its listeners",
 	"sync.dnd":                "it needs a client of a CUCM user, and only local users log in",
 	"directory.losses":        "it needs an LDAP server, and the simulated network has none",

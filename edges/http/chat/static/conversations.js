@@ -67,7 +67,7 @@ export class Conversations {
   get unsent() { return this.waiting.length + this.outbox.refused.length + this.session.uploads.all.size + this.session.uploads.refused.size; }
 
   /** The number of drafts in all tabs of this login. */
-  get drafts() { return this.session.store.keys().filter((key) => key.startsWith('draft.')).length; }
+  get drafts() { return this.session.store.keys().filter((/** @type {string} */ key) => key.startsWith('draft.')).length; }
 
   /**
    * Whether a conversation has a message or a file that was not sent.
