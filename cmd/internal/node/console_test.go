@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"net/url"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -423,7 +424,8 @@ func TestLoginTellsNothing(t *testing.T) {
 	d := newDesk(t)
 	try := func(name, pass string) (int, string) {
 		r := d.ask(console.Root+"login", "", url.Values{"name": {name}, "password": {pass}})
-		return r.StatusCode, strings.ReplaceAll(text(t, r), name, "NAME")
+		page := regexp.MustCompile(`name="form-id" value="\w+"`).ReplaceAllString(text(t, r), "") // random on every page
+		return r.StatusCode, strings.ReplaceAll(page, name, "NAME")
 	}
 	status, page := try("auditor", "guess")
 	if other, same := try("nobody", "guess"); status != nethttp.StatusUnauthorized || other != status || same != page {

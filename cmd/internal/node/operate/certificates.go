@@ -168,7 +168,7 @@ var (
 
 // certificateLoss implements operation.Assess. It adds the certificate that this node would present next.
 func (o *Operator) certificateLoss(_ context.Context, in *adminapi.OnNode, loss string) string {
-	if in.Node != "" && in.Node != o.p.Name {
+	if in.Node != "" && in.Node != o.p.Name || o.p.CertificateFiles == (certs.Files{}) {
 		return loss
 	}
 
