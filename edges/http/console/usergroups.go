@@ -16,10 +16,10 @@ func (v *view) UserGroupURL(group string) string { return userGroupURL(group) }
 
 type userGroupPage struct {
 	groupsapi.GroupDetails
-	memberList
-	Listed bool // the reader may see the members
-	Rights []input
-	UsedBy []groupUse
+	memberList `json:"-"`
+	Listed     bool // the reader may see the members
+	Rights     []input
+	UsedBy     []groupUse
 }
 
 // memberList is a page of usergroup.members.
