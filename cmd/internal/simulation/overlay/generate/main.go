@@ -11,6 +11,9 @@ import (
 	"strings"
 )
 
+// maps is the directory of the map implementation, relative to the runtime's.
+const maps = "../internal/runtime/maps/"
+
 // An edit replaces text that occurs once; "@" in the replacement stands for that text.
 var edits = []struct{ file, text, replacement string }{
 	// Hash keys are fixed. Map order, math/rand, select and timer ties use one stream.
@@ -20,8 +23,9 @@ var edits = []struct{ file, text, replacement string }{
 	{"time.go", "t.rand = cheaprand()", "t.rand = rand32()"},
 
 	// A pointer's hash does not depend on its address, which varies with the number of threads that the runtime starts.
-	{"alg.go", "func alginit() {", "@ for i := range hashkey { hashkey[i] = simStep }; return;"},
-	{"hash64.go", "a := r8(p)\n", "a := simNumber(r8(p))\n"},
+	{maps + "runtime_alg.go", "// Install AES hash algorithms", "return; @"},
+	{maps + "runtime_hash64.go", "func memHash64Fallback(k uint64, seed uintptr) uintptr {",
+		"//go:linkname simNumber\nfunc simNumber(p uintptr) uintptr\n\n@ k = uint64(simNumber(uintptr(k)));"},
 	{"mheap.go", "list *mSpanList // For debugging.", "simNumbers *[pageSize / 8]uint32; @"},
 	{"mgcsweep.go", "s.allocBits = s.gcmarkBits", "simForgetFreed(s); @"},
 
@@ -63,6 +67,8 @@ func simRand() uint64 {
 }
 
 // simNumber numbers the heap's objects in the order in which they are first hashed. Other values are unchanged.
+//
+//go:linkname simNumber internal/runtime/maps.simNumber
 func simNumber(p uintptr) uintptr {
 	s := spanOfHeap(p)
 	if s == nil || gomaxprocs > 1 {
@@ -139,7 +145,7 @@ func generate(runtime, dir string, patches []string) error {
 	texts["rand.go"] += additions
 	replace := map[string]string{}
 	for name, text := range texts {
-		edited := filepath.Join(dir, name+".overlay")
+		edited := filepath.Join(dir, filepath.Base(name)+".overlay")
 		replace[filepath.Join(runtime, name)] = edited
 		if err := os.WriteFile(edited, []byte(text), 0o644); err != nil {
 			return err
